@@ -87,7 +87,8 @@ async fn serve_below(
     oidc: State<Oidc>,
     Path((_, rest)): Path<(String, String)>,
     request: PageRequest,
-    (method, uri): (Method, Uri),
+    method: Method,
+    uri: Uri,
     body: Bytes,
 ) -> Response {
     let headers = &request.headers;

@@ -40,12 +40,13 @@ pub fn router(oidc: Oidc) -> Router {
 /// The names that most page handlers use.
 mod prelude {
     pub(super) use keyraft_core::{Error, realm::admin_roles::Permission};
+    pub(super) use serde::Deserialize;
     pub(super) use serde_json::{Value, json};
 
     pub(super) use super::{
         context::{Context, path},
         error::invalid,
-        form::{ApiCall, Choice, Field, Form, Submission},
+        form::{ApiCall, Choice, Field, Form, Submission, parse_body, strings, take},
         reply::Reply,
         route::Route,
         ui::{

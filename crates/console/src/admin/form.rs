@@ -17,7 +17,9 @@ mod value;
 mod view;
 
 use axum::body::Bytes;
-use keyraft_core::{Error, representation::input::Input};
+use keyraft_core::Error;
+use keyraft_model::{Attributes, JsonObject};
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 pub(super) use self::{
@@ -25,7 +27,12 @@ pub(super) use self::{
     field::{Choice, Field},
     posted::Posted,
 };
-use super::ui::{Link, Text};
+use super::{
+    error::invalid,
+    ui::{Link, Text},
+};
+
+const ATTRIBUTES: &str = "attributes";
 
 type MapBody<'a> = Box<dyn Fn(Value) -> Result<Value, Error> + Send + Sync + 'a>;
 type ApiCalls<'a> = Box<dyn Fn(&Value) -> Vec<ApiCall> + Send + Sync + 'a>;
@@ -152,6 +159,14 @@ impl<'a> Form<'a> {
         Self { api_calls: Some(Box::new(calls)), ..self }
     }
 
+    /// Like [`Self::api_calls`], for a typed body. There are no calls until the fields that `T` requires are filled in.
+    pub(super) fn api_calls_for<T: DeserializeOwned>(
+        self,
+        calls: impl Fn(T) -> Vec<ApiCall> + Send + Sync + 'a,
+    ) -> Self {
+        self.api_calls(move |body| parse_body(body).map(&calls).unwrap_or_default())
+    }
+
     /// Returns the body with what the user has typed so far, for a preview. It is not validated.
     pub(super) fn typed(&self, cx: &super::context::Context) -> Value {
         draft::Draft::new(self, cx.posted.as_ref()).body().0
@@ -160,6 +175,49 @@ impl<'a> Form<'a> {
     fn all_fields(&self) -> impl Iterator<Item = &Field> {
         self.groups.iter().flat_map(|group| &group.fields)
     }
+}
+
+/// Converts a form's body into an input of `core`, or into a struct with the form's own fields.
+pub(super) fn parse_body<T: DeserializeOwned>(body: &Value) -> Result<T, Error> {
+    serde_json::from_value(body.clone()).map_err(|error| invalid("representation", error.to_string()))
+}
+
+/// Removes a field from a body, and returns it.
+pub(super) fn take(body: &mut Value, key: &str) -> Option<Value> {
+    body.as_object_mut()?.shift_remove(key)
+}
+
+/// Returns the items of a list field.
+pub(super) fn strings(list: &Value) -> impl Iterator<Item = &str> {
+    list.as_array().into_iter().flatten().filter_map(Value::as_str)
+}
+
+/// Returns the attributes in a body. One that a merge patch removes is empty.
+pub(super) fn attributes_of(body: &Value) -> Attributes {
+    let entries = body[ATTRIBUTES].as_object().into_iter().flatten();
+    entries.map(|(name, value)| (name.clone(), value.as_str().unwrap_or_default().to_owned())).collect()
+}
+
+/// Replaces the field `key`, which edits the `stored` attributes together, by a merge patch of single attributes.
+///
+/// `refusal` returns the error message for an attribute that this field may not set.
+pub(super) fn patch_attributes(
+    body: &mut Value,
+    key: &str,
+    stored: &JsonObject,
+    refusal: impl Fn(&str) -> Option<String>,
+) -> Result<(), Error> {
+    let Some(Value::Object(submitted)) = take(body, key) else { return Ok(()) };
+    for name in stored.keys().filter(|name| !submitted.contains_key(*name)) {
+        body[ATTRIBUTES][name] = Value::Null;
+    }
+    for (name, value) in submitted.into_iter().filter(|(name, value)| stored.get(name) != Some(value)) {
+        if let Some(message) = refusal(&name) {
+            return Err(invalid(key, message));
+        }
+        body[ATTRIBUTES][name] = value;
+    }
+    Ok(())
 }
 
 /// The validated contents of a submitted form.
@@ -171,19 +229,13 @@ pub(super) struct Submission {
 
 impl Submission {
     /// Converts the body into the input of an operation.
-    pub(super) fn input<I: Input>(&self) -> Result<I, Error> {
-        I::from_object(self.body.as_object().cloned().unwrap_or_default())
+    pub(super) fn input<T: DeserializeOwned>(&self) -> Result<T, Error> {
+        parse_body(&self.body)
     }
 
     /// Returns the string at a key, or an empty one.
     pub(super) fn text(&self, key: &str) -> &str {
         value::get(&self.body, key).and_then(Value::as_str).unwrap_or_default()
-    }
-
-    /// Returns the strings in the list at a key.
-    pub(super) fn list(&self, key: &str) -> Vec<&str> {
-        let list = value::get(&self.body, key).and_then(Value::as_array);
-        list.into_iter().flatten().filter_map(Value::as_str).collect()
     }
 
     /// Whether the value at a key is `true`.

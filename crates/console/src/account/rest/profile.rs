@@ -40,13 +40,12 @@ fn metadata(cx: &ApiContext, profile: &UserProfile) -> Value {
     };
     let is_read_only = cx.account.is_read_only();
     for attribute in attributes.iter_mut().filter_map(Value::as_object_mut) {
-        if is_read_only
-            || (profile.guards_email && attribute.get("name") == Some(&user_attribute::EMAIL.into()))
-        {
+        let is_email = attribute.get("name").is_some_and(|name| name == user_attribute::EMAIL);
+        if is_read_only || (profile.guards_email && is_email) {
             attribute.insert("readOnly".into(), true.into());
         }
         // Keycloak sends empty annotations only for the email address.
-        if attribute.get("name") == Some(&user_attribute::EMAIL.into()) {
+        if is_email {
             let annotations = attribute.entry("annotations").or_insert_with(|| json!({}));
             if cx.account.has_email_action() {
                 annotations["kc.required.action.supported"] = true.into();

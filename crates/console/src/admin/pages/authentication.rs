@@ -134,7 +134,6 @@ fn check_move(priorities: &[i64], index: usize, direction: Direction) -> Result<
 
 /// Saves fields of the realm. An update, unlike a patch, would reset the attributes that it omits.
 async fn patch_realm(cx: &Context, submission: &Submission) -> Result<(), Error> {
-    let patch =
-        keyraft_core::admin::realms::RealmPatch(submission.body.as_object().cloned().unwrap_or_default());
+    let patch = keyraft_core::admin::realms::RealmPatch(submission.input()?);
     cx.core.admin().patch_realm(&cx.actor, &cx.realm, &patch).await.map(drop)
 }

@@ -48,7 +48,7 @@ pub(super) fn routes() -> Vec<Route> {
     let of_admins = shared_routes(ADMIN, ADMIN, ViewRealm, ManageRealm);
     routes.extend(of_admins.into_iter().map(|route| Route { api: Vec::new(), ..route }));
     routes.push(
-        management::route("users", (ViewRealm, ManageRealm), management::of_users)
+        management::route("users", ViewRealm, ManageRealm, management::of_users)
             .api(["GET users-management-permissions", "PUT users-management-permissions"]),
     );
     routes

@@ -9,7 +9,9 @@ use keyraft_model::{
 };
 use keyraft_web::theme;
 
-use crate::admin::{prelude::*, ui::number};
+use crate::admin::{form::attributes_of, prelude::*, ui::number};
+
+const NAME_FIELD: &str = "name";
 
 /// The operation that lists the images which a form offers.
 pub(super) const LIST_IMAGES: &str = "GET branding/images";
@@ -57,11 +59,7 @@ pub(super) fn fields(images: &[ImageInfo], unset: &str) -> Vec<(&'static str, Ve
 
 /// Returns stored attributes with the changes of a merge patch.
 pub(super) fn patched(stored: &Attributes, patch: &Value) -> Attributes {
-    let mut attributes = stored.clone();
-    for (name, value) in patch["attributes"].as_object().into_iter().flatten() {
-        attributes.insert(name.clone(), value.as_str().unwrap_or_default().to_owned());
-    }
-    attributes
+    stored.clone().into_iter().chain(attributes_of(patch)).collect()
 }
 
 /// Refuses a patch as the admin API would, but already in the preview and without the attribute's key in the message.
@@ -74,10 +72,10 @@ pub(super) async fn upload(cx: &Context, page: Page, back: &str) -> Result<Reply
     let file_hint = format!("A PNG, JPEG, WebP, SVG or ICO file of at most {} MiB.", MAX_IMAGE_BYTES >> 20);
     let form = Form::action("Upload image")
         .field(Field::file("file", "Image").required().hint(file_hint))
-        .field(Field::text("name", "Name").required().hint("The lists of images show this name."))
+        .field(Field::text(NAME_FIELD, "Name").required().hint("The lists of images show this name."))
         .cancel(cx.link("Cancel", back))
         .api_calls(|body| {
-            let path = path!("branding/images?name={}", body["name"].as_str().unwrap_or_default());
+            let path = path!("branding/images?name={}", body[NAME_FIELD].as_str().unwrap_or_default());
             vec![ApiCall::new("POST", path).body("application/octet-stream", "@logo.svg")]
         });
     let page =
@@ -87,7 +85,7 @@ pub(super) async fn upload(cx: &Context, page: Page, back: &str) -> Result<Reply
         let image = cx
             .core
             .admin()
-            .upload_branding_image(&cx.actor, &cx.realm, submission.text("name"), &file)
+            .upload_branding_image(&cx.actor, &cx.realm, submission.text(NAME_FIELD), &file)
             .await?;
         Ok(cx.done(back, format!("{} is uploaded. Choose it under Images.", image.name)))
     })

@@ -16,6 +16,8 @@ use super::{
 };
 use crate::admin::{history, pages::used_by, prelude::*};
 
+const TYPE_FIELD: &str = "type";
+
 /// The protocol of a client scope that names none.
 pub(super) const OPENID_CONNECT: &str = "openid-connect";
 
@@ -251,7 +253,7 @@ async fn assign(cx: Context) -> Result<Reply, Error> {
     let scope = scope(&cx)?;
     let current = assignment(&cx, scope);
     let chosen = |body: &Value| {
-        ASSIGNMENTS.iter().find(|(_, value, _)| body["type"] == *value).and_then(|(list, ..)| *list)
+        ASSIGNMENTS.iter().find(|(_, value, _)| body[TYPE_FIELD] == *value).and_then(|(list, ..)| *list)
     };
     let hints = [
         "It applies to every token of the client.",
@@ -261,9 +263,9 @@ async fn assign(cx: Context) -> Result<Reply, Error> {
     let choices =
         ASSIGNMENTS.iter().zip(hints).map(|((_, value, label), hint)| Choice::new(*value, *label).hint(hint));
     let form = Form::action("Save assignment")
-        .initial(json!({"type": value_and_label(current).0}))
+        .initial(json!({TYPE_FIELD: value_and_label(current).0}))
         .consequence("Existing clients keep the client scopes that they have.")
-        .field(Field::radios("type", "For new clients", choices).required())
+        .field(Field::radios(TYPE_FIELD, "For new clients", choices).required())
         .api_calls(|body| {
             let call = |(method, list): (&str, Option<ScopeList>)| {
                 Some(ApiCall::new(method, assignment_api_path(scope, list?)))

@@ -52,8 +52,9 @@ pub(super) fn routes() -> Vec<Route> {
         map_roles: Permission::MapRoles,
     });
     routes.extend(defaults::routes());
-    let (group, access) = ("groups/{group-id}", (Permission::ViewGroups, Permission::ManageUsers));
-    routes.push(management::route(group, access, permissions).api(management::operations(group)));
+    let group = "groups/{group-id}";
+    let tab = management::route(group, Permission::ViewGroups, Permission::ManageUsers, permissions);
+    routes.push(tab.api(management::operations(group)));
     routes
 }
 

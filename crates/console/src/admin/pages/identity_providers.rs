@@ -38,7 +38,7 @@ pub(super) fn routes() -> Vec<Route> {
             .api([format!("DELETE {API}/{{alias}}")]),
         Route::action(format!("{PATH}/{{alias}}/test"), Manage, test::test),
         Route::page(format!("{PATH}/{{alias}}/history"), View, show_history),
-        management::route(&format!("{PATH}/{{alias}}"), (View, Manage), permissions)
+        management::route(&format!("{PATH}/{{alias}}"), View, Manage, permissions)
             .api(management::operations(&format!("{API}/{{alias}}"))),
     ];
     routes.extend(create::routes());

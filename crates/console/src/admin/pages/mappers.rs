@@ -1,7 +1,7 @@
 //! The protocol mappers of a client or a client scope.
 
 use keyraft_core::{
-    admin::mappers::{self, MapperOwner},
+    admin::mappers::{self, MapperInput, MapperOwner},
     realm::settings::mappers::{MAPPERS, MapperType, Protocol},
 };
 use keyraft_model::{EntityKind, ProtocolMapper, Setting, setting::mapper_config, text};
@@ -198,12 +198,11 @@ fn with_config<'a>(form: Form<'a>, kind: &'static MapperType, is_stored: bool) -
         form = form.heading("Tokens").fields(kind.targets().iter().map(field));
     }
     form.map_body(move |body| {
-        let is_empty = |key: &str| body["config"][key].as_str().is_none_or(str::is_empty);
-        if kind.has(mapper_config::INCLUDED_CLIENT_AUDIENCE.key)
-            && is_empty("included.client.audience")
-            && is_empty("included.custom.audience")
-        {
-            return Err(invalid("included.client.audience", "Name a client or another audience."));
+        let config = parse_body::<MapperInput>(&body)?.config.unwrap_or_default().to_attributes();
+        let is_empty = |key: &str| config.get(key).is_none_or(String::is_empty);
+        let client = mapper_config::INCLUDED_CLIENT_AUDIENCE.key;
+        if kind.has(client) && is_empty(client) && is_empty(mapper_config::INCLUDED_CUSTOM_AUDIENCE.key) {
+            return Err(invalid(client, "Name a client or another audience."));
         }
         Ok(body)
     })

@@ -6,8 +6,12 @@ mod report;
 mod transfer;
 
 use keyraft_core::{
-    admin::{lists::RealmSummary, realms::RealmDocument},
+    admin::{
+        lists::RealmSummary,
+        realms::{RealmDocument, RealmInput},
+    },
     realm::admin_roles::MASTER,
+    representation::input::{AttributesInput, Input as _},
 };
 use keyraft_model::{Conflict, Realm, realm_attribute, text};
 
@@ -116,18 +120,19 @@ async fn create(cx: Context) -> Result<Reply, Error> {
                 )
                 .default("true"),
         ])
-        .map_body(|mut body| {
-            if body["eventsEnabled"] == true {
-                body["eventsExpiration"] = EVENTS_KEPT_FOR.into();
-                body["adminEventsEnabled"] = true.into();
-                body["attributes"][realm_attribute::ADMIN_EVENTS_EXPIRATION.key] =
-                    EVENTS_KEPT_FOR.to_string().into();
+        .map_body(|body| {
+            let mut realm: RealmInput = parse_body(&body)?;
+            if realm.events_enabled == Some(true) {
+                realm.events_expiration = Some(EVENTS_KEPT_FOR);
+                realm.admin_events_enabled = Some(true);
+                let key = realm_attribute::ADMIN_EVENTS_EXPIRATION.key.to_owned();
+                realm.attributes = Some(AttributesInput([(key, Some(EVENTS_KEPT_FOR.to_string()))].into()));
             }
-            Ok(body)
+            Ok(realm.to_object().into())
         })
         .cancel(cx.link("Cancel", "realms"));
     form.serve(&cx, page, async |submission| {
-        let document = RealmDocument(submission.body.as_object().cloned().unwrap_or_default());
+        let document = RealmDocument(submission.input()?);
         let name = cx.core.transfer().create_realm(&cx.actor, document).await.map_err(at_name)?.realm;
         Ok(Reply::Done { url: cx.url_in(&name, "home"), message: format!("The realm {name} is created.") })
     })

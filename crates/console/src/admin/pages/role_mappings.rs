@@ -14,6 +14,8 @@ use keyraft_model::{ClientScope, ClientUuid, Group, GroupId, Role, RoleId, Scope
 use super::roles::{description, role_path};
 use crate::admin::prelude::*;
 
+const ROLES_FIELD: &str = "roles";
+
 /// The maximum number of roles that the form offers at once.
 const MAX_OFFERED: usize = 100;
 
@@ -294,10 +296,9 @@ async fn assign(cx: &Context, (page, holder): (Page, Holder)) -> Result<Reply, E
         Choice::new(role.id.as_str(), &role.name).hint(hint.join(" · ").trim_end_matches(" · "))
     };
     let chosen = |body: &Value| -> Vec<&Role> {
-        let ids = body["roles"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        ids.filter_map(|id| cx.realm.roles.find(&RoleId::from(id))).collect()
+        strings(&body[ROLES_FIELD]).filter_map(|id| cx.realm.roles.find(&RoleId::from(id))).collect()
     };
-    let field = Field::checkboxes("roles", "Roles to assign", offered.iter().map(choice)).required();
+    let field = Field::checkboxes(ROLES_FIELD, "Roles to assign", offered.iter().map(choice)).required();
     let form = Form::action("Assign roles")
         .field(field.hint(hint.unwrap_or_default()))
         .api_calls(|body| holder.api_calls(cx, "POST", &chosen(body)))

@@ -38,7 +38,7 @@ pub(super) fn routes() -> Vec<Route> {
             Route::page(format!("{role}/users"), view_members, users).api([format!("GET {by_name}/users")]),
             Route::page(format!("{role}/groups"), view, groups).api([format!("GET {by_name}/groups")]),
             Route::page(format!("{role}/history"), view, show_history),
-            management::route(&role, (view, manage), permissions)
+            management::route(&role, view, manage, permissions)
                 .api(management::operations("roles-by-id/{role-id}"))
                 .api(management::operations(&by_name)),
         ]);

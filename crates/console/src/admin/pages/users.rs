@@ -26,6 +26,8 @@ use self::lockout::Lockout;
 use super::role_mappings::{self, Holder, Tab};
 use crate::admin::{history, prelude::*};
 
+const ACTIONS_FIELD: &str = "requiredActions";
+
 pub(super) fn routes() -> Vec<Route> {
     let tab = Tab {
         path: "users/{user-id}/roles".to_owned(),
@@ -143,7 +145,7 @@ fn required_actions(cx: &Context) -> Field {
         Choice::new(&action.alias, if action.name.is_empty() { &action.alias } else { &action.name })
     };
     let choices = cx.realm.required_actions.iter().filter(is_offered).map(choice);
-    Field::checkboxes("requiredActions", "Required actions", choices)
+    Field::checkboxes(ACTIONS_FIELD, "Required actions", choices)
 }
 
 async fn roles(cx: Context) -> Result<(Page, Holder), Error> {

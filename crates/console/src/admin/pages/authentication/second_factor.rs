@@ -12,7 +12,7 @@ use keyraft_model::{
 };
 
 use super::frame;
-use crate::admin::prelude::*;
+use crate::admin::{form::attributes_of, prelude::*};
 
 pub(super) const PATH: &str = "authentication/second-factor";
 /// The most users that the preview names, and the most clients without a requirement that the page lists.
@@ -94,7 +94,7 @@ async fn of_client(cx: Context) -> Result<Reply, Error> {
     let form = with_preview(&cx, form(&client.attributes).read_only(is_read_only)).await?;
     form.serve(&cx, page, async |submission| {
         check_names(&cx, &submission.body).await?;
-        let patch = ClientPatch(submission.body.as_object().cloned().unwrap_or_default());
+        let patch = ClientPatch(submission.input()?);
         cx.core.admin().patch_client(&cx.actor, &cx.realm, &view, &patch).await?;
         Ok(cx.saved())
     })
@@ -117,11 +117,6 @@ fn subjects(attributes: &Attributes) -> &'static str {
         Requirement::Listed(_) => "some roles or groups",
         Requirement::Everybody => "everybody",
     }
-}
-
-fn attributes_of(body: &Value) -> Attributes {
-    let entries = body["attributes"].as_object().into_iter().flatten();
-    entries.filter_map(|(name, value)| Some((name.clone(), value.as_str()?.to_owned()))).collect()
 }
 
 /// Refuses a role or group that does not exist. The admin API accepts one, because tools create a realm before its roles.

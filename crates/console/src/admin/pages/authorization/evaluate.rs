@@ -3,9 +3,10 @@
 //! The form redirects to a URL that holds its values, and that page evaluates them. A result can thus be shared and paged.
 
 use keyraft_core::{
-    admin::authorization::{Evaluation, EvaluationInput},
+    admin::authorization::EvaluationInput,
+    authorization::representation::{ResourceInput, ScopeInput},
     identity::fine_grained::schema::EntityType,
-    representation::input::Input as _,
+    representation::input::{AttributesInput, Input as _, List},
 };
 use keyraft_oidc::example::trial;
 
@@ -17,6 +18,20 @@ const QUESTION: &str = "question";
 
 /// The maximum length of that parameter when it is percent-encoded. Proxies refuse much longer URLs.
 const MAX_QUESTION: usize = 4_000;
+
+/// The values of the form.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Question {
+    user_id: String,
+    client_id: String,
+    resource_type: String,
+    resource: String,
+    role_ids: Vec<String>,
+    resources: Vec<String>,
+    scopes: Vec<String>,
+    attributes: AttributesInput,
+}
 
 fn fields(server: &Server) -> Vec<Field> {
     let user = Field::text("userId", "User");
@@ -44,69 +59,52 @@ fn fields(server: &Server) -> Vec<Field> {
     ]
 }
 
-/// Builds the body of the API operation from the values of the form. An unknown name is an error at its field.
-async fn request(server: &Server, values: &Value) -> Result<Value, Error> {
-    let cx = &server.cx;
-    let text = |key: &str| values[key].as_str().filter(|text| !text.is_empty());
-    let lines = |key: &str| -> Vec<&str> {
-        values[key].as_array().into_iter().flatten().filter_map(Value::as_str).collect()
-    };
-    let mut body = json!({});
-    for (key, kind) in [("userId", Kind::User), ("clientId", Kind::Client)] {
-        if let Some(name) = text(key) {
-            body[key] = kind.id(cx, key, name).await?.into();
-        }
+/// Builds the input of the API operation. An unknown name is an error at its field.
+async fn request(server: &Server, question: &Question) -> Result<EvaluationInput, Error> {
+    let (cx, mut input) = (&server.cx, EvaluationInput::default());
+    if !question.user_id.is_empty() {
+        input.user_id = Some(Kind::User.id(cx, "userId", &question.user_id).await?);
     }
+    if !question.client_id.is_empty() {
+        input.client_id = Some(Kind::Client.id(cx, "clientId", &question.client_id).await?);
+    }
+    let resources = &mut input.resources.get_or_insert_default().0;
     if server.is_admin {
-        let entities = text("resourceType").and_then(EntityType::from_name);
+        let entities = EntityType::from_name(&question.resource_type);
         let entities = entities.ok_or_else(|| invalid("resourceType", "Choose one of the options."))?;
-        let name = match text("resource") {
-            Some(name) => targets::kind(entities).id(cx, "resource", name).await?,
-            None => entities.name().to_owned(),
+        let name = match question.resource.as_str() {
+            "" => entities.name().to_owned(),
+            name => targets::kind(entities).id(cx, "resource", name).await?,
         };
-        body["resourceType"] = entities.name().into();
-        body["resources"] = json!([{"name": name}]);
-        return Ok(body);
+        resources.push(ResourceInput { name: Some(name), ..ResourceInput::default() });
+        input.resource_type = Some(entities.name().to_owned());
+        return Ok(input);
     }
     if let Some(name) =
-        lines("roleIds").into_iter().find(|name| cx.realm.roles.find_by_name(None, name).is_none())
+        question.role_ids.iter().find(|name| cx.realm.roles.find_by_name(None, name).is_none())
     {
         return Err(invalid("roleIds", format!("This realm has no realm role {name}.")));
     }
-    let scopes =
-        lines("scopes").into_iter().map(|name| server.scope_named(name).map(|_| json!({"name": name})));
-    let scopes = scopes.collect::<Result<Vec<_>, _>>()?;
-    let mut entries = Vec::new();
-    for line in lines("resources") {
-        entries.push(json!({"_id": server.resource_named(line)?.id, "scopes": scopes}));
+    let scopes = question.scopes.iter().map(|name| server.scope_named(name).map(|_| ScopeInput::named(name)));
+    let scopes = List(scopes.collect::<Result<_, _>>()?);
+    let resource = |id| ResourceInput { id, scopes: Some(scopes.clone()), ..ResourceInput::default() };
+    for line in &question.resources {
+        resources.push(resource(Some(server.resource_named(line)?.id.to_string())));
     }
-    if entries.is_empty() && !scopes.is_empty() {
-        entries.push(json!({"scopes": scopes}));
+    if resources.is_empty() && !scopes.is_empty() {
+        resources.push(resource(None));
     }
-    body["roleIds"] = lines("roleIds").into();
-    body["resources"] = entries.into();
-    body["context"] = json!({"attributes": values["attributes"].as_object().cloned().unwrap_or_default()});
-    Ok(body)
-}
-
-/// Returns the body of the API operation, and its result.
-async fn evaluate(server: &Server, values: &Value) -> Result<(Value, Evaluation), Error> {
-    let (cx, body) = (&server.cx, request(server, values).await?);
-    let input = EvaluationInput::from_object(body.as_object().cloned().unwrap_or_default())?;
-    let result = trial::evaluate(&cx.oidc, &cx.actor, &cx.realm, &server.client, &cx.origin, &input).await?;
-    Ok((body, result))
+    input.role_ids = Some(List(question.role_ids.clone()));
+    input.context = Some([("attributes".to_owned(), Some(question.attributes.clone()))].into());
+    Ok(input)
 }
 
 /// The page with the decisions for the values of the form.
 async fn answer(server: &Server, values: &Value) -> Result<Page, Error> {
-    let cx = &server.cx;
-    let (body, result) = match evaluate(server, values).await {
-        Err(Error::Invalid { rule, .. }) => {
-            return Ok(server.frame("This cannot be evaluated.").with(Notice::error(rule)));
-        }
-        other => other?,
-    };
-    let user = values["userId"].as_str().filter(|name| !name.is_empty()).unwrap_or("The service account");
+    let (cx, question) = (&server.cx, parse_body::<Question>(values)?);
+    let input = request(server, &question).await?;
+    let result = trial::evaluate(&cx.oidc, &cx.actor, &cx.realm, &server.client, &cx.origin, &input).await?;
+    let user = if question.user_id.is_empty() { "The service account" } else { &question.user_id };
     let granted = result.results.iter().filter(|decision| decision.is_granted).count();
     let lede = match result.results.as_slice() {
         [] => format!("There is no resource that {user} could ask for."),
@@ -123,7 +121,7 @@ async fn answer(server: &Server, values: &Value) -> Result<Page, Error> {
         .with_all(decisions.iter().map(|decision| explanation::section(server, decision)))
         .with(pager)
         .with(Folded::new("Show the token's claims", Code::json("the claims", &result.claims.into())))
-        .with(Folded::new("Show question.json", Code::json("the question", &body))))
+        .with(Folded::new("Show question.json", Code::json("the question", &input.to_object().into()))))
 }
 
 pub(super) async fn show(cx: Context) -> Result<Reply, Error> {
@@ -131,7 +129,12 @@ pub(super) async fn show(cx: Context) -> Result<Reply, Error> {
     let asked = cx.query.get(QUESTION).filter(|text| text.len() <= MAX_QUESTION && cx.posted.is_none());
     let asked = asked.and_then(|text| serde_json::from_str::<Value>(text).ok()).filter(Value::is_object);
     let page = match &asked {
-        Some(values) => answer(&server, values).await?,
+        Some(values) => match answer(&server, values).await {
+            Err(Error::Invalid { rule, .. }) => {
+                server.frame("This cannot be evaluated.").with(Notice::error(rule))
+            }
+            other => other?,
+        },
         None => server.frame("See what a user would be granted, and why."),
     };
     let file = |_: &Value| {
@@ -143,7 +146,7 @@ pub(super) async fn show(cx: Context) -> Result<Reply, Error> {
         .fields(fields(&server))
         .api_calls(file);
     form.serve(&cx, page, async |submission| {
-        request(&server, &submission.body).await?;
+        request(&server, &submission.input()?).await?;
         let question = path!("{}", submission.body);
         if question.len() > MAX_QUESTION {
             return Err(invalid(

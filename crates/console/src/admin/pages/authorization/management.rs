@@ -26,7 +26,8 @@ pub(in crate::admin::pages) fn operations(path: &str) -> [String; 2] {
 /// The route of the tab below `base`.
 pub(in crate::admin::pages) fn route<F, R>(
     base: &str,
-    (view, manage): (Permission, Permission),
+    view: Permission,
+    manage: Permission,
     handler: F,
 ) -> Route
 where

@@ -1,6 +1,6 @@
 //! Permissions: those of a client's resource server, and the admin permissions of version 2.
 
-use keyraft_core::identity::fine_grained::schema::EntityType;
+use keyraft_core::{authorization::representation::PolicyInput, identity::fine_grained::schema::EntityType};
 use keyraft_model::{EntityKind, authorization::Policy};
 
 use super::{
@@ -88,8 +88,8 @@ fn with_fields<'a>(server: &Server, form: Form<'a>, kind: &'a str) -> Form<'a> {
         .field(policies_field(server, None))
         .field(strategy_field())
         .map_body(move |body| {
-            let has_resources = body["resources"].as_array().is_some_and(|lines| !lines.is_empty());
-            match (has_resources, body["resourceType"].is_string()) {
+            let PolicyInput { resources, resource_type, .. } = parse_body(&body)?;
+            match (resources.is_some_and(|lines| !lines.is_empty()), resource_type.is_some()) {
                 (true, true) => Err(invalid("resourceType", "Name resources or a type, not both.")),
                 (false, false) if kind == "resource" => {
                     Err(invalid("resources", "Name resources, or a type."))
@@ -102,22 +102,24 @@ fn with_fields<'a>(server: &Server, form: Form<'a>, kind: &'a str) -> Form<'a> {
 /// Replaces the names of resources and scopes by ids, and saves.
 async fn save(
     server: &Server,
-    (kind, entities): (&str, Option<EntityType>),
+    kind: &str,
+    entities: Option<EntityType>,
     stored: Option<&Policy>,
-    mut submission: Submission,
+    submission: Submission,
 ) -> Result<Reply, Error> {
-    let lines = submission.list("resources");
-    let resources: Value = if let Some(entities) = entities {
-        targets::kind(entities).ids(&server.cx, "resources", &lines).await?.into()
+    let mut input: PolicyInput = submission.input()?;
+    let resources = &mut input.resources.get_or_insert_default().0;
+    if let Some(entities) = entities {
+        *resources = targets::kind(entities).ids(&server.cx, "resources", resources).await?;
     } else {
-        let ids = lines.iter().map(|line| server.resource_named(line).map(|found| json!(found.id)));
-        ids.collect::<Result<_, _>>()?
-    };
-    let scopes = submission.list("scopes").into_iter();
-    let scopes = scopes.map(|name| server.scope_named(name).map(|found| json!(found.id)));
-    submission.body["scopes"] = scopes.collect::<Result<Value, _>>()?;
-    submission.body["resources"] = resources;
-    policies::save(server, kind, stored, submission).await
+        for line in resources {
+            *line = server.resource_named(line)?.id.to_string();
+        }
+    }
+    for name in &mut input.scopes.get_or_insert_default().0 {
+        *name = server.scope_named(name)?.id.to_string();
+    }
+    policies::save(server, kind, stored, input).await
 }
 
 pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
@@ -137,7 +139,7 @@ pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
         .api_calls(|body| vec![ApiCall::new("POST", server.api(&format!("permission/{kind}"))).json(body)])
         .cancel(server.link("Cancel", "permissions"));
     let page = server.subpage("Permissions", "Create permission", lede);
-    form.serve(&cx, page, async |submission| save(&server, (kind, entities), None, submission).await).await
+    form.serve(&cx, page, async |submission| save(&server, kind, entities, None, submission).await).await
 }
 
 pub(super) async fn edit(server: &Server, permission: &Policy) -> Result<Reply, Error> {
@@ -162,7 +164,7 @@ pub(super) async fn edit(server: &Server, permission: &Policy) -> Result<Reply, 
     let create = server.link("Create policy", "policies/new").button();
     let page = policies::frame(server, permission, &lede).await?.action(create);
     form.serve(&server.cx, page, async |submission| {
-        save(server, (kind, entities), Some(permission), submission).await
+        save(server, kind, entities, Some(permission), submission).await
     })
     .await
 }

@@ -1,6 +1,7 @@
 //! Policies, and what their pages share with those of permissions.
 
 use keyraft_authz::evaluation::is_supported;
+use keyraft_core::authorization::representation::PolicyInput;
 use keyraft_model::{
     EntityKind,
     authorization::{EntityId, Logic, Policy, Rule},
@@ -150,38 +151,26 @@ pub(super) async fn save(
     server: &Server,
     kind: &str,
     stored: Option<&Policy>,
-    mut submission: Submission,
+    mut input: PolicyInput,
 ) -> Result<Reply, Error> {
     let cx = &server.cx;
-    let id_of = |name: &str| {
-        let found = server.set.policy_by_name(name).map(|found| json!(found.id));
-        found.ok_or_else(|| invalid("policies", format!("There is no policy {name}.")))
-    };
-    if submission.body.get("policies").is_some() {
-        let ids = submission.list("policies").into_iter().map(id_of).collect::<Result<Value, Error>>()?;
-        submission.body["policies"] = ids;
+    for name in input.policies.iter_mut().flat_map(|names| &mut names.0) {
+        let id = server.set.policy_by_name(name).map(|found| found.id.to_string());
+        *name = id.ok_or_else(|| invalid("policies", format!("There is no policy {name}.")))?;
     }
-    rules::resolve(cx, kind, &mut submission.body).await?;
-    submission.body["type"] = kind.into();
+    input.kind = Some(kind.to_owned());
     if let Some(stored) = stored {
-        cx.core
-            .admin()
-            .update_authz_policy(&cx.actor, &cx.realm, &server.client, &stored.id, &submission.input()?)
-            .await?;
+        cx.core.admin().update_authz_policy(&cx.actor, &cx.realm, &server.client, &stored.id, &input).await?;
         return Ok(cx.saved());
     }
-    let policy = cx
-        .core
-        .admin()
-        .create_authz_policy(&cx.actor, &cx.realm, &server.client, &submission.input()?)
-        .await?;
+    let policy = cx.core.admin().create_authz_policy(&cx.actor, &cx.realm, &server.client, &input).await?;
     let (list, noun) = if matches!(kind, "resource" | "scope") {
         ("permissions", "permission")
     } else {
         ("policies", "policy")
     };
     let page = server.path(&path!("{}/{}", list, policy.id.unwrap_or_default()));
-    Ok(cx.done(&page, format!("The {noun} {} is created.", submission.text("name"))))
+    Ok(cx.done(&page, format!("The {noun} {} is created.", input.name.unwrap_or_default())))
 }
 
 pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
@@ -192,7 +181,10 @@ pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
         .api_calls(|body| vec![ApiCall::new("POST", server.api(&format!("policy/{kind}"))).json(body)])
         .cancel(server.link("Cancel", "policies"));
     let page = server.subpage("Policies", &format!("Create {} policy", label.to_lowercase()), purpose);
-    form.serve(&cx, page, async |submission| save(&server, kind, None, submission).await).await
+    form.serve(&cx, page, async |submission| {
+        save(&server, kind, None, rules::resolve(&cx, kind, submission.body).await?).await
+    })
+    .await
 }
 
 /// The head of the page of a policy or permission.
@@ -261,7 +253,10 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
         .api_calls(|body| vec![ApiCall::new("PUT", &call).json(body)]);
     let lede = if policy.logic == Logic::Negative { "Denies if its condition holds." } else { purpose };
     let page = frame(&server, policy, lede).await?.with_all(warning(policy));
-    form.serve(&cx, page, async |submission| save(&server, kind, Some(policy), submission).await).await
+    form.serve(&cx, page, async |submission| {
+        save(&server, kind, Some(policy), rules::resolve(&cx, kind, submission.body).await?).await
+    })
+    .await
 }
 
 pub(super) async fn delete(cx: Context) -> Result<Reply, Error> {
@@ -270,6 +265,6 @@ pub(super) async fn delete(cx: Context) -> Result<Reply, Error> {
     let admin = cx.core.admin();
     let delete = admin.delete_authz_policy(&cx.actor, &cx.realm, &server.client, &policy.id);
     let tab = if policy.rule.is_permission() { "Permissions" } else { "Policies" };
-    let names = (tab, policy.name.as_str(), &*server.policy_path(policy));
-    removal::confirm(&server, EntityId::Policy(policy.id.clone()), names, delete).await
+    let id = EntityId::Policy(policy.id.clone());
+    removal::confirm(&server, id, tab, &policy.name, &server.policy_path(policy), delete).await
 }

@@ -128,7 +128,7 @@ impl Kind {
     }
 
     /// Like [`Self::id`], for the lines of a field.
-    pub(super) async fn ids(self, cx: &Context, field: &str, names: &[&str]) -> Result<Vec<String>, Error> {
+    pub(super) async fn ids(self, cx: &Context, field: &str, names: &[String]) -> Result<Vec<String>, Error> {
         check_length(field, names.len())?;
         let mut ids = Vec::new();
         for name in names {

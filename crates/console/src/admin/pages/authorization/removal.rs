@@ -57,7 +57,9 @@ fn effects(server: &Server, id: &EntityId) -> Vec<Text> {
 pub(super) async fn confirm(
     server: &Server,
     id: EntityId,
-    (tab, name, back): (&str, &str, &str),
+    tab: &str,
+    name: &str,
+    back: &str,
     delete: impl Future<Output = Result<(), Error>> + Send,
 ) -> Result<Reply, Error> {
     let cx = &server.cx;

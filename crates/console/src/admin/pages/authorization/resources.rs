@@ -1,5 +1,6 @@
 //! The resources of a resource server.
 
+use keyraft_core::authorization::representation::ResourceInput;
 use keyraft_model::authorization::{EntityId, Resource};
 
 use super::{
@@ -67,11 +68,12 @@ fn with_fields<'a>(server: &'a Server, form: Form<'a>) -> Form<'a> {
             .hint("A user who owns the resource may share it in the account pages."),
         Field::attributes("attributes", "Attributes"),
     ];
-    form.fields(fields).map_body(|mut body| {
-        let names = body["scopes"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        let scopes = names.map(|name| server.scope_named(name).map(|scope| json!({"name": scope.name})));
-        body["scopes"] = scopes.collect::<Result<Value, Error>>()?;
-        Ok(body)
+    form.fields(fields).map_body(|body| {
+        let mut input: ResourceInput = parse_body(&body)?;
+        for name in input.scopes.get_or_insert_default().iter().filter_map(|scope| scope.name.as_ref()) {
+            server.scope_named(name)?;
+        }
+        Ok(json!(input))
     })
 }
 
@@ -82,18 +84,15 @@ pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
         .field(owner)
         .cancel(server.link("Cancel", "resources"));
     let page = server.subpage("Resources", "Create resource", "Describe something that the client protects.");
-    form.serve(&cx, page, async |mut submission| {
-        if !submission.text("owner").is_empty() {
-            let id = Kind::User.id(&cx, "owner", submission.text("owner")).await?;
-            submission.body["owner"] = json!({"id": id});
+    form.serve(&cx, page, async |submission| {
+        let mut input: ResourceInput = submission.input()?;
+        if let Some(owner) = input.owner.as_mut().and_then(|owner| owner.id.as_mut()) {
+            *owner = Kind::User.id(&cx, "owner", owner).await?;
         }
-        let resource = cx
-            .core
-            .admin()
-            .create_authz_resource(&cx.actor, &cx.realm, &server.client, &submission.input()?)
-            .await?;
+        let resource =
+            cx.core.admin().create_authz_resource(&cx.actor, &cx.realm, &server.client, &input).await?;
         let page = server.path(&path!("resources/{}", resource.id.unwrap_or_default()));
-        Ok(cx.done(&page, format!("The resource {} is created.", submission.text("name"))))
+        Ok(cx.done(&page, format!("The resource {} is created.", input.name.unwrap_or_default())))
     })
     .await
 }
@@ -137,6 +136,6 @@ pub(super) async fn delete(cx: Context) -> Result<Reply, Error> {
     let resource = server.resource()?;
     let admin = cx.core.admin();
     let delete = admin.delete_authz_resource(&cx.actor, &cx.realm, &server.client, &resource.id);
-    let names = ("Resources", resource.name.as_str(), &*server.resource_path(resource));
-    removal::confirm(&server, EntityId::Resource(resource.id.clone()), names, delete).await
+    let id = EntityId::Resource(resource.id.clone());
+    removal::confirm(&server, id, "Resources", &resource.name, &server.resource_path(resource), delete).await
 }

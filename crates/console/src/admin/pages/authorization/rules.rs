@@ -1,5 +1,6 @@
 //! The types of policies: their fields, and the conversion between a stored rule, its form and its representation.
 
+use keyraft_core::authorization::representation::PolicyInput;
 use keyraft_model::authorization::Rule;
 
 use super::references::{self, Kind};
@@ -152,10 +153,7 @@ pub(super) fn representation(kind: &str, mut body: Value) -> Value {
     let Some((list, flag)) = list_of(kind).and_then(|list| Some((list, list.flag?))) else { return body };
     let mut entries = Vec::new();
     for (key, is_set) in [(list.key, false), (flag.key, true)] {
-        let Some(Value::Array(names)) = body.as_object_mut().and_then(|body| body.shift_remove(key)) else {
-            continue;
-        };
-        entries.extend(names.iter().filter_map(Value::as_str).map(|name| {
+        entries.extend(strings(&take(&mut body, key).unwrap_or_default()).map(|name| {
             let key = if list.kind == Kind::Group && name.starts_with('/') { "path" } else { "id" };
             json!({key: name, flag.name: is_set})
         }));
@@ -165,8 +163,8 @@ pub(super) fn representation(kind: &str, mut body: Value) -> Value {
 }
 
 /// Replaces the names in a representation by ids. An unknown name is an error at its field.
-pub(super) async fn resolve(cx: &Context, kind: &str, body: &mut Value) -> Result<(), Error> {
-    let Some(list) = list_of(kind) else { return Ok(()) };
+pub(super) async fn resolve(cx: &Context, kind: &str, mut body: Value) -> Result<PolicyInput, Error> {
+    let Some(list) = list_of(kind) else { return parse_body(&body) };
     let entries = body[list.key].as_array().cloned().unwrap_or_default();
     if entries.is_empty() {
         return Err(invalid(list.key, format!("Name at least one {}.", list.kind.noun())));
@@ -186,5 +184,5 @@ pub(super) async fn resolve(cx: &Context, kind: &str, body: &mut Value) -> Resul
         ids.push(id);
     }
     body[list.key] = resolved.into();
-    Ok(())
+    parse_body(&body)
 }

@@ -103,6 +103,6 @@ pub(super) async fn delete(cx: Context) -> Result<Reply, Error> {
     }
     let admin = cx.core.admin();
     let delete = admin.delete_authz_scope(&cx.actor, &cx.realm, &server.client, &scope.id);
-    let names = ("Scopes", scope.name.as_str(), &*server.scope_path(scope));
-    removal::confirm(&server, EntityId::Scope(scope.id.clone()), names, delete).await
+    let id = EntityId::Scope(scope.id.clone());
+    removal::confirm(&server, id, "Scopes", &scope.name, &server.scope_path(scope), delete).await
 }

@@ -1,6 +1,6 @@
 //! What an admin permission of version 2 protects: scopes on all entities of a type, or on chosen ones.
 
-use keyraft_core::identity::fine_grained::schema::EntityType;
+use keyraft_core::{authorization::representation::PolicyInput, identity::fine_grained::schema::EntityType};
 use keyraft_model::authorization::Policy;
 
 use super::{
@@ -112,9 +112,8 @@ pub(super) fn with_fields<'a>(server: &Server, form: Form<'a>, entities: EntityT
         .field(policies_field(server, None).required())
         .map_body(move |mut body| {
             // The API takes an empty list for all entities, which an administrator must not get by forgetting a field.
-            let is_all =
-                body.as_object_mut().and_then(|body| body.shift_remove(APPLIES_TO)) == Some(json!("all"));
-            match (is_all, body["resources"].as_array().is_none_or(Vec::is_empty)) {
+            let is_all = take(&mut body, APPLIES_TO) == Some(json!("all"));
+            match (is_all, parse_body::<PolicyInput>(&body)?.resources.unwrap_or_default().is_empty()) {
                 (true, false) => Err(invalid("resources", format!("Leave this empty for all {plural}."))),
                 (false, true) => Err(invalid("resources", format!("Name some {plural}, or choose all."))),
                 _ => Ok(body),

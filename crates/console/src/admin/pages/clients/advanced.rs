@@ -12,7 +12,7 @@ use super::{
     settings::{self, Groups, algorithm, attribute},
     settings_index,
 };
-use crate::admin::prelude::*;
+use crate::admin::{form::patch_attributes, prelude::*};
 
 /// The key of the field with the attributes that have no field of their own.
 const OTHERS: &str = "otherAttributes";
@@ -87,21 +87,10 @@ fn with_others(
     stored: &JsonObject,
     is_other: &impl Fn(&str) -> bool,
 ) -> Result<Value, Error> {
-    let Some(Value::Object(wanted)) = body.as_object_mut().and_then(|body| body.shift_remove(OTHERS)) else {
-        return Ok(body);
-    };
-    if let Some(name) = wanted.keys().find(|name| !is_other(name)) {
-        return Err(invalid(
-            OTHERS,
-            format!("{name} cannot be set here. It has its own field, or is a credential."),
-        ));
-    }
-    for name in stored.keys().filter(|name| !wanted.contains_key(*name)) {
-        body["attributes"][name] = Value::Null;
-    }
-    for (name, value) in wanted.into_iter().filter(|(name, value)| stored.get(name) != Some(value)) {
-        body["attributes"][name] = value;
-    }
+    patch_attributes(&mut body, OTHERS, stored, |name| {
+        (!is_other(name))
+            .then(|| format!("{name} cannot be set here. It has its own field, or is a credential."))
+    })?;
     Ok(body)
 }
 

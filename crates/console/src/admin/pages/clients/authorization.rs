@@ -19,7 +19,7 @@ pub(super) fn routes() -> Vec<Route> {
         Route::page(below("authorization"), ViewClients, overview),
         Route::action(below("authorization/enable"), ManageClients, enable).fresh().api(patch.clone()),
         Route::action(below("authorization/disable"), ManageClients, disable).fresh().api(patch),
-        management::route(CLIENT, (ViewClients, ManageClients), permissions)
+        management::route(CLIENT, ViewClients, ManageClients, permissions)
             .api(management::operations(CLIENT)),
     ]
 }

@@ -1,5 +1,6 @@
 //! "Add a client": asks for the kind of application, and then only for what that kind needs.
 
+use keyraft_core::admin::clients::ClientInput;
 use keyraft_model::{Conflict, client_attribute::POST_LOGOUT_REDIRECT_URIS};
 
 use super::{client_path, kind::Kind, saml, settings::attribute, title};
@@ -99,7 +100,7 @@ fn fields(kind: Kind) -> Vec<Field> {
 
 /// Requires absolute redirect URIs without wildcards (RFC 9700 section 2.1).
 fn check_redirect_uris(kind: Kind, body: &Value) -> Result<(), Error> {
-    let uris = body["redirectUris"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    let uris = parse_body::<ClientInput>(body)?.redirect_uris.unwrap_or_default().0;
     for (line, uri) in (1..).zip(uris) {
         let is_http = uri.starts_with("https://") || uri.starts_with("http://");
         let problem = match () {

@@ -12,6 +12,8 @@ use super::{
 };
 use crate::admin::prelude::*;
 
+const FORMAT_FIELD: &str = "keystoreFormat";
+
 /// The prefixes of the attributes that hold a key, each with its heading.
 const OPENID_CONNECT: &[(&str, &str)] = &[("jwt.credential", "Stored key")];
 const SAML: &[(&str, &str)] = &[("saml.signing", "Signing key"), ("saml.encryption", "Encryption key")];
@@ -179,19 +181,19 @@ async fn upload(cx: Context) -> Result<Reply, Error> {
     let form = Form::action("Upload key")
         .consequence(REPLACES)
         .field(
-            Field::radios("keystoreFormat", "Format", key_files::FORMATS)
+            Field::radios(FORMAT_FIELD, "Format", key_files::FORMATS)
                 .default(key_files::FORMATS[0])
                 .required(),
         )
         .field(Field::file("file", "File").required())
         .api_calls(|body| {
-            let format = body["keystoreFormat"].as_str().unwrap_or_default();
+            let format = body[FORMAT_FIELD].as_str().unwrap_or_default();
             vec![ApiCall::new("POST", &api).part(format!("keystoreFormat={format}")).part("file=@key-file")]
         })
         .cancel(back(&cx, client));
     form.serve(&cx, page, async |submission| {
         let file = submission.file("file").cloned().unwrap_or_default();
-        let keys = key_files::parse(submission.text("keystoreFormat"), &file)
+        let keys = key_files::parse(submission.text(FORMAT_FIELD), &file)
             .map_err(|error| invalid("file", format!("The file cannot be used: {error}.")))?;
         cx.core
             .admin()

@@ -143,7 +143,7 @@ async fn push(cx: Context) -> Result<Reply, Error> {
 /// Shows a `GlobalRequestResult`.
 fn results(cx: &Context, client: &Client, name: &str, result: &Value) -> Page {
     let rows = |list: &str, state: Text| -> Vec<Row> {
-        let urls = result[list].as_array().into_iter().flatten().filter_map(Value::as_str);
+        let urls = strings(&result[list]);
         urls.map(|url| Row::new(Text::code(url)).cell(state.clone())).collect()
     };
     let failed = rows("failedRequests", Text::state(State::Failed, "Failed"));

@@ -9,6 +9,9 @@ use crate::admin::{
     prelude::*,
 };
 
+const SCOPES_FIELD: &str = "scopes";
+const TYPE_FIELD: &str = "type";
+
 /// The maximum number of client scopes that the form offers at once.
 const MAX_OFFERED: usize = 100;
 
@@ -118,15 +121,16 @@ async fn add(cx: Context) -> Result<Reply, Error> {
         Choice::new("optional", "Optional").hint("Applies on request."),
     ];
     let chosen = |body: &Value| -> (ScopeList, Vec<ScopeId>) {
-        let list = if body["type"] == "optional" { ScopeList::Optional } else { ScopeList::Default };
-        let ids = body["scopes"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        (list, ids.map(ScopeId::from).collect())
+        let list = if body[TYPE_FIELD] == "optional" { ScopeList::Optional } else { ScopeList::Default };
+        (list, strings(&body[SCOPES_FIELD]).map(ScopeId::from).collect())
     };
     let form = Form::action("Add client scopes")
         .field(
-            Field::checkboxes("scopes", "Client scopes", choices).hint(hint.unwrap_or_default()).required(),
+            Field::checkboxes(SCOPES_FIELD, "Client scopes", choices)
+                .hint(hint.unwrap_or_default())
+                .required(),
         )
-        .field(Field::radios("type", "Type", types).default("default").required())
+        .field(Field::radios(TYPE_FIELD, "Type", types).default("default").required())
         .api_calls(|body| {
             let (list, scopes) = chosen(body);
             scopes.iter().map(|scope| api_call("PUT", client, list, scope)).collect()

@@ -6,6 +6,8 @@ use keyraft_model::EntityKind;
 use super::Tree;
 use crate::admin::prelude::*;
 
+const GROUP_FIELD: &str = "groupId";
+
 const LIST: &str = "groups/defaults";
 
 pub(super) fn routes() -> [Route; 3] {
@@ -62,9 +64,9 @@ async fn add(cx: Context) -> Result<Reply, Error> {
             !cx.realm.default_groups.contains(&group.id) && may_join(&cx.realm, &group.id, &cx.actor)
         });
         page = page.with(Filters::new(&cx).search("Name, or whole path"));
-        Field::radios("groupId", "Group", groups).hint(hint)
+        Field::radios(GROUP_FIELD, "Group", groups).hint(hint)
     } else {
-        Field::text("groupId", "Group id")
+        Field::text(GROUP_FIELD, "Group id")
             .hint("Your roles do not allow viewing groups, so give the group's id.")
     };
     let form = Form::action("Add default group")
@@ -72,12 +74,12 @@ async fn add(cx: Context) -> Result<Reply, Error> {
         .field(field.required())
         .api_calls(|body| {
             Vec::from_iter(
-                body["groupId"].as_str().map(|id| ApiCall::new("PUT", path!("default-groups/{}", id))),
+                body[GROUP_FIELD].as_str().map(|id| ApiCall::new("PUT", path!("default-groups/{}", id))),
             )
         })
         .cancel(cx.link("Cancel", LIST));
     form.serve(&cx, page, async |submission| {
-        let group = tree.find(submission.text("groupId"))?;
+        let group = tree.find(submission.text(GROUP_FIELD))?;
         cx.core.admin().set_default_group(&cx.actor, &cx.realm, &group.id, true).await?;
         Ok(cx.done(LIST, format!("New users join {}.", group.name)))
     })

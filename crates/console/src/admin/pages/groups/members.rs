@@ -13,6 +13,8 @@ use keyraft_model::{Group, User, user_attribute};
 use super::{Tree, more_hint};
 use crate::admin::prelude::*;
 
+const USERS_FIELD: &str = "users";
+
 /// The maximum number of users that a form offers or removes at once.
 const MAX_USERS: usize = 25;
 
@@ -59,14 +61,6 @@ pub(in crate::admin::pages) async fn choices(
     let choices =
         users.iter().take(MAX_USERS).filter(|user| is_wanted(user)).map(|user| choice(cx, user)).collect();
     Ok((choices, more_hint(users.len(), MAX_USERS)))
-}
-
-/// The strings of the list `key` in a form's body.
-pub(in crate::admin::pages) fn chosen<'a>(
-    body: &'a Value,
-    key: &str,
-) -> impl Iterator<Item = &'a str> + use<'a> {
-    body[key].as_array().into_iter().flatten().filter_map(Value::as_str)
 }
 
 /// The existing users in the query parameters `id`, each once.
@@ -155,11 +149,16 @@ pub(super) async fn add(cx: Context) -> Result<Reply, Error> {
     }
     offered.retain(|record| !record.groups.contains(&group.id));
     let list = tree.page_of(group) + "/members";
-    let field =
-        Field::checkboxes("users", "Users to add", offered.iter().map(|record| choice(&cx, &record.user)));
+    let field = Field::checkboxes(
+        USERS_FIELD,
+        "Users to add",
+        offered.iter().map(|record| choice(&cx, &record.user)),
+    );
     let form = Form::action("Add members")
         .field(field.hint(more_hint(users.len(), MAX_USERS)).required())
-        .api_calls(|body| chosen(body, "users").map(|user| api_call(&tree, "PUT", group, user)).collect())
+        .api_calls(|body| {
+            strings(&body[USERS_FIELD]).map(|user| api_call(&tree, "PUT", group, user)).collect()
+        })
         .cancel(cx.link("Cancel", &list));
     let among = tree
         .organization
@@ -168,7 +167,7 @@ pub(super) async fn add(cx: Context) -> Result<Reply, Error> {
         .question(group, format!("Choose {among} to add to {}.", group.name))
         .with(Filters::new(&cx).search(SEARCH));
     form.serve(&cx, page, async |submission| {
-        let ids = submission.list("users");
+        let ids: Vec<_> = strings(&submission.body[USERS_FIELD]).collect();
         for record in &offered {
             if ids.contains(&record.user.id.as_str()) {
                 cx.core.admin().join_group(&cx.actor, &cx.realm, record, group).await?;

@@ -12,6 +12,8 @@ use keyraft_model::Group;
 use super::Tree;
 use crate::admin::{pages::used_by, prelude::*};
 
+const PARENT_FIELD: &str = "parentId";
+
 /// The option that stands for the top level.
 const TOP: &str = "/";
 
@@ -71,7 +73,7 @@ pub(super) async fn relocate(cx: Context) -> Result<Reply, Error> {
     });
     let top = tree.parent_of(group).map(|_| Choice::new(TOP, "The top level"));
     let chosen = |body: &Value| -> Result<Option<&Group>, Error> {
-        let id = body["parentId"].as_str().unwrap_or_default();
+        let id = body[PARENT_FIELD].as_str().unwrap_or_default();
         if id == TOP { Ok(None) } else { tree.find(id).map(Some) }
     };
     let moved = json!({"id": group.id, "name": group.name});
@@ -79,7 +81,9 @@ pub(super) async fn relocate(cx: Context) -> Result<Reply, Error> {
         .consequence("Its subgroups, members and roles move with it.")
         .consequence("Its members lose the roles of its old ancestors, and get those of the new ones.")
         .consequence("Its path changes. Applications may have it in their rules.")
-        .field(Field::radios("parentId", "New parent", top.into_iter().chain(parents)).hint(hint).required())
+        .field(
+            Field::radios(PARENT_FIELD, "New parent", top.into_iter().chain(parents)).hint(hint).required(),
+        )
         .api_calls(|body| {
             Vec::from_iter(
                 chosen(body).ok().map(|parent| ApiCall::new("POST", tree.list_of(parent)).json(&moved)),

@@ -67,10 +67,11 @@ async fn create(cx: Context) -> Result<Reply, Error> {
     let page = with_usage(page(&cx, lede), kind.id, redirect_uri(&cx, kind.id))
         .action(cx.link("Import SAML metadata", saml::FROM_METADATA).button().only_if(is_saml));
     form.serve(&cx, page, async |submission| {
+        let input: IdentityProviderInput = submission.input()?;
         if is_saml {
-            saml::fields::check_new(&submission.body["config"])?;
+            saml::fields::check_new(&input.config.clone().unwrap_or_default().to_attributes())?;
         }
-        add(&cx, submission.text("alias"), &submission.input()?).await
+        add(&cx, &input).await
     })
     .await
 }
@@ -80,7 +81,8 @@ pub(super) fn alias_field() -> Field {
 }
 
 /// Stores a provider, and redirects to its page.
-pub(super) async fn add(cx: &Context, alias: &str, input: &IdentityProviderInput) -> Result<Reply, Error> {
+pub(super) async fn add(cx: &Context, input: &IdentityProviderInput) -> Result<Reply, Error> {
+    let alias = input.alias.as_deref().unwrap_or_default();
     cx.core.admin().create_identity_provider(&cx.actor, &cx.realm, input).await.map_err(at_field)?;
     let path = if is_addressable(alias) { path!("identity-providers/{}", alias) } else { PATH.to_owned() };
     Ok(cx.done(&path, format!("The identity provider {alias} is added.")))

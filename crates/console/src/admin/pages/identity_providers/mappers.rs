@@ -162,7 +162,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
 async fn settings(cx: Context) -> Result<Reply, Error> {
     let (idp, mapper) = mapper(&cx)?;
     let (current, known) = (json!(mapper), fields(type_of(&mapper)));
-    let other = undescribed(&current["config"], &known);
+    let other = undescribed(&json!(mapper.config), &known);
     let form = Form::edit(current).fields(known).heading("Other configuration").fields(other);
     form.serve(&cx, mapper_frame(&cx, &idp, &mapper), async |submission| {
         cx.core

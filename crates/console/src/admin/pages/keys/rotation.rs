@@ -1,10 +1,6 @@
 //! Replaces a generated key by a new one with the same settings, without invalidating any token.
 
-use keyraft_core::{
-    admin::components::{ComponentInput, masked},
-    realm::keys::RealmKey,
-    representation::input::Input as _,
-};
+use keyraft_core::{admin::components::masked, realm::keys::RealmKey};
 
 use super::{PROVIDERS, components, key_of};
 use crate::admin::prelude::*;
@@ -15,23 +11,27 @@ pub(super) fn is_possible(key: &RealmKey) -> bool {
 }
 
 /// The representation of the new provider. Its priority is the highest for the algorithm.
-fn successor(cx: &Context, key: &RealmKey, form: &Value) -> Value {
+fn successor(cx: &Context, key: &RealmKey, form: &Rotation) -> Value {
     let others = cx.realm.keys.iter().filter(|other| other.algorithm == key.algorithm);
     let priority = others.map(|other| other.priority).max().unwrap_or(0).saturating_add(1);
     let mut config = masked(&key.component).config;
     config.retain(|_, values| !values.iter().any(|value| value == keyraft_model::secrets::MASKED));
     config.insert("priority".to_owned(), vec![priority.to_string()]);
-    config.insert("active".to_owned(), vec![is_immediate(form).to_string()]);
+    config.insert("active".to_owned(), vec![form.is_immediate().to_string()]);
     let (id, kind) = (&key.component.provider_id, &key.component.provider_type);
-    json!({"name": form["name"], "providerId": id, "providerType": kind, "config": config})
+    json!({"name": form.name, "providerId": id, "providerType": kind, "config": config})
 }
 
-fn is_immediate(form: &Value) -> bool {
-    form["start"] == "now"
+#[derive(Deserialize)]
+struct Rotation {
+    name: String,
+    start: String,
 }
 
-fn input(body: &Value) -> Result<ComponentInput, Error> {
-    ComponentInput::from_object(body.as_object().cloned().unwrap_or_default())
+impl Rotation {
+    fn is_immediate(&self) -> bool {
+        self.start == "now"
+    }
 }
 
 pub(super) async fn rotate(cx: Context) -> Result<Reply, Error> {
@@ -56,22 +56,23 @@ pub(super) async fn rotate(cx: Context) -> Result<Reply, Error> {
         .field(Field::text("name", "Name of the new provider").required())
         .field(Field::radios("start", "Use the new key", starts).required())
         .cancel(cx.link("Cancel", PROVIDERS.list))
-        .api_calls(|form| {
-            let create = ApiCall::new("POST", "components").json(&successor(&cx, key, form));
+        .api_calls_for(|form: Rotation| {
+            let create = ApiCall::new("POST", "components").json(&successor(&cx, key, &form));
             let update = ApiCall::new("PUT", path!("components/{}", old.id)).json(&passive);
-            std::iter::once(create).chain(is_immediate(form).then_some(update)).collect()
+            std::iter::once(create).chain(form.is_immediate().then_some(update)).collect()
         });
     let page =
         PROVIDERS.page(&cx, name, format!("Replace the {} key without signing anyone out.", key.algorithm));
     form.serve(&cx, page, async |submission| {
-        let new = input(&successor(&cx, key, &submission.body))?;
+        let form: Rotation = submission.input()?;
+        let new = parse_body(&successor(&cx, key, &form))?;
         let new = cx.core.admin().create_component(&cx.actor, &cx.realm, &new).await?;
-        if !is_immediate(&submission.body) {
+        if !form.is_immediate() {
             return Ok(
                 cx.done(&PROVIDERS.path(&new), "The new key is passive. Turn on Active to start using it.")
             );
         }
-        cx.core.admin().update_component(&cx.actor, &cx.realm, &old.id, &input(&passive)?).await?;
+        cx.core.admin().update_component(&cx.actor, &cx.realm, &old.id, &parse_body(&passive)?).await?;
         Ok(cx.done(PROVIDERS.list, format!("{} is active, and {name} is passive.", components::name(&new))))
     })
     .await

@@ -6,6 +6,8 @@ use keyraft_model::{EntityKind, IdentityProvider, Organization, text};
 use super::{find, frame, page_of, question};
 use crate::admin::{pages::groups::more_hint, prelude::*};
 
+const ALIAS_FIELD: &str = "alias";
+
 /// The maximum number of identity providers that the form offers at once.
 const MAX_OFFERED: usize = 100;
 
@@ -71,17 +73,19 @@ async fn link(cx: Context) -> Result<Reply, Error> {
     let choices: Vec<_> = free.iter().take(MAX_OFFERED).map(|provider| provider.alias.clone()).collect();
     let form = Form::action("Link identity provider")
         .field(
-            Field::radios("alias", "Identity provider", choices)
+            Field::radios(ALIAS_FIELD, "Identity provider", choices)
                 .hint(more_hint(free.len(), MAX_OFFERED))
                 .required(),
         )
-        .api_calls(|body| Vec::from_iter(body["alias"].as_str().map(|alias| link_call(organization, alias))))
+        .api_calls(|body| {
+            Vec::from_iter(body[ALIAS_FIELD].as_str().map(|alias| link_call(organization, alias)))
+        })
         .cancel(cx.link("Cancel", &list_of(organization)));
     let page =
         question(&cx, organization, "Choose an identity provider that belongs to no organization yet.")
             .with(Filters::new(&cx).search("Alias"));
     form.serve(&cx, page, async |submission| {
-        let alias = submission.text("alias");
+        let alias = submission.text(ALIAS_FIELD);
         cx.core
             .admin()
             .link_organization_identity_provider(&cx.actor, &cx.realm, &organization.id, alias)

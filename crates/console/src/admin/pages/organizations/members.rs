@@ -5,9 +5,11 @@ use keyraft_model::{EntityKind, Organization, User};
 
 use super::{find, frame, page_of, question};
 use crate::admin::{
-    pages::groups::members::{HIDDEN, SEARCH, choices, chosen, email, full_name, selected},
+    pages::groups::members::{HIDDEN, SEARCH, choices, email, full_name, selected},
     prelude::*,
 };
+
+const USERS_FIELD: &str = "users";
 
 pub(super) fn routes() -> [Route; 4] {
     [
@@ -135,15 +137,15 @@ async fn add(cx: Context) -> Result<Reply, Error> {
     let (users, hint) = choices(&cx, |user| user.membership(&organization.id).is_none()).await?;
     let form = Form::action("Add members")
         .consequence("They join at once as unmanaged members, without an email.")
-        .field(Field::checkboxes("users", "Users to add", users).hint(hint).required())
+        .field(Field::checkboxes(USERS_FIELD, "Users to add", users).hint(hint).required())
         .api_calls(|body| {
-            chosen(body, "users").map(|user| add_call(organization.id.as_str(), user)).collect()
+            strings(&body[USERS_FIELD]).map(|user| add_call(organization.id.as_str(), user)).collect()
         })
         .cancel(cx.link("Cancel", &list_of(organization)));
     let page = question(&cx, organization, format!("Choose users to add to {}.", organization.name))
         .with(Filters::new(&cx).search(SEARCH));
     form.serve(&cx, page, async |submission| {
-        let ids = submission.list("users");
+        let ids: Vec<_> = strings(&submission.body[USERS_FIELD]).collect();
         for &id in &ids {
             cx.core.admin().join_organization(&cx.actor, &cx.realm, organization, &id.into()).await?;
         }

@@ -7,12 +7,11 @@ use super::{
     page_of, search,
 };
 use crate::admin::{
-    pages::{
-        groups::{members::chosen, more_hint},
-        users,
-    },
+    pages::{groups::more_hint, users},
     prelude::*,
 };
+
+const ORGANIZATIONS_FIELD: &str = "organizations";
 
 /// The maximum number of organizations that the form offers at once.
 const MAX_OFFERED: usize = 100;
@@ -72,14 +71,16 @@ async fn add(cx: Context) -> Result<Reply, Error> {
         .collect();
     let form = Form::action("Add to organizations")
         .consequence("The user joins at once as an unmanaged member, without an email.")
-        .field(Field::checkboxes("organizations", "Organizations", choices).hint(hint).required())
-        .api_calls(|body| chosen(body, "organizations").map(|id| add_call(id, user.id.as_str())).collect())
+        .field(Field::checkboxes(ORGANIZATIONS_FIELD, "Organizations", choices).hint(hint).required())
+        .api_calls(|body| {
+            strings(&body[ORGANIZATIONS_FIELD]).map(|id| add_call(id, user.id.as_str())).collect()
+        })
         .cancel(cx.link("Cancel", &list));
     let page = Page::new(&user.username, format!("Choose the organizations that {} joins.", user.username))
         .crumb(cx.link("Users", "users"))
         .with(Filters::new(&cx).search("Name, alias or domain"));
     form.serve(&cx, page, async |submission| {
-        let ids = submission.list("organizations");
+        let ids: Vec<_> = strings(&submission.body[ORGANIZATIONS_FIELD]).collect();
         for organization in &offered {
             if ids.contains(&organization.id.as_str()) {
                 cx.core.admin().join_organization(&cx.actor, &cx.realm, organization, &user.id).await?;

@@ -7,7 +7,9 @@ use keyraft_core::{
 use keyraft_model::Organization;
 
 use super::{find, frame, page_of, question};
-use crate::admin::{pages::groups::members::chosen, prelude::*};
+use crate::admin::prelude::*;
+
+const DOMAINS: &str = "domains";
 
 /// The form's list of the verified domains. The representation has a flag on each domain instead.
 const VERIFIED: &str = "verified";
@@ -39,7 +41,7 @@ fn with_fields<'a>(form: Form<'a>, stored: Option<&Organization>) -> Form<'a> {
         Field::text("redirectUrl", "Redirect URL")
             .hint("New members go there after they accept an invitation. If empty, they go to their account.")
             .when_empty(Value::Null),
-        Field::lines("domains", "Email domains").hint(
+        Field::lines(DOMAINS, "Email domains").hint(
             "Write one on each line, such as example.com or *.example.com. Sign-in finds the \
              organization by the domain of a user's email address.",
         ),
@@ -51,13 +53,10 @@ fn with_fields<'a>(form: Form<'a>, stored: Option<&Organization>) -> Form<'a> {
 
 /// Turns the form's two lists of domain names into the representation's list of domains.
 fn with_domain_objects(mut body: Value) -> Value {
-    let is_verified = |name: &str| chosen(&body, VERIFIED).any(|verified| verified == name.to_lowercase());
-    let domains: Value =
-        chosen(&body, "domains").map(|name| json!({"name": name, "verified": is_verified(name)})).collect();
-    if let Some(fields) = body.as_object_mut() {
-        fields.shift_remove(VERIFIED);
-        fields.insert("domains".to_owned(), domains);
-    }
+    let verified = take(&mut body, VERIFIED).unwrap_or_default();
+    let is_verified = |name: &str| strings(&verified).any(|own| own == name.to_lowercase());
+    let domain = |name: &str| json!({"name": name, "verified": is_verified(name)});
+    body[DOMAINS] = strings(&body[DOMAINS]).map(domain).collect();
     body
 }
 
@@ -81,7 +80,7 @@ pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
 pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     let organization = find(&cx)?;
     let (mut current, domains) = (representation(organization, false), &organization.domains);
-    current["domains"] = domains.iter().map(|domain| domain.name.as_str()).collect();
+    current[DOMAINS] = domains.iter().map(|domain| domain.name.as_str()).collect();
     current[VERIFIED] =
         domains.iter().filter(|domain| domain.verified).map(|domain| domain.name.as_str()).collect();
     let form = with_fields(Form::edit(current), Some(organization));

@@ -46,7 +46,7 @@ pub(super) async fn rename(cx: Context) -> Result<Reply, Error> {
         if name == old {
             return Err(invalid("realm", "Write a name other than the current one."));
         }
-        let patch = RealmPatch(submission.body.as_object().cloned().unwrap_or_default());
+        let patch = RealmPatch(submission.input()?);
         cx.core.admin().patch_realm(&cx.actor, &cx.realm, &patch).await.map_err(at_name)?;
         let message = format!("The realm {old} is now named {name}.");
         if !is_home(&cx) {

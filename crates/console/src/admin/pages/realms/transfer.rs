@@ -13,6 +13,9 @@ use keyraft_model::Conflict;
 use super::{read_upload, report};
 use crate::admin::prelude::*;
 
+const CLIENTS_FIELD: &str = "exportClients";
+const ROLES_FIELD: &str = "exportGroupsAndRoles";
+
 /// Moves an error about the contents of a file to its field, with the place that it concerns.
 fn at_file(error: Error) -> Error {
     match error {
@@ -89,21 +92,22 @@ pub(super) async fn export(cx: Context) -> Result<Reply, Error> {
                 + Text::code("keyraft export")
                 + " on the server.",
         ));
-    let clients = Field::toggle("exportClients", "Include clients").hint("With their service accounts.");
+    let clients = Field::toggle(CLIENTS_FIELD, "Include clients").hint("With their service accounts.");
+    let parts = |body: &Value| PartialExport {
+        clients: body[CLIENTS_FIELD] == true,
+        roles_and_groups: body[ROLES_FIELD] == true,
+    };
     let form = Form::query("Download")
-        .field(Field::toggle("exportGroupsAndRoles", "Include groups and roles").default("true"))
+        .field(Field::toggle(ROLES_FIELD, "Include groups and roles").default("true"))
         .fields(cx.has(Permission::ViewClients).then(|| clients.default("true")))
         .api_calls(|body| {
-            let (clients, roles) = (body["exportClients"] == true, body["exportGroupsAndRoles"] == true);
+            let PartialExport { clients, roles_and_groups: roles } = parts(body);
             let path = path!("partial-export?exportClients={}&exportGroupsAndRoles={}", clients, roles);
             vec![ApiCall::new("POST", path)]
         })
         .cancel(cx.link("Back to the settings", "settings"));
     form.serve(&cx, page, async |submission| {
-        let parts = PartialExport {
-            clients: submission.is_on("exportClients"),
-            roles_and_groups: submission.is_on("exportGroupsAndRoles"),
-        };
+        let parts = parts(&submission.body);
         let exported = Value::from(cx.core.transfer().export_partially(&cx.actor, &cx.realm, parts).await?);
         let name = format!("{}-realm.json", cx.realm.name);
         Ok(Reply::download(&name, "application/json", format!("{exported:#}\n")))

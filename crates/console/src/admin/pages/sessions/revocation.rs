@@ -94,9 +94,7 @@ async fn push(cx: Context) -> Result<Reply, Error> {
 
 /// Describes a `GlobalRequestResult`.
 pub(super) fn describe(result: &Value) -> String {
-    let urls = |name: &str| -> Vec<&str> {
-        result[name].as_array().into_iter().flatten().filter_map(Value::as_str).collect()
-    };
+    let urls = |name: &str| -> Vec<&str> { strings(&result[name]).collect() };
     let (reached, failed) = (urls("successRequests"), urls("failedRequests"));
     let notified = count(reached.len(), "admin URL was", "admin URLs were") + " notified.";
     match (reached.len(), failed.len()) {

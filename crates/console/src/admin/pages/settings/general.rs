@@ -2,6 +2,7 @@
 
 use http::Uri;
 use keyraft_core::{
+    admin::realms::RealmInput,
     features::AdminPermissions,
     realm::{
         admin_roles::MASTER,
@@ -15,6 +16,7 @@ use keyraft_model::{
 
 use super::{Groups, attribute, form, frame, patch, stored};
 use crate::admin::{
+    form::patch_attributes,
     layout,
     pages::{roles::role_path, saml},
     prelude::*,
@@ -98,22 +100,6 @@ fn other_attributes(realm: &Realm) -> JsonObject {
     others.map(|(name, value)| (name.clone(), value.as_str().into())).collect()
 }
 
-/// Replaces the field [`OTHER_ATTRIBUTES`] of a patch by the changes of single attributes.
-fn patch_attributes(patch: &mut Value, before: &JsonObject) -> Result<(), Error> {
-    let typed = patch.as_object_mut().and_then(|patch| patch.shift_remove(OTHER_ATTRIBUTES));
-    let Some(Value::Object(after)) = typed else { return Ok(()) };
-    for name in before.keys().filter(|name| !after.contains_key(*name)) {
-        patch["attributes"][name] = Value::Null;
-    }
-    for (name, value) in after.into_iter().filter(|(name, value)| before.get(name) != Some(value)) {
-        if has_field(&name) {
-            return Err(invalid(OTHER_ATTRIBUTES, format!("{name} has a field of its own. Set it there.")));
-        }
-        patch["attributes"][name] = value;
-    }
-    Ok(())
-}
-
 /// Whether a text is an absolute HTTP URL without credentials, query or fragment.
 fn is_base_url(text: &str) -> bool {
     let is_http = |uri: Uri| {
@@ -128,24 +114,25 @@ fn is_level_map(text: &str) -> bool {
     serde_json::from_str::<JsonObject>(text).is_ok_and(|map| map.values().all(is_level))
 }
 
-fn check(cx: &Context, patch: &Value) -> Result<(), Error> {
-    if patch["attributes"][FRONTEND_URL].as_str().is_some_and(|url| !is_base_url(url)) {
+fn check(cx: &Context, patch: &RealmInput) -> Result<(), Error> {
+    let changed = |name: &str| patch.attributes.as_ref()?.0.get(name)?.as_deref();
+    if changed(FRONTEND_URL).is_some_and(|url| !is_base_url(url)) {
         return Err(invalid(FRONTEND_URL, "Write a URL such as https://id.example.com, without a query."));
     }
-    if patch["attributes"][ACR_LOA_MAP].as_str().is_some_and(|map| !is_level_map(map)) {
+    if changed(ACR_LOA_MAP).is_some_and(|map| !is_level_map(map)) {
         return Err(invalid(ACR_LOA_MAP, "Write a JSON object with a whole number for each ACR value."));
     }
     let is_uri_map = |text: &str| {
         serde_json::from_str::<JsonObject>(text).is_ok_and(|map| map.values().all(Value::is_string))
     };
-    if patch["attributes"][ACR_URI_MAP].as_str().is_some_and(|map| !is_uri_map(map)) {
+    if changed(ACR_URI_MAP).is_some_and(|map| !is_uri_map(map)) {
         return Err(invalid(ACR_URI_MAP, "Write a JSON object with a URI for each ACR value."));
     }
     let refuses_this_request = |required: &str| {
         !cx.origin.is_secure_enough(&Realm { ssl_required: required.to_owned(), ..Realm::default() })
     };
     if cx.realm.id == cx.principal().realm.id
-        && patch["sslRequired"].as_str().is_some_and(refuses_this_request)
+        && patch.ssl_required.as_deref().is_some_and(refuses_this_request)
     {
         return Err(invalid("sslRequired", "This would lock you out. Open the console over HTTPS first."));
     }
@@ -209,12 +196,14 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     let mut current = stored(&cx);
     current[OTHER_ATTRIBUTES] = others.clone().into();
     let form = form(current, offered_fields(&cx), |patch| {
-        check(&cx, patch)?;
-        patch_attributes(patch, &others)
+        check(&cx, &parse_body(patch)?)?;
+        patch_attributes(patch, OTHER_ATTRIBUTES, &others, |name| {
+            has_field(name).then(|| format!("{name} has a field of its own. Set it there."))
+        })
     });
     let reply = form.serve(&cx, frame(&cx, lede), async |submission| {
         patch(&cx, &submission).await?;
-        if submission.body["enabled"] == false && realm.id == cx.principal().realm.id {
+        if submission.input::<RealmInput>()?.enabled == Some(false) && realm.id == cx.principal().realm.id {
             let page =
                 Page::new("Realm disabled", format!("{} is disabled, so you are signed out.", realm.name))
                     .detail("An administrator in master can enable it again.");

@@ -1,5 +1,6 @@
 //! The languages of the realm's pages and emails.
 
+use keyraft_core::admin::realms::RealmInput;
 use keyraft_web::messages::{LOCALES, RealmLocales, autonym};
 
 use super::{Groups, form, frame, serve, stored, texts};
@@ -32,17 +33,15 @@ pub(super) fn check_tag(field: &str, tag: &str) -> Result<(), Error> {
 }
 
 fn check(cx: &Context, patch: &Value) -> Result<(), Error> {
+    let RealmInput { supported_locales, default_locale, .. } = parse_body(patch)?;
     let before = cx.realm.supported_locales.as_deref().unwrap_or_default();
-    let supported: Vec<&str> = match patch["supportedLocales"].as_array() {
-        Some(tags) => tags.iter().filter_map(Value::as_str).collect(),
-        None => before.iter().map(String::as_str).collect(),
-    };
-    for tag in supported.iter().filter(|tag| before.iter().all(|old| old != *tag)) {
+    let supported = supported_locales.as_deref().unwrap_or(before);
+    for tag in supported.iter().filter(|tag| !before.contains(tag)) {
         check_tag("supportedLocales", tag)?;
     }
-    let default = patch["defaultLocale"].as_str().or(cx.realm.default_locale.as_deref()).unwrap_or_default();
-    let is_changed = patch.get("defaultLocale").or(patch.get("supportedLocales")).is_some();
-    if is_changed && !default.is_empty() && !supported.contains(&default) {
+    let default = default_locale.as_ref().or(cx.realm.default_locale.as_ref());
+    let is_changed = default_locale.is_some() || supported_locales.is_some();
+    if is_changed && default.is_some_and(|tag| !tag.is_empty() && !supported.contains(tag)) {
         return Err(invalid("defaultLocale", "Write one of the supported locales, or leave it empty."));
     }
     Ok(())

@@ -7,6 +7,10 @@ use keyraft_web::messages::{Bundle, RealmLocales};
 use super::{frame, localization::check_tag};
 use crate::admin::{pages::realms::read_upload, prelude::*};
 
+const LOCALE_FIELD: &str = "locale";
+const KEY_FIELD: &str = "key";
+const TEXT_FIELD: &str = "text";
+
 /// The path of the list.
 pub(super) const LIST: &str = "settings/localization/texts";
 
@@ -103,33 +107,34 @@ fn excerpt(text: &str) -> String {
 
 fn locale_field(cx: &Context) -> Field {
     let locale = cx.query.filled("locale").unwrap_or(RealmLocales::of(&cx.realm.settings).default);
-    Field::text("locale", "Locale")
+    Field::text(LOCALE_FIELD, "Locale")
         .hint("One of the supported locales. While internationalization is off, only en is used.")
         .default(locale)
         .required()
 }
 
 fn text_field() -> Field {
-    Field::paragraph("text", "Text").hint("{0}, {1} and so on stand for the values that the page fills in.")
+    Field::paragraph(TEXT_FIELD, "Text")
+        .hint("{0}, {1} and so on stand for the values that the page fills in.")
 }
 
 async fn create(cx: Context) -> Result<Reply, Error> {
-    let key = Field::text("key", "Key")
+    let key = Field::text(KEY_FIELD, "Key")
         .hint("Keycloak's message key, such as doLogIn, or one that a label names as ${key}.");
     let form = Form::action("Add text")
         .fields([locale_field(&cx), key.required(), text_field().required()])
         .api_calls(|body| {
-            let call = body["locale"].as_str().zip(body["key"].as_str());
-            Vec::from_iter(call.map(|(locale, key)| put_call(locale, key, &body["text"])))
+            let call = body[LOCALE_FIELD].as_str().zip(body[KEY_FIELD].as_str());
+            Vec::from_iter(call.map(|(locale, key)| put_call(locale, key, &body[TEXT_FIELD])))
         })
         .cancel(cx.link("Cancel", LIST));
     form.serve(&cx, page(&cx, "Add text", "Replace a built-in text, or translate one."), async |submission| {
-        let (locale, key) = (submission.text("locale"), submission.text("key"));
-        check_tag("locale", locale)?;
+        let (locale, key) = (submission.text(LOCALE_FIELD), submission.text(KEY_FIELD));
+        check_tag(LOCALE_FIELD, locale)?;
         if cx.realm.localization_texts(locale).is_some_and(|texts| texts.contains_key(key)) {
             return Err(Error::Conflict { what: Conflict::Key, name: key.to_owned() });
         }
-        put(&cx, locale, key, submission.text("text")).await?;
+        put(&cx, locale, key, submission.text(TEXT_FIELD)).await?;
         Ok(cx.done(&list_path(locale), format!("The text {key} is added.")))
     })
     .await
@@ -140,15 +145,15 @@ async fn import(cx: Context) -> Result<Reply, Error> {
     let form = Form::action("Import texts")
         .fields([locale_field(&cx), file.required()])
         .api_calls(|body| {
-            let path = path!("localization/{}", body["locale"].as_str().unwrap_or("en"));
+            let path = path!("localization/{}", body[LOCALE_FIELD].as_str().unwrap_or("en"));
             vec![ApiCall::new("POST", path).body("application/json", "@texts.json")]
         })
         .cancel(cx.link("Cancel", LIST));
     let page =
         page(&cx, "Import texts", "The file's texts replace those with the same keys. The others stay.");
     form.serve(&cx, page, async |submission| {
-        let locale = submission.text("locale");
-        check_tag("locale", locale)?;
+        let locale = submission.text(LOCALE_FIELD);
+        check_tag(LOCALE_FIELD, locale)?;
         let texts = read_upload(&submission, |bytes| json::object(bytes, "{t}"))?;
         let input = AttributesInput(
             texts.into_iter().map(|(key, text)| (key, text.as_str().map(str::to_owned))).collect(),
@@ -181,11 +186,11 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
     let page = page(&cx, key, lede)
         .action(cx.link("Delete…", &(text_path(locale, key) + "/delete")).button().dialog())
         .with(Facts::new().with("Built-in text", built_in));
-    let form = Form::edit(json!({"text": text}))
+    let form = Form::edit(json!({TEXT_FIELD: text}))
         .field(text_field())
-        .api_calls(|body| vec![put_call(locale, key, &body["text"])]);
+        .api_calls(|body| vec![put_call(locale, key, &body[TEXT_FIELD])]);
     form.serve(&cx, page, async |submission| {
-        put(&cx, locale, key, submission.text("text")).await?;
+        put(&cx, locale, key, submission.text(TEXT_FIELD)).await?;
         Ok(cx.saved())
     })
     .await

@@ -55,7 +55,6 @@ pub(super) fn new(
 ///
 /// It sends an untouched secret as its mask, so that `core` refuses to keep the secret for another server.
 pub(super) fn edit(component: &Component, kind: Option<&AdaptedProvider>) -> Form<'static> {
-    let current = json!(components::masked(component));
-    let config = current["config"].clone();
-    with_fields(Form::edit(current), &component.provider_type, kind, &config)
+    let masked = components::masked(component);
+    with_fields(Form::edit(json!(masked)), &component.provider_type, kind, &json!(masked.config))
 }

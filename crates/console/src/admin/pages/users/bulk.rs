@@ -8,7 +8,7 @@ use keyraft_core::{UserRecord, admin::users::UserPatch};
 use keyraft_model::{User, UserId};
 
 use super::{
-    groups, is_caller,
+    ACTIONS_FIELD, groups, is_caller,
     lockout::{self, Lockout},
     required_actions, state, user_path,
 };
@@ -78,8 +78,8 @@ impl Action {
         if self != Self::Require {
             return json!({"enabled": self == Self::Enable});
         }
-        let added = body["requiredActions"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        let added = added.filter(|action| user.required_actions.iter().all(|own| own != action));
+        let added = strings(&body[ACTIONS_FIELD])
+            .filter(|action| user.required_actions.iter().all(|own| own != action));
         let actions: Vec<_> = user.required_actions.iter().map(String::as_str).chain(added).collect();
         json!({"requiredActions": actions})
     }

@@ -10,6 +10,8 @@ use keyraft_model::{
 use super::{emails, frame, lockout, question, user_path};
 use crate::admin::prelude::*;
 
+const LABEL_FIELD: &str = "userLabel";
+
 pub(super) fn routes() -> Vec<Route> {
     use Permission::{ManageUsers, ResetPassword, ViewUsers};
     let (base, one) = ("users/{user-id}/credentials", "users/{user-id}/credentials/{credentialId}");
@@ -70,7 +72,8 @@ fn name(credential: &Credential) -> String {
 
 /// The algorithm of a credential, or the reason why it is not used.
 fn details(credential: &Credential) -> Text {
-    if ![PASSWORD, OTP].contains(&credential.kind.as_str()) {
+    let known = [PASSWORD, OTP, WEBAUTHN, WEBAUTHN_PASSWORDLESS, RECOVERY_CODES, TRUSTED_DEVICE];
+    if !known.contains(&credential.kind.as_str()) {
         return Text::state(State::Care, "Keyraft cannot verify this type");
     }
     let data: Value = serde_json::from_str(&credential.credential_data).unwrap_or_default();
@@ -125,6 +128,12 @@ async fn list(cx: Context) -> Result<Page, Error> {
         .with_all((is_person && cx.may_here(Permission::ManageUsers)).then(|| emails::section(&cx, user))))
 }
 
+#[derive(Deserialize)]
+struct PasswordForm {
+    password: Option<String>,
+    temporary: bool,
+}
+
 async fn set_password(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let user = &record.user;
@@ -133,13 +142,14 @@ async fn set_password(cx: Context) -> Result<Reply, Error> {
         .consequence("It replaces the current password. The user's sessions stay active.")
         .field(Field::text("password", "Password").secret().required())
         .field(temporary())
-        .api_calls(|body| {
-            let body = json!({"type": PASSWORD, "value": body["password"], "temporary": body["temporary"]});
+        .api_calls_for(|PasswordForm { password, temporary }| {
+            let body = json!({"type": PASSWORD, "value": password, "temporary": temporary});
             vec![ApiCall::new("PUT", format!("{}/reset-password", user_path(user))).json(&body)]
         })
         .cancel(cx.link("Cancel", &list_path(user)));
     form.serve(&cx, page, async |submission| {
-        let (password, temporary) = (Secret::new(submission.text("password")), submission.is_on("temporary"));
+        let PasswordForm { password, temporary } = submission.input()?;
+        let password = Secret::new(password.unwrap_or_default());
         cx.core
             .admin()
             .reset_password(&cx.actor, &cx.realm, &record, NewPassword { password, temporary })
@@ -162,17 +172,17 @@ async fn label(cx: Context) -> Result<Reply, Error> {
     let (user, credential) = (&record.user, &held[index]);
     let page = question(&cx, user, "Label", format!("Label this credential: {}.", name(credential)));
     let form = Form::action("Save label")
-        .initial(json!({"userLabel": credential.user_label}))
-        .field(Field::text("userLabel", "Label").hint("The user sees it too.").required())
+        .initial(json!({LABEL_FIELD: credential.user_label}))
+        .field(Field::text(LABEL_FIELD, "Label").hint("The user sees it too.").required())
         .api_calls(|body| {
             // `curl` would read a body that starts with `@` from a file.
-            let label = body["userLabel"].as_str().filter(|label| !label.starts_with('@')).unwrap_or("LABEL");
+            let label = body[LABEL_FIELD].as_str().filter(|label| !label.starts_with('@')).unwrap_or("LABEL");
             let path = format!("{}/userLabel", credential_path(user, credential));
             vec![ApiCall::new("PUT", path).body("text/plain", label)]
         })
         .cancel(cx.link("Cancel", &list_path(user)));
     form.serve(&cx, page, async |submission| {
-        let label = submission.text("userLabel");
+        let label = submission.text(LABEL_FIELD);
         cx.core.admin().label_credential(&cx.actor, &cx.realm, &user.id, &credential.id, label).await?;
         Ok(cx.done(&list_path(user), "The label is saved."))
     })

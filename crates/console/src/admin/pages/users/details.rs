@@ -54,8 +54,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
 
 /// Moves the fields of the initial password into `credentials`.
 fn move_password(mut body: Value) -> Value {
-    let mut take = |name: &str| body.as_object_mut()?.shift_remove(name);
-    if let (temporary, Some(password)) = (take("temporary"), take("password")) {
+    if let (temporary, Some(password)) = (take(&mut body, "temporary"), take(&mut body, "password")) {
         body["credentials"] =
             json!([{"type": credential_type::PASSWORD, "value": password, "temporary": temporary}]);
     }
@@ -83,7 +82,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
         .fields(account_fields(&cx))
         .map_body(|body| profile::move_unmanaged(user_profile, Some(user), body));
     form.serve(&cx, page, async |submission| {
-        let patch = UserPatch(submission.body.as_object().cloned().unwrap_or_default());
+        let patch = UserPatch(submission.input()?);
         cx.core.admin().patch_user(&cx.actor, &cx.realm, &record, &patch).await?;
         Ok(cx.saved())
     })

@@ -64,24 +64,24 @@ pub(super) fn section(cx: &Context, user: &User) -> Section {
     }))
 }
 
-fn options(body: &Value) -> LinkOptions {
-    let text = |name: &str| body[name].as_str().map(str::to_owned);
-    LinkOptions {
-        client_id: text("client_id"),
-        redirect_uri: text("redirect_uri"),
-        lifespan: body["lifespan"].as_i64(),
-    }
+#[derive(Deserialize)]
+struct EmailForm {
+    client_id: Option<String>,
+    redirect_uri: Option<String>,
+    lifespan: Option<i64>,
+    #[serde(default, rename = "requiredActions")]
+    actions: Vec<String>,
 }
 
-fn api_call(email: Email, user: &User, body: &Value) -> ApiCall {
-    let LinkOptions { client_id, redirect_uri, lifespan } = options(body);
+fn api_call(email: Email, user: &User, form: EmailForm) -> ApiCall {
+    let EmailForm { client_id, redirect_uri, lifespan, actions } = form;
     let lifespan = lifespan.map(|seconds| seconds.to_string());
     let parameters = [("lifespan", lifespan), ("client_id", client_id), ("redirect_uri", redirect_uri)];
     let query: Vec<_> =
         parameters.into_iter().filter_map(|(name, value)| Some(path!("{}={}", name, value?))).collect();
     let call = ApiCall::new("PUT", format!("{}?{}", email.path(user), query.join("&")).trim_end_matches('?'));
     match email {
-        Email::ExecuteActions => call.json(body.get("requiredActions").unwrap_or(&json!([]))),
+        Email::ExecuteActions => call.json(&actions.into()),
         Email::ResetPassword | Email::Verify => call,
     }
 }
@@ -99,19 +99,18 @@ async fn send(cx: Context, email: Email) -> Result<Reply, Error> {
             Field::text("redirect_uri", "Redirect URI")
                 .hint("Optional. It must be registered for that client."),
         ])
-        .api_calls(|body| vec![api_call(email, user, body)])
+        .api_calls_for(|form| vec![api_call(email, user, form)])
         .cancel(cx.link("Cancel", &credentials::list_path(user)));
     form.serve(&cx, page, async |submission| {
-        let options = options(&submission.body);
+        let EmailForm { client_id, redirect_uri, lifespan, actions } = submission.input()?;
+        let options = LinkOptions { client_id, redirect_uri, lifespan };
         if options.lifespan.is_some_and(|seconds| seconds <= 0) {
             return Err(invalid("lifespan", "Write at least 1 second."));
         }
         let action = match email {
             Email::ResetPassword => LinkAction::ResetPassword,
             Email::Verify => LinkAction::VerifyEmail,
-            Email::ExecuteActions => LinkAction::Execute(
-                submission.list("requiredActions").into_iter().map(str::to_owned).collect(),
-            ),
+            Email::ExecuteActions => LinkAction::Execute(actions),
         };
         let request = EmailRequest { realm: &cx.realm, origin: &cx.origin, headers: &cx.headers };
         let sent = cx

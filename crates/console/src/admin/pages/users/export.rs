@@ -13,6 +13,8 @@ use keyraft_web::time::rfc3339;
 use super::list::{View, with_filters};
 use crate::admin::{csv, prelude::*, ui::number};
 
+const SKIP_FIELD: &str = "first";
+
 /// The maximum number of users in one file.
 const MAX_USERS: i64 = 10_000;
 
@@ -34,8 +36,8 @@ async fn export(cx: Context) -> Result<Reply, Error> {
     let lede =
         if view.is_filtered() { "Export the users that match your filters." } else { "Export all users." };
     let page = Page::new("Export CSV", lede).crumb(cx.link("Users", "users"));
-    let skip = Field::integer("first", "Users to skip").default("0");
-    let first = |body: &Value| body["first"].as_i64().unwrap_or(0);
+    let skip = Field::integer(SKIP_FIELD, "Users to skip").default("0");
+    let first = |body: &Value| body[SKIP_FIELD].as_i64().unwrap_or(0);
     let form = Form::query("Download CSV")
         .consequence(format!("The columns are {}.", header(&cx).join(", ")))
         .consequence(format!(

@@ -6,6 +6,8 @@ use keyraft_model::{EntityKind, FederatedIdentity, User};
 use super::{frame, question};
 use crate::admin::prelude::*;
 
+const PROVIDER_FIELD: &str = "identityProvider";
+
 /// The maximum length of an id or username at an identity provider, in characters.
 const MAX_LENGTH: usize = 255;
 
@@ -51,7 +53,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
 
 /// The field for the alias. Only an administrator who may view identity providers gets their list.
 fn provider_field(cx: &Context) -> Field {
-    let (key, label) = ("identityProvider", "Identity provider");
+    let (key, label) = (PROVIDER_FIELD, "Identity provider");
     if cx.has(Permission::ViewIdentityProviders) {
         Field::select(
             key,
@@ -78,13 +80,13 @@ async fn link(cx: Context) -> Result<Reply, Error> {
         .api_calls(|body| {
             let call =
                 |alias: &str| ApiCall::new("POST", path!("users/{}/federated-identity/{}", user.id, alias));
-            Vec::from_iter(body["identityProvider"].as_str().map(|alias| call(alias).json(body)))
+            Vec::from_iter(body[PROVIDER_FIELD].as_str().map(|alias| call(alias).json(body)))
         })
         .cancel(cx.link("Cancel", &list_path(user)));
     form.serve(&cx, question(&cx, user, "Link account", lede), async |submission| {
-        let alias = submission.text("identityProvider");
+        let alias = submission.text(PROVIDER_FIELD);
         if identity_providers::find(&cx.realm.settings, alias).is_none() {
-            return Err(invalid("identityProvider", "The realm has no identity provider with this alias."));
+            return Err(invalid(PROVIDER_FIELD, "The realm has no identity provider with this alias."));
         }
         for key in ["userId", "userName"] {
             if submission.text(key).chars().count() > MAX_LENGTH {

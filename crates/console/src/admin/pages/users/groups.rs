@@ -9,6 +9,8 @@ use keyraft_model::{EntityKind, Group, GroupId, User, text};
 use super::{frame, question};
 use crate::admin::prelude::*;
 
+const GROUPS_FIELD: &str = "groups";
+
 /// The maximum number of groups that a form offers at once.
 const MAX_OFFERED: usize = 100;
 
@@ -73,7 +75,7 @@ pub(super) fn initial(cx: &Context) -> Option<Field> {
 pub(super) fn chooser(cx: &Context, except: &[GroupId]) -> Field {
     let (groups, has_more) = offered(cx, except);
     let choices = groups.into_iter().map(|(path, id)| Choice::new(id.as_str(), path));
-    let field = Field::checkboxes("groups", "Groups to join", choices).required();
+    let field = Field::checkboxes(GROUPS_FIELD, "Groups to join", choices).required();
     if has_more {
         field.hint(format!("These are the first {MAX_OFFERED}. Search to see others."))
     } else {
@@ -87,8 +89,7 @@ pub(super) fn search(cx: &Context) -> Filters {
 
 /// The groups that were selected in [`chooser`].
 pub(super) fn chosen<'a>(cx: &'a Context, body: &Value) -> Vec<&'a Group> {
-    let ids = body["groups"].as_array().into_iter().flatten().filter_map(Value::as_str);
-    ids.filter_map(|id| cx.realm.groups.find(&GroupId::from(id))).collect()
+    strings(&body[GROUPS_FIELD]).filter_map(|id| cx.realm.groups.find(&GroupId::from(id))).collect()
 }
 
 pub(super) fn join_calls(cx: &Context, user: &User, body: &Value) -> Vec<ApiCall> {

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use keyraft_core::{
     RealmView,
-    realm::user_profile::{self, Editor, ROOT, Unmanaged, UserProfile},
+    realm::user_profile::{self, Attribute, Editor, ROOT, Unmanaged, UserProfile},
 };
 use keyraft_model::{
     MultiAttributes, User,
@@ -12,7 +12,7 @@ use keyraft_model::{
 };
 use keyraft_web::{Locales, Messages, messages::autonym};
 
-use crate::admin::prelude::*;
+use crate::admin::{form::patch_attributes, prelude::*};
 
 /// The key of the field with the unmanaged attributes. [`move_unmanaged`] removes it from the body.
 const UNMANAGED: &str = "unmanagedAttributes";
@@ -39,7 +39,8 @@ pub(super) fn with_fields<'a>(form: Form<'a>, realm: &RealmView, user: Option<&U
     let fields = ProfileFields::new(realm, user);
     let (profile, attributes) = (&*fields.profile, fields.attributes());
     let in_group = |group: &str| -> Vec<Field> {
-        let members = attributes.iter().filter(|attribute| text(&attribute["group"]) == group);
+        let members =
+            attributes.iter().filter(|attribute| attribute.group.as_deref().unwrap_or_default() == group);
         members.filter_map(|attribute| fields.field(attribute)).collect()
     };
     let mut form = form.fields(in_group(""));
@@ -50,8 +51,12 @@ pub(super) fn with_fields<'a>(form: Form<'a>, realm: &RealmView, user: Option<&U
     form.heading("Other attributes").fields(unmanaged_field(profile, user))
 }
 
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
+fn annotation<'a>(attribute: &'a Attribute, name: &str) -> Option<&'a str> {
+    attribute.annotations.get(name)?.as_str()
+}
+
+fn is_language(attribute: &Attribute) -> bool {
+    attribute.display_name.as_ref().unwrap_or(&attribute.name) == LOCALE
 }
 
 struct ProfileFields<'a> {
@@ -82,31 +87,30 @@ impl<'a> ProfileFields<'a> {
         self.stored.as_ref().and_then(|stored| stored.get(name)).map_or(&[], Vec::as_slice)
     }
 
-    /// The `UserProfileAttributeMetadata` of each attribute, with the user's fields that the profile omits.
-    fn attributes(&self) -> Vec<Value> {
+    /// The attributes that administrators may view, with the user's fields and the locale if the profile omits them.
+    fn attributes(&self) -> Vec<Attribute> {
         let profile = &*self.profile;
-        let is_editable =
-            !self.is_email_username && (self.stored.is_none() || self.realm.edit_username_allowed);
         let is_empty = profile.attributes().next().is_none();
-        let omitted = ROOT.into_iter().filter(|name| profile.attribute(name).is_none());
-        let omitted = omitted.filter(|name| is_empty || !self.stored(name).is_empty()).map(|name| {
-            let is_username = name == USERNAME;
-            json!({
-                "name": name, "displayName": format!("${{{name}}}"),
-                "required": is_username, "readOnly": is_username && !is_editable,
-            })
+        let built_in = ROOT.into_iter().filter(|name| is_empty || !self.stored(name).is_empty());
+        let omitted = built_in.chain([LOCALE]).filter(|name| profile.attribute(name).is_none());
+        let omitted = omitted.map(|name| Attribute {
+            name: name.to_owned(),
+            display_name: (name != LOCALE).then(|| format!("${{{name}}}")),
+            ..Attribute::default()
         });
-        let metadata = profile.metadata(Editor::Admin, is_editable);
-        let managed = metadata["attributes"].as_array().into_iter().flatten().cloned();
-        let mut attributes: Vec<_> = omitted.chain(managed).collect();
-        // The metadata starts with the built-in locale.
-        attributes.sort_by_key(|attribute| attribute["displayName"] == LOCALE);
+        let mut attributes: Vec<_> = omitted.chain(profile.attributes().cloned()).collect();
+        attributes.retain(|attribute| profile.may_view(&attribute.name, Editor::Admin));
+        attributes.sort_by_key(is_language);
         attributes
     }
 
     /// The field of an attribute; `None` if a new user cannot get a value for it.
-    fn field(&self, attribute: &Value) -> Option<Field> {
-        let (name, is_read_only) = (text(&attribute["name"]), attribute["readOnly"] == true);
+    fn field(&self, attribute: &Attribute) -> Option<Field> {
+        let (name, managed) = (attribute.name.as_str(), self.profile.attribute(&attribute.name));
+        let is_username_fixed =
+            self.is_email_username || self.stored.is_some() && !self.realm.edit_username_allowed;
+        let is_read_only =
+            managed.is_some_and(|own| !own.may_edit(Editor::Admin)) || name == USERNAME && is_username_fixed;
         if is_read_only && self.stored.is_none() {
             return None;
         }
@@ -118,29 +122,31 @@ impl<'a> ProfileFields<'a> {
             USERNAME if is_read_only => "The realm does not allow changing usernames.".to_owned(),
             _ if is_read_only => "The user profile does not let administrators change this.".to_owned(),
             EMAIL if self.is_email_username => "This is also the username.".to_owned(),
-            _ => self.t.resolve(text(&attribute["annotations"]["inputHelperTextBefore"])).into_owned(),
+            _ => self.t.resolve(annotation(attribute, "inputHelperTextBefore").unwrap_or("")).into_owned(),
         };
-        let is_required = attribute["required"] == true || name == EMAIL && self.is_email_username;
+        let is_required = managed.map_or(name == USERNAME, |own| own.is_required(Editor::Admin, &[]))
+            || name == EMAIL && self.is_email_username;
         let field = self.control(attribute, is_required).read_only(is_read_only);
         let hint = format!("{hint} {}", field.hint).trim().to_owned();
-        let default = if self.stored.is_none() { text(&attribute["defaultValue"]) } else { "" };
+        let default = attribute.default_value.as_deref().filter(|_| self.stored.is_none()).unwrap_or("");
         let field = field.hint(hint).default(default);
         Some(if is_required { field.required() } else { field })
     }
 
-    fn control(&self, attribute: &Value, is_required: bool) -> Field {
-        let name = text(&attribute["name"]);
-        let label = match text(&attribute["displayName"]) {
-            LOCALE => "Language".into(),
-            "" => name.into(),
-            display_name => self.t.resolve(display_name),
+    fn control(&self, attribute: &Attribute, is_required: bool) -> Field {
+        let name = attribute.name.as_str();
+        let label = match attribute.display_name.as_deref() {
+            _ if is_language(attribute) => "Language".into(),
+            None if matches!(name, USERNAME | EMAIL) => self.t.get(name),
+            None | Some("") => name.into(),
+            Some(display_name) => self.t.resolve(display_name),
         };
         let is_root = ROOT.contains(&name);
         let key = if is_root { name.to_owned() } else { Field::key_in("attributes", name) };
         let stored = self.stored(name);
         // A control for one value would hide the others that an import stored.
-        let is_list = !is_root && (attribute["multivalued"] == true || stored.len() > 1);
-        let has_lines = attribute["annotations"]["inputType"] == "textarea"
+        let is_list = !is_root && (attribute.multivalued || stored.len() > 1);
+        let has_lines = annotation(attribute, "inputType") == Some("textarea")
             || stored.iter().any(|value| value.contains('\n'));
         let options = self.options(attribute);
         let field = match (is_list, options.is_empty()) {
@@ -156,17 +162,17 @@ impl<'a> ProfileFields<'a> {
         if is_root { field } else { field.in_list() }
     }
 
-    fn options(&self, attribute: &Value) -> Vec<Choice> {
-        let annotations = &attribute["annotations"];
-        let validator = annotations["inputOptionsFromValidation"].as_str().unwrap_or("options");
-        let Some(options) = attribute["validators"][validator]["options"].as_array() else {
-            let tags = self.realm.supported_locales.iter().flatten().filter(|_| attribute["name"] == LOCALE);
+    fn options(&self, attribute: &Attribute) -> Vec<Choice> {
+        let validator = annotation(attribute, "inputOptionsFromValidation").unwrap_or("options");
+        let rules = attribute.validations.get(validator);
+        let Some(options) = rules.and_then(|rules| rules.get("options")?.as_array()) else {
+            let tags = self.realm.supported_locales.iter().flatten().filter(|_| attribute.name == LOCALE);
             return tags.map(|tag| Choice::new(tag, autonym(tag))).collect();
         };
         let label = |option: &str| {
-            let prefix = annotations["inputOptionLabelsI18nPrefix"].as_str();
+            let prefix = annotation(attribute, "inputOptionLabelsI18nPrefix");
             let key = prefix.map(|prefix| format!("{prefix}.{option}")).filter(|key| self.t.has(key));
-            match (annotations["inputOptionLabels"][option].as_str(), key) {
+            match (attribute.annotations.get("inputOptionLabels").and_then(|all| all[option].as_str()), key) {
                 (Some(label), _) => self.t.resolve(label).into_owned(),
                 (None, Some(key)) => self.t.get(&key).into_owned(),
                 (None, None) => option.to_owned(),
@@ -192,23 +198,12 @@ pub(super) fn move_unmanaged(
     user: Option<&User>,
     mut body: Value,
 ) -> Result<Value, Error> {
-    let Some(Value::Object(submitted)) = body.as_object_mut().and_then(|body| body.shift_remove(UNMANAGED))
-    else {
-        return Ok(body);
-    };
-    let stored = user.map(|user| profile.unmanaged(user, Editor::Admin)).unwrap_or_default();
-    for name in stored.keys().filter(|name| !submitted.contains_key(*name)) {
-        body["attributes"][name] = Value::Null;
-    }
-    for (name, values) in submitted {
-        if stored.get(&name).is_some_and(|stored| json!(stored) == values) {
-            continue;
-        }
-        if profile.attribute(&name).is_some() || ROOT.contains(&name.as_str()) || name == LOCALE {
-            return Err(invalid(UNMANAGED, format!("The user profile manages {name}. Remove it here.")));
-        }
-        body["attributes"][name] = values;
-    }
+    let stored = user.into_iter().flat_map(|user| profile.unmanaged(user, Editor::Admin));
+    let stored = stored.map(|(name, values)| (name, values.into())).collect();
+    patch_attributes(&mut body, UNMANAGED, &stored, |name| {
+        let is_managed = profile.attribute(name).is_some() || ROOT.contains(&name) || name == LOCALE;
+        is_managed.then(|| format!("The user profile manages {name}. Remove it here."))
+    })?;
     Ok(body)
 }
 

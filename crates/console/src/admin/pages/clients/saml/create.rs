@@ -61,30 +61,31 @@ async fn by_hand(cx: Context) -> Result<Reply, Error> {
                 "As PEM or base64. If requests must be signed and this is empty, Keyraft generates a key.",
             ),
         ])
-        .map_body(complete)
+        .map_body(|body| complete(parse_body(&body)?))
         .cancel(cx.link("Back", "clients/new"));
     let page = page(&cx, "Add a SAML service provider by its entity ID and URL.");
     form.serve(&cx, page, async |submission| create(&cx, &submission.input()?).await).await
 }
 
 /// Makes the consumer URL the only redirect URI, and stores the certificate as Keycloak does: in base64.
-fn complete(mut body: Value) -> Result<Value, Error> {
-    if let Some(url) = body["attributes"][names::CONSUMER_URL_POST].as_str().map(str::to_owned) {
+fn complete(mut client: ClientInput) -> Result<Value, Error> {
+    let attributes = &mut client.attributes.get_or_insert_default().0;
+    if let Some(Some(url)) = attributes.get(names::CONSUMER_URL_POST) {
         if url.contains('*') || !(url.starts_with("https://") || url.starts_with("http://")) {
             return Err(invalid(
                 names::CONSUMER_URL_POST,
                 "Write the URL in full, with https:// or http://.",
             ));
         }
-        body["redirectUris"] = json!([url]);
+        client.redirect_uris.get_or_insert_default().0 = vec![url.clone()];
     }
-    if let Some(text) = body["attributes"][names::SIGNING_CERTIFICATE].as_str() {
+    if let Some(Some(text)) = attributes.get_mut(names::SIGNING_CERTIFICATE) {
         let base64: String = text.split("-----").nth(2).unwrap_or(text).split_whitespace().collect();
         Certificate::parse(&base64)
             .map_err(|error| invalid(names::SIGNING_CERTIFICATE, format!("It cannot be used: {error}.")))?;
-        body["attributes"][names::SIGNING_CERTIFICATE] = base64.into();
+        *text = base64;
     }
-    Ok(body)
+    Ok(client.to_object().into())
 }
 
 async fn from_metadata(cx: Context) -> Result<Reply, Error> {

@@ -1,7 +1,7 @@
 //! The fields of a SAML identity provider.
 
 use keyraft_model::{
-    Setting,
+    Attributes, HasSettings as _, Setting,
     setting::{Kind, broker_config},
 };
 use keyraft_wire::saml::signature::Certificate;
@@ -41,12 +41,13 @@ pub(in crate::admin::pages::identity_providers) fn groups(is_new: bool) -> Vec<(
 }
 
 /// Refuses a new provider that is to validate signatures, and has no certificate for that.
-pub(in crate::admin::pages::identity_providers) fn check_new(config: &Value) -> Result<(), Error> {
-    let is_on = |flag: Setting<bool>| flag.parse(config[flag.key].as_str());
-    if !is_on(broker_config::VALIDATE_SIGNATURE) || is_on(broker_config::USE_METADATA_DESCRIPTOR_URL) {
+pub(in crate::admin::pages::identity_providers) fn check_new(config: &Attributes) -> Result<(), Error> {
+    if !config.setting(broker_config::VALIDATE_SIGNATURE)
+        || config.setting(broker_config::USE_METADATA_DESCRIPTOR_URL)
+    {
         return Ok(());
     }
-    let Some(certificates) = config[CERTIFICATES].as_str() else {
+    let Some(certificates) = config.get(CERTIFICATES) else {
         return Err(invalid(CERTIFICATES, "Enter the provider's certificate, or use its metadata URL."));
     };
     match certificates.split(',').find_map(|text| Certificate::parse(text.trim()).err()) {

@@ -62,14 +62,22 @@ async fn import(cx: Context) -> Result<Reply, Error> {
             Error::Invalid { rule, .. } => invalid(key, rule),
             other => other,
         })?;
-        let provider = representation(&submission, config).map_err(|fault| invalid(key, fault))?;
-        create::add(&cx, submission.text("alias"), &IdentityProviderInput::from_object(provider)?).await
+        let provider = representation(&submission.input()?, config).map_err(|fault| invalid(key, fault))?;
+        create::add(&cx, &IdentityProviderInput::from_object(provider)?).await
     })
     .await
 }
 
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ImportForm {
+    alias: String,
+    display_name: Option<String>,
+    principal_attribute: Option<String>,
+}
+
 /// Builds the provider from the form and the configuration that its metadata describes.
-fn representation(submission: &Submission, mut config: JsonObject) -> Result<JsonObject, &'static str> {
+fn representation(form: &ImportForm, mut config: JsonObject) -> Result<JsonObject, &'static str> {
     if !config.contains_key("singleSignOnServiceUrl") {
         return Err("The metadata has no identity provider with a sign-on URL for POST or redirect.");
     }
@@ -80,7 +88,7 @@ fn representation(submission: &Submission, mut config: JsonObject) -> Result<Jso
         return Err("The metadata has expired.");
     }
     let is_hidden = config.shift_remove("hideOnLoginPage").is_some();
-    let attribute = submission.text("principalAttribute");
+    let attribute = form.principal_attribute.as_deref().unwrap_or_default();
     if attribute.is_empty() {
         // A transient name identifies no user, so the default format, persistent, is requested.
         config.retain(|name, value| name != "nameIDPolicyFormat" || value != NAME_ID_TRANSIENT);
@@ -99,7 +107,7 @@ fn representation(submission: &Submission, mut config: JsonObject) -> Result<Jso
     let settings = settings.into_iter().filter(|(_, value)| !value.is_empty());
     config.extend(settings.map(|(name, value)| (name.to_owned(), value.into())));
     let provider = json!({
-        "alias": submission.text("alias"), "displayName": submission.body["displayName"], "providerId": PROTOCOL,
+        "alias": form.alias, "displayName": form.display_name, "providerId": PROTOCOL,
         "enabled": true, "hideOnLogin": is_hidden, "config": config,
     });
     Ok(provider.as_object().cloned().unwrap_or_default())
