@@ -5,8 +5,9 @@ mod groups;
 mod json;
 mod validators;
 
-use keyraft_core::realm::user_profile::{Attribute, Editor, Unmanaged};
+use keyraft_core::realm::user_profile::{Attribute, Editor, Unmanaged, UserProfile};
 use keyraft_model::text;
+use serde::de::DeserializeOwned;
 
 use super::settings;
 use crate::admin::{history, prelude::*};
@@ -16,6 +17,7 @@ const BASE: &str = "settings/user-profile";
 /// The maximum length of the name of an attribute or attribute group, in characters.
 const MAX_NAME: usize = 255;
 
+const ANNOTATIONS: &str = "annotations";
 const POLICY: &str = "unmanagedAttributePolicy";
 
 /// The option that stands for no [`POLICY`].
@@ -56,42 +58,31 @@ fn subpage(cx: &Context, title: impl Into<String>, lede: impl Into<String>) -> P
     Page::new(title, lede).crumb(cx.link("Realm settings", "settings")).crumb(cx.link("User profile", BASE))
 }
 
-/// Returns the profile as a `UPConfig`. An unreadable one is refused, because saving its stand-in would overwrite it.
-fn document(cx: &Context) -> Result<Value, Error> {
+/// Returns the changed profile as a `UPConfig`. An unreadable one is refused, because saving its stand-in would
+/// overwrite it.
+fn document(cx: &Context, change: impl FnOnce(&mut UserProfile)) -> Result<Value, Error> {
     if cx.realm.profile().defect.is_some() {
         return Err(invalid(
             "",
             "The stored user profile cannot be read. Replace it in the JSON editor first.",
         ));
     }
-    Ok(json!(cx.realm.profile()))
+    let mut profile = cx.realm.profile().clone();
+    change(&mut profile);
+    Ok(json!(profile))
 }
 
-/// Returns a document with its list `key` changed.
-fn with_list(mut document: Value, key: &str, change: impl FnOnce(&mut Vec<Value>)) -> Value {
-    let mut list = document[key].as_array().cloned().unwrap_or_default();
-    change(&mut list);
-    document[key] = list.into();
-    document
-}
-
-/// Returns a document in which `entry` replaces the entry with that name in the list `key`.
-fn with_entry(document: Value, key: &str, name: &str, entry: Value) -> Value {
-    with_list(document, key, |list| {
-        if let Some(stored) = list.iter_mut().find(|stored| stored["name"] == name) {
-            *stored = entry;
+/// Returns the document in which `attribute` replaces the one with its name.
+fn with_attribute(cx: &Context, attribute: Attribute) -> Result<Value, Error> {
+    document(cx, |profile| {
+        if let Some(old) = profile.attributes.iter_mut().flatten().find(|old| old.name == attribute.name) {
+            *old = attribute;
         }
     })
 }
 
-/// Removes a field from an object, and returns it.
-fn take(object: &mut Value, key: &str) -> Option<Value> {
-    object.as_object_mut()?.shift_remove(key)
-}
-
-/// Checks what attributes and attribute groups have in common. `is_taken` tells whether another has a name.
-fn check_entry(entry: &Value, is_taken: impl Fn(&str) -> bool) -> Result<(), Error> {
-    let name = entry["name"].as_str().unwrap_or_default();
+/// Checks the name of an attribute or attribute group.
+fn check_name(name: &str, is_taken: bool) -> Result<(), Error> {
     // A browser resolves the last two in the URL of the entry's page.
     if matches!(name, "" | "." | "..") || name.chars().count() > MAX_NAME {
         return Err(invalid(
@@ -99,19 +90,23 @@ fn check_entry(entry: &Value, is_taken: impl Fn(&str) -> bool) -> Result<(), Err
             format!("Write a name of 1 to {MAX_NAME} characters, other than one or two dots."),
         ));
     }
-    if is_taken(name) {
+    if is_taken {
         return Err(invalid("name", "This name is taken. Choose another one."));
-    }
-    if !matches!(entry["annotations"], Value::Null | Value::Object(_)) {
-        return Err(invalid("annotations", r#"Write a JSON object, such as {"inputType": "text"}."#));
     }
     Ok(())
 }
 
+/// Converts a form's body into an attribute or attribute group.
+fn parse_entry<T: DeserializeOwned>(body: &Value) -> Result<T, Error> {
+    if !matches!(body[ANNOTATIONS], Value::Null | Value::Object(_)) {
+        return Err(invalid(ANNOTATIONS, r#"Write a JSON object, such as {"inputType": "text"}."#));
+    }
+    parse_body(body)
+}
+
 fn annotations_field() -> Field {
-    Field::json("annotations", "Annotations").hint(
-        "A JSON object for applications that build forms from the profile. Keyraft's own pages ignore it.",
-    )
+    Field::json(ANNOTATIONS, "Annotations")
+        .hint("A JSON object that tells forms how to show it, with keys such as inputType for an attribute.")
 }
 
 /// Stores a submitted document.
@@ -219,7 +214,7 @@ async fn unmanaged(cx: Context) -> Result<Reply, Error> {
         Choice::new("ENABLED", "Users and administrators can view and edit")
             .hint("Users can then set attributes that mappers put into tokens."),
     ];
-    let form = Form::edit(document(&cx)?)
+    let form = Form::edit(document(&cx, |_| ())?)
         .field(Field::radios(POLICY, "Unmanaged attributes", choices).default(DISABLED).required())
         .map_body(|mut body| {
             if body[POLICY] == DISABLED {

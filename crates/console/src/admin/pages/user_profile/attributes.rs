@@ -1,14 +1,14 @@
 //! The attributes of the user profile.
 
-use keyraft_core::realm::user_profile::{Attribute, ROOT};
+use keyraft_core::realm::user_profile::{Attribute, Permissions, ROOT, UserProfile};
 use keyraft_model::{
     EntityKind,
     user_attribute::{EMAIL, USERNAME},
 };
 
 use super::{
-    BASE, action_route, annotations_field, check_entry, document, edit_route, editors, save, serve, subpage,
-    take, with_entry, with_list,
+    BASE, action_route, annotations_field, check_name, document, edit_route, editors, parse_entry, save,
+    serve, subpage, with_attribute,
 };
 use crate::admin::{history, prelude::*};
 
@@ -109,10 +109,9 @@ fn with_fields<'a>(cx: &Context, form: Form<'a>, is_new: bool) -> Form<'a> {
 }
 
 /// The option of [`REQUIRED_FOR`] for an attribute.
-fn required_for(attribute: &Value) -> &'static str {
-    let Some(required) = attribute.get("required") else { return "none" };
-    let has =
-        |role: &str| required["roles"].as_array().is_some_and(|roles| roles.iter().any(|own| own == role));
+fn required_for(attribute: &Attribute) -> &'static str {
+    let Some(required) = &attribute.required else { return "none" };
+    let has = |role: &str| required.roles.iter().any(|own| own == role);
     match (has("user"), has("admin")) {
         (true, false) => "user",
         (false, true) => "admin",
@@ -121,46 +120,53 @@ fn required_for(attribute: &Value) -> &'static str {
 }
 
 /// Turns the form's body into an attribute. The stored roles stay unless another option was chosen.
-fn from_form(mut body: Value, stored: &Value) -> Result<Value, Error> {
-    let chosen = take(&mut body, REQUIRED_FOR).unwrap_or_default();
-    match chosen.as_str().unwrap_or("none") {
+fn from_form(body: &Value, stored: &Attribute) -> Result<Attribute, Error> {
+    let mut attribute: Attribute = parse_entry(body)?;
+    match body[REQUIRED_FOR].as_str().unwrap_or("none") {
         "none" => {
-            let scopes = &body["required"]["scopes"];
-            if scopes.get(0).is_some() && *scopes != stored["required"]["scopes"] {
+            let scopes = attribute.required.take().unwrap_or_default().scopes;
+            if !scopes.is_empty() && stored.required.as_ref().is_none_or(|old| old.scopes != scopes) {
                 return Err(invalid(REQUIRED_FOR, "Choose the user, or clear the scopes below."));
             }
-            take(&mut body, "required");
         }
         same if same == required_for(stored) => {}
-        "all" => body["required"]["roles"] = json!(["admin", "user"]),
-        role => body["required"]["roles"] = json!([role]),
+        "all" => attribute.required.get_or_insert_default().roles = both_roles(),
+        role => attribute.required.get_or_insert_default().roles = vec![role.to_owned()],
     }
-    Ok(body)
+    Ok(attribute)
+}
+
+fn both_roles() -> Vec<String> {
+    vec!["admin".to_owned(), "user".to_owned()]
 }
 
 async fn create(cx: Context) -> Result<Reply, Error> {
     let initial = json!({"permissions": {"view": [], "edit": ["admin"]}});
     let form = with_fields(&cx, Form::action("Create attribute").initial(initial), true)
         .map_body(|body| {
-            check_entry(&body, |name| cx.realm.profile().attribute(name).is_some())?;
-            let attribute = from_form(body, &Value::Null)?;
-            Ok(with_list(document(&cx)?, "attributes", |attributes| {
+            let attribute = from_form(&body, &Attribute::default())?;
+            check_name(&attribute.name, cx.realm.profile().attribute(&attribute.name).is_some())?;
+            document(&cx, |profile| {
+                let attributes = profile.attributes.get_or_insert_default();
                 if attributes.is_empty() {
                     // A profile without a list has these implicitly, and one with a list must name them.
-                    let permissions = json!({"view": ["admin", "user"], "edit": ["admin", "user"]});
-                    let implicit = ROOT.into_iter().filter(|name| attribute["name"] != *name);
-                    attributes.extend(implicit.map(|name| json!({"name": name, "permissions": permissions})));
+                    let implicit = ROOT.into_iter().filter(|name| attribute.name != *name);
+                    attributes.extend(implicit.map(|name| Attribute {
+                        name: name.to_owned(),
+                        permissions: Some(Permissions { view: both_roles(), edit: both_roles() }),
+                        ..Attribute::default()
+                    }));
                 }
                 attributes.push(attribute);
-            }))
+            })
         })
         .cancel(cx.link("Cancel", BASE));
     let page =
         subpage(&cx, "Create attribute", "Define a value that users have. You can add validators next.");
     form.serve(&cx, page, async |submission| {
         save(&cx, &submission).await?;
-        let created = submission.body["attributes"].as_array().and_then(|attributes| attributes.last());
-        let name = created.and_then(|attribute| attribute["name"].as_str()).unwrap_or_default();
+        let profile: UserProfile = submission.input()?;
+        let name = profile.attributes().last().map_or("", |created| &created.name);
         Ok(cx.done(&page_of(name), format!("The attribute {name} is created.")))
     })
     .await
@@ -168,11 +174,11 @@ async fn create(cx: Context) -> Result<Reply, Error> {
 
 async fn edit(cx: Context) -> Result<Reply, Error> {
     let attribute = find(&cx)?;
-    let (stored, mut current) = (json!(attribute), json!(attribute));
-    current[REQUIRED_FOR] = required_for(&stored).into();
+    let mut current = json!(attribute);
+    current[REQUIRED_FOR] = required_for(attribute).into();
     let form = with_fields(&cx, Form::edit(current), false).map_body(|body| {
-        check_entry(&body, |_| false)?;
-        Ok(with_entry(document(&cx)?, "attributes", &attribute.name, from_form(body, &stored)?))
+        check_name(&attribute.name, false)?;
+        with_attribute(&cx, from_form(&body, attribute)?)
     });
     serve(&cx, form, frame(&cx, attribute), cx.saved()).await
 }
@@ -188,9 +194,7 @@ async fn reorder(cx: Context) -> Result<Reply, Error> {
         return Ok(cx.done(&list, format!("{name} cannot move further {direction}.")));
     };
     let form = Form::action(format!("Move {direction}"))
-        .map_body(|_| {
-            Ok(with_list(document(&cx)?, "attributes", |attributes| attributes.swap(place, target)))
-        })
+        .map_body(|_| document(&cx, |profile| profile.attributes.get_or_insert_default().swap(place, target)))
         .cancel(cx.link("Cancel", &list));
     let page = subpage(&cx, name, format!("Move {name} {direction} in forms?"));
     serve(&cx, form, page, cx.done(&list, format!("{name} is now at position {}.", target + 1))).await
@@ -211,7 +215,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         ))
         .consequence(values)
         .map_body(|_| {
-            Ok(with_list(document(&cx)?, "attributes", |list| list.retain(|other| other["name"] != name)))
+            document(&cx, |profile| profile.attributes.get_or_insert_default().retain(|old| old.name != name))
         })
         .cancel(cx.link("Keep it", &page_of(name)));
     let page = subpage(&cx, name, format!("Delete the attribute {name}?"));
@@ -239,9 +243,10 @@ mod tests {
         for (stored, chosen, expected) in cases {
             let mut body = stored.clone();
             body[REQUIRED_FOR] = chosen.into();
-            assert_eq!(from_form(body, &stored).unwrap(), expected, "{stored} {chosen}");
+            let changed = from_form(&body, &parse_body(&stored).unwrap()).unwrap();
+            assert_eq!(changed, parse_body::<Attribute>(&expected).unwrap(), "{stored} {chosen}");
         }
         let contradiction = json!({"requiredFor": "none", "required": {"scopes": ["phone"]}});
-        assert!(from_form(contradiction, &json!({})).is_err());
+        assert!(from_form(&contradiction, &Attribute::default()).is_err());
     }
 }

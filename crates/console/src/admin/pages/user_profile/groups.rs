@@ -1,18 +1,16 @@
 //! The attribute groups of the user profile. Attributes refer to them by name.
 
-use keyraft_core::realm::user_profile::Group;
+use keyraft_core::realm::user_profile::{Group, UserProfile};
 use keyraft_model::EntityKind;
 
 use super::{
-    BASE, action_route, annotations_field, check_entry, document, edit_route, serve, subpage, take,
-    with_entry, with_list,
+    BASE, action_route, annotations_field, check_name, document, edit_route, parse_entry, serve, subpage,
 };
 use crate::admin::prelude::*;
 
 const LIST: &str = "settings/user-profile/groups";
 
-const PURPOSE: &str = "An attribute group is a heading for applications that build forms from the profile. Keyraft's \
-                       sign-in and account pages do not show it.";
+const PURPOSE: &str = "An attribute group puts its attributes under one heading in forms.";
 
 pub(super) fn routes() -> [Route; 4] {
     [
@@ -54,15 +52,11 @@ fn fields() -> [Field; 4] {
 }
 
 /// Moves the attributes of a group to another name, or out of any group.
-fn regroup(mut document: Value, from: &str, to: Option<&Value>) -> Value {
-    let attributes = document.get_mut("attributes").and_then(Value::as_array_mut).into_iter().flatten();
-    for attribute in attributes.filter(|attribute| attribute["group"] == from) {
-        match to {
-            Some(name) => attribute["group"] = name.clone(),
-            None => drop(take(attribute, "group")),
-        }
+fn regroup(profile: &mut UserProfile, from: &str, to: Option<&str>) {
+    let attributes = profile.attributes.iter_mut().flatten();
+    for attribute in attributes.filter(|attribute| attribute.group.as_deref() == Some(from)) {
+        attribute.group = to.map(str::to_owned);
     }
-    document
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {
@@ -71,7 +65,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let page = subpage(&cx, "Attribute groups", lede);
     let create = cx.link("Create attribute group", &format!("{BASE}/new-group"));
     if groups.is_empty() {
-        let body = with_list(document(&cx)?, "groups", |groups| groups.push(json!({"name": "contact"})));
+        let example = Group { name: "contact".to_owned(), ..Group::default() };
+        let body = document(&cx, |profile| profile.groups.push(example))?;
         return Ok(page.with(Empty::new(
             PURPOSE,
             create,
@@ -93,8 +88,9 @@ async fn create(cx: Context) -> Result<Reply, Error> {
     let form = Form::action("Create attribute group")
         .fields(fields())
         .map_body(|body| {
-            check_entry(&body, |name| named(&cx, name).is_some())?;
-            Ok(with_list(document(&cx)?, "groups", |groups| groups.push(body)))
+            let new: Group = parse_entry(&body)?;
+            check_name(&new.name, named(&cx, &new.name).is_some())?;
+            document(&cx, |profile| profile.groups.push(new))
         })
         .cancel(cx.link("Cancel", LIST));
     let page = question(&cx, "Create attribute group", "Name a set of attributes that belong together.");
@@ -105,9 +101,14 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
     let group = find(&cx)?;
     let name = group.name.as_str();
     let form = Form::edit(json!(group)).fields(fields()).map_body(|body| {
-        check_entry(&body, |new| new != name && named(&cx, new).is_some())?;
-        let document = regroup(document(&cx)?, name, body.get("name"));
-        Ok(with_entry(document, "groups", name, body))
+        let new: Group = parse_entry(&body)?;
+        check_name(&new.name, new.name != name && named(&cx, &new.name).is_some())?;
+        document(&cx, |profile| {
+            regroup(profile, name, Some(&new.name));
+            if let Some(old) = profile.groups.iter_mut().find(|old| old.name == name) {
+                *old = new;
+            }
+        })
     });
     let page =
         question(&cx, name, format!("{name} has {}.", count(size(&cx, group), "attribute", "attributes")))
@@ -125,8 +126,10 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
                 + " in the profile without a group.",
         )
         .map_body(|_| {
-            let document = regroup(document(&cx)?, name, None);
-            Ok(with_list(document, "groups", |groups| groups.retain(|other| other["name"] != name)))
+            document(&cx, |profile| {
+                regroup(profile, name, None);
+                profile.groups.retain(|other| other.name != name);
+            })
         })
         .cancel(cx.link("Keep it", &page_of(name)));
     let page = question(&cx, name, format!("Delete the attribute group {name}?"));

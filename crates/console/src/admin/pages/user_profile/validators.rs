@@ -6,7 +6,7 @@ use keyraft_model::{EntityKind, JsonObject, ProviderDescriptor};
 use super::{
     BASE, action_route,
     attributes::{find, frame, page_of},
-    document, edit_route, save, serve, subpage, take, with_entry,
+    edit_route, save, serve, subpage, with_attribute,
 };
 use crate::admin::{form::provider, prelude::*};
 
@@ -50,13 +50,12 @@ fn question(cx: &Context, attribute: &Attribute, id: &str, lede: impl Into<Strin
 
 /// Returns the document with a validator set to the `config` of a form's body.
 fn with_validator(cx: &Context, attribute: &Attribute, id: &str, mut body: Value) -> Result<Value, Error> {
-    let config = take(&mut body, "config").unwrap_or_else(|| json!({}));
-    if !config.is_object() {
+    let Value::Object(config) = take(&mut body, "config").unwrap_or_else(|| json!({})) else {
         return Err(invalid("config", "Write a JSON object."));
-    }
-    let mut changed = json!(attribute);
-    changed["validations"][id] = config;
-    Ok(with_entry(document(cx)?, "attributes", &attribute.name, changed))
+    };
+    let mut changed = attribute.clone();
+    changed.validations.insert(id.to_owned(), config);
+    with_attribute(cx, changed)
 }
 
 /// Moves Keycloak's message about a validator's configuration to the field that it concerns, in plain words.
@@ -164,7 +163,7 @@ async fn remove(cx: Context) -> Result<Reply, Error> {
     changed.validations.shift_remove(id);
     let form = Form::destructive(format!("Remove {id}"))
         .consequence("Values that it refused are accepted from then on.")
-        .map_body(|_| Ok(with_entry(document(&cx)?, "attributes", &attribute.name, json!(changed))))
+        .map_body(|_| with_attribute(&cx, changed.clone()))
         .cancel(cx.link("Keep it", &list));
     let page = question(&cx, attribute, id, format!("Remove the validator {id} from {}?", attribute.name));
     serve(&cx, form, page, cx.done(&list, format!("The validator {id} is removed."))).await
