@@ -6,7 +6,7 @@ mod parts;
 
 use keyraft_core::realm::client_policies::global_profiles;
 
-use self::list::{List, POLICIES, PROFILES, name_of};
+use self::list::{Entry, List, POLICIES, PROFILES};
 use super::settings;
 use crate::admin::prelude::*;
 
@@ -29,7 +29,7 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 /// The head of a list's page, and its entries unless they do not parse.
-fn overview(cx: &Context, list: &List, lede: impl FnOnce(&[Value]) -> String) -> (Page, Option<Vec<Value>>) {
+fn overview(cx: &Context, list: &List, lede: impl FnOnce(&[Entry]) -> String) -> (Page, Option<Vec<Entry>>) {
     let (page, entries) = match list.entries(cx) {
         Ok(entries) => (settings::frame(cx, lede(&entries)), Some(entries)),
         Err(error) => {
@@ -50,14 +50,14 @@ fn overview(cx: &Context, list: &List, lede: impl FnOnce(&[Value]) -> String) ->
     (page, entries)
 }
 
-fn header(cx: &Context, list: &List, entry: &Value) -> Text {
-    let description = entry["description"].as_str().unwrap_or_default();
-    Text::from(cx.link(name_of(entry), &list.path(name_of(entry)))) + Text::meta(description)
+fn header(cx: &Context, list: &List, entry: &Entry) -> Text {
+    let description = entry.description.as_deref().unwrap_or_default();
+    Text::from(cx.link(&entry.name, &list.path(&entry.name))) + Text::meta(description)
 }
 
 async fn policies(cx: Context) -> Result<Page, Error> {
     let (page, policies) = overview(&cx, &POLICIES, |policies| {
-        let enabled = policies.iter().filter(|policy| policy["enabled"] == true).count();
+        let enabled = policies.iter().filter(|policy| policy.is_enabled).count();
         count(enabled, "client policy is", "client policies are") + " enabled."
     });
     let Some(policies) = policies else { return Ok(page) };
@@ -70,17 +70,17 @@ async fn policies(cx: Context) -> Result<Page, Error> {
     }
     let (policies, pager) = Paging::of(&cx).slice(&cx, policies);
     let profiles = PROFILES.with_global(&cx).unwrap_or_default();
-    let row = |policy: &Value| {
-        let link = |name: &str| match profiles.iter().find(|profile| name_of(profile) == name) {
+    let row = |policy: &Entry| {
+        let link = |name: &String| match profiles.iter().find(|profile| profile.name == *name) {
             Some(profile) => {
                 Text::from(cx.link(name, &PROFILES.path(name))) + parts::warning(&PROFILES, profile)
             }
             None => Text::state(State::Failed, format!("{name} is missing")),
         };
         Row::new(header(&cx, &POLICIES, policy))
-            .cell(Text::enabled(policy["enabled"] == true) + parts::warning(&POLICIES, policy))
-            .cell(POLICIES.parts_of(policy).len().to_string())
-            .cell(Text::join(list::profiles_of(policy).map(link), ", "))
+            .cell(Text::enabled(policy.is_enabled) + parts::warning(&POLICIES, policy))
+            .cell(policy.parts.len().to_string())
+            .cell(Text::join(policy.profiles.iter().map(link), ", "))
     };
     let columns = [
         Column::new("Name"),
@@ -100,11 +100,11 @@ async fn profiles(cx: Context) -> Result<Page, Error> {
         return Ok(page);
     }
     let (profiles, pager) = Paging::of(&cx).slice(&cx, PROFILES.with_global(&cx)?);
-    let row = |profile: &Value| {
-        let kind = if PROFILES.is_global(name_of(profile)) { "Global" } else { "This realm" };
+    let row = |profile: &Entry| {
+        let kind = if PROFILES.is_global(&profile.name) { "Global" } else { "This realm" };
         Row::new(header(&cx, &PROFILES, profile))
             .cell(Text::from(kind) + parts::warning(&PROFILES, profile))
-            .cell(PROFILES.parts_of(profile).len().to_string())
+            .cell(profile.parts.len().to_string())
     };
     let columns = [Column::new("Name"), Column::new("Defined by"), Column::number("Executors")];
     Ok(page.with(Table::new("Client profiles", columns).rows(profiles.iter().map(row)).pager(pager)))

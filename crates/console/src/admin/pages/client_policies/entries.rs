@@ -3,10 +3,12 @@
 use keyraft_model::Conflict;
 
 use super::{
-    list::{List, PROFILES, name_of, policies_with, profiles_of},
+    list::{Entry, List, PROFILES, policies_with},
     parts,
 };
 use crate::admin::{history, prelude::*};
+
+const NAME_FIELD: &str = "name";
 
 /// The maximum length of a new name, which becomes a part of URLs.
 const MAX_NAME: usize = 255;
@@ -22,24 +24,24 @@ pub(super) fn routes(list: &'static List) -> [Route; 4] {
     ]
 }
 
-fn lede(cx: &Context, list: &List, entry: &Value) -> String {
-    let (name, parts) = (name_of(entry), list.parts_of(entry).len());
+fn lede(cx: &Context, list: &List, entry: &Entry) -> String {
+    let (name, parts) = (&entry.name, entry.parts.len());
     if !list.is_policies() {
         let policies = count(policies_with(cx, name).len(), "policy applies", "policies apply");
         format!("{name} has {}, and {policies} it.", count(parts, "executor", "executors"))
-    } else if entry["enabled"] != true {
+    } else if !entry.is_enabled {
         format!("{name} is disabled.")
     } else if parts == 0 {
         format!("{name} has no condition yet.")
     } else {
-        let profiles = count(profiles_of(entry).count(), "profile", "profiles");
+        let profiles = count(entry.profiles.len(), "profile", "profiles");
         format!("{name} applies {profiles} under {}.", count(parts, "condition", "conditions"))
     }
 }
 
 /// The head and tabs of an entry's pages.
-pub(super) fn frame(cx: &Context, list: &List, entry: &Value) -> Page {
-    let (name, path) = (name_of(entry), list.path(name_of(entry)));
+pub(super) fn frame(cx: &Context, list: &List, entry: &Entry) -> Page {
+    let (name, path) = (&entry.name, list.path(&entry.name));
     let (is_own, parts) =
         (!list.is_global(name), if list.is_policies() { "Conditions" } else { "Executors" });
     list.page(cx, name, lede(cx, list, entry))
@@ -51,7 +53,7 @@ pub(super) fn frame(cx: &Context, list: &List, entry: &Value) -> Page {
         .action(cx.link("Delete…", &format!("{path}/delete")).button().dialog().only_if(is_own))
         .tabs([
             cx.link("Settings", &path),
-            cx.link(parts, &format!("{path}/{}", list.parts)).count(list.parts_of(entry).len()),
+            cx.link(parts, &format!("{path}/{}", list.parts)).count(entry.parts.len()),
             cx.link("History", &format!("{path}/history")).only_if(is_own),
         ])
 }
@@ -60,9 +62,9 @@ fn fields(cx: &Context, list: &List) -> Vec<Field> {
     let mut fields = vec![Field::text("description", "Description")];
     if list.is_policies() {
         let profiles = PROFILES.with_global(cx).unwrap_or_default();
-        let choice = |profile: &Value| {
+        let choice = |profile: &Entry| {
             let hint = if parts::refuses(&PROFILES, profile) { parts::WARNING } else { "" };
-            Choice::from(name_of(profile)).hint(hint)
+            Choice::from(profile.name.as_str()).hint(hint)
         };
         let modes =
             [("DEFAULT", "One condition matches and none fails"), ("STRICT", "Every condition matches")];
@@ -83,41 +85,44 @@ fn fields(cx: &Context, list: &List) -> Vec<Field> {
 async fn create(cx: Context, list: &'static List) -> Result<Reply, Error> {
     let (existing, title) = (list.entries(&cx)?, format!("Create {}", list.noun));
     let form = Form::action(&title)
-        .field(Field::text("name", "Name").required())
+        .field(Field::text(NAME_FIELD, "Name").required())
         .fields(fields(&cx, list))
         .cancel(cx.link("Cancel", &list.overview()))
         .map_body(|body| {
-            let name = name_of(&body);
+            let name = body[NAME_FIELD].as_str().unwrap_or_default();
             if name.chars().count() > MAX_NAME || name.chars().all(|letter| letter == '.') {
                 Err(invalid(
-                    "name",
+                    NAME_FIELD,
                     format!("Write a name of at most {MAX_NAME} characters, and not only dots."),
                 ))
-            } else if list.is_global(name) || existing.iter().any(|entry| name_of(entry) == name) {
+            } else if list.is_global(name) || existing.iter().any(|entry| entry.name == name) {
                 Err(Error::Conflict { what: Conflict::Name, name: name.to_owned() })
             } else {
                 Ok(body)
             }
         });
     let page = list.page(&cx, &title, format!("Name the {}. You add its {} next.", list.noun, list.parts));
-    let apply = |body: &Value| existing.iter().chain([body]).cloned().collect::<Vec<_>>();
+    let apply =
+        |body: &Value| existing.iter().map(|entry| &entry.json).chain([body]).cloned().collect::<Vec<_>>();
     let done = |body: &Value| {
-        let next = format!("{}/{}", list.path(name_of(body)), list.parts);
-        cx.done(&next, format!("The {} {} is created.", list.noun, name_of(body)))
+        let name = body[NAME_FIELD].as_str().unwrap_or_default();
+        let next = format!("{}/{}", list.path(name), list.parts);
+        cx.done(&next, format!("The {} {name} is created.", list.noun))
     };
     list.serve(&cx, page, form, &apply, &done).await
 }
 
 async fn edit(cx: Context, list: &'static List) -> Result<Reply, Error> {
     let entry = list.find(&cx)?;
-    let form = Form::edit(entry.clone()).fields(fields(&cx, list)).read_only(list.is_global(name_of(&entry)));
+    let form =
+        Form::edit(entry.json.clone()).fields(fields(&cx, list)).read_only(list.is_global(&entry.name));
     list.serve(&cx, frame(&cx, list, &entry), form, &|body| list.replaced(&cx, Some(body)), &|_| cx.saved())
         .await
 }
 
 async fn delete(cx: Context, list: &'static List) -> Result<Reply, Error> {
     let entry = list.find_own(&cx)?;
-    let (name, noun) = (name_of(&entry), list.noun);
+    let (name, noun) = (&entry.name, list.noun);
     let effect = match policies_with(&cx, name).len() {
         _ if list.is_policies() => "Its profiles stay, but it no longer applies them.".to_owned(),
         0 => "No policy applies it.".to_owned(),
@@ -126,7 +131,7 @@ async fn delete(cx: Context, list: &'static List) -> Result<Reply, Error> {
     let form = Form::destructive(format!("Delete {name}"))
         .consequence(format!(
             "This also deletes {}.",
-            count(list.parts_of(&entry).len(), list.part.as_str(), list.parts)
+            count(entry.parts.len(), list.part.as_str(), list.parts)
         ))
         .consequence(effect)
         .cancel(cx.link("Keep it", &list.path(name)));
@@ -137,5 +142,5 @@ async fn delete(cx: Context, list: &'static List) -> Result<Reply, Error> {
 
 async fn show_history(cx: Context, list: &'static List) -> Result<Page, Error> {
     let entry = list.find(&cx)?;
-    history::show(&cx, frame(&cx, list, &entry), &list.path(name_of(&entry)), &[]).await
+    history::show(&cx, frame(&cx, list, &entry), &list.path(&entry.name), &[]).await
 }

@@ -1,13 +1,7 @@
 //! Reads and replaces a realm's policies or profiles. The admin API stores each of them as one list.
 
-use keyraft_core::{
-    realm::client_policies::{
-        global_profiles,
-        input::{ClientPoliciesInput, ClientProfilesInput},
-    },
-    representation::input::Input as _,
-};
-use keyraft_model::{EntityKind, client_policy::PolicyList};
+use keyraft_core::realm::client_policies::{global_profiles, input::ClientProfilesInput};
+use keyraft_model::{ClientPolicy, ClientProfile, EntityKind, JsonObject, client_policy::PolicyList};
 
 use super::BASE;
 use crate::admin::prelude::*;
@@ -37,20 +31,47 @@ pub(super) static PROFILES: List = List {
     parts: "executors",
 };
 
-pub(super) fn name_of(entry: &Value) -> &str {
-    entry["name"].as_str().unwrap_or_default()
+/// A policy or a profile.
+#[derive(Default)]
+pub(super) struct Entry {
+    pub(super) name: String,
+    pub(super) description: Option<String>,
+    pub(super) parts: Vec<Part>,
+    pub(super) is_enabled: bool,
+    /// The names of the profiles that a policy applies.
+    pub(super) profiles: Vec<String>,
+    /// The representation, which forms edit.
+    pub(super) json: Value,
 }
 
-/// The names of the profiles that a policy applies.
-pub(super) fn profiles_of(policy: &Value) -> impl Iterator<Item = &str> {
-    policy["profiles"].as_array().into_iter().flatten().filter_map(Value::as_str)
+/// A condition or an executor.
+pub(super) struct Part {
+    pub(super) id: String,
+    pub(super) configuration: Option<JsonObject>,
+}
+
+impl From<ClientPolicy> for Entry {
+    fn from(policy: ClientPolicy) -> Self {
+        let (json, parts) = (json!(policy), policy.conditions.into_iter().flatten());
+        let parts = parts.map(|part| Part { id: part.id, configuration: part.configuration }).collect();
+        let (is_enabled, profiles) = (policy.enabled == Some(true), policy.profiles.unwrap_or_default());
+        Self { name: policy.name, description: policy.description, parts, is_enabled, profiles, json }
+    }
+}
+
+impl From<ClientProfile> for Entry {
+    fn from(profile: ClientProfile) -> Self {
+        let (json, parts) = (json!(profile), profile.executors.into_iter().flatten());
+        let parts = parts.map(|part| Part { id: part.id, configuration: part.configuration }).collect();
+        Self { name: profile.name, description: profile.description, parts, json, ..Self::default() }
+    }
 }
 
 /// The names of the policies that apply a profile.
 pub(super) fn policies_with(cx: &Context, profile: &str) -> Vec<String> {
     let policies = POLICIES.entries(cx).unwrap_or_default();
-    let using = policies.iter().filter(|policy| profiles_of(policy).any(|name| name == profile));
-    using.map(|policy| name_of(policy).to_owned()).collect()
+    let using = policies.into_iter().filter(|policy| policy.profiles.iter().any(|name| name == profile));
+    using.map(|policy| policy.name).collect()
 }
 
 impl List {
@@ -96,50 +117,43 @@ impl List {
     }
 
     /// The realm's own entries.
-    pub(super) fn entries(&self, cx: &Context) -> Result<Vec<Value>, Error> {
+    pub(super) fn entries(&self, cx: &Context) -> Result<Vec<Entry>, Error> {
         let entries = match self.kind {
             PolicyList::Policies => {
-                cx.realm.settings.client_policies().map(|all| all.iter().map(|one| json!(one)).collect())
+                cx.realm.settings.client_policies().map(|all| all.into_iter().map(Entry::from).collect())
             }
             PolicyList::Profiles => {
-                cx.realm.settings.client_profiles().map(|all| all.iter().map(|one| json!(one)).collect())
+                cx.realm.settings.client_profiles().map(|all| all.into_iter().map(Entry::from).collect())
             }
         };
         entries.map_err(|cause| invalid("", format!("Correct the JSON first: {cause}.")))
     }
 
     /// The realm's own entries, followed by the global ones.
-    pub(super) fn with_global(&self, cx: &Context) -> Result<Vec<Value>, Error> {
-        let global = global_profiles().iter().filter(|_| !self.is_policies()).map(|profile| json!(profile));
+    pub(super) fn with_global(&self, cx: &Context) -> Result<Vec<Entry>, Error> {
+        let global = global_profiles().iter().filter(|_| !self.is_policies()).cloned().map(Entry::from);
         Ok(self.entries(cx)?.into_iter().chain(global).collect())
     }
 
     /// The entry in the path.
-    pub(super) fn find(&self, cx: &Context) -> Result<Value, Error> {
-        let found = self.with_global(cx)?.into_iter().find(|entry| name_of(entry) == cx.parameter("name"));
+    pub(super) fn find(&self, cx: &Context) -> Result<Entry, Error> {
+        let found = self.with_global(cx)?.into_iter().find(|entry| entry.name == cx.parameter("name"));
         found.ok_or(Error::NotFound(self.noun))
     }
 
     /// The entry in the path, which must be one that can be changed.
-    pub(super) fn find_own(&self, cx: &Context) -> Result<Value, Error> {
+    pub(super) fn find_own(&self, cx: &Context) -> Result<Entry, Error> {
         if self.is_global(cx.parameter("name")) {
             return Err(Error::Denied("a global profile cannot be changed"));
         }
         self.find(cx)
     }
 
-    pub(super) fn parts_of<'a>(&self, entry: &'a Value) -> &'a [Value] {
-        entry[self.parts].as_array().map_or(&[], Vec::as_slice)
-    }
-
     /// The realm's entries, with the one in the path replaced or removed.
     pub(super) fn replaced(&self, cx: &Context, new: Option<&Value>) -> Vec<Value> {
         let entries = self.entries(cx).unwrap_or_default().into_iter();
-        entries
-            .filter_map(
-                |entry| if name_of(&entry) == cx.parameter("name") { new.cloned() } else { Some(entry) },
-            )
-            .collect()
+        let name = cx.parameter("name");
+        entries.filter_map(|entry| if entry.name == name { new.cloned() } else { Some(entry.json) }).collect()
     }
 
     pub(super) fn api_call(&self, entries: &[Value]) -> ApiCall {
@@ -149,15 +163,13 @@ impl List {
 
     /// Replaces the list. A profile that a policy applies must stay, or that policy would refuse every request.
     pub(super) async fn save(&self, cx: &Context, entries: &[Value]) -> Result<(), Error> {
-        let body = [(self.kind.name().to_owned(), json!(entries))].into_iter().collect();
+        let body = json!({self.kind.name(): entries});
         if self.is_policies() {
-            return cx
-                .core
-                .admin()
-                .set_client_policies(&cx.actor, &cx.realm, &ClientPoliciesInput::from_object(body)?)
-                .await;
+            return cx.core.admin().set_client_policies(&cx.actor, &cx.realm, &parse_body(&body)?).await;
         }
-        let is_removed = |name: &&str| entries.iter().all(|entry| name_of(entry) != *name);
+        let input: ClientProfilesInput = parse_body(&body)?;
+        let profiles = input.profiles.as_deref().unwrap_or_default();
+        let is_removed = |name: &&str| profiles.iter().all(|profile| profile.name.as_deref() != Some(name));
         for name in cx.realm.client_profile_names().into_iter().filter(is_removed) {
             if let Some(policy) = policies_with(cx, name).first() {
                 return Err(invalid(
@@ -166,20 +178,14 @@ impl List {
                 ));
             }
         }
-        if entries
-            .iter()
-            .flat_map(|entry| self.parts_of(entry))
-            .any(|executor| executor["configuration"].is_null())
-        {
+        let lists = profiles.iter().filter_map(|profile| profile.executors.as_deref());
+        if lists.flatten().any(|executor| executor.configuration.is_none()) {
             return Err(invalid(
                 "profiles",
                 "Give every executor a configuration in the JSON, even if it is {}.",
             ));
         }
-        cx.core
-            .admin()
-            .set_client_profiles(&cx.actor, &cx.realm, &ClientProfilesInput::from_object(body)?)
-            .await
+        cx.core.admin().set_client_profiles(&cx.actor, &cx.realm, &input).await
     }
 
     /// Serves a form whose body `apply` turns into the new list. `done` is the reply once that is saved.

@@ -7,7 +7,7 @@ use keyraft_model::{EntityKind, ProviderDescriptor, Setting, Support, setting::K
 
 use super::{
     entries::frame,
-    list::{List, name_of},
+    list::{Entry, List, Part},
 };
 use crate::admin::{form::provider, prelude::*};
 
@@ -29,24 +29,20 @@ pub(super) fn routes(list: &'static List) -> [Route; 5] {
     ]
 }
 
-fn id_of<'a>(list: &List, part: &'a Value) -> &'a str {
-    part[list.part.as_str()].as_str().unwrap_or_default()
-}
-
 fn describe(list: &List, id: &str) -> Option<ProviderDescriptor> {
     descriptions(list.kind).into_iter().find(|description| description.id == id)
 }
 
 /// Keyraft's support for a part.
-fn support(list: &List, part: &Value) -> Support {
-    describe(list, id_of(list, part)).map_or(Support::Refuses, |description| description.support)
+fn support(list: &List, part: &Part) -> Support {
+    describe(list, &part.id).map_or(Support::Refuses, |description| description.support)
 }
 
-pub(super) fn refuses(list: &List, entry: &Value) -> bool {
-    list.parts_of(entry).iter().any(|part| support(list, part) == Support::Refuses)
+pub(super) fn refuses(list: &List, entry: &Entry) -> bool {
+    entry.parts.iter().any(|part| support(list, part) == Support::Refuses)
 }
 
-pub(super) fn warning(list: &List, entry: &Value) -> Option<Text> {
+pub(super) fn warning(list: &List, entry: &Entry) -> Option<Text> {
     refuses(list, entry).then(|| Text::meta(WARNING))
 }
 
@@ -85,35 +81,35 @@ fn described(cx: &Context, list: &List, description: &ProviderDescriptor) -> Pag
 }
 
 /// The realm's entries after `change` was applied to the parts of one.
-fn with_parts(cx: &Context, list: &List, entry: &Value, change: impl FnOnce(&mut Vec<Value>)) -> Vec<Value> {
-    let (mut entry, mut parts) = (entry.clone(), list.parts_of(entry).to_vec());
+fn with_parts(cx: &Context, list: &List, entry: &Entry, change: impl FnOnce(&mut Vec<Value>)) -> Vec<Value> {
+    let mut json = entry.json.clone();
+    let mut parts = json[list.parts].as_array().cloned().unwrap_or_default();
     change(&mut parts);
-    entry[list.parts] = parts.into();
-    list.replaced(cx, Some(&entry))
+    json[list.parts] = parts.into();
+    list.replaced(cx, Some(&json))
 }
 
 /// The part in the path, with its position.
-fn find<'a>(cx: &Context, list: &List, entry: &'a Value) -> Result<(usize, &'a Value), Error> {
+fn find<'a>(cx: &Context, list: &List, entry: &'a Entry) -> Result<(usize, &'a Part), Error> {
     let index: Option<usize> = cx.parameter("index").parse().ok();
-    let found = index.and_then(|index| Some((index, list.parts_of(entry).get(index)?)));
-    found.filter(|(_, part)| id_of(list, part) == cx.parameter("provider")).ok_or(Error::NotFound(list.part))
+    let found = index.and_then(|index| Some((index, entry.parts.get(index)?)));
+    found.filter(|(_, part)| part.id == cx.parameter("provider")).ok_or(Error::NotFound(list.part))
 }
 
 fn show(cx: &Context, list: &List) -> Result<Page, Error> {
     let (entry, base) = (list.find(cx)?, base(cx, list));
-    let is_own = !list.is_global(name_of(&entry));
-    let row = |(index, part): (usize, &Value)| {
-        let (id, description) = (id_of(list, part), describe(list, id_of(list, part)));
+    let is_own = !list.is_global(&entry.name);
+    let row = |(index, part): (usize, &Part)| {
+        let (id, description) = (&part.id, describe(list, &part.id));
         let path = format!("{base}/{}", path!("{}/{}", index, id));
         let link = cx.link(id, &path).only_if(description.is_some());
-        let settings =
-            part["configuration"].as_object().into_iter().flatten().filter(|(_, value)| **value != false);
+        let settings = part.configuration.iter().flatten().filter(|(_, value)| **value != false);
         Row::new(Text::from(link) + Text::meta(description.map_or("", |description| description.help)))
             .cell(state(support(list, part)))
             .cell(Text::join(settings.map(|(key, value)| Text::code(format!("{key}: {value}"))), ", "))
             .action(cx.link("Remove…", &format!("{path}/delete")).dialog().about(id).only_if(is_own))
     };
-    let (parts, pager) = Paging::of(cx).slice(cx, list.parts_of(&entry).iter().enumerate().collect());
+    let (parts, pager) = Paging::of(cx).slice(cx, entry.parts.iter().enumerate().collect());
     let columns = [Column::new("Provider"), Column::new("State"), Column::tertiary("Configuration")];
     let table = Table::new(provider::words(list.parts), columns)
         .rows(parts.into_iter().map(row))
@@ -145,23 +141,23 @@ async fn add(cx: Context, list: &'static List) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", &base(&cx, list)));
     let apply = |body: &Value| with_parts(&cx, list, &entry, |parts| parts.push(body.clone()));
     let done =
-        |_: &Value| cx.done(&base(&cx, list), format!("{} is added to {}.", description.id, name_of(&entry)));
+        |_: &Value| cx.done(&base(&cx, list), format!("{} is added to {}.", description.id, entry.name));
     list.serve(&cx, described(&cx, list, &description), form, &apply, &done).await
 }
 
 async fn edit(cx: Context, list: &'static List) -> Result<Reply, Error> {
     let entry = list.find(&cx)?;
     let (index, part) = find(&cx, list, &entry)?;
-    let description = describe(list, id_of(list, part)).ok_or(Error::NotFound(EntityKind::Provider))?;
+    let description = describe(list, &part.id).ok_or(Error::NotFound(EntityKind::Provider))?;
     let page = described(&cx, list, &description);
     if description.settings.is_empty() {
         return Ok(page.with(Paragraph::new("It has no settings.")).into());
     }
-    let mut current = part.clone();
+    let mut current = entry.json[list.parts][index].clone();
     if let Some(pairs) = current.pointer_mut("/configuration/attributes").filter(|pairs| pairs.is_array()) {
         *pairs = pairs.to_string().into();
     }
-    let form = Form::edit(current).fields(fields(&description)).read_only(list.is_global(name_of(&entry)));
+    let form = Form::edit(current).fields(fields(&description)).read_only(list.is_global(&entry.name));
     let apply = |body: &Value| with_parts(&cx, list, &entry, |parts| parts[index] = body.clone());
     list.serve(&cx, page, form, &apply, &|_| cx.saved()).await
 }
@@ -169,11 +165,11 @@ async fn edit(cx: Context, list: &'static List) -> Result<Reply, Error> {
 async fn remove(cx: Context, list: &'static List) -> Result<Reply, Error> {
     let entry = list.find_own(&cx)?;
     let (index, part) = find(&cx, list, &entry)?;
-    let (id, name) = (id_of(list, part), name_of(&entry));
+    let (id, name) = (&part.id, &entry.name);
     let form = Form::destructive(format!("Remove {id}"))
         .consequence(format!(
             "{name} keeps {}.",
-            count(list.parts_of(&entry).len() - 1, list.part.as_str(), list.parts)
+            count(entry.parts.len() - 1, list.part.as_str(), list.parts)
         ))
         .cancel(cx.link("Keep it", &base(&cx, list)));
     let page = page(&cx, list, id, format!("Remove {id} from {name}?"));
