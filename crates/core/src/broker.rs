@@ -1,6 +1,7 @@
 //! Identity brokering: signing in through an upstream identity provider.
 
 pub mod assertions;
+mod defects;
 pub mod exchange;
 pub mod existing;
 pub mod links;
@@ -14,6 +15,7 @@ pub(crate) mod upstream;
 pub mod users;
 
 pub use self::{
+    defects::defects,
     sessions::{SamlSession, UpstreamLogoutError, UpstreamVisit, is_brokered},
     tokens::BrokerTokenError,
 };

@@ -26,7 +26,7 @@ pub enum Error {
     Invalid {
         /// The field.
         field: Field,
-        /// The message that describes the rule. It is only shown, never matched.
+        /// The message that describes the rule.
         rule: String,
     },
     /// A password violates the realm's password policy.
@@ -141,6 +141,12 @@ impl std::fmt::Display for Field {
     }
 }
 
+impl From<keyraft_model::setting::InvalidNumber> for Error {
+    fn from(wrong: keyraft_model::setting::InvalidNumber) -> Self {
+        Self::Invalid { field: wrong.key.into(), rule: wrong.to_string() }
+    }
+}
+
 impl From<keyraft_cluster::Error> for Error {
     fn from(error: keyraft_cluster::Error) -> Self {
         Self::Unavailable(Box::new(error))
@@ -181,7 +187,7 @@ mod tests {
     fn a_field_name_converts_to_its_variant_and_back() {
         for (name, field) in [
             ("name", Field::Name),
-            (keyraft_model::client_attribute::POST_LOGOUT_REDIRECT_URIS, Field::PostLogoutRedirectUris),
+            (keyraft_model::client_attribute::POST_LOGOUT_REDIRECT_URIS.key, Field::PostLogoutRedirectUris),
             ("$.clients[0].name", Field::Other("$.clients[0].name".to_owned())),
         ] {
             assert_eq!(Field::from(name), field);

@@ -11,7 +11,10 @@ mod sites;
 
 use std::{collections::HashSet, fmt};
 
-use keyraft_model::{ClientUuid, FlowId, ScopeId};
+use keyraft_model::{
+    ClientUuid, FlowId, ScopeId,
+    setting::{Effect, Target},
+};
 use keyraft_store::clients;
 
 pub(crate) use self::follow::Rename;
@@ -45,17 +48,18 @@ enum Kind {
     Id,
 }
 
-/// The thing that a reference does with its target.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Effect {
-    /// It lets the target's users in. Without its target it admits nobody.
-    Admits,
-    /// It gives the target to users.
-    Grants,
-    /// It decides whether a rule applies. Without its target, the rule could stop applying.
-    Restricts,
-    /// Without its target it does nothing, or refuses.
-    Describes,
+impl From<Target> for Kind {
+    fn from(target: Target) -> Self {
+        match target {
+            Target::Role => Self::Role,
+            Target::Group => Self::Group,
+            Target::GroupName => Self::GroupName,
+            Target::Client => Self::Client,
+            Target::ClientScope => Self::ClientScope,
+            Target::Flow => Self::Flow,
+            Target::Attribute => Self::Attribute,
+        }
+    }
 }
 
 /// The setting that holds a reference.

@@ -14,7 +14,7 @@ mod ticket;
 
 use std::path::Path;
 
-use keyraft_model::{Component, DurationMs};
+use keyraft_model::{Component, DurationMs, setting::directory_config};
 use tokio::io::AsyncReadExt as _;
 use zeroize::Zeroizing;
 
@@ -72,9 +72,9 @@ impl Service {
             let value = provider.config(name).map(str::trim).filter(|value| !value.is_empty());
             value.ok_or(KerberosError::Misconfigured(missing))
         };
-        let realm = setting("kerberosRealm", "kerberosRealm is not set")?;
-        let principal = setting("serverPrincipal", "serverPrincipal is not set")?;
-        let file = read_file(Path::new(setting("keyTab", "keyTab is not set")?)).await;
+        let realm = setting(directory_config::KERBEROS_REALM.key, "kerberosRealm is not set")?;
+        let principal = setting(directory_config::SERVER_PRINCIPAL.key, "serverPrincipal is not set")?;
+        let file = read_file(Path::new(setting(directory_config::KEY_TAB.key, "keyTab is not set")?)).await;
         // One error for a missing file and any other content: a realm's administrator must not probe the server's files.
         Self::new(realm, principal, file.as_deref().map(Vec::as_slice).unwrap_or_default())
     }

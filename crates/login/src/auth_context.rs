@@ -208,7 +208,7 @@ impl AuthContext {
     pub(crate) async fn end_sessions(&self, sessions: &[(String, Kind)]) -> Result<(), Error> {
         let realm = &self.browser.realm;
         let issuer = self.browser.origin.issuer(&realm.settings);
-        Box::pin(keyraft_core::auth::logout::end_several(self.core(), (realm, &issuer), sessions))
+        Box::pin(keyraft_core::auth::logout::end_several(self.core(), realm, &issuer, sessions))
             .await
             .map(drop)
     }

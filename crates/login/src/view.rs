@@ -155,8 +155,8 @@ pub(crate) fn consent(cx: &AuthContext, user: &UserRecord, scopes: Vec<ConsentIt
         username: &user.user.username,
         client_host: host.as_deref(),
         scopes: &scopes,
-        policy: web_link(client_attribute::POLICY_URI),
-        terms: web_link(client_attribute::TOS_URI),
+        policy: web_link(client_attribute::POLICY_URI.key),
+        terms: web_link(client_attribute::TOS_URI.key),
     };
     cx.with_cookies(Page::new(&page, &t).into_response())
 }

@@ -75,8 +75,8 @@ impl Client {
     pub const REGISTERED_NODES: &str = "registeredNodes";
 
     /// The attribute of that name, when it is set and not empty.
-    pub fn attribute(&self, name: &str) -> Option<&str> {
-        self.attributes.get(name).map(String::as_str).filter(|text| !text.is_empty())
+    pub fn attribute(&self, name: impl AsRef<str>) -> Option<&str> {
+        self.attributes.get(name.as_ref()).map(String::as_str).filter(|text| !text.is_empty())
     }
 
     /// Whether the attribute of that name is a secret: an old secret, or a private key.
@@ -167,7 +167,7 @@ crate::redacted_debug!(ProtocolMapper: name, protocol_mapper);
 
 impl ProtocolMapper {
     /// The configuration value of that name, when it is set and not empty.
-    pub fn config(&self, name: &str) -> Option<&str> {
-        self.config.get(name).map(String::as_str).filter(|text| !text.is_empty())
+    pub fn config(&self, name: impl AsRef<str>) -> Option<&str> {
+        self.config.get(name.as_ref()).map(String::as_str).filter(|text| !text.is_empty())
     }
 }

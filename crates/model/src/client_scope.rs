@@ -28,8 +28,8 @@ pub struct ClientScope {
 
 impl ClientScope {
     /// The attribute of that name, when it is set and not empty.
-    pub fn attribute(&self, name: &str) -> Option<&str> {
-        self.attributes.get(name).map(String::as_str).filter(|text| !text.is_empty())
+    pub fn attribute(&self, name: impl AsRef<str>) -> Option<&str> {
+        self.attributes.get(name.as_ref()).map(String::as_str).filter(|text| !text.is_empty())
     }
 
     /// Whether its name appears in the `scope` of tokens (`include.in.token.scope`; default true).

@@ -45,8 +45,8 @@ const SECRET_KEYS: [&str; 8] = [
 
 impl Component {
     /// The first configuration value of that name.
-    pub fn config(&self, name: &str) -> Option<&str> {
-        self.config.get(name)?.first().map(String::as_str)
+    pub fn config(&self, name: impl AsRef<str>) -> Option<&str> {
+        self.config.get(name.as_ref())?.first().map(String::as_str)
     }
 
     /// Whether that configuration key holds a secret.

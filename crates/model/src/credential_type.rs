@@ -14,3 +14,9 @@ pub const WEBAUTHN_PASSWORDLESS: &str = "webauthn-passwordless";
 pub const RECOVERY_CODES: &str = "recovery-authn-codes";
 /// A browser that may skip the second factor until it expires. Keycloak has no such type.
 pub const TRUSTED_DEVICE: &str = "keyraft-trusted-device";
+
+/// Whether logins use credentials of this type.
+pub fn is_built(kind: &str) -> bool {
+    [PASSWORD, PASSWORD_HISTORY, OTP, WEBAUTHN, WEBAUTHN_PASSWORDLESS, RECOVERY_CODES, TRUSTED_DEVICE]
+        .contains(&kind)
+}

@@ -70,8 +70,8 @@ impl IdentityProvider {
     }
 
     /// The configuration value with that key.
-    pub fn config(&self, key: &str) -> Option<&str> {
-        self.config.as_ref()?.get(key).map(String::as_str)
+    pub fn config(&self, key: impl AsRef<str>) -> Option<&str> {
+        self.config.as_ref()?.get(key.as_ref()).map(String::as_str)
     }
 
     /// Whether the provider is linked to that organization.
@@ -119,8 +119,8 @@ impl IdentityProviderMapper {
     pub const LIST: &str = "identityProviderMappers";
 
     /// The configuration value with that key.
-    pub fn config(&self, key: &str) -> Option<&str> {
-        self.config.as_ref()?.get(key).map(String::as_str)
+    pub fn config(&self, key: impl AsRef<str>) -> Option<&str> {
+        self.config.as_ref()?.get(key.as_ref()).map(String::as_str)
     }
 
     /// Whether the mapper belongs to the identity provider with that alias.

@@ -31,6 +31,7 @@ pub mod id;
 mod identity_provider;
 pub mod initial_access;
 mod json_list;
+pub mod levels;
 pub mod locale;
 mod localization;
 mod names;

@@ -134,8 +134,8 @@ impl Realm {
     }
 
     /// The attribute of that name, when it is set and not empty.
-    pub fn attribute(&self, name: &str) -> Option<&str> {
-        self.attributes.get(name).map(String::as_str).filter(|text| !text.is_empty())
+    pub fn attribute(&self, name: impl AsRef<str>) -> Option<&str> {
+        self.attributes.get(name.as_ref()).map(String::as_str).filter(|text| !text.is_empty())
     }
 
     /// Returns the realm's own base URL (`frontendUrl`), which replaces the server's in every URL of the realm.

@@ -1,19 +1,9 @@
 //! The [`Realm::attributes`](crate::Realm::attributes) that Keyraft reads or writes.
 
-#![expect(missing_docs, reason = "a setting has a label and a help text")]
+use crate::setting::{Kind, Number, Setting, declare};
 
-use crate::Setting;
-
-/// The realm's own base URL.
-pub const FRONTEND_URL: &str = "frontendUrl";
-/// A JSON object that maps ACR values to levels of authentication.
-pub const ACR_LOA_MAP: &str = "acr.loa.map";
-/// The `verification_uri` of the device authorization grant.
-pub const SHORT_VERIFICATION_URI: &str = "shortVerificationUri";
 /// Whether an import with its own client scopes also gets the built-in ones.
 pub const CREATE_DEFAULT_CLIENT_SCOPES: &str = "CreateDefaultClientScopes";
-/// The prefix of the lifespan of one type of action token, in seconds.
-pub const USER_ACTION_TOKEN_LIFESPAN_PREFIX: &str = "actionTokenGeneratedByUserLifespan.";
 /// The attribute behind `otpPolicyCodeReusable`.
 pub const REUSABLE_OTP_CODE: &str = "realmReusableOtpCode";
 /// The prefix of the attributes behind `browserSecurityHeaders`.
@@ -40,25 +30,65 @@ pub const CLIENT_OFFLINE_SESSION_IDLE_TIMEOUT: &str = "clientOfflineSessionIdleT
 pub const CLIENT_OFFLINE_SESSION_MAX_LIFESPAN: &str = "clientOfflineSessionMaxLifespan";
 /// The attribute behind the field of the same name.
 pub const SCIM_API_ENABLED: &str = "scimApiEnabled";
-/// The period of automatic key rotation, in days.
-pub const ROTATE_SIGNING_KEYS_AFTER_DAYS: &str = "keyraft.rotateSigningKeysAfterDays";
 /// The prefix of the settings of abuse limits.
 pub const ABUSE_LIMITS_PREFIX: &str = "keyraft.abuseLimits.";
 /// The aliases of the identity providers whose logins count as having a second factor, separated by `##`.
 pub const SECOND_FACTOR_PROVIDERS: &str = "keyraft.second-factor.providers";
 
-pub const ADMIN_EVENTS_EXPIRATION: Setting<Option<i64>> =
-    Setting::seconds("adminEventsExpiration", "Keep admin events for");
-pub const CIBA_EXPIRES_IN: Setting<Option<i64>> = Setting::seconds("cibaExpiresIn", "Request lifespan")
-    .help("The time that the user has to decide. A client can request less.")
-    .required();
-pub const CIBA_INTERVAL: Setting<Option<i64>> = Setting::seconds("cibaInterval", "Polling interval")
-    .help("The time that a client must wait between its token requests.")
-    .required();
-pub const OFFER_PASSKEY: Setting<bool> = Setting::flag("keyraft.offerPasskey", "Offer a passkey").help(
-    "Users without a passkey are offered one after they sign in with a password. Passkeys \
-         must be enabled in the passwordless WebAuthn policy.",
+const fn link_lifespan(key: &'static str, label: &'static str) -> Number {
+    Setting::seconds(key, label)
+        .help("If it is empty, the lifespan of links that users ask for applies.")
+        .at_least(1)
+}
+
+declare!(
+    pub const ACCOUNT_LINK_LIFESPAN: Number = link_lifespan(
+        "actionTokenGeneratedByUserLifespan.idp-verify-account-via-email",
+        "Account linking email lifespan",
+    );
+    pub const ACR_LOA_MAP: Setting = Setting::text("acr.loa.map", "ACR to level of authentication")
+        .kind(Kind::Json)
+        .help(r#"Names the levels of step-up authentication, such as {"silver": 1, "gold": 2}."#);
+    pub const ACR_URI_MAP: Setting = Setting::text("acr.uri.map", "ACR to authentication context class")
+        .kind(Kind::Json)
+        .help(r#"Gives ACR values their URIs in SAML, such as {"gold": "https://refeds.org/profile/mfa"}."#);
+    pub const ADMIN_EVENTS_EXPIRATION: Number =
+        Setting::seconds("adminEventsExpiration", "Keep admin events for").at_least(1);
+    pub const CIBA_EXPIRES_IN: Setting<i64> = Setting::seconds("cibaExpiresIn", "Request lifespan")
+        .help("The time that the user has to decide. A client can request less.")
+        .required()
+        .at_least(1)
+        .or(120);
+    pub const CIBA_INTERVAL: Setting<i64> = Setting::seconds("cibaInterval", "Polling interval")
+        .help("The time that a client must wait between its token requests.")
+        .required()
+        .at_least(0)
+        .or(5);
+    pub const EMAIL_CHANGE_LINK_LIFESPAN: Number =
+        link_lifespan("actionTokenGeneratedByUserLifespan.update-email", "Email change link lifespan");
+    pub const FRONTEND_URL: Setting = Setting::text("frontendUrl", "Frontend URL").help(
+        "Replaces the server's URL in the issuer and in links, such as https://id.example.com. \
+         Changing it makes issued tokens fail, and a wrong one stops every sign-in.",
+    );
+    pub const OFFER_PASSKEY: Setting<bool> = Setting::flag("keyraft.offerPasskey", "Offer a passkey").help(
+        "Users without a passkey are offered one after they sign in with a password. Passkeys must be \
+         enabled in the passwordless WebAuthn policy.",
+    );
+    pub const PAR_REQUEST_URI_LIFESPAN: Setting<i64> =
+        Setting::seconds("parRequestUriLifespan", "Pushed authorization request lifespan").at_least(1).or(60);
+    pub const RESET_LINK_LIFESPAN: Number =
+        link_lifespan("actionTokenGeneratedByUserLifespan.reset-credentials", "Password reset link lifespan");
+    pub const ROTATE_SIGNING_KEYS_AFTER_DAYS: Number =
+        Setting::number("keyraft.rotateSigningKeysAfterDays", "Days between key rotations")
+            .help("If it is empty, keys are not rotated. Their certificates last ten years.")
+            .within(1, 3_650);
+    pub const SAML_DESCRIPTOR_CACHE_SECONDS: Number =
+        Setting::seconds("saml.descriptor.cache.seconds", "Cache duration of the SAML metadata").at_least(0);
+    pub const SAML_SIGNATURE_ALGORITHM: Setting =
+        Setting::choice("saml.signature.algorithm", "Signature of the SAML metadata");
+    pub const SHORT_VERIFICATION_URI: Setting =
+        Setting::text("shortVerificationUri", "Short verification URI")
+            .help("Devices show this URL instead of the realm's device page. You must redirect it there.");
+    pub const VERIFICATION_LINK_LIFESPAN: Number =
+        link_lifespan("actionTokenGeneratedByUserLifespan.verify-email", "Email verification link lifespan");
 );
-pub const PAR_REQUEST_URI_LIFESPAN: Setting<Option<i64>> =
-    Setting::seconds("parRequestUriLifespan", "Pushed authorization request lifespan")
-        .help("If it is empty, 1 minute is used.");

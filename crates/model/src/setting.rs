@@ -8,6 +8,7 @@ pub mod flow_config;
 pub mod key_config;
 pub mod ldap_mapper_config;
 pub mod mapper_config;
+mod parse;
 pub mod registration_config;
 pub mod smtp_config;
 mod source;
@@ -18,7 +19,11 @@ use std::{borrow::Cow, marker::PhantomData};
 
 use serde_json::{Value, json};
 
-pub use self::source::HasSettings;
+use self::parse::Syntax;
+pub use self::{
+    parse::{InvalidNumber, Number, Parse, is_true, whole_number},
+    source::HasSettings,
+};
 use crate::names::named_enum;
 
 named_enum! {
@@ -30,6 +35,7 @@ named_enum! {
         File = "File",
         Group = "Group",
         Integer = "Integer",
+        Json = "Json",
         List = "List",
         Map = "Map",
         MultivaluedList = "MultivaluedList",
@@ -66,12 +72,45 @@ impl Literal {
     }
 }
 
-/// The spellings of a boolean. `true` counts in any letter case, and any other text is `false`.
+/// The kind of entity that a setting names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Target {
+    /// A role, as `role` or `clientId.role`.
+    Role,
+    /// A group, by its path.
+    Group,
+    /// A group, by its name without its ancestors.
+    GroupName,
+    /// A client, by its `client_id`.
+    Client,
+    /// A client scope, by its name.
+    ClientScope,
+    /// A flow, by its alias.
+    Flow,
+    /// A user attribute.
+    Attribute,
+}
+
+/// The thing that a reference does with its target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    /// It lets the target's users in. Without its target it admits nobody.
+    Admits,
+    /// It gives the target to users.
+    Grants,
+    /// It decides whether a rule applies. Without its target, the rule could stop applying.
+    Restricts,
+    /// Without its target it does nothing, or refuses.
+    Describes,
+}
+
+/// The value that another setting of the same entity must have for a setting to apply.
 #[derive(Clone, Copy, Debug)]
-struct Spelling {
-    default: bool,
-    is_trimmed: bool,
-    is_off_if_empty: bool,
+pub struct Dependency {
+    /// The other setting's key.
+    pub key: &'static str,
+    /// One of its options, or `true` or `false`.
+    pub value: &'static str,
 }
 
 /// A stored string that is read as a `T`. Without `T`, it is plain text or a setting of any type.
@@ -95,7 +134,13 @@ pub struct Setting<T = ()> {
     pub is_secret: bool,
     /// Whether a form insists on a value.
     pub is_required: bool,
-    spelling: Spelling,
+    /// Whether few administrators need it, so that a form folds it away.
+    pub is_advanced: bool,
+    /// The condition without which it has no effect, and a form hides it.
+    pub dependency: Option<Dependency>,
+    /// The entity that it names. Renames, deletions and the guard against privilege escalation follow it.
+    pub reference: Option<(Target, Effect)>,
+    syntax: Syntax,
     value: PhantomData<T>,
 }
 
@@ -105,7 +150,22 @@ macro_rules! settings {
     ($($setting:expr),* $(,)?) => { const { &[$($setting.untyped()),*] } };
 }
 
+/// Declares the settings of a module, and lists them in `ALL`.
+macro_rules! declare {
+    ($(pub const $name:ident: $type:ty = $setting:expr;)*) => {
+        $(#[doc = concat!("The setting `", stringify!($name), "`.")] pub const $name: $type = $setting;)*
+        /// The settings of this module, in the order of their declaration.
+        pub const ALL: &[$crate::Setting] = $crate::settings![$($name),*];
+    };
+}
+pub(crate) use declare;
+
 impl Setting {
+    /// Looks a setting up by its key.
+    pub fn find(settings: &[Self], key: &str) -> Option<Self> {
+        settings.iter().find(|setting| setting.key == key).copied()
+    }
+
     /// One line of text.
     pub const fn text(key: &'static str, label: &'static str) -> Self {
         Self {
@@ -118,9 +178,17 @@ impl Setting {
             options: &[],
             is_secret: false,
             is_required: false,
-            spelling: Spelling { default: false, is_trimmed: false, is_off_if_empty: false },
+            is_advanced: false,
+            dependency: None,
+            reference: None,
+            syntax: Syntax::PLAIN,
             value: PhantomData,
         }
+    }
+
+    /// One of several options.
+    pub const fn choice(key: &'static str, label: &'static str) -> Self {
+        Self::text(key, label).kind(Kind::List)
     }
 
     /// A boolean that is off by default.
@@ -128,19 +196,19 @@ impl Setting {
         Self::text(key, label).kind(Kind::Boolean).cast()
     }
 
-    /// A whole number. Any other text counts as unset.
-    pub const fn number(key: &'static str, label: &'static str) -> Setting<Option<i64>> {
-        Self::text(key, label).kind(Kind::Integer).cast()
+    /// A whole number.
+    pub const fn number(key: &'static str, label: &'static str) -> Number {
+        Number::at_least(Self::text(key, label).kind(Kind::Integer).cast(), i64::MIN)
     }
 
     /// A number of seconds.
-    pub const fn seconds(key: &'static str, label: &'static str) -> Setting<Option<i64>> {
+    pub const fn seconds(key: &'static str, label: &'static str) -> Number {
         Self::number(key, label).kind(Kind::Duration)
     }
 
-    /// The setting with its type, if it is a boolean.
-    pub fn as_flag(self) -> Option<Setting<bool>> {
-        (self.kind == Kind::Boolean).then(|| self.cast())
+    /// A number that may have a fraction.
+    pub const fn decimal(key: &'static str, label: &'static str) -> Setting<Option<f64>> {
+        Self::text(key, label).cast()
     }
 
     /// The setting as Keycloak's `ConfigPropertyRepresentation`.
@@ -210,124 +278,51 @@ impl<T: Copy> Setting<T> {
         Self { is_required: true, ..self }
     }
 
+    pub const fn advanced(self) -> Self {
+        Self { is_advanced: true, ..self }
+    }
+
+    pub const fn refers_to(self, target: Target, effect: Effect) -> Self {
+        Self { reference: Some((target, effect)), ..self }
+    }
+
+    /// Makes it depend on a boolean that is on.
+    pub const fn depends_on(self, flag: Setting<bool>) -> Self {
+        self.only_if(flag, "true")
+    }
+
+    /// Makes it depend on one value of another setting.
+    pub const fn only_if<U: Copy>(self, other: Setting<U>, value: &'static str) -> Self {
+        Self { dependency: Some(Dependency { key: other.key, value }), ..self }
+    }
+
     /// The setting without its type, for a list.
     pub const fn untyped(self) -> Setting {
         self.cast()
     }
 
     const fn cast<U>(self) -> Setting<U> {
-        let Self {
-            key,
-            label,
-            message_key,
-            help,
-            kind,
-            initial,
-            options,
-            is_secret,
-            is_required,
-            spelling,
-            ..
-        } = self;
         Setting {
-            key,
-            label,
-            message_key,
-            help,
-            kind,
-            initial,
-            options,
-            is_secret,
-            is_required,
-            spelling,
+            key: self.key,
+            label: self.label,
+            message_key: self.message_key,
+            help: self.help,
+            kind: self.kind,
+            initial: self.initial,
+            options: self.options,
+            is_secret: self.is_secret,
+            is_required: self.is_required,
+            is_advanced: self.is_advanced,
+            dependency: self.dependency,
+            reference: self.reference,
+            syntax: self.syntax,
             value: PhantomData,
         }
     }
 }
 
-impl Setting<bool> {
-    /// Makes it true while it is unset.
-    #[must_use]
-    pub const fn on_by_default(mut self) -> Self {
-        self.spelling.default = true;
-        self
-    }
-
-    /// Ignores white space around the value.
-    #[must_use]
-    pub const fn trimmed(mut self) -> Self {
-        self.spelling.is_trimmed = true;
-        self
-    }
-
-    /// Reads an empty value as false instead of unset.
-    #[must_use]
-    pub const fn off_if_empty(mut self) -> Self {
-        self.spelling.is_off_if_empty = true;
-        self
-    }
-
-    /// The setting without its default, for one that follows another setting while it is unset.
-    pub const fn optional(self) -> Setting<Option<bool>> {
-        self.cast()
-    }
-}
-
-impl<T: Parse> Setting<T> {
-    /// Reads a stored value.
-    pub fn parse(self, stored: Option<&str>) -> T {
-        T::parse(self, stored)
-    }
-}
-
-/// The type of a setting's value.
-pub trait Parse: Copy {
-    /// Reads a stored value.
-    fn parse(setting: Setting<Self>, stored: Option<&str>) -> Self;
-}
-
-impl Parse for Option<bool> {
-    fn parse(Setting { spelling, .. }: Setting<Self>, stored: Option<&str>) -> Self {
-        let text = if spelling.is_trimmed { stored?.trim() } else { stored? };
-        (spelling.is_off_if_empty || !text.is_empty()).then(|| text.eq_ignore_ascii_case("true"))
-    }
-}
-
-impl Parse for bool {
-    fn parse(setting: Setting<Self>, stored: Option<&str>) -> Self {
-        setting.optional().parse(stored).unwrap_or(setting.spelling.default)
-    }
-}
-
-impl Parse for Option<i64> {
-    fn parse(_: Setting<Self>, stored: Option<&str>) -> Self {
-        whole_number(stored?)
-    }
-}
-
-/// Reads the text of a number or duration.
-pub fn whole_number(text: &str) -> Option<i64> {
-    text.trim().parse().ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn boolean_setting_reads_each_spelling_as_declared() {
-        let flag = Setting::flag("key", "");
-        let spellings = [None, Some(""), Some("true"), Some("TRUE"), Some(" true"), Some("False"), Some("1")];
-        for (setting, expected) in [
-            (flag, "--++---"),
-            (flag.trimmed(), "--+++--"),
-            (flag.on_by_default(), "++++---"),
-            (flag.on_by_default().off_if_empty(), "+-++---"),
-        ] {
-            assert_eq!(
-                String::from_iter(spellings.map(|text| if setting.parse(text) { '+' } else { '-' })),
-                expected
-            );
-        }
+impl<T> AsRef<str> for Setting<T> {
+    fn as_ref(&self) -> &str {
+        self.key
     }
 }

@@ -3,29 +3,22 @@
 //! A level is a number, which a realm or client may name in `acr.loa.map`. An unnamed level is represented by its
 //! number.
 
-use indexmap::IndexMap;
 use keyraft_cluster::session::UserSession;
 use keyraft_core::auth::forward_auth;
 use keyraft_login::protocol::Finished;
-use keyraft_model::{Client, Realm, client_attribute, realm_attribute};
+use keyraft_model::{Client, Realm, client_attribute, levels};
 use keyraft_wire::oauth::AuthorizationRequest;
 use serde::Deserialize;
 
 use crate::{authorize::checks::AuthorizeError, live::ActiveToken, notes, tokens::verify::Token};
 
 /// The names of levels, in their configured order.
-struct LevelNames(IndexMap<String, i64>);
+struct LevelNames(levels::LevelMap);
 
 impl LevelNames {
     /// Returns the client's names, or else the realm's.
     fn of(realm: &Realm, client: &Client) -> Self {
-        let text = client
-            .attribute(client_attribute::ACR_LOA_MAP)
-            .or_else(|| realm.attribute(realm_attribute::ACR_LOA_MAP));
-        let map: IndexMap<String, serde_json::Value> =
-            text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
-        let level = |value: &serde_json::Value| value.as_i64().or_else(|| value.as_str()?.parse().ok());
-        Self(map.iter().filter_map(|(name, value)| Some((name.clone(), level(value)?))).collect())
+        Self(levels::acr_values(realm, client))
     }
 
     /// Returns the level with this name; a number stands for itself.
@@ -57,7 +50,7 @@ impl LevelNames {
 
 /// Returns a realm's `acr` values for its discovery document: `0`, `1`, the named levels and those in `of_flow`.
 pub(crate) fn known(realm: &Realm, of_flow: &[String]) -> Vec<String> {
-    let mut named: Vec<String> = LevelNames::of(realm, &Client::default()).0.into_keys().collect();
+    let mut named: Vec<String> = levels::of_realm(realm).into_keys().collect();
     named.extend(of_flow.iter().filter(|level| level.parse::<i64>().is_ok()).cloned());
     named.sort();
     named.dedup();
@@ -308,5 +301,15 @@ mod tests {
         assert_eq!(name_of(1, &["nope"]), "low");
         assert_eq!(name_of(0, &[]), "0");
         assert_eq!(LevelNames::of(&Realm::default(), &Client::default()).name_of(1, &["0".into()]), "1");
+    }
+
+    #[test]
+    fn minimum_acr_uses_the_realms_names_if_the_clients_map_is_empty() {
+        let mut realm = Realm::default();
+        realm.attributes.insert("acr.loa.map".into(), r#"{"gold":2}"#.into());
+        for (map, level) in [("", 2), ("{}", 2), ("{", 2), (r#"{"gold":"3"}"#, 3)] {
+            let client = client(&[("acr.loa.map", map), ("minimum.acr.value", "gold")]);
+            assert_eq!(minimum(&realm, &client), Some(level), "{map}");
+        }
     }
 }

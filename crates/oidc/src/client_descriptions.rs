@@ -18,26 +18,26 @@ pub const GRANTS: [(&str, Setting<bool>); 5] = [
 
 /// The metadata fields for signing and encryption algorithms, in Keycloak's order, and their attributes.
 pub const ALGORITHMS: [(&str, &str); 9] = [
-    ("id_token_signed_response_alg", client_attribute::ID_TOKEN_SIGNED_RESPONSE_ALG),
-    ("id_token_encrypted_response_alg", client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ALG),
-    ("id_token_encrypted_response_enc", client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ENC),
-    ("userinfo_signed_response_alg", client_attribute::USER_INFO_RESPONSE_SIGNATURE_ALG),
-    ("userinfo_encrypted_response_alg", client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ALG),
-    ("userinfo_encrypted_response_enc", client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ENC),
-    ("request_object_signing_alg", client_attribute::REQUEST_OBJECT_SIGNATURE_ALG),
-    ("request_object_encryption_alg", client_attribute::REQUEST_OBJECT_ENCRYPTION_ALG),
-    ("request_object_encryption_enc", client_attribute::REQUEST_OBJECT_ENCRYPTION_ENC),
+    ("id_token_signed_response_alg", client_attribute::ID_TOKEN_SIGNED_RESPONSE_ALG.key),
+    ("id_token_encrypted_response_alg", client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ALG.key),
+    ("id_token_encrypted_response_enc", client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ENC.key),
+    ("userinfo_signed_response_alg", client_attribute::USER_INFO_RESPONSE_SIGNATURE_ALG.key),
+    ("userinfo_encrypted_response_alg", client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ALG.key),
+    ("userinfo_encrypted_response_enc", client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ENC.key),
+    ("request_object_signing_alg", client_attribute::REQUEST_OBJECT_SIGNATURE_ALG.key),
+    ("request_object_encryption_alg", client_attribute::REQUEST_OBJECT_ENCRYPTION_ALG.key),
+    ("request_object_encryption_enc", client_attribute::REQUEST_OBJECT_ENCRYPTION_ENC.key),
 ];
 
 /// The other metadata fields that are copied to attributes unchanged.
 pub const ATTRIBUTES: [(&str, &str); 7] = [
     ("logo_uri", client_attribute::LOGO_URI),
-    ("policy_uri", client_attribute::POLICY_URI),
-    ("tos_uri", client_attribute::TOS_URI),
-    ("token_endpoint_auth_signing_alg", client_attribute::TOKEN_ENDPOINT_AUTH_SIGNING_ALG),
-    ("backchannel_logout_uri", client_attribute::BACKCHANNEL_LOGOUT_URL),
-    ("frontchannel_logout_uri", client_attribute::FRONTCHANNEL_LOGOUT_URL),
-    ("tls_client_auth_subject_dn", client_attribute::X509_SUBJECTDN),
+    ("policy_uri", client_attribute::POLICY_URI.key),
+    ("tos_uri", client_attribute::TOS_URI.key),
+    ("token_endpoint_auth_signing_alg", client_attribute::TOKEN_ENDPOINT_AUTH_SIGNING_ALG.key),
+    ("backchannel_logout_uri", client_attribute::BACKCHANNEL_LOGOUT_URL.key),
+    ("frontchannel_logout_uri", client_attribute::FRONTCHANNEL_LOGOUT_URL.key),
+    ("tls_client_auth_subject_dn", client_attribute::X509_SUBJECTDN.key),
 ];
 
 /// The reason why a description cannot be converted.
@@ -160,11 +160,11 @@ fn attributes(metadata: &JsonObject, names_grants: bool) -> Value {
     }
     if let Some(address) = text("jwks_uri") {
         put(client_attribute::USE_JWKS_URL.key, "true".to_owned());
-        put(client_attribute::JWKS_URL, address.to_owned());
+        put(client_attribute::JWKS_URL.key, address.to_owned());
         put(client_attribute::USE_JWKS_STRING.key, "false".to_owned());
     } else if let Some(jwks) = metadata.get("jwks").filter(|jwks| jwks.is_object()) {
         put(client_attribute::USE_JWKS_STRING.key, "true".to_owned());
-        put(client_attribute::JWKS_STRING, jwks.to_string());
+        put(client_attribute::JWKS_STRING.key, jwks.to_string());
         put(client_attribute::USE_JWKS_URL.key, "false".to_owned());
     }
     for (member, attribute) in ALGORITHMS.into_iter().chain(ATTRIBUTES) {
@@ -173,8 +173,8 @@ fn attributes(metadata: &JsonObject, names_grants: bool) -> Value {
         }
     }
     for (member, attribute) in [
-        ("post_logout_redirect_uris", client_attribute::POST_LOGOUT_REDIRECT_URIS),
-        ("request_uris", client_attribute::REQUEST_URIS),
+        ("post_logout_redirect_uris", client_attribute::POST_LOGOUT_REDIRECT_URIS.key),
+        ("request_uris", client_attribute::REQUEST_URIS.key),
     ] {
         let uris =
             metadata.get(member).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);

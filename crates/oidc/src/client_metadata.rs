@@ -43,18 +43,18 @@ pub const OPENID: &str = "openid";
 /// Metadata fields that a response includes after the URLs, if their attribute is set.
 pub const OPTIONAL_FIELDS: [(&str, &str); 7] = [
     ("initiate_login_uri", client_attribute::INITIATE_LOGIN_URI),
-    ("backchannel_token_delivery_mode", client_attribute::CIBA_BACKCHANNEL_TOKEN_DELIVERY_MODE),
+    ("backchannel_token_delivery_mode", client_attribute::CIBA_BACKCHANNEL_TOKEN_DELIVERY_MODE.key),
     (
         "backchannel_client_notification_endpoint",
-        client_attribute::CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT,
+        client_attribute::CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT.key,
     ),
     (
         "backchannel_authentication_request_signing_alg",
-        client_attribute::CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_ALG,
+        client_attribute::CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_ALG.key,
     ),
-    ("authorization_signed_response_alg", client_attribute::AUTHORIZATION_SIGNED_RESPONSE_ALG),
-    ("authorization_encrypted_response_alg", client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ALG),
-    ("authorization_encrypted_response_enc", client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ENC),
+    ("authorization_signed_response_alg", client_attribute::AUTHORIZATION_SIGNED_RESPONSE_ALG.key),
+    ("authorization_encrypted_response_alg", client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ALG.key),
+    ("authorization_encrypted_response_enc", client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ENC.key),
 ];
 
 /// Adds the settings in which a registration differs from a plain conversion of the metadata.
@@ -85,8 +85,8 @@ fn complete(metadata: &JsonObject, client: &mut JsonObject) {
         let mut put = |name: &str, value: Option<String>| {
             attributes.extend(value.map(|value| (name.to_owned(), json!(value))));
         };
-        put(client_attribute::SECRET_AUTHENTICATION_ALLOWED_METHOD, method.map(str::to_owned));
-        put(client_attribute::DEFAULT_ACR_VALUES, acr);
+        put(client_attribute::SECRET_AUTHENTICATION_ALLOWED_METHOD.key, method.map(str::to_owned));
+        put(client_attribute::DEFAULT_ACR_VALUES.key, acr);
         for (member, attribute) in OPTIONAL_FIELDS {
             put(attribute, text(metadata, member).map(str::to_owned));
         }
@@ -105,12 +105,12 @@ fn attributes() -> Vec<&'static str> {
         .chain(OPTIONAL_FIELDS)
         .chain(BOOLEAN_FIELDS.map(|(field, flag)| (field, flag.key)));
     let others = [
-        client_attribute::SECRET_AUTHENTICATION_ALLOWED_METHOD,
-        client_attribute::DEFAULT_ACR_VALUES,
-        client_attribute::JWKS_STRING,
-        client_attribute::JWKS_URL,
-        client_attribute::POST_LOGOUT_REDIRECT_URIS,
-        client_attribute::REQUEST_URIS,
+        client_attribute::SECRET_AUTHENTICATION_ALLOWED_METHOD.key,
+        client_attribute::DEFAULT_ACR_VALUES.key,
+        client_attribute::JWKS_STRING.key,
+        client_attribute::JWKS_URL.key,
+        client_attribute::POST_LOGOUT_REDIRECT_URIS.key,
+        client_attribute::REQUEST_URIS.key,
         client_attribute::USE_JWKS_STRING.key,
         client_attribute::USE_JWKS_URL.key,
         client_attribute::X509_SELF_SIGNED.key,

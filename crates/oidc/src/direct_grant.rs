@@ -13,7 +13,7 @@ use keyraft_core::{
         admission::{Admitted, Evidence, Path},
         attempts::SuccessfulAttempt,
         conditions::NamedRoles,
-        credential_check::CredentialCheck,
+        credential_check::{CredentialCheck, OtpInput},
         second_factor::are_two,
     },
     realm::{
@@ -71,7 +71,7 @@ impl Authenticated {
         }
         let displaced = login.displaced(core, &session.sid).await?;
         if !displaced.is_empty() {
-            Box::pin(keyraft_core::auth::logout::end_several(core, (&req.realm, &req.issuer), &displaced))
+            Box::pin(keyraft_core::auth::logout::end_several(core, &req.realm, &req.issuer, &displaced))
                 .await?;
         }
         for (sid, _) in &displaced {
@@ -303,7 +303,7 @@ impl FlowRun<'_> {
         let before = std::mem::take(self.attempt);
         match oidc
             .core
-            .check_otp(&req.realm, user, (None, code), &req.ip(), before)
+            .check_otp(&req.realm, user, OtpInput { chosen: None, code }, &req.ip(), before)
             .await
             .map_err(unchecked)?
         {

@@ -103,7 +103,7 @@ pub async fn inspect(
 ) -> Result<Inspection, Error> {
     actor.require(realm, Permission::ViewClients, Resource::Realm)?;
     let decoded = jose::decode_unverified(presented).map_err(|error| Error::Invalid {
-        field: "token".to_owned(),
+        field: "token".into(),
         rule: format!("This is not a signed JWT ({error}). Paste all three parts."),
     })?;
     let token = Token { claims: decoded.claims };

@@ -42,8 +42,6 @@ use crate::{
 const PREFIX: &str = "urn:ietf:params:oauth:request_uri:";
 /// The client authentication parameters, which are not part of the authorization request.
 const CREDENTIAL_PARAMS: [&str; 3] = ["client_secret", "client_assertion", "client_assertion_type"];
-/// The lifespan of a pushed request, unless the realm sets one.
-const DEFAULT_LIFESPAN_SECS: i64 = 60;
 /// Marks a stored request that came as a request object. A plain request cannot have this parameter.
 const OBJECT_MARKER: &str = "request";
 /// The value of [`OBJECT_MARKER`] for an object that was encrypted.
@@ -215,8 +213,7 @@ async fn store(
 
 /// The seconds for which a `request_uri` can be opened.
 fn lifespan_secs(realm: &Realm) -> i64 {
-    let configured = realm.setting(realm_attribute::PAR_REQUEST_URI_LIFESPAN);
-    configured.filter(|secs| *secs > 0).unwrap_or(DEFAULT_LIFESPAN_SECS)
+    realm.setting(realm_attribute::PAR_REQUEST_URI_LIFESPAN)
 }
 
 /// Runs client policies; `request` holds the parameters in effect.

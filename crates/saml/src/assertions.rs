@@ -179,7 +179,7 @@ pub(crate) fn transient_session(realm: &RealmView, user: &UserRecord, now: UnixM
 
 /// The error for settings or data from which no assertion can be made.
 fn refusal(rule: String) -> Error {
-    Error::Invalid { field: "assertion".to_owned(), rule }
+    Error::Invalid { field: "assertion".into(), rule }
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it is an argument of `map_err`")]

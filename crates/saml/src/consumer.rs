@@ -46,9 +46,9 @@ impl Consumer {
             urls.check_requested(url)?
         } else {
             let attribute = match (by_artifact, by_post) {
-                (true, _) => saml_attribute::CONSUMER_URL_ARTIFACT,
-                (false, true) => saml_attribute::CONSUMER_URL_POST,
-                (false, false) => saml_attribute::CONSUMER_URL_REDIRECT,
+                (true, _) => saml_attribute::CONSUMER_URL_ARTIFACT.key,
+                (false, true) => saml_attribute::CONSUMER_URL_POST.key,
+                (false, false) => saml_attribute::CONSUMER_URL_REDIRECT.key,
             };
             urls.attribute(attribute).or_else(|| urls.master()).ok_or_else(|| {
                 refusal(format!(
@@ -63,14 +63,15 @@ impl Consumer {
     /// Returns the receiver of an IdP-initiated login. POST is preferred.
     pub(crate) fn unsolicited(client: &Client, issuer: &str) -> Result<Self, Refusal> {
         let urls = Urls::of(client, issuer);
-        let posted = urls.attribute(saml_attribute::CONSUMER_URL_POST).or_else(|| urls.master());
+        let posted = urls.attribute(saml_attribute::CONSUMER_URL_POST.key).or_else(|| urls.master());
         let by_post = posted.is_some() || client.setting(saml_attribute::FORCE_POST_BINDING);
-        let url =
-            posted.or_else(|| urls.attribute(saml_attribute::CONSUMER_URL_REDIRECT)).ok_or_else(|| {
+        let url = posted.or_else(|| urls.attribute(saml_attribute::CONSUMER_URL_REDIRECT.key)).ok_or_else(
+            || {
                 refusal(
                     "the client has neither a usable consumer URL nor a Master SAML Processing URL".into(),
                 )
-            })?;
+            },
+        )?;
         Ok(Self { url, by_post, by_artifact: false })
     }
 
@@ -78,9 +79,9 @@ impl Consumer {
     pub(crate) fn is_registered(&self, client: &Client, issuer: &str) -> bool {
         let urls = Urls::of(client, issuer);
         let attributes = [
-            saml_attribute::CONSUMER_URL_POST,
-            saml_attribute::CONSUMER_URL_REDIRECT,
-            saml_attribute::CONSUMER_URL_ARTIFACT,
+            saml_attribute::CONSUMER_URL_POST.key,
+            saml_attribute::CONSUMER_URL_REDIRECT.key,
+            saml_attribute::CONSUMER_URL_ARTIFACT.key,
         ];
         let mut configured =
             attributes.into_iter().filter_map(|name| urls.attribute(name)).chain(urls.master());

@@ -8,6 +8,7 @@ use http::header;
 use keyraft_core::RealmView;
 use keyraft_crypto::keys::Algorithm;
 use keyraft_login::{error_pages, realm_request::RealmRequest};
+use keyraft_model::{HasSettings as _, realm_attribute};
 use keyraft_wire::saml::{
     Error,
     binding::Binding,
@@ -19,11 +20,6 @@ use keyraft_wire::saml::{
 
 use crate::{Saml, sign_on::NAME_ID_FORMATS};
 
-/// The realm attribute with the algorithm that signs the descriptor. Without it the descriptor is unsigned.
-const SIGNATURE_ALGORITHM: &str = "saml.signature.algorithm";
-/// The realm attribute with the descriptor's `cacheDuration` in seconds.
-const CACHE_SECONDS: &str = "saml.descriptor.cache.seconds";
-
 /// Returns the URL at which a realm receives SAML messages.
 pub fn endpoint(issuer: &str) -> String {
     format!("{issuer}/protocol/saml")
@@ -34,8 +30,9 @@ pub fn endpoint(issuer: &str) -> String {
 /// # Errors
 /// The realm wants it signed with an unsupported algorithm, or has no RSA key.
 pub fn xml(realm: &RealmView, issuer: &str) -> Result<String, Error> {
-    let algorithm = realm.settings.attribute(SIGNATURE_ALGORITHM);
-    let seconds = realm.settings.attribute(CACHE_SECONDS).and_then(|text| text.trim().parse().ok());
+    let algorithm = realm.settings.attribute(realm_attribute::SAML_SIGNATURE_ALGORITHM);
+    let seconds =
+        realm.settings.setting(realm_attribute::SAML_DESCRIPTOR_CACHE_SECONDS).map(i64::unsigned_abs);
     let entity = Element::new(MD, "EntityDescriptor")
         .with("entityID", issuer)
         .with_some("ID", algorithm.map(|_| new_id()))

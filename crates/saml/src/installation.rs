@@ -99,14 +99,17 @@ fn key_der(client: &Client, attribute: &str) -> Option<Vec<u8>> {
 /// Writes the metadata that a client's settings imply.
 fn descriptor(client: &Client) -> String {
     let (mut consumer, mut logout) = if client.setting(names::FORCE_POST_BINDING) {
-        ((Binding::Post, names::CONSUMER_URL_POST), (Binding::Post, names::LOGOUT_URL_POST))
+        ((Binding::Post, names::CONSUMER_URL_POST.key), (Binding::Post, names::LOGOUT_URL_POST.key))
     } else {
-        ((Binding::Redirect, names::CONSUMER_URL_REDIRECT), (Binding::Redirect, names::LOGOUT_URL_REDIRECT))
+        (
+            (Binding::Redirect, names::CONSUMER_URL_REDIRECT.key),
+            (Binding::Redirect, names::LOGOUT_URL_REDIRECT.key),
+        )
     };
     if client.setting(names::ARTIFACT_BINDING) {
-        consumer = (Binding::Artifact, names::CONSUMER_URL_ARTIFACT);
+        consumer = (Binding::Artifact, names::CONSUMER_URL_ARTIFACT.key);
         if client.attribute(names::LOGOUT_URL_ARTIFACT).is_some() {
-            logout = (Binding::Artifact, names::LOGOUT_URL_ARTIFACT);
+            logout = (Binding::Artifact, names::LOGOUT_URL_ARTIFACT.key);
         }
     }
     let services = |(binding, attribute): (Binding, &str)| {

@@ -1,10 +1,7 @@
 //! Maps authentication context classes to levels of authentication (SAML Core, section 3.3.2.2.1).
 
-use keyraft_model::{Client, JsonObject, Realm, client_attribute, realm_attribute};
+use keyraft_model::{Client, Realm, client_attribute, levels};
 use keyraft_wire::saml::message::RequestedContext;
-
-/// The realm attribute that maps the names in `acr.loa.map` to classes.
-const URI_MAP: &str = "acr.uri.map";
 
 /// The level that a login must reach.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,18 +22,13 @@ pub(crate) struct Levels {
 impl Levels {
     /// Returns the classes of the client's `acr.loa.map`, or else the realm's levels that have a URI.
     pub(crate) fn of(realm: &Realm, client: &Client) -> Self {
-        let mut classes = levels(client.attribute(client_attribute::ACR_LOA_MAP));
-        let names = levels(realm.attribute(realm_attribute::ACR_LOA_MAP));
-        if classes.is_empty() {
-            let uris = object(realm.attribute(URI_MAP));
-            let with_uri =
-                |(name, level): &(String, i64)| Some((uris.get(name)?.as_str()?.to_owned(), *level));
-            classes = names.iter().filter_map(with_uri).collect();
-        }
+        let classes = levels::context_classes(realm, client);
         let minimum = client.attribute(client_attribute::MINIMUM_ACR_VALUE).map(|name| {
             let of_class = level_of(&classes, name);
             Demand {
-                level: of_class.or_else(|| level_of(&names, name)).or_else(|| name.parse().ok()),
+                level: of_class
+                    .or_else(|| levels::of_realm(realm).get(name).copied())
+                    .or_else(|| name.parse().ok()),
                 class_ref: of_class.map(|_| name.to_owned()),
             }
         });
@@ -71,15 +63,6 @@ impl Levels {
             _ => None,
         }
     }
-}
-
-fn object(json: Option<&str>) -> JsonObject {
-    json.and_then(|json| serde_json::from_str(json).ok()).unwrap_or_default()
-}
-
-fn levels(json: Option<&str>) -> Vec<(String, i64)> {
-    let level = |value: &serde_json::Value| value.as_i64().or_else(|| value.as_str()?.parse().ok());
-    object(json).into_iter().filter_map(|(name, value)| Some((name, level(&value)?))).collect()
 }
 
 /// Returns the highest level with this name.

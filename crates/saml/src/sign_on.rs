@@ -97,7 +97,7 @@ pub(crate) async fn unsolicited(
 ) -> Result<(Arc<ClientView>, LoginRequest), Failure> {
     let Endpoint { core, realm, issuer } = endpoint;
     endpoint.check_realm()?;
-    let view = core.saml_client_with(realm, saml_attribute::IDP_INITIATED_URL_NAME, url_name).await?;
+    let view = core.saml_client_with(realm, saml_attribute::IDP_INITIATED_URL_NAME.key, url_name).await?;
     let view = view.ok_or_else(|| {
         let reason = format!("no client has the URL name {}", quoted(url_name));
         Refusal::new("clientNotFoundMessage", "client_not_found", reason)

@@ -81,3 +81,18 @@ async fn checklist_leads_from_the_welcome_page_to_the_claims_of_a_token() -> Res
     ensure!(!browser.text("#content").await?.contains("First steps"), "the checklist is not complete");
     Ok(())
 }
+
+#[tokio::test]
+async fn dependent_fields_are_shown_only_while_they_apply() -> Result<()> {
+    let Some(browser) = Browser::open(DESKTOP).await? else { return Ok(()) };
+    let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &[]).await?;
+    browser.go(&format!("{}/admin/master/console/master/settings/email", keyraft.url())).await?;
+    browser.sign_in(&keyraft.administrator()).await?;
+    let hidden = |name: &str| format!(".setting[hidden]:has([name='smtpServer/{name}'])");
+
+    browser.find(&hidden("password")).await?;
+    browser.tick("[name='smtpServer/auth']").await?;
+    see(&browser, ".setting:not([hidden]):has([name='smtpServer/password'])", "SMTP password").await?;
+    browser.find(&hidden("authTokenUrl")).await?;
+    Ok(())
+}

@@ -249,3 +249,43 @@ async fn saving_an_authentication_policy_keeps_the_other_settings() -> Result<()
     assert_eq!(discovery["issuer"], realm.issuer(), "a frontend URL that is not HTTP is ignored");
     Ok(())
 }
+
+#[tokio::test]
+async fn smtp_port_is_checked_alike_by_the_api_and_the_console() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let server = |port: &str| json!({"smtpServer": {"from": "id@keyraft.example", "port": port}});
+    let realm = keyraft.realm("console-port", server("99999")).await?;
+    let mut console = Console::of(&realm).await?;
+
+    let imported = console.open("settings/email").await?;
+    assert!(imported.has("[name='smtpServer/port'][aria-invalid]"), "{}", imported.text());
+    console.submit("settings", &[("displayName", "Other settings can still be changed")]).await?;
+    for port in ["0", "65536"] {
+        let page = console.try_submit("settings/email", &[("smtpServer/port", port)]).await?;
+        assert!(page.text().contains("Write a whole number from 1 to 65535"), "{}", page.text());
+        let answer = keyraft.admin(reqwest::Method::PUT, &realm.path(""), Some(server(port))).await?;
+        assert_eq!(answer.status(), 400);
+        assert!(answer.text().await?.contains("from 1 to 65535"));
+    }
+    assert_eq!(keyraft.read(&realm.path("")).await?["smtpServer"]["port"], "99999");
+    Ok(())
+}
+
+#[tokio::test]
+async fn identity_provider_page_names_what_a_login_would_refuse() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let provider =
+        json!({"alias": "hub", "providerId": "github", "config": {"clientSecret": "s", "loginHint": "True"}});
+    let realm = keyraft.realm("console-defects", json!({"identityProviders": [provider]})).await?;
+    let mut console = Console::of(&realm).await?;
+
+    let page = console.open("identity-providers/hub").await?;
+    assert!(page.text().contains("fail: clientId is not set"), "{}", page.text());
+    // An advanced setting is folded only while it has its default.
+    assert!(page.has("details [name='config/uiLocales']") && !page.has("details [name='config/loginHint']"));
+    let saved = console
+        .submit("identity-providers/hub", &[("config/clientId", "id"), ("config/clientSecret", "s")])
+        .await?;
+    assert!(!saved.text().contains("Sign-ins through this provider fail"), "{}", saved.text());
+    Ok(())
+}

@@ -103,7 +103,7 @@ pub(super) fn client(
     let secret = client.secret.as_deref().filter(|_| has_secret);
     put("redirect_uris", Some(json!(client.redirect_uris)));
     put("token_endpoint_auth_method", Some(json!(method)));
-    put("token_endpoint_auth_signing_alg", text(client_attribute::TOKEN_ENDPOINT_AUTH_SIGNING_ALG));
+    put("token_endpoint_auth_signing_alg", text(client_attribute::TOKEN_ENDPOINT_AUTH_SIGNING_ALG.key));
     put("grant_types", Some(json!(grants(client))));
     put("response_types", Some(json!(responses(client))));
     put("client_id", Some(json!(client.client_id)));
@@ -112,12 +112,12 @@ pub(super) fn client(
     put("client_uri", client.base_url.as_ref().map(|url| json!(url)));
     // Keycloak omits these three. An update that repeats the response would then delete them.
     put("logo_uri", text(client_attribute::LOGO_URI));
-    put("policy_uri", text(client_attribute::POLICY_URI));
-    put("tos_uri", text(client_attribute::TOS_URI));
+    put("policy_uri", text(client_attribute::POLICY_URI.key));
+    put("tos_uri", text(client_attribute::TOS_URI.key));
     let scopes = realm.scopes_of(&client.optional_client_scopes).map(|scope| scope.name.as_str());
     let scopes = extras.openid.then_some(OPENID).into_iter().chain(scopes);
     put("scope", Some(json!(scopes.collect::<Vec<_>>().join(" "))));
-    put("jwks_uri", text(client_attribute::JWKS_URL));
+    put("jwks_uri", text(client_attribute::JWKS_URL.key));
     put(
         "jwks",
         client.attribute(client_attribute::JWKS_STRING).and_then(|text| serde_json::from_str(text).ok()),
@@ -133,25 +133,25 @@ pub(super) fn client(
     }
     put(
         "default_acr_values",
-        text(client_attribute::DEFAULT_ACR_VALUES)
-            .map(|_| list(client, client_attribute::DEFAULT_ACR_VALUES)),
+        text(client_attribute::DEFAULT_ACR_VALUES.key)
+            .map(|_| list(client, client_attribute::DEFAULT_ACR_VALUES.key)),
     );
-    put("request_uris", Some(list(client, client_attribute::REQUEST_URIS)));
+    put("request_uris", Some(list(client, client_attribute::REQUEST_URIS.key)));
     put(BOOLEAN_FIELDS[0].0, is_on(BOOLEAN_FIELDS[0].1));
-    put("tls_client_auth_subject_dn", text(client_attribute::X509_SUBJECTDN));
+    put("tls_client_auth_subject_dn", text(client_attribute::X509_SUBJECTDN.key));
     put(BOOLEAN_FIELDS[1].0, is_on(BOOLEAN_FIELDS[1].1));
     put(
         "post_logout_redirect_uris",
         Some(match client.attribute(client_attribute::POST_LOGOUT_REDIRECT_URIS) {
             None | Some("+") => json!(client.redirect_uris),
-            Some(_) => list(client, client_attribute::POST_LOGOUT_REDIRECT_URIS),
+            Some(_) => list(client, client_attribute::POST_LOGOUT_REDIRECT_URIS.key),
         }),
     );
     put("client_id_issued_at", extras.issued_at.map(|secs| json!(secs)));
     put("client_secret_expires_at", secret.map(|_| json!(0)));
     put("registration_client_uri", Some(json!(base_url)));
     put("registration_access_token", extras.token.map(|token| json!(token)));
-    put("backchannel_logout_uri", text(client_attribute::BACKCHANNEL_LOGOUT_URL));
+    put("backchannel_logout_uri", text(client_attribute::BACKCHANNEL_LOGOUT_URL.key));
     // Keycloak always returns `false`, regardless of the setting.
     put("backchannel_logout_session_required", Some(json!(false)));
     // Keycloak omits it, so that writing the response back switches it off.
@@ -161,7 +161,7 @@ pub(super) fn client(
         put(name, text(attribute));
     }
     put(BOOLEAN_FIELDS[2].0, is_on(BOOLEAN_FIELDS[2].1));
-    put("frontchannel_logout_uri", text(client_attribute::FRONTCHANNEL_LOGOUT_URL));
+    put("frontchannel_logout_uri", text(client_attribute::FRONTCHANNEL_LOGOUT_URL.key));
     put(
         "frontchannel_logout_session_required",
         is_on(client_attribute::FRONTCHANNEL_LOGOUT_SESSION_REQUIRED),

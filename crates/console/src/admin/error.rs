@@ -7,7 +7,7 @@ use keyraft_web::{Messages, RequestId};
 
 /// An error at the form field with that key.
 pub(super) fn invalid(field: &str, message: impl Into<String>) -> Error {
-    Error::Invalid { field: field.to_owned(), rule: message.into() }
+    Error::Invalid { field: field.into(), rule: message.into() }
 }
 
 /// One thing that is wrong with a request.

@@ -47,7 +47,7 @@ pub async fn of_realm(
     realm: &Realm,
     features: Features,
 ) -> Result<Vec<AccessWarning>, Error> {
-    let clients = clients::containing(on, &realm.id, client_attribute::MINIMUM_ACR_VALUE).await?;
+    let clients = clients::containing(on, &realm.id, client_attribute::MINIMUM_ACR_VALUE.key).await?;
     let clients = clients.into_iter().filter(|client| has_grant_below_level(realm, client, features));
     let providers = realm
         .identity_providers()

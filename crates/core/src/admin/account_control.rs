@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use keyraft_model::{
     Client, ClientUuid, EntityKind, GroupId, IdentityProvider, MultiAttributes, OrganizationId, RoleId,
-    ScopeId, branding, client_attribute, user_attribute,
+    ScopeId, Setting, branding, client_attribute, user_attribute,
 };
 use keyraft_store::clients;
 
@@ -82,7 +82,7 @@ impl Administration<'_> {
         for mapper in &mappers {
             self.check_identity_provider_mapper_grants(realm, mapper, actor).await?;
         }
-        let issuer = client_attribute::JWT_CREDENTIAL_ISSUER;
+        let issuer = client_attribute::JWT_CREDENTIAL_ISSUER.key;
         for client in clients::containing(&self.store, &realm.id, issuer).await? {
             if client.attribute(issuer) == Some(&provider.alias) {
                 self.may_change(realm, &client, actor).await?;
@@ -347,16 +347,18 @@ impl Administration<'_> {
 const APPEARANCE: [&str; 4] = [
     client_attribute::LOGIN_THEME,
     client_attribute::LOGO_URI,
-    client_attribute::POLICY_URI,
-    client_attribute::TOS_URI,
+    client_attribute::POLICY_URI.key,
+    client_attribute::TOS_URI.key,
 ];
 
-/// Returns the attributes that can affect a login. Forms add empty and false values for those that are not set.
+/// Returns the attributes that can affect a login. Forms add the defaults for those that are not set.
 fn login_attributes(client: &Client) -> BTreeSet<(&String, &String)> {
     let counts = |(name, value): &(&String, &String)| {
-        !matches!(value.as_str(), "" | "false")
-            && !APPEARANCE.contains(&name.as_str())
-            && !name.starts_with(branding::PREFIX)
+        let is_unset = match Setting::find(client_attribute::ALL, name) {
+            Some(setting) => setting.is_same(Some(value), None),
+            None => matches!(value.as_str(), "" | "false"),
+        };
+        !is_unset && !APPEARANCE.contains(&name.as_str()) && !name.starts_with(branding::PREFIX)
     };
     client.attributes.iter().filter(counts).collect()
 }

@@ -8,7 +8,7 @@ mod providers;
 
 use keyraft_model::{
     Component, ComponentId, Conflict, EntityKind, JsonObject, MultiAttributes, Operation, ResourceType,
-    component::KEY_PROVIDER, secrets::MASKED,
+    component::KEY_PROVIDER, secrets::MASKED, setting::registration_config,
 };
 use keyraft_store::components;
 pub use providers::{AdaptedProvider, AdaptedSetting, of_type, provider, takes, types};
@@ -285,10 +285,10 @@ fn policy(component: &Component) -> Result<(), Error> {
     match component.provider_id.as_str() {
         "max-clients" => {
             let count = config("max-clients");
-            if count.is_empty() {
+            if count.trim().is_empty() {
                 return Err(invalid("max-clients", "'Max Clients Per Realm' is required"));
             }
-            if count.parse::<i64>().is_err() {
+            if registration_config::MAX_CLIENTS.check(Some(count)).is_err() {
                 return Err(invalid("max-clients", "'Max Clients Per Realm' should be a number"));
             }
         }

@@ -14,7 +14,7 @@ mod saml;
 use keyraft_crypto::random;
 use keyraft_model::{
     Attributes, Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, JsonObject, Operation,
-    OrganizationId, Realm, ResourceType, secrets::MASKED,
+    OrganizationId, Realm, ResourceType, secrets::MASKED, setting::broker_config,
 };
 use serde_json::{Value, json};
 
@@ -122,7 +122,7 @@ pub fn shown(idp: &IdentityProvider, brief: bool) -> JsonObject {
             MASKED.clone_into(value);
         }
         if let Some(issuer) = check::default_issuer(kind)
-            && (kind == "google" || idp.config("issuer").is_none_or(str::is_empty))
+            && (kind == "google" || idp.config(broker_config::ISSUER).is_none_or(str::is_empty))
         {
             config.insert("issuer".into(), issuer.to_owned());
         }
@@ -147,8 +147,8 @@ fn stored(input: &IdentityProviderInput, was: Option<&IdentityProvider>) -> Iden
         !value.is_null() && !NOT_STORED.contains(&name.as_str()) && !name.starts_with('_')
     });
     let mut config = input::filled(input.config.as_ref());
-    // The form of `hideOnLogin` before Keycloak 26.
-    let is_hidden = config.shift_remove("hideOnLoginPage").map(|hidden| hidden.eq_ignore_ascii_case("true"));
+    let legacy = broker_config::HIDE_ON_LOGIN_PAGE;
+    let is_hidden = legacy.optional().parse(config.shift_remove(legacy.key).as_deref());
     for key in IdentityProvider::SECRETS {
         if config.get(key).is_some_and(|value| value == MASKED) {
             config.shift_remove(key);

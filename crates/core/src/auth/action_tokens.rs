@@ -11,9 +11,8 @@
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_crypto::{digest, encoding, jose, keys::Algorithm, random};
 use keyraft_model::{
-    Credential, DurationMs, Invitation, OrganizationId, Realm, UnixMs, User, UserId,
-    action_id::UPDATE_PASSWORD, credential_type::PASSWORD,
-    realm_attribute::USER_ACTION_TOKEN_LIFESPAN_PREFIX,
+    Credential, DurationMs, HasSettings as _, Invitation, OrganizationId, Realm, UnixMs, User, UserId,
+    action_id::UPDATE_PASSWORD, credential_type::PASSWORD, realm_attribute,
 };
 use serde::{Deserialize, Serialize};
 
@@ -52,7 +51,7 @@ impl Purpose {
         Self::LinkIdentityProvider,
     ];
 
-    /// Returns Keycloak's name: the token's `typ`, and the suffix of the realm attribute that sets its lifespan.
+    /// Returns Keycloak's name, which is the token's `typ`.
     pub fn name(self) -> &'static str {
         match self {
             Self::ResetCredentials => "reset-credentials",
@@ -70,8 +69,13 @@ impl Purpose {
 
     /// Returns the lifespan of a user-initiated token: the realm's setting for this type, or else its general one.
     pub fn lifespan(self, realm: &Realm) -> DurationMs {
-        let own = realm.attribute(&format!("{USER_ACTION_TOKEN_LIFESPAN_PREFIX}{}", self.name()));
-        let secs = own.and_then(|secs| secs.parse().ok()).filter(|secs| *secs > 0);
+        let secs = match self {
+            Self::ResetCredentials => realm.setting(realm_attribute::RESET_LINK_LIFESPAN),
+            Self::VerifyEmail => realm.setting(realm_attribute::VERIFICATION_LINK_LIFESPAN),
+            Self::UpdateEmail => realm.setting(realm_attribute::EMAIL_CHANGE_LINK_LIFESPAN),
+            Self::LinkIdentityProvider => realm.setting(realm_attribute::ACCOUNT_LINK_LIFESPAN),
+            Self::ExecuteActions | Self::JoinOrganization => None,
+        };
         DurationMs::from_secs(secs.unwrap_or(realm.action_token_generated_by_user_lifespan))
     }
 }

@@ -25,8 +25,6 @@ use crate::{Core, Error, RealmView};
 const PURPOSE: &str = "broker token";
 /// Keycloak's member for the Unix time at which the access token expires.
 pub(super) const EXPIRATION: &str = "accessTokenExpiration";
-/// Keycloak's default of `minValidityToken`.
-const MIN_VALIDITY_SECS: i64 = 5;
 /// The time for which one request alone may refresh a row. It exceeds the deadline of the request to the provider.
 const REFRESH_LEASE: DurationMs = DurationMs::from_secs(15);
 /// The longest wait for another request's refresh, and the interval at which its result is looked for.
@@ -110,7 +108,6 @@ impl Core {
         row: Row,
     ) -> Result<Tokens, BrokerTokenError> {
         let validity = provider.setting(broker_config::MIN_VALIDITY_TOKEN);
-        let validity = validity.filter(|secs| *secs > 0).unwrap_or(MIN_VALIDITY_SECS);
         let (deadline, mut awaited) = (Instant::now() + MAX_WAIT, String::new());
         while Instant::now() < deadline {
             let sealed = row.find(&self.store).await.map_err(Error::from)?;

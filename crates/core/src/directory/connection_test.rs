@@ -41,8 +41,10 @@ impl Input for ConnectionTestInput {
 impl ConnectionTestInput {
     /// Returns a provider with these settings. The masked password stands for that of `componentId`.
     fn provider(&self, stored: &[Component]) -> Component {
-        let timeout =
-            self.connection_timeout.as_ref().filter(|text| text.parse::<i32>().is_ok_and(|ms| ms > 0));
+        let timeout = self
+            .connection_timeout
+            .as_ref()
+            .filter(|text| directory_config::CONNECTION_TIMEOUT.parse(Some(text)) > Some(0));
         let config = [
             ("connectionUrl", self.connection_url.as_ref()),
             ("authType", self.auth_type.as_ref()),

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use keyraft_model::Component;
+use keyraft_model::{Component, HasSettings as _, setting::directory_config};
 
 use super::LdapProvider;
 
@@ -68,9 +68,11 @@ fn freshness(provider: &Component, age: Duration, since_failure: Option<Duration
 
 /// The age beyond which the provider's `cachePolicy` forbids using an answer.
 pub(super) fn configured_max_age(provider: &Component) -> Option<Duration> {
-    match provider.config("cachePolicy")? {
+    match provider.config(directory_config::CACHE_POLICY)? {
         "NO_CACHE" => Some(Duration::ZERO),
-        "MAX_LIFESPAN" => provider.config("maxLifespan")?.trim().parse().ok().map(Duration::from_millis),
+        "MAX_LIFESPAN" => {
+            provider.setting(directory_config::MAX_LIFESPAN)?.try_into().ok().map(Duration::from_millis)
+        }
         _ => None,
     }
 }

@@ -1,6 +1,6 @@
 //! The CIBA policy of a realm, and the settings of a client that override it.
 
-use keyraft_model::{Client, HasSettings as _, Realm, Setting, client_attribute, realm_attribute};
+use keyraft_model::{Client, HasSettings as _, Realm, client_attribute, realm_attribute};
 
 /// The supported token delivery modes.
 pub const DELIVERY_MODES: [&str; 2] = ["poll", PING];
@@ -29,9 +29,6 @@ pub struct CibaPolicy<'a> {
 impl<'a> CibaPolicy<'a> {
     /// Reads the settings. A number that is malformed or too small is replaced by its default.
     pub fn of(realm: &'a Realm, client: &'a Client) -> Self {
-        let secs = |setting: Setting<Option<i64>>, least: i64, default: i64| {
-            realm.setting(setting).filter(|secs| *secs >= least).unwrap_or(default).min(MAX_SECS)
-        };
         let mode = client
             .attribute(client_attribute::CIBA_BACKCHANNEL_TOKEN_DELIVERY_MODE)
             .or_else(|| realm.attribute(realm_attribute::CIBA_TOKEN_DELIVERY_MODE));
@@ -40,8 +37,8 @@ impl<'a> CibaPolicy<'a> {
             is_ping: mode == Some(PING),
             notification_endpoint: client
                 .attribute(client_attribute::CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT),
-            expires_in: secs(realm_attribute::CIBA_EXPIRES_IN, 1, 120),
-            interval: secs(realm_attribute::CIBA_INTERVAL, 0, 5),
+            expires_in: realm.setting(realm_attribute::CIBA_EXPIRES_IN).min(MAX_SECS),
+            interval: realm.setting(realm_attribute::CIBA_INTERVAL).min(MAX_SECS),
             user_hint: realm.attribute(realm_attribute::CIBA_USER_HINT).unwrap_or("login_hint"),
         }
     }

@@ -29,7 +29,7 @@ pub use engine::ClientPolicies;
 pub(crate) use engine::unenforced;
 pub(crate) use executors::DocumentRules;
 pub use executors::{IntentCheck, enforced_flow, selected_flows};
-use keyraft_model::Support;
+use keyraft_model::{Setting, Support};
 pub use updater::Updater;
 pub use violation::Violation;
 
@@ -43,4 +43,10 @@ pub fn condition_ids() -> impl Iterator<Item = &'static str> {
 /// The provider ids of the executors that are built.
 pub fn executor_ids() -> impl Iterator<Item = &'static str> {
     executors::REGISTRY.iter().filter(|row| row.support != Support::Refuses).map(|row| row.id)
+}
+
+/// The settings of the condition or executor with this provider id.
+pub(crate) fn settings_of(id: &str) -> &'static [Setting] {
+    let of_condition = conditions::find(id).map(|row| row.settings);
+    of_condition.or_else(|| Some(executors::find(id)?.settings)).unwrap_or_default()
 }

@@ -105,7 +105,7 @@ pub(crate) fn has_providers(realm: &RealmView) -> bool {
 pub(crate) fn enabled_providers(realm: &RealmView) -> Vec<Cow<'_, Component>> {
     let all = components_in(&realm.settings, &realm.components);
     let mut enabled: Vec<_> = all.filter(|component| Provider::of(component).enabled).collect();
-    enabled.sort_by_key(|component| component.setting(directory_config::PRIORITY).unwrap_or(0));
+    enabled.sort_by_key(|component| component.setting(directory_config::PRIORITY));
     enabled
 }
 

@@ -48,7 +48,7 @@ fn kind(provider: &str) -> Option<(&'static str, &'static str, &'static [&'stati
 /// [`Error::Invalid`] with Keycloak's message, or one that names the unsupported feature.
 pub(crate) fn check(component: &Component) -> Result<(), Error> {
     if let Some(priority) = single(component, "priority", "Priority")?
-        && priority.parse::<i64>().is_err()
+        && (priority.is_empty() || key_config::PRIORITY.check(Some(priority)).is_err())
     {
         return Err(invalid("priority", "'Priority' should be a number"));
     }
@@ -63,14 +63,14 @@ pub(crate) fn check(component: &Component) -> Result<(), Error> {
     }
     let unsupported =
         |name: &str, what: &str| Err(invalid(name, format!("{what} are not part of this release")));
-    match (provider, component.config("keySize")) {
+    match (provider, component.config(key_config::KEY_SIZE)) {
         ("rsa-generated" | "rsa-enc-generated", Some("1024")) => {
             return unsupported("keySize", "RSA keys of 1024 bits");
         }
-        ("eddsa-generated", _) if component.config("eddsaEllipticCurveKey") == Some("Ed448") => {
+        ("eddsa-generated", _) if component.config(key_config::EDDSA_ELLIPTIC_CURVE_KEY) == Some("Ed448") => {
             return unsupported("eddsaEllipticCurveKey", "keys on Ed448");
         }
-        ("java-keystore", _) if component.config("keystore").is_none() => {
+        ("java-keystore", _) if component.config(key_config::KEYSTORE).is_none() => {
             return Err(invalid("keystore", "'Keystore' is required"));
         }
         ("java-keystore", _) => return unsupported("keystore", "keystores of Java"),
@@ -79,7 +79,7 @@ pub(crate) fn check(component: &Component) -> Result<(), Error> {
         {
             return unsupported("ecGenerateCertificate", "certificates of keys on elliptic curves");
         }
-        ("rsa" | "rsa-enc", _) if component.config("privateKey").is_none() => {
+        ("rsa" | "rsa-enc", _) if component.config(key_config::PRIVATE_KEY).is_none() => {
             return Err(invalid("privateKey", "'Private RSA Key' is required"));
         }
         _ => {}
@@ -155,8 +155,8 @@ pub(crate) async fn fill(components: &mut [Component], realm: &str, now: UnixMs)
     for component in components.iter_mut().filter(|component| component.provider_type == KEY_PROVIDER) {
         let found = KeyMaterial::from_component(|name| component.config(name));
         // The import report names these providers, which stay without a key.
-        let is_unsupported = component.config("keySize") == Some("1024")
-            || component.config("eddsaEllipticCurveKey") == Some("Ed448");
+        let is_unsupported = component.config(key_config::KEY_SIZE) == Some("1024")
+            || component.config(key_config::EDDSA_ELLIPTIC_CURVE_KEY) == Some("Ed448");
         if kind(&component.provider_id).is_some() && matches!(found, Ok(None)) && !is_unsupported {
             prepare(component, None, realm, now).await?;
         }

@@ -137,7 +137,7 @@ impl RealmKey {
         };
         Ok(Some(Self {
             kid: material.kid().to_owned(),
-            priority: component.setting(key_config::PRIORITY).unwrap_or(0),
+            priority: component.setting(key_config::PRIORITY),
             enabled: component.setting(key_config::ENABLED),
             active: component.setting(key_config::ACTIVE),
             algorithm,

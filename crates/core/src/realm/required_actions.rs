@@ -7,9 +7,6 @@ use keyraft_model::{
 
 use super::settings::required_actions::ACTIONS;
 
-/// Keycloak's default of `emailResendCooldownSeconds`.
-const RESEND_COOLDOWN_SECS: u32 = 30;
-
 /// The provider ids of the enabled actions that Keycloak does not ship.
 ///
 /// Such an action refuses the users who have it. It is never triggered for others, as in a Keycloak without its provider.
@@ -23,11 +20,8 @@ pub fn unknown_providers(actions: &[RequiredAction]) -> impl Iterator<Item = &st
 /// The time that must pass before an action sends its email again.
 pub fn resend_cooldown(actions: &[RequiredAction], of: Action) -> DurationMs {
     let action = actions.iter().find(|action| action.alias == of.alias());
-    let configured =
-        action.and_then(|action| action.config.setting(action_config::EMAIL_RESEND_COOLDOWN_SECONDS));
-    DurationMs::from_secs(
-        configured.and_then(|secs| u32::try_from(secs).ok()).unwrap_or(RESEND_COOLDOWN_SECS).into(),
-    )
+    let cooldown = action_config::EMAIL_RESEND_COOLDOWN_SECONDS;
+    DurationMs::from_secs(cooldown.parse(action.and_then(|action| action.config.stored(cooldown.key))))
 }
 
 /// An action that is built.

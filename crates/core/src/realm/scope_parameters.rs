@@ -4,16 +4,13 @@ use std::collections::HashMap;
 
 use keyraft_model::{
     ClientScope, HasSettings as _, ScopeId,
-    scope_attribute::{ALLOW_USER_DATA, ALWAYS_CONSENT, IS_PARAMETERIZED, REPEATABLE},
+    scope_attribute::{
+        ALLOW_USER_DATA, ALWAYS_CONSENT, IS_PARAMETERIZED, PARAMETER_PATTERN, PARAMETER_TYPE, REPEATABLE,
+    },
 };
 
 use super::pattern::Pattern;
 use crate::{Error, representation::merge::invalid};
-
-/// The attribute with the type of the value, one of [`TYPES`].
-pub const TYPE: &str = "parameterized.scope.type";
-/// The attribute with the pattern of the type `custom`.
-pub const PATTERN: &str = "parameterized.scope.regexp";
 
 /// The types of values, each with whether it is repeatable by default.
 pub const TYPES: [(&str, bool); 5] =
@@ -53,12 +50,14 @@ impl ScopeParameter {
         if !scope.setting(IS_PARAMETERIZED) {
             return None;
         }
-        let kind = match scope.attribute(TYPE).unwrap_or("string") {
+        let kind = match scope.attribute(PARAMETER_TYPE).unwrap_or("string") {
             "string" => Kind::Text,
             "boolean" => Kind::Boolean,
             "integer" => Kind::Integer,
             "username" => Kind::Username,
-            "custom" => scope.attribute(PATTERN).and_then(Pattern::new).map_or(Kind::Unusable, Kind::Custom),
+            "custom" => {
+                scope.attribute(PARAMETER_PATTERN).and_then(Pattern::new).map_or(Kind::Unusable, Kind::Custom)
+            }
             _ => Kind::Unusable,
         };
         Some(Self {
@@ -95,7 +94,7 @@ impl ScopeParameter {
 /// Validates the attributes of a scope that is about to be stored.
 pub(crate) fn check(scope: &ClientScope) -> Result<(), Error> {
     let Some(parameter) = ScopeParameter::of(scope) else { return Ok(()) };
-    let rule = match (scope.attribute(TYPE), scope.attribute(PATTERN)) {
+    let rule = match (scope.attribute(PARAMETER_TYPE), scope.attribute(PARAMETER_PATTERN)) {
         (None, _) => "Parameterized scope must have a parameter type".to_owned(),
         _ if !matches!(parameter.kind, Kind::Unusable) => return Ok(()),
         (Some("custom"), None) => "Custom parameterized scope type requires a regex pattern".to_owned(),

@@ -1,9 +1,10 @@
 //! Declares what Keyraft does with each of Keycloak's realm settings, client attributes and configurable providers.
 //!
-//! The import report prints these registries, and tests compare them with Keycloak's own lists. Authenticators, client
-//! policies and password policies have registries beside their engines.
+//! The lists of realm and client settings hold only those that do not run. The import report prints these registries,
+//! and tests compare them with Keycloak's own lists. Authenticators, client policies and password policies have
+//! registries beside their engines.
 
-pub(crate) mod aliases;
+pub mod aliases;
 pub mod broker_mappers;
 pub mod client;
 pub mod directories;
@@ -16,9 +17,9 @@ pub mod required_actions;
 pub mod saml_client;
 pub mod validators;
 
-use keyraft_model::Support;
+use keyraft_model::{Support, setting::is_true};
 
-/// Settings of a realm or a client that Keyraft treats alike.
+/// Settings of a realm or a client that do not run, for the same reason.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
     /// Keycloak's names.
@@ -34,7 +35,7 @@ pub struct Settings {
 /// The values of a setting that the import report lists. An empty value is never listed.
 #[derive(Clone, Copy, Debug)]
 pub enum Reported {
-    /// None: the setting runs, has no effect in Keycloak either, or is covered by another line of the report.
+    /// None: the setting has no effect in Keycloak either, or is covered by another line of the report.
     Never,
     /// Only `true`.
     IfTrue,
@@ -43,10 +44,6 @@ pub enum Reported {
 }
 
 impl Settings {
-    const fn run(names: &'static [&'static str]) -> Self {
-        Self { names, support: Support::Run, effect: "", reported: Reported::Never }
-    }
-
     const fn harmless(names: &'static [&'static str], reported: Reported, reason: &'static str) -> Self {
         Self { names, support: Support::Harmless(reason), effect: "", reported }
     }
@@ -64,7 +61,7 @@ impl Settings {
     pub fn is_reported(&self, value: &str) -> bool {
         match self.reported {
             Reported::Never => false,
-            Reported::IfTrue => value.eq_ignore_ascii_case("true"),
+            Reported::IfTrue => is_true(value),
             Reported::Unless(defaults) => !matches!(value, "" | "[]" | "{}") && !defaults.contains(&value),
         }
     }

@@ -33,18 +33,18 @@ impl fmt::Display for Protected {
 const ENCRYPTION: [(Protected, &str, &str); 3] = [
     (
         Protected::IdToken,
-        client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ALG,
-        client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ENC,
+        client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ALG.key,
+        client_attribute::ID_TOKEN_ENCRYPTED_RESPONSE_ENC.key,
     ),
     (
         Protected::Userinfo,
-        client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ALG,
-        client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ENC,
+        client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ALG.key,
+        client_attribute::USER_INFO_ENCRYPTED_RESPONSE_ENC.key,
     ),
     (
         Protected::AuthorizationResponse,
-        client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ALG,
-        client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ENC,
+        client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ALG.key,
+        client_attribute::AUTHORIZATION_ENCRYPTED_RESPONSE_ENC.key,
     ),
 ];
 

@@ -1,13 +1,15 @@
 //! Visits every place where a stored document names a role, group, client, client scope, flow or user attribute.
 
 use keyraft_model::{
-    Attributes, AuthenticatorConfig, Client, ClientScope, Component, JsonObject, ProtocolMapper, Realm,
-    component::USER_PROFILE_PROVIDER, setting::flow_config,
+    Attributes, AuthenticatorConfig, Client, ClientScope, Component, JsonObject, ProtocolMapper,
+    ProviderDescriptor, Realm, Setting,
+    component::USER_PROFILE_PROVIDER,
+    setting::{broker_mapper_config, flow_config, mapper_config},
 };
 use serde_json::Value;
 
 use super::{
-    Effect::{self, Admits, Describes, Grants, Restricts},
+    Effect::{Admits, Describes, Grants, Restricts},
     Kind, Owner, Site,
 };
 use crate::{
@@ -16,40 +18,15 @@ use crate::{
         second_factor::{self, Requirement},
         x509,
     },
-    realm::user_profile,
+    realm::{
+        client_policies,
+        settings::{directories::LDAP_MAPPERS, registration_policies::POLICIES},
+        user_profile,
+    },
 };
 
 /// Receives each name, and may replace it.
 pub(super) type Visit<'a> = dyn FnMut(Site<'_>, &mut String) + Send + 'a;
-type Row = (&'static str, Kind, Effect);
-
-const FLOW_STEPS: [Row; 7] = [
-    ("condUserRole", Kind::Role, Restricts),
-    (flow_config::FORCE_OTP_ROLE.key, Kind::Role, Restricts),
-    (flow_config::SKIP_OTP_ROLE.key, Kind::Role, Restricts),
-    (flow_config::OTP_CONTROL_ATTRIBUTE.key, Kind::Attribute, Restricts),
-    ("attribute_name", Kind::Attribute, Restricts),
-    ("client_scope", Kind::ClientScope, Restricts),
-    ("flow_to_check", Kind::Flow, Describes),
-];
-const PROTOCOL_MAPPERS: [Row; 4] = [
-    ("new.role.name", Kind::Role, Grants),
-    ("role", Kind::Role, Grants),
-    ("included.client.audience", Kind::Client, Describes),
-    ("usermodel.clientRoleMapping.clientId", Kind::Client, Describes),
-];
-/// The rows of components, conditions and executors, by provider id.
-const PROVIDERS: [(&str, Row); 9] = [
-    ("hardcoded-ldap-role-mapper", ("role", Kind::Role, Grants)),
-    ("hardcoded-ldap-group-mapper", ("group", Kind::Group, Grants)),
-    ("group-ldap-mapper", ("groups.path", Kind::Group, Grants)),
-    ("role-ldap-mapper", ("client.id", Kind::Client, Grants)),
-    ("allowed-client-templates", ("allowed-client-scopes", Kind::ClientScope, Describes)),
-    ("client-scopes", ("scopes", Kind::ClientScope, Restricts)),
-    ("client-updater-source-roles", ("roles", Kind::Role, Restricts)),
-    ("client-updater-source-groups", ("groups", Kind::GroupName, Restricts)),
-    ("auth-flow-enforcer", ("auth-flow-alias", Kind::Flow, Describes)),
-];
 
 /// A stored document that can name other entities.
 pub(super) trait Document: Clone + PartialEq {
@@ -82,10 +59,14 @@ impl Document for Realm {
         });
         self.identity_provider_mappers_mut().edit(|mapper| {
             let owner = Owner::ProviderMapper(mapper.identity_provider_alias.clone().unwrap_or_default());
-            let of_organization = mapper.config("groupType") == Some("ORGANIZATION");
-            let group = if of_organization { Kind::OrganizationGroup } else { Kind::Group };
+            let of_organization = mapper.config(broker_mapper_config::GROUP_TYPE) == Some("ORGANIZATION");
             if let Some(config) = &mut mapper.config {
-                in_config(&owner, &[("role", Kind::Role, Grants), ("group", group, Grants)], config, visit);
+                in_config(&owner, broker_mapper_config::ALL, config, &mut |site, name| match site.kind {
+                    Kind::Group if of_organization => {
+                        visit(Site { kind: Kind::OrganizationGroup, ..site }, name)
+                    }
+                    _ => visit(site, name),
+                });
             }
         });
         in_client_policies(self, visit);
@@ -95,7 +76,7 @@ impl Document for Realm {
 impl Document for AuthenticatorConfig {
     fn visit(&mut self, visit: &mut Visit<'_>) {
         let owner = &Owner::FlowStep(self.id.clone(), self.alias.clone());
-        in_config(owner, &FLOW_STEPS, &mut self.config, visit);
+        in_config(owner, flow_config::ALL, &mut self.config, visit);
         for mut name in x509::user_attributes(self) {
             visit(Site { owner, kind: Kind::Attribute, effect: Grants }, &mut name);
         }
@@ -109,15 +90,18 @@ impl Document for Component {
                 in_user_profile(text, visit);
             }
         }
-        let Some((key, kind, effect)) = row_of(&self.provider_id) else { return };
-        let name = self.name.clone().unwrap_or_default();
-        let owner = &if kind == Kind::ClientScope {
-            Owner::RegistrationPolicy(name)
-        } else {
-            Owner::DirectoryMapper(self.parent_id.clone(), name)
+        let (id, name) = (&self.provider_id, self.name.clone().unwrap_or_default());
+        let (provider, owner) = match ProviderDescriptor::find(POLICIES, id) {
+            None => (
+                ProviderDescriptor::find(LDAP_MAPPERS, id),
+                Owner::DirectoryMapper(self.parent_id.clone(), name),
+            ),
+            policy => (policy, Owner::RegistrationPolicy(name)),
         };
-        for name in self.config.get_mut(key).into_iter().flatten() {
-            visit(Site { owner, kind, effect }, name);
+        for (key, site) in declared(&owner, provider.map_or(&[], |provider| provider.settings)) {
+            for name in self.config.get_mut(key).into_iter().flatten() {
+                visit(site, name);
+            }
         }
     }
 }
@@ -147,21 +131,25 @@ impl Document for Client {
     }
 }
 
-fn row_of(provider: &str) -> Option<Row> {
-    PROVIDERS.into_iter().find(|(id, _)| *id == provider).map(|(_, row)| row)
+/// The keys of the settings that name an entity.
+fn declared<'a>(owner: &'a Owner, settings: &[Setting]) -> impl Iterator<Item = (&'static str, Site<'a>)> {
+    settings.iter().filter_map(move |setting| {
+        let (target, effect) = setting.reference?;
+        Some((setting.key, Site { owner, kind: target.into(), effect }))
+    })
 }
 
-fn in_config(owner: &Owner, rows: &[Row], config: &mut Attributes, visit: &mut Visit<'_>) {
-    for &(key, kind, effect) in rows {
+fn in_config(owner: &Owner, settings: &[Setting], config: &mut Attributes, visit: &mut Visit<'_>) {
+    for (key, site) in declared(owner, settings) {
         if let Some(name) = config.get_mut(key).filter(|name| !name.is_empty()) {
-            visit(Site { owner, kind, effect }, name);
+            visit(site, name);
         }
     }
 }
 
 fn in_mappers(owner: &Owner, mappers: &mut [ProtocolMapper], visit: &mut Visit<'_>) {
     for mapper in mappers {
-        in_config(owner, &PROTOCOL_MAPPERS, &mut mapper.config, visit);
+        in_config(owner, mapper_config::ALL, &mut mapper.config, visit);
     }
 }
 
@@ -205,15 +193,16 @@ fn in_user_profile(text: &mut String, visit: &mut Visit<'_>) {
 /// Policies that do not parse refuse every request, and stay as they are.
 fn in_client_policies(realm: &mut Realm, visit: &mut Visit<'_>) {
     let mut in_provider = |name: &str, id: &str, config: &mut Option<JsonObject>| {
-        let Some((key, kind, effect)) = row_of(id) else { return };
-        let values = match config.as_mut().and_then(|config| config.get_mut(key)) {
-            Some(Value::Array(values)) => values.as_mut_slice(),
-            Some(value) => std::slice::from_mut(value),
-            None => return,
-        };
-        for value in values {
-            if let Value::String(text) = value {
-                visit(Site { owner: &Owner::ClientPolicy(name.to_owned()), kind, effect }, text);
+        for (key, site) in declared(&Owner::ClientPolicy(name.to_owned()), client_policies::settings_of(id)) {
+            let values = match config.as_mut().and_then(|config| config.get_mut(key)) {
+                Some(Value::Array(values)) => values.as_mut_slice(),
+                Some(value) => std::slice::from_mut(value),
+                None => continue,
+            };
+            for value in values {
+                if let Value::String(text) = value {
+                    visit(site, text);
+                }
             }
         }
     };

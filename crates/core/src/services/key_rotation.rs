@@ -10,33 +10,21 @@ use keyraft_model::{
 };
 use keyraft_store::{Error as StoreError, Versioned, components};
 
-use crate::{Core, Error, realm::key_providers, representation::merge::invalid};
+use crate::{Core, Error, realm::key_providers};
 
 /// The realm attribute with the rotation period in days. Without it, keys are not rotated.
-pub(crate) const DAYS: &str = realm_attribute::ROTATE_SIGNING_KEYS_AFTER_DAYS;
-
-/// The configuration key with the time at which rotation made a key passive, in Unix milliseconds.
-const PASSIVE_SINCE: &str = "keyraft.passiveSince";
+pub(crate) const DAYS: &str = realm_attribute::ROTATE_SIGNING_KEYS_AFTER_DAYS.key;
 
 /// The providers of generated asymmetric signing keys.
 const SIGNERS: [&str; 3] = ["rsa-generated", "ecdsa-generated", "eddsa-generated"];
-
-/// The longest period, in days: ten years, which is how long a key's certificate lasts.
-const MAX_DAYS: i64 = 3_650;
 
 /// Returns the time for which a key signs and then verifies, or `None` if rotation is off.
 ///
 /// # Errors
 /// [`Error::Invalid`] if the attribute is not a valid number of days.
 pub(crate) fn period(realm: &Realm) -> Result<Option<DurationMs>, Error> {
-    let Some(text) = realm.attributes.get(DAYS).map(|text| text.trim()).filter(|text| !text.is_empty())
-    else {
-        return Ok(None);
-    };
-    match text.parse::<i64>() {
-        Ok(days @ 1..=MAX_DAYS) => Ok(Some(DurationMs::from_secs(days * 24 * 3_600))),
-        _ => Err(invalid(DAYS, format!("{DAYS} must be a whole number of days from 1 to {MAX_DAYS}"))),
-    }
+    let days = realm.checked(realm_attribute::ROTATE_SIGNING_KEYS_AFTER_DAYS)?;
+    Ok(days.map(|days| DurationMs::from_secs(days * 24 * 3_600)))
 }
 
 /// The keys of a realm that are due for rotation or deletion.
@@ -59,8 +47,7 @@ impl<'a> Due<'a> {
             }
             // A row's first version is its creation time in milliseconds, and each change adds one.
             let active_since = Some(UnixMs(key.ver)).filter(|_| key.value.setting(key_config::ACTIVE));
-            let passive_since =
-                || key.value.config(PASSIVE_SINCE).and_then(|since| since.parse().ok()).map(UnixMs);
+            let passive_since = || key.value.setting(key_config::PASSIVE_SINCE).map(UnixMs);
             let is_over = |since: UnixMs| now.since(since) >= period;
             if active_since.is_some_and(is_over) {
                 due.to_replace.push(key);
@@ -133,7 +120,7 @@ async fn apply_due(core: &Core, realm: &Realm, due: &Due<'_>, now: UnixMs) -> Re
 fn passive(key: &Component, now: UnixMs) -> Component {
     let mut key = key.clone();
     key.config.insert("active".to_owned(), vec!["false".to_owned()]);
-    key.config.insert(PASSIVE_SINCE.to_owned(), vec![now.0.to_string()]);
+    key.config.insert(key_config::PASSIVE_SINCE.key.to_owned(), vec![now.0.to_string()]);
     key
 }
 

@@ -11,7 +11,13 @@ mod token;
 use std::{sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
-use keyraft_model::{Attributes, RealmId};
+use keyraft_model::{
+    Attributes, HasSettings as _, RealmId, Setting,
+    setting::smtp_config::{
+        AUTH_TOKEN_CLIENT_SECRET, AUTH_TOKEN_URL, AUTH_TYPE, HOST, PASSWORD, PORT, SSL, STARTTLS, USER,
+    },
+    settings,
+};
 use lettre::{
     Address,
     address::Envelope,
@@ -34,24 +40,19 @@ pub const DEADLINE: Duration = Duration::from_secs(20);
 const MAX_REPLY: usize = 500;
 
 /// The settings that determine where the SMTP secrets are sent and how they are protected in transit.
-const SECRET_DESTINATION: [&str; 7] = ["host", "port", "user", "ssl", "starttls", "authType", "authTokenUrl"];
+const SECRET_DESTINATION: &[Setting] = settings![HOST, PORT, USER, SSL, STARTTLS, AUTH_TYPE, AUTH_TOKEN_URL];
 
 /// Whether two `smtpServer` settings have the same server and user, so that the secrets of one may be used with the
 /// other.
 pub fn is_same_server(one: &Attributes, other: &Attributes) -> bool {
-    let setting = |of: &Attributes, name: &str| {
-        of.get(name).filter(|text| !text.is_empty() && *text != "false").cloned().unwrap_or_default()
-    };
-    SECRET_DESTINATION.iter().all(|name| setting(one, name) == setting(other, name))
+    SECRET_DESTINATION
+        .iter()
+        .all(|setting| setting.is_same(one.stored(setting.key), other.stored(setting.key)))
 }
 
 /// The name of the secret that `smtpServer` settings authenticate with.
 pub fn secret_in_use(settings: &Attributes) -> &'static str {
-    if settings.get("authType").is_some_and(|kind| kind == "token") {
-        "authTokenClientSecret"
-    } else {
-        "password"
-    }
+    if settings.stored(AUTH_TYPE.key) == Some("token") { AUTH_TOKEN_CLIENT_SECRET.key } else { PASSWORD.key }
 }
 
 /// An email with a plain text and an HTML body.

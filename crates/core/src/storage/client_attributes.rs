@@ -59,7 +59,7 @@ impl Core {
         if subject.len() > MAX_VALUE || is_unstorable(subject) {
             return Ok(None);
         }
-        let name = client_attribute::JWT_CREDENTIAL_SUB;
+        let name = client_attribute::JWT_CREDENTIAL_SUB.key;
         let fits = |client: &Client| {
             client.enabled
                 && !client.public_client

@@ -60,11 +60,8 @@ const SETTINGS: [(&str, &[Settings]); 4] = [
 ];
 
 /// Prefixes of names that the code assembles, and the text that does it.
-const ASSEMBLED: [(&str, &str); 3] = [
-    ("exclude.", ".from.auth.response"),
-    ("actionTokenGeneratedByUserLifespan.", "\"actionTokenGeneratedByUserLifespan.\""),
-    ("webAuthnPolicy", ".webauthn_policy("),
-];
+const ASSEMBLED: [(&str, &str); 2] =
+    [("exclude.", ".from.auth.response"), ("webAuthnPolicy", ".webauthn_policy(")];
 
 fn names(list: &Value) -> impl Iterator<Item = &str> {
     list.as_array().expect("a list").iter().map(|name| name.as_str().expect("a string"))
@@ -87,12 +84,13 @@ fn settings_of_every_keycloak_provider_are_declared() {
 }
 
 #[test]
-fn settings_of_realms_and_clients_are_each_declared_once() {
+fn settings_that_do_not_run_are_keycloaks_and_listed_once() {
     let keycloak: BTreeMap<String, Value> = serde_json::from_str(KEYCLOAK_SETTINGS).expect("JSON");
     for (kind, registry) in SETTINGS {
         let mut declared: Vec<_> = registry.iter().flat_map(|group| group.names).copied().collect();
         declared.sort_unstable();
-        assert_eq!(declared, names(&keycloak[kind]).collect::<Vec<_>>(), "{kind}");
+        let listed = names(&keycloak[kind]).filter(|name| Settings::find(registry, name).is_some());
+        assert_eq!(declared, listed.collect::<Vec<_>>(), "{kind}");
     }
 }
 
@@ -188,9 +186,11 @@ fn settings_that_are_declared_to_run_occur_in_the_source() {
         }
     }
     let code = sources(&["core/src", "oidc/src", "saml/src", "login/src", "web/src", "model/src"]);
-    let running =
-        SETTINGS.iter().flat_map(|(_, registry)| *registry).filter(|group| group.support == Support::Run);
-    missing.extend(running.flat_map(|group| group.names).filter(|name| !is_read(&code, name)));
+    let keycloak: Value = serde_json::from_str(KEYCLOAK_SETTINGS).expect("JSON");
+    for (kind, not_running) in SETTINGS {
+        let running = names(&keycloak[kind]).filter(|name| Settings::find(not_running, name).is_none());
+        missing.extend(running.filter(|name| !is_read(&code, name)));
+    }
 
     assert!(missing.is_empty(), "{missing:?}");
 }
@@ -302,5 +302,22 @@ async fn saml_clients_are_reported_only_for_what_is_not_built() {
     assert_eq!(report.ignored.len(), 2, "{report}");
     for part in ["(saml-javascript-mapper) is not built", "does not run: attribute.name is empty"] {
         assert!(report.ignored.iter().any(|line| line.contains(part)), "{report}");
+    }
+}
+
+#[tokio::test]
+async fn import_reports_a_broken_mail_server_and_only_unknown_credentials() {
+    let credentials = ["webauthn", "webauthn-passwordless", "recovery-authn-codes", "acme-sms"]
+        .map(|kind| json!({"type": kind, "secretData": "{}", "credentialData": "{}"}));
+    let realm = json!({
+        "realm": "r", "smtpServer": {"from": "id@r.example", "port": "99999"},
+        "users": [{"username": "ann", "credentials": credentials}]
+    });
+
+    let report = Fixture::open().await.import(realm).await;
+
+    assert_eq!(report.unbuilt.len(), 2, "{report}");
+    for part in ["no email is sent. The setting 'port'", "acme-sms"] {
+        assert!(report.unbuilt.iter().any(|line| line.contains(part)), "{report}");
     }
 }

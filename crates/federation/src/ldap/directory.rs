@@ -53,7 +53,8 @@ impl Directory {
                 "referral is follow, but referrals are never followed: set it to ignore",
             ));
         }
-        let page_size = positive(provider, "batchSizeForSync")?.and_then(|size| usize::try_from(size).ok());
+        let page_size = positive(provider, directory_config::BATCH_SIZE_FOR_SYNC)?
+            .and_then(|size| usize::try_from(size).ok());
         Ok(Self {
             pool: Arc::new(Pool::new(Settings::of(provider)?, service_bind(provider)?, network)),
             is_paged: provider.setting(directory_config::PAGINATION),

@@ -3,7 +3,10 @@
 use std::{fmt, time::Duration};
 
 use keyraft_crypto::Secret;
-use keyraft_model::{Component, HasSettings as _, setting::directory_config};
+use keyraft_model::{
+    Component, HasSettings as _,
+    setting::{Number, directory_config},
+};
 use url::{Host, Url};
 
 use super::{LdapError, entry::is_attribute, message::Request};
@@ -42,7 +45,8 @@ pub(super) enum Security {
 
 impl Settings {
     pub(super) fn of(provider: &Component) -> Result<Self, LdapError> {
-        let urls: Vec<&str> = required(provider, "connectionUrl")?.split_whitespace().collect();
+        let urls: Vec<&str> =
+            required(provider, directory_config::CONNECTION_URL.key)?.split_whitespace().collect();
         if urls.len() > MAX_SERVERS {
             return Err(LdapError::Misconfigured(format!("connectionUrl has more than {MAX_SERVERS} URLs")));
         }
@@ -53,8 +57,8 @@ impl Settings {
         })?;
         Ok(Self {
             servers,
-            connect_timeout: timeout(provider, "connectionTimeout", CONNECT_TIMEOUT)?,
-            read_timeout: timeout(provider, "readTimeout", READ_TIMEOUT)?,
+            connect_timeout: timeout(provider, directory_config::CONNECTION_TIMEOUT, CONNECT_TIMEOUT)?,
+            read_timeout: timeout(provider, directory_config::READ_TIMEOUT, READ_TIMEOUT)?,
         })
     }
 }
@@ -133,9 +137,10 @@ pub(super) fn attribute(
 }
 
 /// A numeric setting. Zero and negative numbers mean "unlimited" in Keycloak, and count as absent here.
-pub(super) fn positive(component: &Component, key: &str) -> Result<Option<u64>, LdapError> {
-    let number = setting(component, key).map(str::parse::<i64>).transpose();
-    let number = number.map_err(|_| LdapError::Misconfigured(format!("{key} is not a number")))?;
+pub(super) fn positive(component: &Component, setting: Number) -> Result<Option<u64>, LdapError> {
+    let number = component
+        .checked(setting)
+        .map_err(|wrong| LdapError::Misconfigured(format!("{} is not a number", wrong.key)))?;
     Ok(number.and_then(|number| u64::try_from(number).ok()).filter(|number| *number > 0))
 }
 
@@ -143,8 +148,8 @@ pub(super) fn misconfigured(reason: &str) -> LdapError {
     LdapError::Misconfigured(reason.to_owned())
 }
 
-fn timeout(provider: &Component, key: &str, default: Duration) -> Result<Duration, LdapError> {
-    Ok(positive(provider, key)?.map_or(default, Duration::from_millis).min(MAX_TIMEOUT))
+fn timeout(provider: &Component, setting: Number, default: Duration) -> Result<Duration, LdapError> {
+    Ok(positive(provider, setting)?.map_or(default, Duration::from_millis).min(MAX_TIMEOUT))
 }
 
 #[cfg(test)]

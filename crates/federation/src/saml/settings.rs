@@ -66,12 +66,12 @@ impl<'a> Settings<'a> {
 
     /// `artifactResolutionServiceUrl`.
     pub fn artifact_url(self) -> Option<&'a str> {
-        self.text("artifactResolutionServiceUrl")
+        self.text(broker_config::ARTIFACT_RESOLUTION_SERVICE_URL.key)
     }
 
     /// `metadataDescriptorUrl`, whether or not certificates are read from it.
     pub fn metadata_url(self) -> Option<&'a str> {
-        self.text("metadataDescriptorUrl")
+        self.text(broker_config::METADATA_DESCRIPTOR_URL.key)
     }
 
     /// `useMetadataDescriptorUrl`.
@@ -134,7 +134,7 @@ impl<'a> Settings<'a> {
 
     /// `encryptionAlgorithm`: the algorithm of the realm keys that may decrypt, such as `RSA-OAEP`.
     pub fn encryption_algorithm(self) -> Option<&'a str> {
-        self.text("encryptionAlgorithm")
+        self.text(broker_config::ENCRYPTION_ALGORITHM.key)
     }
 
     /// `wantAuthnRequestsSigned`, which covers every message to the provider.
@@ -152,12 +152,12 @@ impl<'a> Settings<'a> {
     /// # Errors
     /// [`Error::Unsupported`].
     pub fn signature_method(self) -> Result<SignatureMethod, Error> {
-        SignatureMethod::for_signing(self.text("signatureAlgorithm"))
+        SignatureMethod::for_signing(self.text(broker_config::SIGNATURE_ALGORITHM.key))
     }
 
     /// `xmlSigKeyInfoKeyNameTransformer`. Unlike a client's, its default is `NONE`.
     pub fn key_name(self) -> KeyName {
-        let setting = self.text("xmlSigKeyInfoKeyNameTransformer");
+        let setting = self.text(broker_config::XML_SIG_KEY_INFO_KEY_NAME_TRANSFORMER.key);
         KeyName::from_setting(
             setting.filter(|name| ["KEY_ID", "CERT_SUBJECT"].contains(name)).or(Some("NONE")),
         )
@@ -170,7 +170,7 @@ impl<'a> Settings<'a> {
 
     /// `nameIDPolicyFormat` as it is set.
     pub fn configured_name_id_format(self) -> Option<&'a str> {
-        self.text("nameIDPolicyFormat")
+        self.text(broker_config::NAME_ID_POLICY_FORMAT.key)
     }
 
     /// `nameIDPolicyFormat`, or else persistent.
@@ -195,17 +195,17 @@ impl<'a> Settings<'a> {
 
     /// `authnContextComparisonType`, or else `exact`.
     pub fn context_comparison(self) -> &'a str {
-        self.text("authnContextComparisonType").unwrap_or("exact")
+        self.text(broker_config::AUTHN_CONTEXT_COMPARISON_TYPE.key).unwrap_or("exact")
     }
 
     /// `authnContextClassRefs`.
     pub fn context_class_refs(self) -> Vec<String> {
-        self.list("authnContextClassRefs")
+        self.list(broker_config::AUTHN_CONTEXT_CLASS_REFS.key)
     }
 
     /// `authnContextDeclRefs`.
     pub fn context_decl_refs(self) -> Vec<String> {
-        self.list("authnContextDeclRefs")
+        self.list(broker_config::AUTHN_CONTEXT_DECL_REFS.key)
     }
 
     /// `attributeConsumingServiceIndex`.
@@ -215,13 +215,13 @@ impl<'a> Settings<'a> {
 
     /// `attributeConsumingServiceName`.
     pub fn attribute_service_name(self) -> Option<&'a str> {
-        self.text("attributeConsumingServiceName")
+        self.text(broker_config::ATTRIBUTE_CONSUMING_SERVICE_NAME.key)
     }
 
     /// `principalType` with `principalAttribute`. As in Keycloak, an unknown type is `SUBJECT`.
     pub fn principal(self) -> Principal<'a> {
-        let name = self.text("principalAttribute").unwrap_or_default();
-        match self.text("principalType") {
+        let name = self.text(broker_config::PRINCIPAL_ATTRIBUTE.key).unwrap_or_default();
+        match self.text(broker_config::PRINCIPAL_TYPE.key) {
             Some("ATTRIBUTE") => Principal::Attribute(name),
             Some("FRIENDLY_ATTRIBUTE") => Principal::FriendlyAttribute(name),
             _ => Principal::Subject,
@@ -236,7 +236,7 @@ impl<'a> Settings<'a> {
     /// `allowedClockSkew`, at most a day. As in Keycloak, a value that is no number counts as zero.
     pub fn clock_skew(self) -> DurationMs {
         let secs = self.0.setting(broker_config::ALLOWED_CLOCK_SKEW);
-        DurationMs::from_secs(secs.unwrap_or(0).clamp(0, MAX_SKEW))
+        DurationMs::from_secs(secs.min(MAX_SKEW))
     }
 }
 

@@ -122,7 +122,7 @@ impl<'a> Upstream<'a> {
         ];
         let mut pairs: Vec<_> = own.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
         let default = settings.text(broker_config::FORWARD_PARAMETERS.key).is_none().then_some("acr_values");
-        for name in settings.list("forwardParameters").chain(default) {
+        for name in settings.list(broker_config::FORWARD_PARAMETERS.key).chain(default) {
             if !RESERVED.contains(&name) && pairs.iter().all(|(own, _)| *own != name) {
                 pairs.extend(parameter(request.parameters, name).map(|value| (name, value)));
             }

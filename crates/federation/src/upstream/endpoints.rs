@@ -105,15 +105,17 @@ pub(super) fn configured(settings: Settings<'_>) -> Result<Endpoints, UpstreamEr
         settings.required(broker_config::TOKEN_URL.key)?,
     );
     Ok(Endpoints {
-        jwks: settings.url("jwksUrl")?,
-        issuers: settings.list("issuer").map(str::to_owned).collect(),
+        jwks: settings.url(broker_config::JWKS_URL.key)?,
+        issuers: settings.list(broker_config::ISSUER.key).map(str::to_owned).collect(),
         ..Endpoints::new(authorization, token, settings.text(broker_config::USER_INFO_URL.key))?
     })
 }
 
 pub(super) fn facebook(settings: Settings<'_>) -> Result<Endpoints, UpstreamError> {
     const GRAPH: &str = "https://graph.facebook.com";
-    let fields = ["id,name,email,first_name,last_name"].into_iter().chain(settings.list("fetchedFields"));
+    let fields = ["id,name,email,first_name,last_name"]
+        .into_iter()
+        .chain(settings.list(broker_config::FETCHED_FIELDS.key));
     let mut profile = http_url(&format!("{GRAPH}/me"), "the user info URL")?;
     profile.query_pairs_mut().append_pair("fields", &fields.collect::<Vec<_>>().join(",").replace(' ', ""));
     let (authorization, token) = (format!("{GRAPH}/oauth/authorize"), format!("{GRAPH}/oauth/access_token"));

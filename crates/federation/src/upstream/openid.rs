@@ -192,7 +192,10 @@ impl Upstream<'_> {
         let own = text(claims, "hd").unwrap_or_default();
         if self.kind.id != "google"
             || matches!(self.settings.text(broker_config::HOSTED_DOMAIN.key), None | Some("*"))
-            || self.settings.list("hostedDomain").any(|domain| domain.eq_ignore_ascii_case(&own))
+            || self
+                .settings
+                .list(broker_config::HOSTED_DOMAIN.key)
+                .any(|domain| domain.eq_ignore_ascii_case(&own))
         {
             return Ok(());
         }

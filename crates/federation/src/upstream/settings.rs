@@ -58,7 +58,7 @@ impl<'a> Settings<'a> {
 
     /// Returns `allowedClockSkew` in seconds. As in Keycloak, a value that is no number counts as zero.
     pub(super) fn skew(self) -> i64 {
-        self.0.setting(broker_config::ALLOWED_CLOCK_SKEW).unwrap_or(0).clamp(0, MAX_SKEW)
+        self.0.setting(broker_config::ALLOWED_CLOCK_SKEW).min(MAX_SKEW)
     }
 
     pub(super) fn pkce(self) -> Result<Option<Pkce>, UpstreamError> {

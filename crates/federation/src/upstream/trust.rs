@@ -76,7 +76,7 @@ impl AssertionUse {
         let max_age = max_age.unwrap_or(if matches!(kind, "google" | KUBERNETES) { 3600 } else { 300 });
         let skew = match kind {
             GRANTS_ONLY => {
-                number(broker_config::JWT_AUTHORIZATION_GRANT_ALLOWED_CLOCK_SKEW).unwrap_or(0).clamp(0, DAY)
+                provider.setting(broker_config::JWT_AUTHORIZATION_GRANT_ALLOWED_CLOCK_SKEW).min(DAY)
             }
             _ => settings.skew(),
         };
@@ -98,7 +98,7 @@ impl AssertionUse {
 
 /// Returns the `iss` of a provider's assertions. A SPIFFE trust domain has none.
 pub fn assertion_issuer(provider: &IdentityProvider) -> Option<&str> {
-    let configured = Settings(provider).text("issuer");
+    let configured = Settings(provider).text(broker_config::ISSUER.key);
     match provider.provider_id.as_str() {
         "google" => Some("https://accounts.google.com"),
         KUBERNETES => configured.or(Some("https://kubernetes.default.svc.cluster.local")),

@@ -11,9 +11,6 @@ use crate::{
     identity::Identity,
 };
 
-/// Keycloak's default of a required action's `max_auth_age`.
-const MAX_AUTH_AGE_SECS: i64 = 300;
-
 impl AuthContext {
     /// Runs the flow for a user with credentials of these types.
     pub(crate) fn interpret(&self, credentials: &[&str]) -> Result<Step, FlowFailure> {
@@ -104,7 +101,7 @@ impl AuthContext {
         }
         let action = realm.required_actions.iter().find(|known| known.enabled && known.alias == alias)?;
         let own = Action::parse(alias).and_then(|action| actions::of(action).max_auth_age(self));
-        Some(own.or(action.config.setting(action_config::MAX_AUTH_AGE)).unwrap_or(MAX_AUTH_AGE_SECS))
+        Some(own.unwrap_or(action.config.setting(action_config::MAX_AUTH_AGE)))
     }
 }
 

@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
-use keyraft_core::{Error, auth::credential_check::CredentialCheck};
+use keyraft_core::{
+    Error,
+    auth::credential_check::{CredentialCheck, OtpInput},
+};
 use keyraft_model::{EventType, credential_type};
 use keyraft_web::{Fields, Page};
 
@@ -41,7 +44,7 @@ impl Form for OtpForm {
         let realm = Arc::clone(&cx.browser.realm);
         let before = std::mem::take(&mut cx.attempt);
         if let CredentialCheck::Valid(attempt) =
-            cx.core().check_otp(&realm, &user, (chosen, code), &ip, before).await?
+            cx.core().check_otp(&realm, &user, OtpInput { chosen, code }, &ip, before).await?
         {
             // The Raft log decides last whether the OTP was used before. If it was, no progress may reach the browser.
             let before_otp = (cx.auth_session.clone(), cx.browser.cookies.clone());

@@ -127,8 +127,8 @@ impl Form for RegistrationForm {
             // A concurrent registration won, or this form was submitted twice.
             Err(Error::Conflict { what, .. }) => {
                 let taken = match what {
-                    Conflict::Email => fault("email", "emailExistsMessage"),
-                    _ => fault("username", "usernameExistsMessage"),
+                    Conflict::Email => fault("email", Fault::EMAIL_EXISTS),
+                    _ => fault("username", Fault::USERNAME_EXISTS),
                 };
                 return show_errors(cx, prompt, attributes, vec![taken]).await;
             }
@@ -219,9 +219,9 @@ async fn show_errors(
     attributes: MultiAttributes,
     faults: Vec<Fault>,
 ) -> Result<Option<Response>, Error> {
-    let error = if faults.iter().any(|fault| fault.message == "emailExistsMessage") {
+    let error = if faults.iter().any(|fault| fault.message == Fault::EMAIL_EXISTS) {
         "email_in_use"
-    } else if faults.iter().any(|fault| fault.message == "usernameExistsMessage") {
+    } else if faults.iter().any(|fault| fault.message == Fault::USERNAME_EXISTS) {
         "username_in_use"
     } else {
         "invalid_registration"

@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::{Core, Error};
-use keyraft_model::{ClientUuid, Event, EventType, RealmId, UnixMs, UserId, setting::flow_config};
+use keyraft_model::{
+    ClientUuid, Event, EventType, HasSettings as _, RealmId, UnixMs, UserId, setting::flow_config,
+};
 
 use super::Authenticate;
 use crate::flow::{Context, FlowFailure, Outcome, tree::NodeId};
@@ -27,16 +29,14 @@ impl Authenticate for UserSessionLimits {
     fn authenticate(&self, node: NodeId, context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
         let config = context.config(node);
         let broken = || FlowFailure::Broken(context.tree.nodes[node].name.to_owned());
-        let limit = |key| {
-            let number = config.filled(key).map(str::parse::<i32>).transpose().map_err(|_| broken())?;
-            Ok::<_, FlowFailure>(
-                number.and_then(|number| usize::try_from(number).ok()).filter(|limit| *limit > 0),
-            )
+        let limit = |setting| {
+            let number: i64 = config.checked(setting).map_err(|_| broken())?;
+            Ok::<_, FlowFailure>(usize::try_from(number).ok().filter(|limit| *limit > 0))
         };
         config.0.ok_or_else(broken)?;
         let limits = SessionLimits {
-            per_realm: limit("userRealmLimit")?,
-            per_client: limit("userClientLimit")?,
+            per_realm: limit(flow_config::USER_REALM_LIMIT)?,
+            per_client: limit(flow_config::USER_CLIENT_LIMIT)?,
             ends_oldest: config.get(flow_config::BEHAVIOR.key) == Some("Terminate oldest session"),
             message: config.filled(flow_config::ERROR_MESSAGE.key).map(str::to_owned),
         };

@@ -8,7 +8,8 @@ use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_core::{Error, auth::trusted_devices::NewDevice, realm::flows::providers::Config};
 use keyraft_crypto::{digest, encoding};
 use keyraft_model::{
-    DurationMs, EntityKind, EventType, User, credential_type::TRUSTED_DEVICE, setting::flow_config,
+    DurationMs, EntityKind, EventType, HasSettings as _, User, credential_type::TRUSTED_DEVICE,
+    setting::flow_config,
 };
 use keyraft_web::{
     Fields, Page,
@@ -30,9 +31,6 @@ const TRUST: Cookie =
 
 /// The maximum number of users per browser and realm. Another one replaces the oldest cookie.
 const MAX_USERS: usize = 10;
-const DEFAULT_DAYS: i64 = 30;
-/// Browsers keep a cookie for at most 400 days.
-const MAX_DAYS: i64 = 365;
 const DAY_SECS: i64 = 86_400;
 
 /// The time for which a login is remembered, so that replaying its form cannot restore a revoked device.
@@ -40,9 +38,7 @@ const REPLAY_WINDOW: DurationMs = DurationMs::from_secs(43_200);
 
 /// The configured number of days; `None` if it is out of range.
 fn days(config: Config<'_>) -> Option<i64> {
-    let days =
-        config.filled(flow_config::DAYS.key).map_or(Some(DEFAULT_DAYS), |text| text.trim().parse().ok());
-    days.filter(|days| (1..=MAX_DAYS).contains(days))
+    config.checked(flow_config::DAYS).ok()
 }
 
 fn days_of(cx: &AuthContext, prompt: &Prompt) -> i64 {

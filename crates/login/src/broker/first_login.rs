@@ -27,8 +27,7 @@ pub(crate) use self::candidates::Candidates;
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
-    authenticators::Property,
-    authenticators::idp_email_verification::SentLink,
+    authenticators::{Property, idp_email_verification::SentLink},
     flow::{Flows, tree::Tree},
 };
 

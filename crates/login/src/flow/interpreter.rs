@@ -7,13 +7,11 @@
 use keyraft_core::{
     directory::kerberos,
     realm::{
-        flows::providers::{
-            Authenticator, Config, Configured, EMAIL, KERBEROS, NEW_ACCOUNT, Provider, REFERENCE_VALUE,
-        },
+        flows::providers::{Authenticator, Config, Configured, EMAIL, KERBEROS, NEW_ACCOUNT, Provider},
         required_actions::Action,
     },
 };
-use keyraft_model::{Requirement, credential_type};
+use keyraft_model::{Requirement, credential_type, setting::flow_config};
 
 use super::{
     Completion, Facts, FlowFailure, Progress, Prompt, Step,
@@ -414,7 +412,10 @@ impl<'a> Context<'a> {
             self.completion.new_levels.push(1);
         }
         for (node, status) in self.tree.nodes.iter().zip(&self.status) {
-            if !node.is_flow && *status == Status::Success && node.config.filled(REFERENCE_VALUE).is_some() {
+            if !node.is_flow
+                && *status == Status::Success
+                && node.config.filled(flow_config::REFERENCE_VALUE.key).is_some()
+            {
                 self.completion.referenced.push(node.id.clone());
             }
         }

@@ -44,7 +44,7 @@ impl Level {
         let legacy =
             if config.setting(flow_config::LOA_STORE_IN_USER_SESSION) { LEGACY_MAX_AGE_SECS } else { 0 };
         Self {
-            number: config.setting(flow_config::LOA_CONDITION_LEVEL).unwrap_or(1),
+            number: config.setting(flow_config::LOA_CONDITION_LEVEL),
             max_age_secs: config.setting(flow_config::LOA_MAX_AGE).unwrap_or(legacy),
         }
     }

@@ -4,11 +4,8 @@
 //! from the execution's configuration whenever a token is built.
 
 use keyraft_cluster::session::Notes;
-use keyraft_core::{
-    RealmView,
-    realm::flows::providers::{COMPLETED_NOTE, REFERENCE_MAX_AGE, REFERENCE_VALUE},
-};
-use keyraft_model::UnixMs;
+use keyraft_core::{RealmView, realm::flows::providers::COMPLETED_NOTE};
+use keyraft_model::{HasSettings as _, UnixMs, setting::flow_config};
 
 use super::{Completion, Flows};
 
@@ -32,7 +29,7 @@ fn reference<'a>(realm: &'a RealmView, name: &str, completed: &str, now: UnixMs)
     let id = name.strip_prefix(COMPLETED_NOTE)?;
     let execution = realm.flows.iter().flat_map(|flow| &flow.executions).find(|one| one.id.as_str() == id)?;
     let config = Flows::of(realm).config(execution);
-    let max_age: i64 = config.filled(REFERENCE_MAX_AGE).unwrap_or("0").parse().ok()?;
+    let max_age = config.checked(flow_config::REFERENCE_MAX_AGE).ok()?;
     let end = completed.parse::<i64>().ok()?.saturating_add(max_age);
-    config.filled(REFERENCE_VALUE).filter(|_| now.secs() <= end)
+    config.filled(flow_config::REFERENCE_VALUE.key).filter(|_| now.secs() <= end)
 }

@@ -97,8 +97,9 @@ impl<'a> Logout<'a> {
         let visits = channels.iter().filter(|one| matches!(one.channel, FrontChannel::Visit(_)));
         let visited: Vec<_> = visits.map(|one| one.client.clone()).collect();
         let informed = Informed { initiator: initiator.as_ref(), visited: &visited };
-        let realm = (&*self.req.realm, self.req.issuer.as_str());
-        let ended = Box::pin(end_except(self.core(), realm, (&session.sid, Kind::Online), informed)).await?;
+        let (realm, issuer) = (&*self.req.realm, self.req.issuer.as_str());
+        let ended =
+            Box::pin(end_except(self.core(), realm, issuer, &session.sid, Kind::Online, informed)).await?;
         let Some(ended) = ended.into_iter().next() else { return Ok(None) };
         for one in channels {
             match one.channel {
@@ -179,8 +180,9 @@ impl<'a> Logout<'a> {
             Initiator::Client { .. } => (random::base64url(24), None),
             Initiator::Provider { .. } => return Ok(()),
         };
-        let realm = (&*self.req.realm, self.req.issuer.as_str());
-        let visit = Box::pin(self.core().continue_logout_upstream(realm, ended, initiating, &state)).await;
+        let (realm, issuer) = (&*self.req.realm, self.req.issuer.as_str());
+        let visit =
+            Box::pin(self.core().continue_logout_upstream(realm, issuer, ended, initiating, &state)).await;
         let Some(visit) = visit else { return Ok(()) };
         let is_url = matches!(visit, UpstreamVisit::Url(_));
         if is_own || (is_url && sequence.is_by_link()) {

@@ -1,45 +1,49 @@
 //! The configuration of client registration policies.
 
-#![expect(missing_docs, reason = "a setting has a label and a help text")]
+use super::{Effect, Kind, Literal, Setting, Target, declare};
 
-use super::{Kind, Literal, Setting};
-
-pub const ALLOWED_CLIENT_SCOPES: Setting = Setting::text("allowed-client-scopes", "Allowed client scopes")
-    .message_key("allowed-client-scopes.label")
-    .kind(Kind::MultivaluedList);
-pub const ALLOW_DEFAULT_SCOPES: Setting<bool> = Setting::flag("allow-default-scopes", "Allow default scopes")
-    .on_by_default()
-    .off_if_empty()
-    .message_key("allow-default-scopes.label")
-    .help("Also allows the realm's default and optional client scopes.")
-    .initial_json(Literal::Bool(true));
-pub const ALLOWED_PROTOCOL_MAPPER_TYPES: Setting =
-    Setting::text("allowed-protocol-mapper-types", "Allowed mapper types")
-        .message_key("allowed-protocol-mappers.label")
-        .kind(Kind::MultivaluedList);
-pub const MAX_CLIENTS: Setting<Option<i64>> = Setting::number("max-clients", "Maximum number of clients")
-    .message_key("max-clients.label")
-    .kind(Kind::String)
-    .initial("200");
-pub const WEB_ORIGINS: Setting = Setting::text("web-origins", "Web origins")
-    .message_key("registration-web-origins.label")
-    .help("One origin on each line.")
-    .kind(Kind::MultivaluedString);
-pub const TRUSTED_HOSTS: Setting = Setting::text("trusted-hosts", "Trusted hosts")
-    .message_key("trusted-hosts.label")
-    .help("One host name or IP address on each line.")
-    .kind(Kind::MultivaluedString);
-pub const HOST_SENDING_REGISTRATION_REQUEST_MUST_MATCH: Setting<bool> =
-    Setting::flag("host-sending-registration-request-must-match", "Check the sender")
-        .on_by_default()
-        .off_if_empty()
-        .message_key("host-sending-registration-request-must-match.label")
-        .help("The request must come from a trusted host.")
-        .initial("true");
-pub const CLIENT_URIS_MUST_MATCH: Setting<bool> =
-    Setting::flag("client-uris-must-match", "Check the client's URIs")
-        .on_by_default()
-        .off_if_empty()
-        .message_key("client-uris-must-match.label")
-        .help("Each must lead to a trusted host.")
-        .initial("true");
+declare!(
+    pub const ALLOWED_CLIENT_SCOPES: Setting =
+        Setting::text("allowed-client-scopes", "Allowed client scopes")
+            .message_key("allowed-client-scopes.label")
+            .kind(Kind::MultivaluedList)
+            .refers_to(Target::ClientScope, Effect::Describes);
+    pub const ALLOW_DEFAULT_SCOPES: Setting<bool> =
+        Setting::flag("allow-default-scopes", "Allow default scopes")
+            .on_by_default()
+            .off_if_empty()
+            .message_key("allow-default-scopes.label")
+            .help("Also allows the realm's default and optional client scopes.")
+            .initial_json(Literal::Bool(true));
+    pub const ALLOWED_PROTOCOL_MAPPER_TYPES: Setting =
+        Setting::text("allowed-protocol-mapper-types", "Allowed mapper types")
+            .message_key("allowed-protocol-mappers.label")
+            .kind(Kind::MultivaluedList);
+    pub const MAX_CLIENTS: Setting<i64> = Setting::number("max-clients", "Maximum number of clients")
+        .message_key("max-clients.label")
+        .kind(Kind::String)
+        .initial("200")
+        .or(200);
+    pub const WEB_ORIGINS: Setting = Setting::text("web-origins", "Web origins")
+        .message_key("registration-web-origins.label")
+        .help("One origin on each line.")
+        .kind(Kind::MultivaluedString);
+    pub const TRUSTED_HOSTS: Setting = Setting::text("trusted-hosts", "Trusted hosts")
+        .message_key("trusted-hosts.label")
+        .help("One host name or IP address on each line.")
+        .kind(Kind::MultivaluedString);
+    pub const HOST_SENDING_REGISTRATION_REQUEST_MUST_MATCH: Setting<bool> =
+        Setting::flag("host-sending-registration-request-must-match", "Check the sender")
+            .on_by_default()
+            .off_if_empty()
+            .message_key("host-sending-registration-request-must-match.label")
+            .help("The request must come from a trusted host.")
+            .initial("true");
+    pub const CLIENT_URIS_MUST_MATCH: Setting<bool> =
+        Setting::flag("client-uris-must-match", "Check the client's URIs")
+            .on_by_default()
+            .off_if_empty()
+            .message_key("client-uris-must-match.label")
+            .help("Each must lead to a trusted host.")
+            .initial("true");
+);

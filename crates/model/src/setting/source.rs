@@ -1,6 +1,6 @@
 //! The entities that store settings.
 
-use super::{Parse, Setting};
+use super::{InvalidNumber, Parse, Setting};
 use crate::{
     Attributes, Client, ClientScope, Component, IdentityProvider, IdentityProviderMapper, ProtocolMapper,
     Realm,
@@ -14,6 +14,14 @@ pub trait HasSettings {
     /// The value of a setting.
     fn setting<T: Parse>(&self, setting: Setting<T>) -> T {
         setting.parse(self.stored(setting.key))
+    }
+
+    /// The value of a setting, as [`Setting::check`] reads it.
+    ///
+    /// # Errors
+    /// The stored text is not valid.
+    fn checked<T: Parse>(&self, setting: Setting<T>) -> Result<T, InvalidNumber> {
+        setting.check(self.stored(setting.key))
     }
 }
 

@@ -19,8 +19,8 @@ pub(super) fn decrypt(
     let allows = |setting: &str, used: &str| {
         client.attribute(setting).is_none_or(|required| required == "any" || required == used)
     };
-    if !allows(client_attribute::REQUEST_OBJECT_ENCRYPTION_ALG, encrypted.algorithm.as_str())
-        || !allows(client_attribute::REQUEST_OBJECT_ENCRYPTION_ENC, encrypted.encryption.as_str())
+    if !allows(client_attribute::REQUEST_OBJECT_ENCRYPTION_ALG.key, encrypted.algorithm.as_str())
+        || !allows(client_attribute::REQUEST_OBJECT_ENCRYPTION_ENC.key, encrypted.encryption.as_str())
     {
         return Err(RequestObjectError::EncryptionAlgorithm);
     }

@@ -78,8 +78,9 @@ impl ChannelToken {
 /// Builds the JSON that the channel gets. `scope` lists what the user is to be shown.
 pub(super) fn message(client: &Client, username: &str, scope: &str, options: &Options<'_>) -> Value {
     // Without this, the channel could not know the level that the client's tokens need.
-    let acr_values =
-        options.acr_values.or_else(|| client.attribute(keyraft_model::client_attribute::MINIMUM_ACR_VALUE));
+    let acr_values = options
+        .acr_values
+        .or_else(|| client.attribute(keyraft_model::client_attribute::MINIMUM_ACR_VALUE.key));
     let own = [
         ("scope", Some(scope)),
         ("binding_message", options.binding_message),

@@ -26,7 +26,7 @@ pub(super) async fn verify(oidc: &Oidc, req: &RealmRequest, client: &Client) -> 
         require(certificate.is_verified(now), "has expired or is not issued by a trusted CA")?;
         require(has_subject(client, certificate), "has another subject")?;
     }
-    let Some(ca) = name(client, client_attribute::X509_CASUBJECTDN) else { return Ok(()) };
+    let Some(ca) = name(client, client_attribute::X509_CASUBJECTDN.key) else { return Ok(()) };
     // Only the trust anchor counts: any trusted CA could give this name to an intermediate.
     let anchor = certificate.trusted_path(now).and_then(|path| DistinguishedName::subject_of(path.last()?));
     require(anchor.is_some() && anchor == DistinguishedName::parse(ca), "is issued by another CA")
@@ -37,7 +37,7 @@ fn name<'a>(client: &'a Client, attribute: &str) -> Option<&'a str> {
 }
 
 fn has_subject(client: &Client, certificate: &ClientCertificate) -> bool {
-    let Some(expected) = name(client, client_attribute::X509_SUBJECTDN) else { return false };
+    let Some(expected) = name(client, client_attribute::X509_SUBJECTDN.key) else { return false };
     let subject = certificate.subject();
     if DistinguishedName::parse(expected).as_ref() == Some(subject) {
         return true;

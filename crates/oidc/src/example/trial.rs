@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use keyraft_core::{
     ClientView, Error, RealmView,
-    admin::authorization::{Evaluation, EvaluationInput, TrialSubject},
+    admin::authorization::{Evaluation, EvaluationInput, TrialRequester, TrialSubject},
     authorization::requester::Origin,
     identity::actor::Actor,
 };
@@ -58,7 +58,8 @@ pub async fn evaluate(
         return Err(Error::Internal("the claims of an example token are not an object".to_owned()));
     };
     let origin = Origin { ip: origin.client_ip.to_string(), user_agent: None, claims: input.attributes() };
-    oidc.core.admin().evaluate_authorization(actor, realm, client, input, (&user, claims, &origin)).await
+    let requester = TrialRequester { user: &user, claims, origin: &origin };
+    oidc.core.admin().evaluate_authorization(actor, realm, client, input, requester).await
 }
 
 /// Adds a role to the `roles` of the object at `path`, unless a mapper has put something else there.

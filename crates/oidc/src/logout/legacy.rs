@@ -155,12 +155,12 @@ async fn end(
     if oidc.core.sessions.find(&req.realm, sid, kind).await?.is_none() {
         return Ok(Vec::new());
     }
-    let realm = (&*req.realm, req.issuer.as_str());
+    let (realm, issuer) = (&*req.realm, req.issuer.as_str());
     if kind == SessionKind::Offline {
         let both = [SessionKind::Online, kind].map(|kind| (sid.to_owned(), kind));
-        let mut ended = keyraft_core::auth::logout::end_several(&oidc.core, realm, &both).await?;
+        let mut ended = keyraft_core::auth::logout::end_several(&oidc.core, realm, issuer, &both).await?;
         ended.retain(|session| session.kind == kind);
         return Ok(ended);
     }
-    Ok(keyraft_core::auth::logout::end(&oidc.core, realm, (sid, kind)).await?)
+    Ok(keyraft_core::auth::logout::end(&oidc.core, realm, issuer, sid, kind).await?)
 }

@@ -2,10 +2,7 @@
 
 use keyraft_core::ClientView;
 use keyraft_model::{HasSettings as _, UnixMs, client_attribute};
-use keyraft_wire::{
-    oauth::token_request::GrantType,
-    oidc::claims::{Claim, Claims, Object, Text},
-};
+use keyraft_wire::oidc::claims::{Claim, Claims, Object, Text};
 
 use super::TokenContext;
 use crate::mappers::{self, Target};

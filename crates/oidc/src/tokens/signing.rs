@@ -31,11 +31,11 @@ impl Use {
     /// The client's attribute that names the algorithm.
     const fn attribute(self) -> Option<&'static str> {
         match self {
-            Self::AccessToken => Some(client_attribute::ACCESS_TOKEN_SIGNED_RESPONSE_ALG),
+            Self::AccessToken => Some(client_attribute::ACCESS_TOKEN_SIGNED_RESPONSE_ALG.key),
             // Logout tokens are signed as ID tokens are (OpenID Connect Back-Channel Logout 1.0 section 2.6).
-            Self::IdToken | Self::LogoutToken => Some(client_attribute::ID_TOKEN_SIGNED_RESPONSE_ALG),
-            Self::UserInfo => Some(client_attribute::USER_INFO_RESPONSE_SIGNATURE_ALG),
-            Self::AuthorizationResponse => Some(client_attribute::AUTHORIZATION_SIGNED_RESPONSE_ALG),
+            Self::IdToken | Self::LogoutToken => Some(client_attribute::ID_TOKEN_SIGNED_RESPONSE_ALG.key),
+            Self::UserInfo => Some(client_attribute::USER_INFO_RESPONSE_SIGNATURE_ALG.key),
+            Self::AuthorizationResponse => Some(client_attribute::AUTHORIZATION_SIGNED_RESPONSE_ALG.key),
             Self::RefreshToken | Self::PermissionTicket => None,
         }
     }

@@ -89,18 +89,6 @@ impl Protection {
         (user.service_account_client.as_ref() != Some(&self.bearer.client.client.id)).then_some(&user.id)
     }
 
-    /// Requires that the caller is the resource server or has its role `uma_protection` in the token.
-    pub(crate) fn require_role(&self) -> Result<(), UmaError> {
-        let client_id = self.bearer.client.client.client_id.as_str();
-        let access = self.bearer.token.claims.get("resource_access");
-        let roles = access.and_then(|access| access[client_id]["roles"].as_array());
-        if self.user().is_none() || roles.is_some_and(|roles| roles.iter().any(|role| role == UMA_PROTECTION))
-        {
-            return Ok(());
-        }
-        Err(UmaError::new(StatusCode::FORBIDDEN, "invalid_scope", "Requires uma_protection scope."))
-    }
-
     async fn authenticate(oidc: &Oidc, req: RealmRequest, parts: &Parts) -> Result<Self, UmaError> {
         if !req.is_secure_enough() {
             return Err(ErrorResponse::https_required().into());
@@ -138,7 +126,7 @@ impl FromRequestParts<Oidc> for Protection {
     }
 }
 
-/// A caller that has passed [`Protection::require_role`].
+/// A caller that is the resource server or has its role `uma_protection` in the token.
 struct WithRole(Protection);
 
 impl FromRequestParts<Oidc> for WithRole {
@@ -146,8 +134,15 @@ impl FromRequestParts<Oidc> for WithRole {
 
     async fn from_request_parts(parts: &mut Parts, oidc: &Oidc) -> Result<Self, Response> {
         let api = Protection::from_request_parts(parts, oidc).await?;
-        api.require_role().map_err(IntoResponse::into_response)?;
-        Ok(Self(api))
+        let client_id = api.bearer.client.client.client_id.as_str();
+        let access = api.bearer.token.claims.get("resource_access");
+        let roles = access.and_then(|access| access[client_id]["roles"].as_array());
+        if api.user().is_none() || roles.is_some_and(|roles| roles.iter().any(|role| role == UMA_PROTECTION))
+        {
+            return Ok(Self(api));
+        }
+        Err(UmaError::new(StatusCode::FORBIDDEN, "invalid_scope", "Requires uma_protection scope.")
+            .into_response())
     }
 }
 

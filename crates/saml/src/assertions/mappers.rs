@@ -13,8 +13,7 @@ use keyraft_core::{
     storage::role_owners::RoleOwners,
 };
 use keyraft_model::{
-    Client, ClientScope, HasSettings as _, Organization, ProtocolMapper, Role, ScopeId,
-    setting::mapper_config,
+    Client, ClientScope, Organization, ProtocolMapper, Role, ScopeId, setting::mapper_config,
 };
 use keyraft_wire::{oidc::claim_order, saml::assertion::Attribute};
 

@@ -133,7 +133,7 @@ mod tests {
     fn requested_name_id_format_wins_unless_the_clients_is_forced() {
         let mut client = Client::default();
         assert_eq!(format(&client, None), Some(uri::NAME_ID_UNSPECIFIED));
-        client.attributes.insert(attribute::NAME_ID_FORMAT.to_owned(), "email".to_owned());
+        client.attributes.insert(attribute::NAME_ID_FORMAT.key.to_owned(), "email".to_owned());
         assert_eq!(format(&client, None), Some(uri::NAME_ID_EMAIL));
         assert_eq!(format(&client, Some(uri::NAME_ID_TRANSIENT)), Some(uri::NAME_ID_TRANSIENT));
         assert_eq!(format(&client, Some(uri::NAME_ID_ENTITY)), None);

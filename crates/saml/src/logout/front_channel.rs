@@ -97,9 +97,9 @@ fn choose(client: &Client, usual: Binding, may_store: bool) -> Option<Binding> {
 
 fn own_url(client: &Client, binding: Binding) -> Option<&str> {
     filled(client.attribute(match binding {
-        Binding::Redirect => saml_attribute::LOGOUT_URL_REDIRECT,
-        Binding::Post => saml_attribute::LOGOUT_URL_POST,
-        Binding::Artifact => saml_attribute::LOGOUT_URL_ARTIFACT,
+        Binding::Redirect => saml_attribute::LOGOUT_URL_REDIRECT.key,
+        Binding::Post => saml_attribute::LOGOUT_URL_POST.key,
+        Binding::Artifact => saml_attribute::LOGOUT_URL_ARTIFACT.key,
         Binding::Soap => return None,
     }))
 }
@@ -189,9 +189,9 @@ mod tests {
 
     #[test]
     fn logout_binding_is_the_forced_or_usual_one_that_has_a_url() {
-        let both = client(&[LOGOUT_URL_POST, LOGOUT_URL_REDIRECT]);
-        let forced = client(&[LOGOUT_URL_POST, LOGOUT_URL_REDIRECT, FORCE_POST_BINDING.key]);
-        let artifact = client(&[LOGOUT_URL_ARTIFACT]);
+        let both = client(&[LOGOUT_URL_POST.key, LOGOUT_URL_REDIRECT.key]);
+        let forced = client(&[LOGOUT_URL_POST.key, LOGOUT_URL_REDIRECT.key, FORCE_POST_BINDING.key]);
+        let artifact = client(&[LOGOUT_URL_ARTIFACT.key]);
         let admin = Client { admin_url: Some("/saml".into()), ..client(&[FORCE_POST_BINDING.key]) };
         let cases = [
             (&both, Binding::Redirect, true, Some(Binding::Redirect)),

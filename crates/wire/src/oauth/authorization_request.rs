@@ -37,8 +37,6 @@ pub struct AuthorizationRequest {
 }
 keyraft_model::redacted_debug!(AuthorizationRequest: client_id);
 
-keyraft_model::redacted_debug!(AuthorizationRequest: client_id);
-
 /// An unparsable request. The client is not known for certain, so the error must not be redirected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {

@@ -49,7 +49,8 @@ fn represent_application(cx: &ApiContext, application: &Application) -> Value {
     if let Some(consent) = &application.consent {
         output.insert("consent".into(), represent(cx, consent, true));
     }
-    for name in [client_attribute::LOGO_URI, client_attribute::POLICY_URI, client_attribute::TOS_URI] {
+    for name in [client_attribute::LOGO_URI, client_attribute::POLICY_URI.key, client_attribute::TOS_URI.key]
+    {
         optional(&mut output, name, client.attribute(name).map(str::to_owned));
     }
     output.into()
@@ -111,7 +112,7 @@ fn refusal(error: Error, client_id: &str) -> ApiError {
         Error::NotFound(EntityKind::Client) => {
             (StatusCode::NOT_FOUND, format!("No client with clientId: {client_id} found."))
         }
-        Error::Invalid { field, rule } if field == "grantedScopes" => (StatusCode::BAD_REQUEST, rule),
+        Error::Invalid { field: keyraft_core::Field::GrantedScopes, rule } => (StatusCode::BAD_REQUEST, rule),
         error => return error.into(),
     };
     ApiError::Body(status, json!({ "errorMessage": message }))

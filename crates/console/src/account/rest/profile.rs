@@ -117,7 +117,7 @@ fn with_keycloak_duplicates(faults: Vec<Fault>) -> Vec<Fault> {
     let mut reported = Vec::with_capacity(faults.len());
     for found in faults {
         match (found.field.as_str(), found.message.as_str()) {
-            (user_attribute::EMAIL, "error-user-attribute-required") => {
+            (user_attribute::EMAIL, Fault::REQUIRED) => {
                 reported.extend([fault(user_attribute::EMAIL, "missingEmailMessage"), found]);
             }
             (user_attribute::USERNAME, "error-user-attribute-read-only") => {

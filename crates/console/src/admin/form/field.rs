@@ -1,6 +1,6 @@
 //! The description of one form field.
 
-use keyraft_model::Setting;
+use keyraft_model::{Setting, setting::Number};
 use serde_json::Value;
 
 /// A form field.
@@ -9,6 +9,7 @@ use serde_json::Value;
 /// a JSON Pointer (RFC 6901), `~1` stands for a slash within a name. Below `attributes`, `config` and the like, a value
 /// is stored as a string.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent of each other")]
 pub(in crate::admin) struct Field {
     pub(in crate::admin) key: String,
     pub(in crate::admin) label: String,
@@ -20,12 +21,17 @@ pub(in crate::admin) struct Field {
     pub(super) default: String,
     /// The declaration of a boolean that is stored as text.
     pub(super) flag: Option<Setting<bool>>,
+    /// The declaration of a number.
+    pub(super) number: Option<Number>,
+    /// The key of another field, and the text that it must have for this one to be shown.
+    pub(super) dependency: Option<(String, &'static str)>,
     /// The text that replaces `default` in the form of a new entity.
     pub(super) proposal: Option<String>,
     /// The stored value that an empty control stands for. `null` removes the key.
     pub(super) when_empty: Option<Value>,
     pub(super) is_required: bool,
     pub(super) is_read_only: bool,
+    pub(super) is_advanced: bool,
     /// Whether the value is never shown. Leaving the control empty keeps the stored value.
     pub(super) is_secret: bool,
 }
@@ -114,10 +120,13 @@ impl Field {
             choices: Vec::new(),
             default: String::new(),
             flag: None,
+            number: None,
+            dependency: None,
             proposal: None,
             when_empty: None,
             is_required: false,
             is_read_only: false,
+            is_advanced: false,
             is_secret: false,
         }
     }
@@ -219,9 +228,20 @@ impl Field {
         Self { choices: choices.into_iter().map(Into::into).collect(), ..self }
     }
 
-    /// Sets the initial value of a setting. An unset boolean of a stored entity still shows the value that applies.
+    /// Offers a boolean as a list with these labels for unset, true and false.
+    pub(in crate::admin) fn three_way(self, labels: [&str; 3]) -> Self {
+        Self { control: Control::Select, ..self }
+            .default("")
+            .choices(["", "true", "false"].into_iter().zip(labels))
+    }
+
+    /// Sets the initial value of a setting. An unset boolean or number of a stored entity does not show it.
     pub(in crate::admin) fn proposing(self, text: impl Into<String>) -> Self {
-        if self.flag.is_some() { Self { proposal: Some(text.into()), ..self } } else { self.default(text) }
+        if self.flag.is_some() || self.number.is_some() {
+            Self { proposal: Some(text.into()), ..self }
+        } else {
+            self.default(text)
+        }
     }
 
     /// Sets the text that the control shows if nothing is stored, such as `true` or `5 minutes`.

@@ -18,6 +18,7 @@ pub(in crate::admin) fn field<T: Copy>(map: &str, setting: Setting<T>) -> Field 
         Kind::Boolean => Field::toggle(key, label),
         Kind::Integer => Field::integer(key, label),
         Kind::Duration => Field::duration(key, label),
+        Kind::Json => Field::json(key, label),
         Kind::List => Field::select(key, label, options),
         Kind::MultivaluedList => Field::checkboxes(key, label, options),
         Kind::MultivaluedString => Field::lines(key, label),
@@ -31,6 +32,9 @@ pub(in crate::admin) fn field<T: Copy>(map: &str, setting: Setting<T>) -> Field 
         is_secret: is_text && (setting.is_secret || setting.kind == Kind::Password),
         default: flag.map(|flag| flag.parse(None).to_string()).unwrap_or_default(),
         flag,
+        number: setting.untyped().as_number(),
+        dependency: setting.dependency.map(|other| (Field::key_in(map, other.key), other.value)),
+        is_advanced: setting.is_advanced,
         ..field.hint(hint).joined_by("##")
     };
     if let Some(initial) = setting.initial { field.proposing(initial.text()) } else { field }
@@ -70,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn console_and_runtime_read_each_spelling_of_a_setting_alike() {
+    fn console_and_runtime_read_each_spelling_of_every_setting_alike() {
         let spellings = [
             "",
             " ",
@@ -85,25 +89,74 @@ mod tests {
             " 300 ",
             "+5",
             "-1",
+            "0",
+            "1.5",
+            "99999",
             "5 minutes",
         ];
-        let flag = Setting::flag("key", "").initial("true");
-        let flags = [flag, flag.on_by_default()].into_iter().flat_map(|flag| [flag, flag.trimmed()]);
-        let seconds = Setting::seconds("key", "");
-        for text in spellings.map(Some).into_iter().chain([None]) {
-            for stored in [json!({"config": {"key": text}}), json!({"config": {"key": Vec::from_iter(text)}})]
-            {
-                for flag in flags.clone().flat_map(|flag| [flag, flag.off_if_empty()]) {
-                    assert_eq!(
-                        field("config", flag).read(&stored),
-                        flag.parse(text).to_string(),
-                        "{stored} {flag:?}"
-                    );
+        let settings = declared();
+        assert!(settings.iter().filter_map(|setting| setting.as_number()).count() > 50);
+        for (setting, text) in settings
+            .iter()
+            .flat_map(|setting| spellings.map(Some).into_iter().chain([None]).map(|text| (*setting, text)))
+        {
+            let field = field("config", setting);
+            for value in [json!(text), json!(Vec::from_iter(text))] {
+                let stored = json!({"config": {setting.key: value}});
+                let shown = field.read(&stored);
+                if let Some(flag) = setting.as_flag() {
+                    assert_eq!(shown, flag.parse(text).to_string(), "{stored}");
+                    let chosen = field.clone().three_way([""; 3]).read(&stored);
+                    assert_eq!(chosen.parse().ok(), flag.optional().parse(text), "{stored}");
+                } else if let Some(number) = setting.as_number() {
+                    if field.check_number(&shown).is_err() {
+                        assert!(number.check(text).is_err(), "{stored}");
+                    } else {
+                        let seen =
+                            if shown.is_empty() { field.placeholder().unwrap_or_default() } else { shown };
+                        assert_eq!(super::super::duration::parse(&seen), number.parse(text), "{stored}");
+                    }
                 }
-                let shown = |setting| field("config", setting).read(&stored);
-                assert_eq!(super::super::duration::parse(&shown(seconds)), seconds.parse(text), "{stored}");
-                assert_eq!(shown(seconds.kind(Kind::Integer)).parse().ok(), seconds.parse(text), "{stored}");
             }
         }
+    }
+
+    #[test]
+    fn every_setting_that_picks_a_role_or_group_declares_its_reference() {
+        for setting in declared() {
+            let is_picker = matches!(setting.kind, Kind::Role | Kind::Group | Kind::ClientList);
+            assert!(!is_picker || setting.reference.is_some(), "{}", setting.key);
+        }
+    }
+
+    /// Every declared setting.
+    fn declared() -> Vec<Setting> {
+        use keyraft_model::{client_policy::PolicyList, setting::*, *};
+        let policies = [PolicyList::Policies, PolicyList::Profiles]
+            .map(keyraft_core::realm::client_policies::descriptions);
+        let modules = [
+            action_config::ALL,
+            broker_config::ALL,
+            broker_mapper_config::ALL,
+            directory_config::ALL,
+            flow_config::ALL,
+            key_config::ALL,
+            ldap_mapper_config::ALL,
+            mapper_config::ALL,
+            registration_config::ALL,
+            smtp_config::ALL,
+            validator_config::ALL,
+            x509_config::ALL,
+            client_attribute::ALL,
+            realm_attribute::ALL,
+            saml_attribute::ALL,
+            scope_attribute::ALL,
+        ];
+        modules
+            .into_iter()
+            .chain(policies.iter().flatten().map(|provider| provider.settings))
+            .flatten()
+            .copied()
+            .collect()
     }
 }

@@ -83,7 +83,10 @@ impl Field {
             _ if self.is_secret => String::new(),
             None => self.default.clone(),
             Some(Value::Array(items)) if items.is_empty() && self.flag.is_some() => self.default.clone(),
-            Some(stored) if let Some(flag) = self.flag => flag.parse(Some(&self.text_of(stored))).to_string(),
+            Some(stored) if let Some(flag) = self.flag => flag
+                .optional()
+                .parse(Some(&self.text_of(stored)))
+                .map_or_else(|| self.default.clone(), |is_on| is_on.to_string()),
             // The control accepts words, but a stored duration counts only as a number.
             Some(stored)
                 if self.control == Control::Duration && whole_number(&self.text_of(stored)).is_none() =>
@@ -98,6 +101,20 @@ impl Field {
             }),
         };
         self.normalize(&text)
+    }
+
+    /// The text of the number that applies while the control is empty.
+    pub(super) fn placeholder(&self) -> Option<String> {
+        Some(self.normalize(&self.number?.parse(None)?.to_string()))
+    }
+
+    /// Checks the text of the control with the parser of its setting. The error describes the valid values.
+    pub(super) fn check_number(&self, text: &str) -> Result<(), String> {
+        let Some(number) = self.number else { return Ok(()) };
+        let seconds =
+            duration::parse(text).filter(|_| self.control == Control::Duration).map(|secs| secs.to_string());
+        let unit = if seconds.is_some() { " (seconds)" } else { "" };
+        number.check(seconds.as_deref().or(Some(text))).map(drop).map_err(|wrong| wrong.expected() + unit)
     }
 
     fn text_of(&self, stored: &Value) -> String {
@@ -163,6 +180,7 @@ impl Field {
                 text.into()
             }
         };
+        self.check_number(text).map_err(|expected| format!("Write {expected}."))?;
         Ok(match (self.encoding, value) {
             (Encoding::Native, value) => value,
             (Encoding::Text(separator), Value::Array(items)) if self.is_list() => {

@@ -73,7 +73,7 @@ pub(super) struct FormView {
     /// The errors, each with the id of its field.
     errors: Vec<(Option<String>, String)>,
     consequences: Vec<Text>,
-    groups: Vec<(String, Vec<FieldView>)>,
+    groups: Vec<GroupView>,
     changes: Vec<FieldChange>,
     api_call: Option<Code>,
     submit: String,
@@ -82,6 +82,14 @@ pub(super) struct FormView {
     has_file: bool,
     has_fields: bool,
     is_api_call_open: bool,
+}
+
+/// Fields under a heading.
+struct GroupView {
+    heading: String,
+    fields: Vec<FieldView>,
+    /// The advanced fields that have their defaults.
+    folded: Vec<FieldView>,
 }
 
 #[derive(Template)]
@@ -137,6 +145,12 @@ impl FieldView {
         }
     }
 
+    fn is_folded(&self) -> bool {
+        self.field.is_advanced
+            && self.error.is_none()
+            && self.text == self.field.normalize(&self.field.default)
+    }
+
     /// The ids of the hint and the error.
     fn described_by(&self) -> String {
         let parts = [(!self.field.hint.is_empty(), "hint"), (self.error.is_some(), "error")];
@@ -157,7 +171,10 @@ fn error_of(entry: &Entry<'_>, outcome: &Outcome) -> Option<String> {
         let theirs = if theirs.is_empty() { "nothing" } else { &theirs };
         return Some(format!("This was changed to {theirs} while you were editing. Your version is below."));
     }
-    let Outcome::Failed(_, problems) = outcome else { return None };
+    let Outcome::Failed(_, problems) = outcome else {
+        let expected = entry.field.check_number(&entry.stored).err().filter(|_| !entry.is_changed())?;
+        return Some(format!("The stored value does not apply, because it is not {expected}."));
+    };
     let messages: Vec<_> = problems
         .iter()
         .filter(|problem| is_at(problem, entry.field))
@@ -260,7 +277,11 @@ pub(super) fn render(
         errors,
         consequences: form.consequences.clone(),
         groups: groups
-            .map(|group| (group.heading.clone(), fields.by_ref().take(group.fields.len()).collect()))
+            .map(|group| {
+                let (folded, fields) =
+                    fields.by_ref().take(group.fields.len()).partition(FieldView::is_folded);
+                GroupView { heading: group.heading.clone(), fields, folded }
+            })
             .collect(),
         changes: draft.changes().map(Entry::change).collect(),
         api_call: api::commands(cx, form, draft, is_read_only)

@@ -192,29 +192,18 @@ fn with_fields<'a>(cx: &Context, form: Form<'a>) -> Form<'a> {
         .heading("Consent")
         .fields([
             Field::attribute(scope_attribute::DISPLAY_ON_CONSENT_SCREEN),
-            Field::text(
-                Field::key_in("attributes", scope_attribute::CONSENT_SCREEN_TEXT),
-                "Consent screen text",
-            )
-            .hint("Users see the name if this is empty. ${key} stands for a translated message."),
+            Field::attribute(scope_attribute::CONSENT_SCREEN_TEXT),
         ]);
     if cx.core.features().parameterized_scopes { with_parameter_fields(form) } else { form }
 }
 
 fn with_parameter_fields(form: Form<'_>) -> Form<'_> {
-    let key = |name: &str| Field::key_in("attributes", name);
-    let repeats = [("", "As the type says"), ("true", "Yes"), ("false", "No")];
     form.heading("Parameter").fields([
         Field::attribute(IS_PARAMETERIZED),
-        Field::select(
-            key(scope_parameters::TYPE),
-            "Type of the value",
-            scope_parameters::TYPES.map(|(name, _)| name),
-        )
-        .default("string"),
-        Field::text(key(scope_parameters::PATTERN), "Pattern")
-            .hint("A regular expression, for the type custom."),
-        Field::select(key(REPEATABLE.key), "Several values in one request", repeats),
+        Field::attribute(scope_attribute::PARAMETER_TYPE)
+            .choices(scope_parameters::TYPES.map(|(name, _)| name)),
+        Field::attribute(scope_attribute::PARAMETER_PATTERN),
+        Field::attribute(REPEATABLE).three_way(["As the type says", "Yes", "No"]),
         Field::attribute(ALWAYS_CONSENT),
         Field::attribute(ALLOW_USER_DATA),
     ])

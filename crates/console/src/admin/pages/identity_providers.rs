@@ -6,14 +6,15 @@ mod saml;
 mod test;
 
 use keyraft_core::{
+    Field as Subject,
     admin::{
         identity_providers as providers,
         identity_providers::{Provider, connection::signs_in},
     },
-    broker::mappers::mappers_of,
+    broker::{defects, mappers::mappers_of},
     identity::fine_grained::Protected,
 };
-use keyraft_model::{EntityKind, IdentityProvider, Setting, secrets::MASKED, text};
+use keyraft_model::{EntityKind, IdentityProvider, Setting, secrets::MASKED, setting::broker_config, text};
 
 use super::{authorization::management, saml::PROTOCOL as SAML};
 use crate::admin::{form::provider, history, prelude::*};
@@ -100,6 +101,11 @@ fn frame(cx: &Context, idp: &IdentityProvider) -> Page {
             cx.link("Setup", &format!("{base}/setup")).only_if(is_saml),
             cx.link("History", &format!("{base}/history")),
         ])
+        .with_all(
+            defects(&cx.realm, idp)
+                .iter()
+                .map(|reason| Notice::warning(format!("Sign-ins through this provider fail: {reason}."))),
+        )
 }
 
 /// The field for a described key of `config`.
@@ -180,15 +186,15 @@ fn at_field(error: Error) -> Error {
         Error::Invalid { field, rule } => (field, rule),
         other => return other,
     };
-    let key = match field.as_str() {
-        "reserved" => "alias",
-        "authorization_url" => "authorizationUrl",
-        "token_url" => "tokenUrl",
-        "logout_url" => "logoutUrl",
-        "userinfo_url" => "userInfoUrl",
-        "jwks_url" => "jwksUrl",
-        "introspection_url" => "tokenIntrospectionUrl",
-        other => other,
+    let key = match &field {
+        Subject::ReservedAlias => "alias",
+        Subject::AuthorizationUrl => broker_config::AUTHORIZATION_URL.key,
+        Subject::TokenUrl => broker_config::TOKEN_URL.key,
+        Subject::LogoutUrl => broker_config::LOGOUT_URL.key,
+        Subject::UserInfoUrl => broker_config::USER_INFO_URL.key,
+        Subject::JwksUrl => broker_config::JWKS_URL.key,
+        Subject::IntrospectionUrl => broker_config::TOKEN_INTROSPECTION_URL.key,
+        other => other.as_str(),
     };
     invalid(key, rule)
 }

@@ -117,7 +117,7 @@ fn type_of(mapper: &ProtocolMapper) -> Option<&'static MapperType> {
 
 /// The name of the claim or SAML attribute that a mapper writes.
 fn target(mapper: &ProtocolMapper) -> Option<&str> {
-    mapper.config("claim.name").or_else(|| mapper.config("attribute.name"))
+    mapper.config(mapper_config::CLAIM_NAME).or_else(|| mapper.config(mapper_config::ATTRIBUTE_NAME))
 }
 
 fn type_name(mapper: &ProtocolMapper) -> &str {

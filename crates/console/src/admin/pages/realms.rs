@@ -100,7 +100,7 @@ fn name_field() -> Field {
 /// Moves an error about a realm's name to [`name_field`].
 fn at_name(error: Error) -> Error {
     match error {
-        Error::Invalid { field, rule } if field == "name" => invalid("realm", rule),
+        Error::Invalid { field: keyraft_core::Field::Name, rule } => invalid("realm", rule),
         Error::Conflict { what: Conflict::NewRealm, name } => Error::Conflict { what: Conflict::Realm, name },
         other => other,
     }

@@ -147,15 +147,6 @@ fn check_numbers(patch: &Value) -> Result<(), Error> {
     Ok(())
 }
 
-/// Refuses a duration in one of these attributes that is not positive.
-fn check_lifespans(patch: &Value, attributes: &[&str]) -> Result<(), Error> {
-    let seconds = |name: &str| patch["attributes"][name].as_str()?.parse::<i64>().ok();
-    match attributes.iter().find(|name| seconds(name).is_some_and(|seconds| seconds < 1)) {
-        Some(name) => Err(invalid(name, "Use 1 second or more, or leave it empty.")),
-        None => Ok(()),
-    }
-}
-
 /// Makes a patch remove the attributes and SMTP settings that were emptied. An empty header means "not sent", and stays.
 fn remove_emptied(patch: &mut Value) {
     for map in ["attributes", "smtpServer"] {
@@ -191,18 +182,27 @@ mod tests {
     use std::collections::HashSet;
 
     use keyraft_core::realm::settings::{Settings, realm::FIELDS};
-    use keyraft_model::Support;
 
     use super::*;
 
     #[test]
     fn every_setting_has_one_field_and_runs() {
+        let keycloak: Value =
+            serde_json::from_str(include_str!("../../../../../tests/fixtures/keycloak-settings.json"))
+                .unwrap();
+        let is_field = |name: &str| keycloak["realmFields"].as_array().unwrap().contains(&name.into());
         let mut seen = HashSet::new();
         for field in index().into_iter().flat_map(|(_, fields)| fields) {
             assert!(seen.insert(field.key.clone()), "{} is listed twice", field.key);
             let top = field.key.split('/').next().unwrap();
-            let support = Settings::find(FIELDS, top).map(|settings| settings.support);
-            assert!(support == Some(Support::Run) || top == general::OTHER_ATTRIBUTES, "{top} does not run");
+            assert!(Settings::find(FIELDS, top).is_none(), "{top} does not run");
+            assert!(is_field(top) || top == general::OTHER_ATTRIBUTES, "{top} is not a field");
+        }
+        // The CIBA policy is among the authentication pages.
+        for setting in
+            keyraft_model::realm_attribute::ALL.iter().filter(|setting| !setting.key.starts_with("ciba"))
+        {
+            assert!(seen.contains(&attribute(setting.key)), "{} has no field", setting.key);
         }
         assert!(POSITIVE.iter().all(|name| seen.contains(*name)));
     }

@@ -115,7 +115,7 @@ async fn save(cx: &Context, submission: &Submission) -> Result<(), Error> {
         Ok(_) => Ok(()),
         Err(Error::Invalid { field, rule }) => {
             let sentence = rule.strip_prefix('[').and_then(|rule| rule.strip_suffix(']'));
-            Err(invalid(&field, sentence.unwrap_or(&rule)))
+            Err(invalid(field.as_str(), sentence.unwrap_or(&rule)))
         }
         Err(error) => Err(error),
     }

@@ -170,7 +170,7 @@ impl Administration<'_> {
             return Ok(false);
         };
         let now = self.sessions.view().await?.now().secs();
-        Ok(client.enabled && now >= expiry.parse().unwrap_or(0_i64))
+        Ok(client.enabled && now >= CIMD_CACHE_EXPIRY.parse(Some(expiry)))
     }
 
     /// Returns the document and its cache time. The caller learns nothing about the host from an error.
@@ -222,7 +222,9 @@ impl Administration<'_> {
             self.emit_registration(actor, realm, Step::Update, stored, None);
             return Ok(());
         }
-        if clients::containing(&self.store, &realm.id, &format!("\"{CIMD_CACHE_EXPIRY}\":")).await?.len()
+        if clients::containing(&self.store, &realm.id, &format!("\"{}\":", CIMD_CACHE_EXPIRY.key))
+            .await?
+            .len()
             >= MAX_CLIENTS
         {
             return Err(refused(format!(
@@ -262,8 +264,8 @@ fn restrict(realm: &RealmView, input: &mut ClientInput, client_id: &str, expiry:
     let hostname = format!("The client's hostname is {}", host(client_id).unwrap_or_default());
     let attributes = [
         (client_attribute::DISPLAY_ON_CONSENT_SCREEN.key, "true".to_owned()),
-        (client_attribute::CONSENT_SCREEN_TEXT, hostname),
-        (CIMD_CACHE_EXPIRY, expiry.to_string()),
+        (client_attribute::CONSENT_SCREEN_TEXT.key, hostname),
+        (CIMD_CACHE_EXPIRY.key, expiry.to_string()),
     ];
     let attributes = attributes.map(|(name, value)| (name.to_owned(), Some(value)));
     input.attributes.get_or_insert_default().0.extend(attributes);

@@ -75,7 +75,7 @@ pub(super) async fn check(
         let verdict = match policy.provider_id.as_str() {
             "trusted-hosts" => trusted_hosts(policy, &actor.request().ip, client).await,
             "max-clients" if current.is_none() => {
-                let most: i64 = policy.setting(registration_config::MAX_CLIENTS).unwrap_or(200);
+                let most = policy.setting(registration_config::MAX_CLIENTS);
                 let found = core.admin().list_clients(realm, None, 0, Some(most)).await?;
                 let is_full = i64::try_from(found.len()).unwrap_or(i64::MAX) >= most;
                 if is_full {
@@ -110,7 +110,7 @@ async fn check_url_name(
     client: &ClientInput,
     current: Option<&Client>,
 ) -> Result<(), RegistrationError> {
-    let key = saml_attribute::IDP_INITIATED_URL_NAME;
+    let key = saml_attribute::IDP_INITIATED_URL_NAME.key;
     let wanted = client.attributes.as_ref().and_then(|attributes| attributes.0.get(key)?.as_deref());
     let kept = current.and_then(|current| current.attribute(key));
     if let Some(name) = wanted.filter(|name| !name.is_empty() && wanted != kept)

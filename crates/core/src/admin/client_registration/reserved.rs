@@ -1,6 +1,6 @@
 //! The settings of a client that a registrant may not choose.
 
-use keyraft_model::{Client, claim_path, client_attribute};
+use keyraft_model::{Client, Setting, claim_path, client_attribute, setting::mapper_config};
 
 use super::RegistrationError;
 use crate::{
@@ -12,32 +12,28 @@ use crate::{
 /// The attributes that only an administrator may set or change.
 const ATTRIBUTES: [&str; 14] = [
     // The client would give a password login the name of a higher level.
-    client_attribute::ACR_LOA_MAP,
+    client_attribute::ACR_LOA_MAP.key,
     // The client would lift an administrator's requirement, or make users enrol a factor.
     client_attribute::SECOND_FACTOR,
     client_attribute::SECOND_FACTOR_REALM_ROLES,
     client_attribute::SECOND_FACTOR_CLIENT_ROLES,
     client_attribute::SECOND_FACTOR_GROUPS,
     // The client would get tokens for every user whose assertion it sees, with an audience of its own choice.
-    client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_IDP,
-    client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_AUDIENCE,
+    client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_IDP.key,
+    client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_AUDIENCE.key,
     // A second client with a workload's subject would lock that workload out, or sign it in as the wrong client.
-    client_attribute::JWT_CREDENTIAL_ISSUER,
-    client_attribute::JWT_CREDENTIAL_SUB,
+    client_attribute::JWT_CREDENTIAL_ISSUER.key,
+    client_attribute::JWT_CREDENTIAL_SUB.key,
     // The client would pass as another API when it introspects tokens.
-    client_attribute::RESOURCE_URL,
+    client_attribute::RESOURCE_URL.key,
     // The client would introspect the tokens of every other client.
     client_attribute::INTROSPECTION_WITHOUT_AUDIENCE_CHECK.key,
     // The client would pass as one that a metadata document describes.
-    client_attribute::CIMD_CACHE_EXPIRY,
+    client_attribute::CIMD_CACHE_EXPIRY.key,
     // The identity headers would reveal more about users than the client's scopes do.
     client_attribute::FORWARD_AUTH_ENABLED.key,
-    client_attribute::FORWARD_AUTH_PATH,
+    client_attribute::FORWARD_AUTH_PATH.key,
 ];
-
-/// The reserved attributes for which `false` means the same as no value.
-const BOOLEANS: [&str; 2] =
-    [client_attribute::INTROSPECTION_WITHOUT_AUDIENCE_CHECK.key, client_attribute::FORWARD_AUTH_ENABLED.key];
 
 /// The claims that carry an identity, an audience, a level or a grant.
 const CLAIMS: [&str; 19] = [
@@ -84,12 +80,12 @@ fn forged_claim(mapper: &MapperInput) -> Option<String> {
     let setting = |key: &str| mapper.config.as_ref()?.0.get(key)?.as_deref();
     let (kind, claim) = (
         mapper.protocol_mapper.as_deref()?,
-        claim_path::split(setting("claim.name")?.trim()).into_iter().next()?,
+        claim_path::split(setting(mapper_config::CLAIM_NAME.key)?.trim()).into_iter().next()?,
     );
     let reads = |property: &str| {
         let is_reader = kind == "oidc-usermodel-property-mapper"
             || (kind == "oidc-usermodel-attribute-mapper" && property != "emailVerified");
-        is_reader && setting("user.attribute") == Some(property)
+        is_reader && setting(mapper_config::USER_ATTRIBUTE.key) == Some(property)
     };
     let is_forged = CLAIMS.contains(&&*claim)
         || (MEMBERSHIP_CLAIMS.contains(&&*claim) && !MEMBERSHIP_MAPPERS.contains(&kind))
@@ -112,12 +108,11 @@ pub(super) fn check(
     }) {
         return Err(RegistrationError::Forbidden(format!("Only an administrator can map the claim {claim}")));
     }
-    let is_changed = |name: &&str| {
-        let is_boolean = BOOLEANS.contains(name);
-        let is_set = |value: &&str| if *value == "false" { !is_boolean } else { !value.is_empty() };
+    let is_changed = |name: &&'static str| {
+        let setting = Setting::find(client_attribute::ALL, name).unwrap_or(Setting::text(name, ""));
         let wanted = input.attributes.as_ref().and_then(|attributes| attributes.0.get(*name));
         let kept = stored.and_then(|client| client.attribute(name));
-        wanted.is_some_and(|wanted| wanted.as_deref().filter(is_set) != kept.filter(is_set))
+        wanted.is_some_and(|wanted| !setting.is_same(wanted.as_deref(), kept))
     };
     match ATTRIBUTES.into_iter().find(is_changed) {
         Some(name) => Err(RegistrationError::Forbidden(format!(

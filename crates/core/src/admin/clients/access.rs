@@ -19,7 +19,7 @@ use crate::{
 /// The names need not exist: declarative tools create a client before its roles.
 pub(crate) fn validate(client: &Client) -> RuleResult {
     if forward_auth::path(client).is_none() {
-        return Err(invalid(client_attribute::FORWARD_AUTH_PATH, forward_auth::PATH_RULE));
+        return Err(invalid(client_attribute::FORWARD_AUTH_PATH.key, forward_auth::PATH_RULE));
     }
     Requirement::parse(&client.attributes)?;
     for list in AccessList::ALL {

@@ -11,9 +11,9 @@ use crate::{
     representation::merge::fits,
 };
 
-const MODE: &str = client_attribute::CIBA_BACKCHANNEL_TOKEN_DELIVERY_MODE;
-const ENDPOINT: &str = client_attribute::CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT;
-const ALGORITHM: &str = client_attribute::CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_ALG;
+const MODE: &str = client_attribute::CIBA_BACKCHANNEL_TOKEN_DELIVERY_MODE.key;
+const ENDPOINT: &str = client_attribute::CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT.key;
+const ALGORITHM: &str = client_attribute::CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_ALG.key;
 
 /// Checks the delivery mode, the notification endpoint and the algorithm of signed requests.
 pub(super) fn validate(realm: &RealmView, client: &Client) -> Vec<RuleResult> {

@@ -284,7 +284,7 @@ fn as_update(prefix: &str, keys: &ClientKeys) -> ClientInput {
     let mut attributes = AttributesInput(parts.into());
     if let Some(jwks) = keys.jwks.as_deref() {
         let settings = [
-            (client_attribute::JWKS_STRING, jwks),
+            (client_attribute::JWKS_STRING.key, jwks),
             (client_attribute::USE_JWKS_STRING.key, "true"),
             (client_attribute::USE_JWKS_URL.key, "false"),
         ];

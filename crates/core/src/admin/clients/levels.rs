@@ -1,33 +1,24 @@
 //! Validates that the realm's browser flow can reach the levels of authentication in a client's settings.
 
-use std::collections::BTreeMap;
-
-use keyraft_model::{Client, client_attribute, realm_attribute};
-use serde_json::Value;
+use keyraft_model::{Client, client_attribute, levels, setting::flow_config};
 
 use super::rules::{RuleResult, is_uri, refuse};
 use crate::{RealmView, admin::flows::walk};
 
 /// The attribute that maps ACR values to levels. A client without it uses the realm's map.
-const MAP: &str = client_attribute::ACR_LOA_MAP;
-/// The realm attribute that maps ACR values to the URIs of SAML.
-const URI_MAP: &str = "acr.uri.map";
-/// The authenticator that sets a level, and the configuration key with that level.
+const MAP: &str = client_attribute::ACR_LOA_MAP.key;
+/// The authenticator that sets a level.
 const STEP: &str = "conditional-level-of-authentication";
-const LEVEL: &str = "loa-condition-level";
 
 /// Checks for a malformed map and for unreachable levels, with Keycloak's messages.
 pub(super) fn validate(realm: &RealmView, client: &Client) -> Vec<RuleResult> {
-    let own = client.attribute(MAP).unwrap_or_default();
-    let Some(own) = read(own) else {
+    if !client.attribute(MAP).is_none_or(levels::is_valid) {
         return vec![refuse(MAP, "Invalid client configuration (ACR-LOA map) for client")];
-    };
-    if client.is_saml() {
-        return validate_saml(realm, client, &own);
     }
-    let of_realm =
-        || realm.attributes.get(realm_attribute::ACR_LOA_MAP).and_then(|map| read(map)).unwrap_or_default();
-    let names = if own.is_empty() { of_realm() } else { own };
+    if client.is_saml() {
+        return validate_saml(realm, client);
+    }
+    let names = levels::acr_values(realm, client);
     let found = browser_levels(realm);
     let steps = if found.is_empty() { vec!["1".to_owned()] } else { found };
     let is_known =
@@ -48,35 +39,16 @@ pub(super) fn validate(realm: &RealmView, client: &Client) -> Vec<RuleResult> {
 }
 
 /// Validates the levels of a SAML client, which names them by URI: in its own map, or through the realm's two maps.
-fn validate_saml(realm: &RealmView, client: &Client, own: &BTreeMap<String, Value>) -> Vec<RuleResult> {
-    let stray = own.keys().find(|name| !is_uri(name));
+fn validate_saml(realm: &RealmView, client: &Client) -> Vec<RuleResult> {
+    let stray = levels::of_client(client).into_keys().find(|name| !is_uri(name));
     let mut results: Vec<_> =
         stray.map(|name| refuse(MAP, &format!("Invalid URI for ACR-LOA map: {name}"))).into_iter().collect();
     let Some(minimum) = client.attribute(client_attribute::MINIMUM_ACR_VALUE) else { return results };
-    let of_realm = |name: &str| realm.attributes.get(name).map_or("", String::as_str);
-    let is_known = if own.is_empty() {
-        let levels = read(of_realm(realm_attribute::ACR_LOA_MAP)).unwrap_or_default();
-        let uris: BTreeMap<String, String> = serde_json::from_str(of_realm(URI_MAP)).unwrap_or_default();
-        uris.iter().any(|(name, uri)| uri == minimum && levels.contains_key(name))
-    } else {
-        own.contains_key(minimum)
-    };
-    if !is_known {
+    if levels::context_classes(realm, client).iter().all(|(class, _)| class != minimum) {
         let rule = "Minimum ACR value needs to be a URI specified in the ACR-To-Loa mapping";
         results.push(refuse("minimum.acr.value", rule));
     }
     results
-}
-
-/// Parses a map of ACR values to levels. An empty string is an empty map; a malformed one gives `None`.
-fn read(text: &str) -> Option<BTreeMap<String, Value>> {
-    if text.is_empty() {
-        return Some(BTreeMap::new());
-    }
-    let map: BTreeMap<String, Value> = serde_json::from_str(text).ok()?;
-    let is_level =
-        |level: &Value| level.is_i64() || level.as_str().is_some_and(|text| text.parse::<i32>().is_ok());
-    map.values().all(is_level).then_some(map)
 }
 
 /// Returns the levels that the executions of the realm's browser flow and its sub-flows reach.
@@ -88,7 +60,7 @@ pub fn browser_levels(realm: &RealmView) -> Vec<String> {
     let configs = steps
         .filter(|step| step.authenticator.as_deref() == Some(STEP))
         .filter_map(|step| realm.configs.iter().find(|config| Some(&config.id) == step.config.as_ref()));
-    configs.filter_map(|config| config.config.get(LEVEL)).cloned().collect()
+    configs.filter_map(|config| config.config.get(flow_config::LOA_CONDITION_LEVEL.key)).cloned().collect()
 }
 
 #[cfg(test)]

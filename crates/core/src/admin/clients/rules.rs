@@ -3,7 +3,7 @@
 //! URLs that browsers are sent to must not run script: that would let a client administrator attack the realm's users
 //! (XSS).
 
-use keyraft_model::{Client, client_attribute};
+use keyraft_model::{Client, client_attribute, setting::mapper_config};
 use url::Url;
 
 use super::saml;
@@ -135,14 +135,14 @@ pub(crate) fn check_imported_urls(client: &Client) -> RuleResult {
 
 /// The attributes that [`urls`] and [`redirects`] check for every protocol.
 const URL_ATTRIBUTES: [&str; 8] = [
-    client_attribute::BACKCHANNEL_LOGOUT_URL,
-    client_attribute::FRONTCHANNEL_LOGOUT_URL,
-    client_attribute::POLICY_URI,
-    client_attribute::TOS_URI,
-    client_attribute::JWKS_URL,
+    client_attribute::BACKCHANNEL_LOGOUT_URL.key,
+    client_attribute::FRONTCHANNEL_LOGOUT_URL.key,
+    client_attribute::POLICY_URI.key,
+    client_attribute::TOS_URI.key,
+    client_attribute::JWKS_URL.key,
     client_attribute::LOGO_URI,
-    client_attribute::REQUEST_URIS,
-    client_attribute::POST_LOGOUT_REDIRECT_URIS,
+    client_attribute::REQUEST_URIS.key,
+    client_attribute::POST_LOGOUT_REDIRECT_URIS.key,
 ];
 
 fn redirects(client: &Client, checks: Checks) -> Vec<RuleResult> {
@@ -180,17 +180,17 @@ fn urls(client: &Client, checks: Checks) -> Vec<RuleResult> {
         url("baseUrl", &text(&client.base_url), "Base URL", true),
         url("adminUrl", &text(&client.admin_url), admin_url, !client.is_saml()),
         url(
-            client_attribute::BACKCHANNEL_LOGOUT_URL,
+            client_attribute::BACKCHANNEL_LOGOUT_URL.key,
             client.attribute(client_attribute::BACKCHANNEL_LOGOUT_URL).unwrap_or_default(),
             "Backchannel logout URL",
             true,
         ),
     ];
     let named = [
-        (client_attribute::FRONTCHANNEL_LOGOUT_URL, "Front-channel logout URL"),
-        (client_attribute::POLICY_URI, "Policy URL"),
-        (client_attribute::TOS_URI, "Terms of service URL"),
-        (client_attribute::JWKS_URL, "JWKS URL"),
+        (client_attribute::FRONTCHANNEL_LOGOUT_URL.key, "Front-channel logout URL"),
+        (client_attribute::POLICY_URI.key, "Policy URL"),
+        (client_attribute::TOS_URI.key, "Terms of service URL"),
+        (client_attribute::JWKS_URL.key, "JWKS URL"),
     ];
     let named = named.map(|(attribute, name)| {
         url(attribute, client.attribute(attribute).unwrap_or_default(), name, false)
@@ -313,7 +313,7 @@ fn has_bad_escape(uri: &str) -> bool {
 fn sector(client: &Client) -> Result<(), Error> {
     let mut pairwise =
         client.protocol_mappers.iter().filter(|m| m.protocol_mapper == "oidc-sha256-pairwise-sub-mapper");
-    if !pairwise.any(|mapper| mapper.config("sectorIdentifierUri").is_none()) {
+    if !pairwise.any(|mapper| mapper.config(mapper_config::SECTOR_IDENTIFIER_URI).is_none()) {
         return Ok(());
     }
     let absolute = client.redirect_uris.iter().map(|uri| match (&client.root_url, uri.starts_with('/')) {

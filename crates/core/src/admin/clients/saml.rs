@@ -5,15 +5,15 @@ use keyraft_model::{Client, saml_attribute as names};
 
 /// The attributes that hold URLs, with their names in Keycloak's messages.
 pub(crate) const URLS: [(&str, &str); 9] = [
-    (names::CONSUMER_URL_POST, "Assertion Consumer Service POST Binding URL"),
-    (names::CONSUMER_URL_REDIRECT, "Assertion Consumer Service Redirect Binding URL"),
-    (names::CONSUMER_URL_ARTIFACT, "Artifact Binding URL"),
-    (names::LOGOUT_URL_POST, "Logout Service POST Binding URL"),
-    (names::LOGOUT_URL_ARTIFACT, "Logout Service ARTIFACT Binding URL"),
-    (names::LOGOUT_URL_REDIRECT, "Logout Service Redirect Binding URL"),
-    (names::LOGOUT_URL_SOAP, "Logout Service SOAP Binding URL"),
-    (names::ARTIFACT_RESOLUTION_URL, "Artifact Resolution Service"),
-    (names::METADATA_URL, "Metadata descriptor URL"),
+    (names::CONSUMER_URL_POST.key, "Assertion Consumer Service POST Binding URL"),
+    (names::CONSUMER_URL_REDIRECT.key, "Assertion Consumer Service Redirect Binding URL"),
+    (names::CONSUMER_URL_ARTIFACT.key, "Artifact Binding URL"),
+    (names::LOGOUT_URL_POST.key, "Logout Service POST Binding URL"),
+    (names::LOGOUT_URL_ARTIFACT.key, "Logout Service ARTIFACT Binding URL"),
+    (names::LOGOUT_URL_REDIRECT.key, "Logout Service Redirect Binding URL"),
+    (names::LOGOUT_URL_SOAP.key, "Logout Service SOAP Binding URL"),
+    (names::ARTIFACT_RESOLUTION_URL.key, "Artifact Resolution Service"),
+    (names::METADATA_URL.key, "Metadata descriptor URL"),
 ];
 
 /// Derives the source id of a SAML client's artifacts from its client id (SAML Bindings, section 3.6.4).

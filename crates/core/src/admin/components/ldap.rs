@@ -5,7 +5,7 @@ mod defaults;
 use keyraft_federation::ldap::{Filter, LdapError};
 use keyraft_model::{
     Component, HasSettings as _, RealmId,
-    setting::{directory_config, ldap_mapper_config},
+    setting::{Number, directory_config, ldap_mapper_config},
 };
 use keyraft_store::{Error as StoreError, Tx, components, directory_syncs};
 use url::Url;
@@ -53,9 +53,11 @@ fn check_urls(urls: &str) -> Result<(), Error> {
 /// Validates a provider in Keycloak's order, and gives a new one its Kerberos principal attribute.
 pub(super) fn prepare_provider(provider: &mut Component, is_new: bool) -> Result<(), Error> {
     check_filter(provider, "customUserSearchFilter")?;
-    let is_not_a_number = |key: &str| setting(provider, key).is_some_and(|text| text.parse::<i64>().is_err());
-    refuse(is_not_a_number("connectionTimeout"), "connectionTimeout", "Connection Timeout must be a number")?;
-    refuse(is_not_a_number("readTimeout"), "readTimeout", "Read Timeout must be a number")?;
+    let number = |setting: Number, name: &str| {
+        refuse(provider.checked(setting).is_err(), setting.key, &format!("{name} must be a number"))
+    };
+    number(directory_config::CONNECTION_TIMEOUT, "Connection Timeout")?;
+    number(directory_config::READ_TIMEOUT, "Read Timeout")?;
     check_urls(setting(provider, directory_config::CONNECTION_URL.key).unwrap_or_default())?;
     let is_pooled_start_tls = provider.setting(directory_config::START_TLS)
         && provider.setting(directory_config::CONNECTION_POOLING);
@@ -72,8 +74,12 @@ pub(super) fn prepare_provider(provider: &mut Component, is_new: bool) -> Result
     )?;
     let rule = "Can not disable Importing users when LDAP provider mode is UNSYNCED";
     refuse(mode == "UNSYNCED" && !provider.setting(directory_config::IMPORT_ENABLED), "importEnabled", rule)?;
-    for key in ["fullSyncPeriod", "changedSyncPeriod", "batchSizeForSync"] {
-        refuse(is_not_a_number(key), key, &format!("{key} must be a number"))?;
+    for of_sync in [
+        directory_config::FULL_SYNC_PERIOD,
+        directory_config::CHANGED_SYNC_PERIOD,
+        directory_config::BATCH_SIZE_FOR_SYNC,
+    ] {
+        number(of_sync, of_sync.key)?;
     }
     if is_new && setting(provider, directory_config::KRB_PRINCIPAL_ATTRIBUTE.key).is_none() {
         let attribute = match setting(provider, directory_config::VENDOR.key) {

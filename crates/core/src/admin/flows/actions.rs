@@ -1,8 +1,8 @@
 //! Registers, changes, moves and deletes the required actions of a realm.
 
 use keyraft_model::{
-    Attributes, Conflict, EntityKind, Operation, RealmId, RequiredAction, ResourceType, Setting,
-    setting::action_config,
+    Attributes, Conflict, EntityKind, HasSettings as _, Operation, RealmId, RequiredAction, ResourceType,
+    Setting, setting::action_config,
 };
 use keyraft_store::{Error as StoreError, Tx, required_actions as rows};
 
@@ -215,12 +215,11 @@ fn validated(
 ) -> Result<Attributes, Error> {
     let mut config = entries.map(AttributesInput::to_attributes).unwrap_or_default();
     config.retain(|name, value| keep(name, value));
-    let is_invalid =
-        |key: &&str| config.get(*key).is_some_and(|text| !text.is_empty() && text.parse::<u32>().is_err());
-    if let Some(key) =
-        [action_config::MAX_AUTH_AGE.key, action_config::WARNING_THRESHOLD.key].into_iter().find(is_invalid)
-    {
-        let (field, message) = (key.to_owned(), "error-invalid-value".to_owned());
+    // A negative age is refused here, but applies if it was imported.
+    let numbers = [action_config::MAX_AUTH_AGE.untyped(), action_config::WARNING_THRESHOLD.untyped()];
+    let mut numbers = numbers.into_iter().filter_map(Setting::as_number);
+    if let Some(wrong) = numbers.find_map(|number| config.checked(number.within(0, u32::MAX.into())).err()) {
+        let (field, message) = (wrong.key.to_owned(), "error-invalid-value".to_owned());
         return Err(Error::Profile(vec![Fault { field, message, params: vec![] }]));
     }
     Ok(config)

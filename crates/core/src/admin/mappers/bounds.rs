@@ -1,6 +1,6 @@
 //! Size limits of protocol mappers, which run for every token in memory that all realms share.
 
-use keyraft_model::ProtocolMapper;
+use keyraft_model::{ProtocolMapper, setting::mapper_config};
 
 /// The maximum size in bytes of a value that is parsed as JSON.
 pub const MAX_JSON: usize = 256 * 1024;
@@ -14,10 +14,14 @@ pub const MAX_FILLED: usize = 4;
 /// Describes the limit that a mapper exceeds, if any. Such a mapper does not run.
 pub fn excess(mapper: &ProtocolMapper) -> Option<String> {
     let text = |name: &str| mapper.config(name).unwrap_or_default();
-    if text("jsonType.label") == "JSON" && text("claim.value").len() > MAX_JSON {
+    if text(mapper_config::JSON_TYPE_LABEL.key) == "JSON"
+        && text(mapper_config::CLAIM_VALUE.key).len() > MAX_JSON
+    {
         return Some(format!("claim.value has more than {MAX_JSON} bytes of JSON"));
     }
-    if text("claim.name").replace(r"\\", "").replace(r"\.", "").matches('.').count() >= MAX_DEPTH {
+    if text(mapper_config::CLAIM_NAME.key).replace(r"\\", "").replace(r"\.", "").matches('.').count()
+        >= MAX_DEPTH
+    {
         return Some(format!("claim.name has more than {MAX_DEPTH} parts"));
     }
     let fits = |text: &str| {

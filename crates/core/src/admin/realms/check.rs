@@ -1,6 +1,9 @@
 //! Validates a realm's settings.
 
-use keyraft_model::Realm;
+use keyraft_model::{
+    HasSettings as _, Realm,
+    setting::smtp_config::{self, PORT},
+};
 
 use super::MAX_NAME;
 use crate::{
@@ -8,7 +11,7 @@ use crate::{
     auth::{abuse_limits, second_factor::Requirement},
     realm::user_profile::is_email,
     representation::merge::{fits, invalid},
-    services::key_rotation,
+    services::{key_rotation, mail::MailError},
 };
 
 /// The reserved URL characters, which neither a realm's name nor a locale may contain.
@@ -16,10 +19,6 @@ const RESERVED: &str = ":/?#[]@!$&()*+,;=\\";
 
 /// The additional characters that a locale must not contain.
 const RESERVED_IN_LOCALES: &str = "%{}";
-
-/// The second part of Keycloak's message for an invalid sender address.
-const NO_UTF8: &str = "If the address contains UTF-8 characters in the local part please ensure the SMTP server \
-    supports the SMTPUTF8 extension and enable 'Allow UTF-8' in the email realm configuration.";
 
 /// Refuses settings that contradict each other or the realm.
 ///
@@ -33,9 +32,16 @@ pub(crate) fn check(realm: &Realm, view: &RealmView) -> Result<(), Error> {
     if let Some(alias) = realm.bound_flows().into_iter().find(is_unknown) {
         return Err(invalid("browserFlow", format!("No flow {alias} in the realm")));
     }
-    let from = realm.smtp_server.get("from").map_or("null", String::as_str);
+    let from = realm.smtp_server.get(smtp_config::FROM.key).map_or("null", String::as_str);
     if !realm.smtp_server.is_empty() && !is_email(from) {
-        return Err(invalid(Field::SmtpServer, format!("Invalid sender address '{from}'. {NO_UTF8}")));
+        return Err(invalid(Field::SmtpServer, MailError::Sender(from.to_owned()).to_string()));
+    }
+    // An imported port that is not valid must not block other changes.
+    if realm.smtp_server.stored(PORT.key) != view.smtp_server.stored(PORT.key) {
+        realm
+            .smtp_server
+            .checked(PORT)
+            .map_err(|wrong| invalid("smtpServer.port", format!("The SMTP {wrong}")))?;
     }
     for locale in realm.supported_locales.iter().flatten() {
         no_reserved("supportedLocales", locale)?;
@@ -43,14 +49,19 @@ pub(crate) fn check(realm: &Realm, view: &RealmView) -> Result<(), Error> {
     }
     check_times(realm)?;
     check_brute_force(realm)?;
-    key_rotation::period(realm)?;
-    abuse_limits::check_settings(realm)?;
-    Requirement::parse(&realm.attributes)?;
-    crate::realm::branding::check(&realm.attributes)?;
+    check_own_attributes(realm)?;
     if realm.browser_security_headers.values().any(|value| value.contains(['\n', '\r'])) {
         return Err(invalid("browserSecurityHeaders", "Newline not allowed."));
     }
     fits("displayName", realm.display_name.as_deref().unwrap_or_default(), MAX_NAME)
+}
+
+/// Refuses invalid values of the attributes that only Keyraft has. An import checks these too.
+pub(crate) fn check_own_attributes(realm: &Realm) -> Result<(), Error> {
+    key_rotation::period(realm)?;
+    abuse_limits::check_settings(realm)?;
+    Requirement::parse(&realm.attributes)?;
+    crate::realm::branding::check(&realm.attributes)
 }
 
 /// Refuses a name with a reserved URL character.

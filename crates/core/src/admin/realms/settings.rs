@@ -5,7 +5,8 @@ use std::hash::Hash;
 use indexmap::IndexSet;
 use keyraft_model::{
     Attributes, HasSettings as _, IdentityProvider, IdentityProviderMapper, JsonObject, Realm,
-    WebAuthnPolicy, WebAuthnPolicyKind, realm_attribute, setting::smtp_config,
+    WebAuthnPolicy, WebAuthnPolicyKind, realm_attribute,
+    setting::{smtp_config, whole_number},
 };
 use serde_json::{Value, json};
 
@@ -236,7 +237,9 @@ fn update_attributes(realm: &mut Realm, input: &RealmInput) -> Result<(), Error>
             realm.attributes.insert(name.to_owned(), submitted.to_string());
         }
         *value = match realm.attributes.get(name).map(String::as_str).filter(|text| !text.is_empty()) {
-            Some(text) => text.parse().map_err(|_| invalid(name, format!("{name} is not a whole number")))?,
+            Some(text) => {
+                whole_number(text).ok_or_else(|| invalid(name, format!("{name} is not a whole number")))?
+            }
             // A realm that was created with the field has no such attribute.
             None if input.attributes.is_none() => *value,
             None => 0,
@@ -402,7 +405,7 @@ mod tests {
             let representation = with(name, value);
             let refused = changed(&realm, &input(&representation));
             assert!(
-                matches!(&refused, Err(Error::Invalid { field, .. }) if field == "smtpServer.password"),
+                matches!(&refused, Err(Error::Invalid { field, .. }) if field.as_str() == "smtpServer.password"),
                 "{name}: {refused:?}"
             );
         }

@@ -82,7 +82,7 @@ mod tests {
     #[test]
     fn saml_back_channel_prefers_soap_and_posts_only_without_front_channel_logout() {
         let (post, soap) =
-            ((saml_attribute::LOGOUT_URL_POST, "/slo"), (saml_attribute::LOGOUT_URL_SOAP, "/soap"));
+            ((saml_attribute::LOGOUT_URL_POST.key, "/slo"), (saml_attribute::LOGOUT_URL_SOAP.key, "/soap"));
         let by_soap = Some(BackChannel::Soap("https://sp.example/soap".into()));
 
         assert_eq!(
@@ -92,7 +92,10 @@ mod tests {
         assert_eq!(back_channel(&saml(false, &[post, soap])), by_soap);
         assert_eq!(back_channel(&saml(true, &[post, soap])), by_soap);
         assert_eq!(back_channel(&saml(true, &[post])), None);
-        assert_eq!(back_channel(&saml(false, &[(client_attribute::BACKCHANNEL_LOGOUT_URL, "/oidc")])), None);
+        assert_eq!(
+            back_channel(&saml(false, &[(client_attribute::BACKCHANNEL_LOGOUT_URL.key, "/oidc")])),
+            None
+        );
         assert_eq!(back_channel(&Client { enabled: false, ..saml(false, &[soap]) }), None);
     }
 }

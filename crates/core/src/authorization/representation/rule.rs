@@ -5,6 +5,7 @@ use std::{borrow::Cow, collections::HashSet};
 use keyraft_model::{
     Attributes, GroupId, Role, RoleId, ScopeId,
     authorization::{GroupRef, Logic, Requirement, Rule, TimeRule},
+    setting::is_true,
 };
 use serde::de::DeserializeOwned;
 
@@ -86,7 +87,7 @@ pub fn typed_policy(input: &PolicyInput) -> Result<Cow<'_, PolicyInput>, Error> 
         return Ok(Cow::Borrowed(input));
     };
     let mut typed = input.clone();
-    let flag = |key: &str| filled(config.get(key)).map(|value| value.eq_ignore_ascii_case("true"));
+    let flag = |key: &str| filled(config.get(key)).map(|value| is_true(value));
     typed.policies = typed.policies.or(json(&config, "applyPolicies")?);
     typed.resources = typed.resources.or(json(&config, "resources")?);
     typed.scopes = typed.scopes.or(json(&config, "scopes")?);

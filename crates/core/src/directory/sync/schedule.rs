@@ -7,11 +7,7 @@ use keyraft_store::directory_syncs;
 use tokio::sync::Semaphore;
 
 use super::state::{Attempt, State, SyncKind};
-use crate::{
-    Core, Error,
-    realm::federation::{USER_STORAGE, setting},
-    services::jobs::Job,
-};
+use crate::{Core, Error, realm::federation::USER_STORAGE, services::jobs::Job};
 
 /// The most periodic syncs at a time, which bounds their memory and their database connections.
 const CONCURRENT: usize = 4;
@@ -34,8 +30,8 @@ fn periods(provider: &Component) -> [Option<DurationMs>; 2] {
     let runs = provider.provider_id == "ldap"
         && provider.setting(directory_config::ENABLED)
         && provider.setting(directory_config::IMPORT_ENABLED);
-    ["fullSyncPeriod", "changedSyncPeriod"].map(|key| {
-        let seconds = setting(provider, key)?.parse::<i64>().ok()?;
+    [directory_config::FULL_SYNC_PERIOD, directory_config::CHANGED_SYNC_PERIOD].map(|period| {
+        let seconds = provider.setting(period)?;
         (runs && seconds > 0).then(|| DurationMs::from_secs(seconds))
     })
 }

@@ -1,6 +1,6 @@
 //! The registry row of a condition or executor, and typed access to its configuration.
 
-use keyraft_model::{JsonObject, ProviderDescriptor, Setting};
+use keyraft_model::{JsonObject, ProviderDescriptor, Setting, setting::Parse};
 use serde_json::Value;
 
 use crate::realm::pattern::Pattern;
@@ -46,10 +46,8 @@ impl<'a> Config<'a> {
         }
     }
 
-    pub(super) fn number(self, setting: Setting<Option<i64>>) -> Parsed<Option<i64>> {
-        self.text(setting.key)?
-            .map(|text| setting.parse(Some(&text)).ok_or(InvalidValue(setting.key)))
-            .transpose()
+    pub(super) fn number<T: Parse>(self, setting: Setting<T>) -> Parsed<T> {
+        setting.check(self.text(setting.key)?.as_deref()).map_err(|wrong| InvalidValue(wrong.key))
     }
 
     /// A list of strings; a single string is a list of one.

@@ -1,6 +1,6 @@
 //! Reads and validates the configuration of `keyraft-email-code` and `keyraft-email-link`.
 
-use keyraft_model::{DurationMs, setting::flow_config};
+use keyraft_model::{DurationMs, HasSettings as _, setting::flow_config};
 
 use crate::realm::flows::providers::Config;
 
@@ -21,18 +21,12 @@ impl EmailOptions {
     /// # Errors
     /// A sentence that names the invalid key and its range.
     pub fn of(config: Config<'_>) -> Result<Self, String> {
-        let number = |key: &str, default: u16, min: u16, max: u16| {
-            let value = config.filled(key).map_or(Some(default), |text| text.trim().parse().ok());
-            let value = value.filter(|value| (min..=max).contains(value));
-            value.ok_or_else(|| format!("{key} must be a whole number from {min} to {max}"))
-        };
+        let number = |setting| config.checked::<i64>(setting).map_err(|wrong| wrong.to_string());
         Ok(Self {
-            lifespan: DurationMs::from_secs(number(flow_config::EMAIL_LIFESPAN.key, 300, 30, 1_800)?.into()),
-            code_length: u8::try_from(number(flow_config::EMAIL_CODE_LENGTH.key, 6, 6, 10)?)
+            lifespan: DurationMs::from_secs(number(flow_config::EMAIL_LIFESPAN)?),
+            code_length: u8::try_from(number(flow_config::EMAIL_CODE_LENGTH)?)
                 .map_err(|error| error.to_string())?,
-            resend_cooldown: DurationMs::from_secs(
-                number(flow_config::EMAIL_RESEND_COOLDOWN.key, 60, 0, 600)?.into(),
-            ),
+            resend_cooldown: DurationMs::from_secs(number(flow_config::EMAIL_RESEND_COOLDOWN)?),
         })
     }
 }

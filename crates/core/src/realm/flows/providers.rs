@@ -254,10 +254,6 @@ pub fn all() -> impl Iterator<Item = &'static Provider> {
     [AUTHENTICATORS, CLIENT_AUTHENTICATORS, FORM_ACTIONS, FORMS, registry::UNLISTED].into_iter().flatten()
 }
 
-/// The key of any execution's configuration that holds its value in the `amr` claim.
-pub const REFERENCE_VALUE: &str = "default.reference.value";
-/// The key that holds the seconds for which [`REFERENCE_VALUE`] applies after a login.
-pub const REFERENCE_MAX_AGE: &str = "default.reference.maxAge";
 /// The prefix of the session notes that hold the time at which an execution with a reference was completed.
 pub const COMPLETED_NOTE: &str = "authenticator-completed:";
 

@@ -3,7 +3,10 @@
 //! Keycloak stores many realm fields as attributes, so `"attributes": {"bruteForceProtected": "true"}` turns brute-force
 //! detection on. Keyraft reads only the fields, and copies such an attribute to its field if that is not given.
 
-use keyraft_model::{Attributes, JsonObject, realm_attribute};
+use keyraft_model::{
+    Attributes, JsonObject, realm_attribute,
+    setting::{is_true, whole_number},
+};
 use serde_json::{Value, json};
 
 use crate::{Error, representation::merge::invalid};
@@ -50,6 +53,16 @@ fn field(attribute: &str) -> Option<(&str, Kind)> {
     })
 }
 
+/// Whether Keycloak stores one of a realm's fields in this attribute.
+pub fn stands_for_field(attribute: &str) -> bool {
+    field(attribute).is_some()
+        || attribute.starts_with(HEADER)
+        || matches!(
+            attribute,
+            realm_attribute::DEVICE_CODE_LIFESPAN | realm_attribute::DEVICE_POLLING_INTERVAL
+        )
+}
+
 /// Copies attributes to the fields that a realm representation omits. Returns the attributes that contradict a field.
 ///
 /// In an update, `stored` has the realm's current attributes. One that is sent back unchanged sets nothing, because its
@@ -85,8 +98,8 @@ pub(crate) fn apply(realm: &mut JsonObject, stored: Option<&Attributes>) -> Resu
 fn parse(name: &str, text: &str, kind: Kind) -> Result<Value, Error> {
     let wrong = |expected: &str| invalid(name, format!("{name} is not {expected}"));
     match kind {
-        Kind::Boolean => Ok(text.eq_ignore_ascii_case("true").into()),
-        Kind::Number => text.parse::<i64>().map(Value::from).map_err(|_| wrong("a whole number")),
+        Kind::Boolean => Ok(is_true(text).into()),
+        Kind::Number => whole_number(text).map(Value::from).ok_or_else(|| wrong("a whole number")),
         Kind::String => Ok(text.into()),
         Kind::Object => serde_json::from_str(text).map(Value::Object).map_err(|_| wrong("a JSON object")),
     }

@@ -2,7 +2,7 @@
 
 use std::{collections::HashSet, fmt::Write as _};
 
-use keyraft_model::{JsonObject, user_attribute};
+use keyraft_model::{JsonObject, setting::validator_config, user_attribute};
 use serde_json::Value;
 
 use super::{Attribute, UserProfile, validators};
@@ -137,15 +137,17 @@ fn rule_faults(validator: &str, rules: &JsonObject) -> Vec<RuleFault> {
 
 fn bounds(rules: &JsonObject, one_needed: bool, named: bool) -> Vec<RuleFault> {
     let mut faults: Vec<RuleFault> = Vec::new();
-    for hint in ["min", "max"] {
-        if let Some(value) = rules.get(hint).filter(|_| validators::number(rules, hint).is_none()) {
+    for bound in [validator_config::MIN, validator_config::MAX] {
+        let hint = bound.key;
+        if let Some(value) = rules.get(hint).filter(|_| validators::number(rules, bound).is_none()) {
             let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
             faults.push((hint, "invalid-number-value", named.then_some(text)));
         } else if one_needed && rules.get("min").is_none() && rules.get("max").is_none() {
             faults.push((hint, "missing-value", None));
         }
     }
-    if let (Some(least), Some(most)) = (validators::number(rules, "min"), validators::number(rules, "max"))
+    if let (Some(least), Some(most)) =
+        (validators::number(rules, validator_config::MIN), validators::number(rules, validator_config::MAX))
         && least > most
     {
         faults.push(("max", "invalid-value", None));

@@ -40,16 +40,13 @@ pub(super) fn faults(attribute: &Attribute, required: bool, values: &[String]) -
 
 fn count(attribute: &Attribute, required: bool, values: &[String]) -> Option<Fault> {
     let rules = attribute.validations.get("multivalued");
-    let bound = |name: &str| number(rules?, name);
+    let bound = |setting| number(rules?, setting);
     let (least, most) = if attribute.multivalued {
-        (bound("min").unwrap_or(0.0), bound("max").unwrap_or(f64::MAX))
+        (bound(validator_config::MIN).unwrap_or(0.0), bound(validator_config::MAX).unwrap_or(f64::MAX))
     } else {
         (
-            bound("min").unwrap_or(if required && attribute.name != user_attribute::USERNAME {
-                1.0
-            } else {
-                0.0
-            }),
+            bound(validator_config::MIN)
+                .unwrap_or(if required && attribute.name != user_attribute::USERNAME { 1.0 } else { 0.0 }),
             1.0,
         )
     };
@@ -69,7 +66,7 @@ fn broken(validator: &str, rules: &JsonObject, value: &str) -> Option<Broken> {
         "integer" => integer(rules, value),
         "double" => double(rules, value),
         "email" => {
-            let max = number(rules, "max-local-length").map_or(email::MAX_LOCAL, as_size);
+            let max = number(rules, validator_config::MAX_LOCAL_LENGTH).map_or(email::MAX_LOCAL, as_size);
             (!email::is_email_within(value, max))
                 .then(|| ("error-invalid-email".to_owned(), vec![value.into()]))
         }
@@ -112,10 +109,10 @@ fn missing(validator: &str, values: &[String]) -> Option<Broken> {
 }
 
 /// Reads a configured number, which may be a string.
-pub(super) fn number(rules: &JsonObject, name: &str) -> Option<f64> {
-    match rules.get(name)? {
+pub(super) fn number(rules: &JsonObject, setting: Setting<Option<f64>>) -> Option<f64> {
+    match rules.get(setting.key)? {
         Value::Number(number) => number.as_f64(),
-        Value::String(text) => text.trim().parse().ok(),
+        Value::String(text) => setting.parse(Some(text)),
         _ => None,
     }
 }
@@ -167,7 +164,7 @@ fn within((least, most): (Option<f64>, Option<f64>), number: f64) -> bool {
 }
 
 fn length(rules: &JsonObject, value: &str) -> Option<Broken> {
-    let bounds = (number(rules, "min"), number(rules, "max"));
+    let bounds = (number(rules, validator_config::MIN), number(rules, validator_config::MAX));
     let text = if is_on(rules, validator_config::TRIM_DISABLED) { value } else { value.trim() };
     let length = u32::try_from(text.encode_utf16().count()).unwrap_or(u32::MAX);
     let messages =
@@ -180,7 +177,7 @@ const RANGE: [&str; 3] =
 
 fn integer(rules: &JsonObject, value: &str) -> Option<Broken> {
     let Ok(whole) = value.parse::<i64>() else { return Some(("error-invalid-number".to_owned(), vec![])) };
-    let bounds = (number(rules, "min"), number(rules, "max"));
+    let bounds = (number(rules, validator_config::MIN), number(rules, validator_config::MAX));
     #[expect(clippy::cast_precision_loss, reason = "bounds are compared as the numbers that JSON has")]
     let whole = whole as f64;
     (!within(bounds, whole)).then(|| out_of_range(bounds, RANGE, plain))
@@ -190,7 +187,7 @@ fn double(rules: &JsonObject, value: &str) -> Option<Broken> {
     let Some(parsed) = value.parse::<f64>().ok().filter(|number| number.is_finite()) else {
         return Some(("error-invalid-number".to_owned(), vec![]));
     };
-    let bounds = (number(rules, "min"), number(rules, "max"));
+    let bounds = (number(rules, validator_config::MIN), number(rules, validator_config::MAX));
     (!within(bounds, parsed)).then(|| out_of_range(bounds, RANGE, Value::from))
 }
 

@@ -123,7 +123,7 @@ fn expiration(realm: &Realm) -> Option<i64> {
 
 /// Returns a realm's admin event expiration in seconds, or `None` if they never expire.
 fn admin_expiration(realm: &Realm) -> Option<i64> {
-    realm.setting(realm_attribute::ADMIN_EVENTS_EXPIRATION).filter(|secs| *secs > 0)
+    realm.setting(realm_attribute::ADMIN_EVENTS_EXPIRATION)
 }
 
 /// Deletes expired events and revisions.

@@ -136,6 +136,6 @@ fn key_made_passive_by_an_administrator_is_not_deleted() {
     assert_eq!(counts(&[]), (1, 0));
     assert_eq!(counts(&[("enabled", "false")]), (0, 0));
     assert_eq!(counts(&[("active", "false")]), (0, 0));
-    assert_eq!(counts(&[("active", "false"), (PASSIVE_SINCE, "1")]), (0, 1));
-    assert_eq!(counts(&[("active", "false"), (PASSIVE_SINCE, "86400001")]), (0, 0));
+    assert_eq!(counts(&[("active", "false"), (key_config::PASSIVE_SINCE.key, "1")]), (0, 1));
+    assert_eq!(counts(&[("active", "false"), (key_config::PASSIVE_SINCE.key, "86400001")]), (0, 0));
 }

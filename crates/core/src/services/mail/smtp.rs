@@ -59,7 +59,7 @@ impl Smtp {
         let text = |name: &str| settings.get(name).map(String::as_str).filter(|text| !text.trim().is_empty());
 
         let allows_utf8 = settings.setting(smtp_config::ALLOWUTF8);
-        let from = text("from").unwrap_or("null");
+        let from = text(smtp_config::FROM.key).unwrap_or("null");
         let no_sender = || MailError::Sender(from.chars().filter(|letter| !letter.is_control()).collect());
         let mailbox = |address: &str, name: &'static str| -> Result<Option<Mailbox>, MailError> {
             let shown = text(name).map(str::to_owned);
@@ -68,14 +68,15 @@ impl Smtp {
             }
             Ok(self::address(address, allows_utf8).map(|address| Mailbox::new(shown, address)))
         };
-        let from = mailbox(from, "fromDisplayName")?.ok_or_else(no_sender)?;
-        let reply_to = match text("replyTo") {
-            Some(address) => {
-                Some(mailbox(address, "replyToDisplayName")?.ok_or(MailError::Setting("replyTo"))?)
-            }
+        let from = mailbox(from, smtp_config::FROM_DISPLAY_NAME.key)?.ok_or_else(no_sender)?;
+        let reply_to = match text(smtp_config::REPLY_TO.key) {
+            Some(address) => Some(
+                mailbox(address, smtp_config::REPLY_TO_DISPLAY_NAME.key)?
+                    .ok_or(MailError::Setting("replyTo"))?,
+            ),
             None => None,
         };
-        let envelope_from = match text("envelopeFrom") {
+        let envelope_from = match text(smtp_config::ENVELOPE_FROM.key) {
             Some(address) => self::address(address, allows_utf8).ok_or(MailError::Setting("envelopeFrom"))?,
             None => from.email.clone(),
         };
@@ -85,12 +86,10 @@ impl Smtp {
             (false, false) => Security::None,
         };
         let login = if settings.setting(smtp_config::AUTH) { Some(login(&text)?) } else { None };
-        let port = match text("port") {
-            Some(port) => port.trim().parse().map_err(|_| MailError::Setting("port"))?,
-            None if security == Security::Tls => 465,
-            None => 25,
-        };
-        let host = text("host").unwrap_or("localhost").trim().to_owned();
+        let port = settings.checked(smtp_config::PORT).map_err(|wrong| MailError::Setting(wrong.key))?;
+        let usual_port = if security == Security::Tls { 465 } else { 25 };
+        let port = port.and_then(|port| port.try_into().ok()).unwrap_or(usual_port);
+        let host = text(smtp_config::HOST.key).unwrap_or("localhost").trim().to_owned();
         Ok(Self { host, port, from, reply_to, envelope_from, security, login, allows_utf8 })
     }
 
@@ -188,20 +187,22 @@ impl Smtp {
 
 fn login<'a>(text: &impl Fn(&'a str) -> Option<&'a str>) -> Result<(String, Authentication), MailError> {
     let required = |name: &'static str| text(name).map(str::to_owned).ok_or(MailError::Setting(name));
-    let authentication = match text("authType") {
-        None | Some("basic") => Authentication::Password(Secret::new(text("password").unwrap_or_default())),
+    let authentication = match text(smtp_config::AUTH_TYPE.key) {
+        None | Some("basic") => {
+            Authentication::Password(Secret::new(text(smtp_config::PASSWORD.key).unwrap_or_default()))
+        }
         Some("token") => Authentication::Token(TokenClient {
-            url: required("authTokenUrl")?,
-            scope: text("authTokenScope").map(str::to_owned),
-            id: required("authTokenClientId")?,
-            secret: Secret::new(required("authTokenClientSecret")?),
+            url: required(smtp_config::AUTH_TOKEN_URL.key)?,
+            scope: text(smtp_config::AUTH_TOKEN_SCOPE.key).map(str::to_owned),
+            id: required(smtp_config::AUTH_TOKEN_CLIENT_ID.key)?,
+            secret: Secret::new(required(smtp_config::AUTH_TOKEN_CLIENT_SECRET.key)?),
         }),
         Some(kind) => {
             let kind: String = kind.chars().filter(|letter| !letter.is_control()).take(40).collect();
             return Err(MailError::NotBuilt(format!("SMTP authentication of type '{kind}'")));
         }
     };
-    Ok((required("user")?, authentication))
+    Ok((required(smtp_config::USER.key)?, authentication))
 }
 
 /// Parses an email address for SMTP. The domain is converted to ASCII (IDNA); the local part must be ASCII unless UTF-8

@@ -1,7 +1,7 @@
 //! Builds a realm from a complete representation. Names become ids, and an invalid value is rejected with its JSON
 //! path.
 
-use keyraft_model::{Client, Realm, Role, ScopeId, UnixMs, realm_attribute};
+use keyraft_model::{Client, Realm, Role, ScopeId, UnixMs, realm_attribute, setting::whole_number};
 use serde_json::json;
 
 use super::{
@@ -105,10 +105,8 @@ fn settings(mut representation: Representation) -> Result<Realm, Error> {
     }
     for attribute in [realm_attribute::DEVICE_CODE_LIFESPAN, realm_attribute::DEVICE_POLLING_INTERVAL] {
         // Exports have these both as a field and as an attribute. Keycloak reads the attribute.
-        let configured: Option<i64> = representation
-            .get("attributes")
-            .and_then(|map| map[attribute].as_str())
-            .and_then(|text| text.parse().ok());
+        let configured: Option<i64> =
+            representation.get("attributes").and_then(|map| map[attribute].as_str()).and_then(whole_number);
         if let Some(configured) = configured {
             representation.insert(attribute.into(), json!(configured));
         }

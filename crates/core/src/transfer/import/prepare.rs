@@ -15,10 +15,9 @@ use super::{
 };
 use crate::{
     Error,
-    auth::{abuse_limits, second_factor::Requirement},
+    admin::realms::check::check_own_attributes,
     realm::{branding, key_providers, policies::password::PasswordPolicy},
     representation::json,
-    services::key_rotation,
     transfer::{realm_data::RealmData, realm_defaults},
 };
 
@@ -51,10 +50,7 @@ pub(super) async fn prepare(
     let masked = masked::in_realm(&mut representation, masked_secrets);
     let completion = complete::realm(&mut representation)?;
     let (mut data, mut names, members) = build::realm(representation, now)?;
-    key_rotation::period(&data.parts.realm)?;
-    abuse_limits::check_settings(&data.parts.realm)?;
-    Requirement::parse(&data.parts.realm.attributes)?;
-    branding::check(&data.parts.realm.attributes)?;
+    check_own_attributes(&data.parts.realm)?;
     data.images =
         branding::take_images(&mut data.parts.realm)?.into_iter().map(|image| (image, now)).collect();
 

@@ -2,6 +2,7 @@
 //!
 //! They run after the reader has checked the representation's types, so a value of another type is treated as absent.
 
+use keyraft_model::setting;
 use serde_json::{Value, json};
 
 use crate::transfer::realm_data::Representation;
@@ -88,9 +89,7 @@ pub(crate) fn strings(items: Option<&Value>) -> Vec<String> {
 
 /// Whether a value is `true`, as a boolean or as a string.
 pub(crate) fn is_true(value: Option<&Value>) -> bool {
-    value.is_some_and(|value| {
-        value == true || value.as_str().is_some_and(|text| text.eq_ignore_ascii_case("true"))
-    })
+    value.is_some_and(|value| value == true || value.as_str().is_some_and(setting::is_true))
 }
 
 /// Sets a field. Returns whether its value changed.

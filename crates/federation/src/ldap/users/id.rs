@@ -36,7 +36,7 @@ impl Id {
             "edirectory" => "guid",
             _ => "entryUUID",
         };
-        let attribute = attribute(provider, "uuidLDAPAttribute", Some(default))?;
+        let attribute = attribute(provider, directory_config::UUID_LDAP_ATTRIBUTE.key, Some(default))?;
         let format = match attribute.to_ascii_lowercase().as_str() {
             "objectguid" => Format::ObjectGuid,
             "guid" if vendor == "edirectory" => Format::EDirectory,

@@ -4,7 +4,10 @@ mod attribute;
 mod full_name;
 
 use keyraft_crypto::random;
-use keyraft_model::{Component, HasSettings as _, User, setting::directory_config};
+use keyraft_model::{
+    Component, HasSettings as _, User,
+    setting::{directory_config, ldap_mapper_config},
+};
 
 use self::{
     attribute::AttributeMapper,
@@ -74,16 +77,19 @@ impl Mappers {
             }
             "full-name-ldap-mapper" => self.full_names.push(FullNameMapper::of(mapper, &schema.rdn)?),
             "hardcoded-attribute-mapper" => {
-                let field = Field::new(required(mapper, "user.model.attribute")?);
+                let field = Field::new(required(mapper, ldap_mapper_config::USER_MODEL_ATTRIBUTE.key)?);
                 if matches!(field, Field::Username | Field::Email) {
                     return Err(misconfigured("the username and the email address cannot be hardcoded"));
                 }
-                self.hardcoded.push((field, required(mapper, "attribute.value")?.to_owned()));
+                self.hardcoded
+                    .push((field, required(mapper, ldap_mapper_config::ATTRIBUTE_VALUE.key)?.to_owned()));
             }
             "hardcoded-ldap-attribute-mapper" => {
                 let attribute = settings::attribute(mapper, "ldap.attribute.name", None)?;
-                self.hardcoded_in_ldap
-                    .push((attribute, required(mapper, "ldap.attribute.value")?.to_owned()));
+                self.hardcoded_in_ldap.push((
+                    attribute,
+                    required(mapper, ldap_mapper_config::LDAP_ATTRIBUTE_VALUE.key)?.to_owned(),
+                ));
             }
             "msad-user-account-control-mapper" => {
                 self.account = Some(AccountControl::of(mapper, Kind::Domain, schema.is_writable));

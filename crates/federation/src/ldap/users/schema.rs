@@ -40,8 +40,8 @@ impl Schema {
     pub(super) fn of(provider: &Component) -> Result<Self, LdapError> {
         let named = |key: &'static str| move |error| LdapError::Misconfigured(format!("{key}: {error}"));
         let is_ad = setting(provider, directory_config::VENDOR.key) == Some("ad");
-        let base =
-            required(provider, "usersDn").or_else(|missing| setting(provider, "userDnSuffix").ok_or(missing));
+        let base = required(provider, directory_config::USERS_DN.key)
+            .or_else(|missing| setting(provider, "userDnSuffix").ok_or(missing));
         let base = Dn::parse(base?).map_err(named("usersDn"))?;
         let relative = setting(provider, directory_config::RELATIVE_CREATE_DN.key)
             .unwrap_or_default()
@@ -51,7 +51,11 @@ impl Schema {
         let classes = classes.split(',').map(str::trim).filter(|class| !class.is_empty());
         let custom =
             setting(provider, directory_config::CUSTOM_USER_SEARCH_FILTER.key).map(Filter::parse).transpose();
-        let username = attribute(provider, "usernameLDAPAttribute", Some(if is_ad { "cn" } else { "uid" }))?;
+        let username = attribute(
+            provider,
+            directory_config::USERNAME_LDAP_ATTRIBUTE.key,
+            Some(if is_ad { "cn" } else { "uid" }),
+        )?;
         let rdn = if username.eq_ignore_ascii_case("sAMAccountName") { "cn" } else { &username };
         Ok(Self {
             parent: Dn::parse(relative).map_err(named("relativeCreateDn"))?.below(&base),
@@ -65,7 +69,7 @@ impl Schema {
             object_classes: classes.map(str::to_owned).collect(),
             custom: custom.map_err(named("customUserSearchFilter"))?,
             id: Id::of_provider(provider)?,
-            rdn: attribute(provider, "rdnLDAPAttribute", Some(rdn))?,
+            rdn: attribute(provider, directory_config::RDN_LDAP_ATTRIBUTE.key, Some(rdn))?,
             username,
             is_writable: setting(provider, directory_config::EDIT_MODE.key) == Some("WRITABLE"),
             password_change: if is_ad {

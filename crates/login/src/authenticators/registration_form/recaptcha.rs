@@ -44,7 +44,7 @@ impl<'a> Recaptcha<'a> {
 
     /// `None` if the configuration is incomplete.
     pub(super) fn enterprise(config: Config<'a>) -> Option<Self> {
-        let threshold = config.filled(flow_config::SCORE_THRESHOLD.key)?.trim().parse().ok()?;
+        let threshold = config.setting(flow_config::SCORE_THRESHOLD)?;
         Self::new(
             config,
             Api::Enterprise {

@@ -18,8 +18,7 @@ use keyraft_model::User;
 use super::FirstLogin;
 use crate::{
     auth_context::AuthContext,
-    authenticators::Property,
-    authenticators::idp_email_verification,
+    authenticators::{Property, idp_email_verification},
     flow::{
         FlowFailure,
         first_login::{EmailProof, Existing, FirstLoginFacts, Profile},

@@ -2,8 +2,7 @@
 
 use std::{collections::BTreeMap, fs};
 
-use keyraft_core::realm::flows::providers::DirectStep;
-use keyraft_core::realm::required_actions::Action;
+use keyraft_core::realm::{flows::providers::DirectStep, required_actions::Action};
 use serde::Deserialize;
 
 use super::*;

@@ -27,8 +27,8 @@ pub(super) async fn list(
     let (first, max) = common::page(&query)?;
     let found = oidc.core.find_tickets(&caller, &api.set, filter(&query)).await?;
     let mut body = Vec::new();
-    for ticket in found.into_iter().skip(first).take(max.unwrap_or(usize::MAX)) {
-        body.push(oidc.core.ticket_representation(&caller, &api.set, ticket, with_names).await?);
+    for (ticket, resource) in found.into_iter().skip(first).take(max.unwrap_or(usize::MAX)) {
+        body.push(oidc.core.ticket_representation(&caller, &api.set, ticket, resource, with_names).await?);
     }
     Ok(respond(StatusCode::OK, &body.into()))
 }

@@ -41,10 +41,10 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
         CIBA_INTERVAL.key: policy.interval.to_string(),
     }});
     let form = Form::edit(current).fields(fields()).map_body(|body| {
-        for (name, least) in [(CIBA_EXPIRES_IN.key, 1), (CIBA_INTERVAL.key, 0)] {
-            let secs = body["attributes"][name].as_str().and_then(|text| text.parse::<i64>().ok());
-            if secs.is_some_and(|secs| !(least..=MAX_SECS).contains(&secs)) {
-                return Err(invalid(name, format!("Use {least} to {MAX_SECS} seconds.")));
+        for setting in [CIBA_EXPIRES_IN, CIBA_INTERVAL] {
+            let text = body.pointer(&format!("/attributes/{}", setting.key)).and_then(Value::as_str);
+            if setting.parse(text) > MAX_SECS {
+                return Err(invalid(setting.key, format!("Use at most {MAX_SECS} seconds.")));
             }
         }
         Ok(body)

@@ -1,7 +1,6 @@
 //! The configuration of a step.
 
-use keyraft_core::realm::flows::providers;
-use keyraft_model::{EntityKind, Setting};
+use keyraft_model::{EntityKind, Setting, setting::flow_config, settings};
 
 use super::{
     editor::limitation,
@@ -36,15 +35,9 @@ fn fields(placed: &PlacedStep<'_>, is_stored: bool) -> Vec<Field> {
     };
     let mut fields: Vec<Field> = described.settings.iter().map(field).collect();
     if placed.takes_reference() {
-        fields.extend([
-            Field::text(Field::key_in("config", providers::REFERENCE_VALUE), "Authenticator reference")
-                .hint("The value of this step in the amr claim, such as pwd or otp."),
-            Field::text(
-                Field::key_in("config", providers::REFERENCE_MAX_AGE),
-                "Authenticator reference maximum age",
-            )
-            .hint("The seconds after the login for which tokens have the value. If empty, it is 0."),
-        ]);
+        fields.extend(
+            settings![flow_config::REFERENCE_VALUE, flow_config::REFERENCE_MAX_AGE].iter().map(field),
+        );
     }
     fields
 }

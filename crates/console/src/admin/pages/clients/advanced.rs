@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use keyraft_core::realm::settings::{Settings, client::ATTRIBUTES, saml_client};
 use keyraft_crypto::jose::jwe::{ContentEncryption, KeyManagement};
-use keyraft_model::{Client, Flow, JsonObject, Support, client_attribute as names};
+use keyraft_model::{Client, Flow, JsonObject, Setting, Support, client_attribute as names};
 use keyraft_wire::oidc::discovery::CIBA_REQUEST_ALGORITHMS;
 
 use super::{
@@ -19,7 +19,7 @@ const OTHERS: &str = "otherAttributes";
 
 /// The attributes that the server or an action maintains.
 const MAINTAINED: [&str; 8] = [
-    names::CIMD_CACHE_EXPIRY,
+    names::CIMD_CACHE_EXPIRY.key,
     names::REALM_CLIENT.key,
     names::SECRET_CREATION_TIME.key,
     names::SECRET_EXPIRATION_TIME.key,
@@ -141,11 +141,7 @@ fn tokens() -> Vec<Field> {
     vec![
         Field::attribute(names::USE_REFRESH_TOKENS),
         Field::attribute(names::CLIENT_CREDENTIALS_USE_REFRESH_TOKEN),
-        Field::select(
-            attribute(names::STANDARD_TOKEN_EXCHANGE_REFRESH),
-            "Refresh tokens in token exchange",
-            exchange,
-        ),
+        Field::attribute(names::STANDARD_TOKEN_EXCHANGE_REFRESH).choices(exchange),
         Field::attribute(names::DPOP_BOUND_ACCESS_TOKENS),
         Field::attribute(names::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS),
         Field::attribute(names::ACCESS_TOKEN_HEADER_TYPE_RFC9068),
@@ -162,19 +158,18 @@ fn tokens() -> Vec<Field> {
 
 fn signatures() -> Vec<Field> {
     vec![
-        algorithm(names::ACCESS_TOKEN_SIGNED_RESPONSE_ALG, "Access token signature", "Realm's default"),
-        algorithm(names::ID_TOKEN_SIGNED_RESPONSE_ALG, "ID token signature", "Realm's default"),
-        algorithm(names::USER_INFO_RESPONSE_SIGNATURE_ALG, "Userinfo signature", "Unsigned JSON"),
-        algorithm(names::AUTHORIZATION_SIGNED_RESPONSE_ALG, "Authorization response signature", "Default")
-            .hint("Applies to the JWT response modes (JARM)."),
+        algorithm(names::ACCESS_TOKEN_SIGNED_RESPONSE_ALG, "Realm's default"),
+        algorithm(names::ID_TOKEN_SIGNED_RESPONSE_ALG, "Realm's default"),
+        algorithm(names::USER_INFO_RESPONSE_SIGNATURE_ALG, "Unsigned JSON"),
+        algorithm(names::AUTHORIZATION_SIGNED_RESPONSE_ALG, "Default"),
         Field::attribute(names::ID_TOKEN_AS_DETACHED_SIGNATURE),
     ]
 }
 
 fn encryption() -> Vec<Field> {
-    let select = |name: &str, label: &str, unset: &str, algorithms: [&'static str; 6]| {
+    let select = |setting: Setting, unset: &str, algorithms: [&'static str; 6]| {
         let choices = std::iter::once(Choice::new("", unset)).chain(algorithms.map(Choice::from));
-        Field::select(attribute(name), label, choices)
+        Field::attribute(setting).choices(choices)
     };
     let (keys, contents) = (
         KeyManagement::ALL.map(KeyManagement::as_str),
@@ -182,16 +177,14 @@ fn encryption() -> Vec<Field> {
     );
     let (off, default) = ("Not encrypted", "Default (A128CBC-HS256)");
     vec![
-        select(names::ID_TOKEN_ENCRYPTED_RESPONSE_ALG, "ID token key management", off, keys)
-            .hint("Responses are encrypted to a key in the client's JWK Set."),
-        select(names::ID_TOKEN_ENCRYPTED_RESPONSE_ENC, "ID token content encryption", default, contents),
-        select(names::USER_INFO_ENCRYPTED_RESPONSE_ALG, "Userinfo key management", off, keys),
-        select(names::USER_INFO_ENCRYPTED_RESPONSE_ENC, "Userinfo content encryption", default, contents),
-        select(names::AUTHORIZATION_ENCRYPTED_RESPONSE_ALG, "JARM key management", off, keys),
-        select(names::AUTHORIZATION_ENCRYPTED_RESPONSE_ENC, "JARM content encryption", default, contents),
-        select(names::REQUEST_OBJECT_ENCRYPTION_ALG, "Request object key management", "Any", keys)
-            .hint("Applies to request objects that the client encrypts."),
-        select(names::REQUEST_OBJECT_ENCRYPTION_ENC, "Request object content encryption", "Any", contents),
+        select(names::ID_TOKEN_ENCRYPTED_RESPONSE_ALG, off, keys),
+        select(names::ID_TOKEN_ENCRYPTED_RESPONSE_ENC, default, contents),
+        select(names::USER_INFO_ENCRYPTED_RESPONSE_ALG, off, keys),
+        select(names::USER_INFO_ENCRYPTED_RESPONSE_ENC, default, contents),
+        select(names::AUTHORIZATION_ENCRYPTED_RESPONSE_ALG, off, keys),
+        select(names::AUTHORIZATION_ENCRYPTED_RESPONSE_ENC, default, contents),
+        select(names::REQUEST_OBJECT_ENCRYPTION_ALG, "Any", keys),
+        select(names::REQUEST_OBJECT_ENCRYPTION_ENC, "Any", contents),
     ]
 }
 
@@ -204,10 +197,9 @@ fn requests() -> Vec<Field> {
     ];
     vec![
         Field::attribute(names::REQUIRE_PUSHED_AUTHORIZATION_REQUESTS),
-        Field::select(attribute(names::REQUEST_OBJECT_REQUIRED), "Require a request object", transports),
-        algorithm(names::REQUEST_OBJECT_SIGNATURE_ALG, "Request object signature", "Any"),
-        Field::lines(attribute(names::REQUEST_URIS), "Request URIs")
-            .hint("The URLs from which Keyraft may fetch request objects, one on each line."),
+        Field::attribute(names::REQUEST_OBJECT_REQUIRED).choices(transports),
+        algorithm(names::REQUEST_OBJECT_SIGNATURE_ALG, "Any"),
+        Field::attribute(names::REQUEST_URIS),
     ]
 }
 
@@ -218,14 +210,9 @@ fn backchannel() -> Vec<Field> {
     let algorithms =
         std::iter::once(Choice::new("", "No signed requests")).chain(algorithms.map(Choice::from));
     vec![
-        Field::select(attribute(names::CIBA_BACKCHANNEL_TOKEN_DELIVERY_MODE), "Token delivery mode", modes),
-        Field::text(attribute(names::CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT), "Notification endpoint")
-            .hint("The URL that is called in the ping mode when the user has decided."),
-        Field::select(
-            attribute(names::CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_ALG),
-            "Authentication request signature",
-            algorithms,
-        ),
+        Field::attribute(names::CIBA_BACKCHANNEL_TOKEN_DELIVERY_MODE).choices(modes),
+        Field::attribute(names::CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT),
+        Field::attribute(names::CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_ALG).choices(algorithms),
     ]
 }
 
@@ -239,9 +226,12 @@ fn flow(flows: &[Flow], binding: &str, label: &str) -> Field {
 fn saml_authentication(flows: &[Flow]) -> Vec<Field> {
     vec![
         flow(flows, "browser", "Browser flow"),
-        Field::json(attribute(names::ACR_LOA_MAP), "Levels of authentication context classes")
-            .hint(r#"Such as {"https://refeds.org/profile/mfa": 2}. If empty, the realm's maps apply."#),
-        Field::text(attribute(names::MINIMUM_ACR_VALUE), "Minimum authentication context class"),
+        Field::attribute(
+            names::ACR_LOA_MAP
+                .label("Levels of authentication context classes")
+                .help(r#"Such as {"https://refeds.org/profile/mfa": 2}. If empty, the realm's maps apply."#),
+        ),
+        Field::attribute(names::MINIMUM_ACR_VALUE.label("Minimum authentication context class")),
     ]
 }
 
@@ -250,17 +240,11 @@ fn authentication(flows: &[Flow]) -> Vec<Field> {
         flow(flows, "browser", "Browser flow"),
         flow(flows, "direct_grant", "Direct grant flow"),
         Field::attribute(names::DEFAULT_MAX_AGE),
-        Field::json(attribute(names::ACR_LOA_MAP), "Levels of ACR values")
-            .hint(r#"Such as {"silver": 1, "gold": 2}. If empty, the realm's map applies."#),
-        Field::lines(attribute(names::DEFAULT_ACR_VALUES), "Default ACR values")
-            .hint("They apply if a request names none. One on each line."),
-        Field::text(attribute(names::MINIMUM_ACR_VALUE), "Minimum ACR value"),
-        Field::json(attribute(names::OAUTH2_JWT_AUTHORIZATION_GRANT_AUDIENCE), "Audiences of assertions").hint(
-            r#"For the JWT authorization grant, such as [{"key": "provider's alias", "value": "audience"}]."#,
-        ),
-        Field::text(attribute(names::RESOURCE_URL), "Resource URL").hint(
-            "With the feature resource-indicators, other clients request tokens for this one by this URL.",
-        ),
+        Field::attribute(names::ACR_LOA_MAP),
+        Field::attribute(names::DEFAULT_ACR_VALUES),
+        Field::attribute(names::MINIMUM_ACR_VALUE),
+        Field::attribute(names::OAUTH2_JWT_AUTHORIZATION_GRANT_AUDIENCE),
+        Field::attribute(names::RESOURCE_URL),
     ]
 }
 
@@ -278,11 +262,22 @@ mod tests {
 
     #[test]
     fn every_attribute_that_runs_has_a_field() {
-        for (is_openid_connect, known) in [(true, ATTRIBUTES), (false, saml_client::ATTRIBUTES)] {
+        let keycloak: Value =
+            serde_json::from_str(include_str!("../../../../../../tests/fixtures/keycloak-settings.json"))
+                .unwrap();
+        for (is_openid_connect, list, declared, not_running) in [
+            (true, "clientAttributes", names::ALL, ATTRIBUTES),
+            (false, "samlClientAttributes", keyraft_model::saml_attribute::ALL, saml_client::ATTRIBUTES),
+        ] {
             let is_other = other_attributes(is_openid_connect);
-            let running = known.iter().filter(|settings| settings.support == Support::Run);
+            let all = keycloak[list]
+                .as_array()
+                .unwrap()
+                .iter()
+                .filter_map(Value::as_str)
+                .chain(declared.iter().map(|setting| setting.key));
             let missing: Vec<_> =
-                running.flat_map(|settings| settings.names).filter(|name| is_other(name)).collect();
+                all.filter(|name| is_other(name) && Settings::find(not_running, name).is_none()).collect();
             assert!(missing.is_empty(), "{missing:?}");
         }
     }
@@ -297,7 +292,7 @@ mod tests {
             patch(json!({"kept": "1", "changed": "4", "new": "5"})).unwrap(),
             json!({"attributes": {"removed": null, "changed": "4", "new": "5"}})
         );
-        for name in ["saml.signing.private.key", names::JWKS_URL, names::REALM_CLIENT.key] {
+        for name in ["saml.signing.private.key", names::JWKS_URL.key, names::REALM_CLIENT.key] {
             assert!(patch(json!({name: "x"})).is_err(), "{name}");
         }
     }

@@ -92,7 +92,7 @@ fn fields(kind: Kind) -> Vec<Field> {
     let hint = format!("Users return there after signing in. Write one whole URI on each line, {examples}");
     fields.extend([
         Field::lines("redirectUris", "Redirect URIs").hint(hint).required(),
-        Field::lines(attribute(POST_LOGOUT_REDIRECT_URIS), "Post-logout redirect URIs")
+        Field::lines(attribute(POST_LOGOUT_REDIRECT_URIS.key), "Post-logout redirect URIs")
             .hint("Optional. Users may return there after signing out. If empty, the redirect URIs apply."),
     ]);
     fields

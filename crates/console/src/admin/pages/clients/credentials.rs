@@ -4,7 +4,7 @@ use keyraft_model::{Client, HasSettings as _, JsonObject, Setting, UnixMs, clien
 
 use super::{
     below, client_path, frame, is_management, operation,
-    settings::{self, algorithm, attribute},
+    settings::{self, algorithm},
     subpage, title,
 };
 use crate::admin::prelude::*;
@@ -43,11 +43,7 @@ pub(super) fn fields() -> Vec<Field> {
         ("client_secret_basic", "Only in the Authorization header (client_secret_basic)"),
         ("client_secret_post", "Only in the body (client_secret_post)"),
     ];
-    let comparisons = [
-        ("", "Default (regular expression)"),
-        ("false", "Distinguished name"),
-        ("true", "Regular expression"),
-    ];
+    let comparisons = ["Default (regular expression)", "Regular expression", "Distinguished name"];
     vec![
         Field::toggle("publicClient", "Public client")
             .hint("It does not authenticate, because it runs in a browser or on the user's device."),
@@ -57,14 +53,14 @@ pub(super) fn fields() -> Vec<Field> {
         ),
         Field::select("clientAuthenticatorType", "Client authenticator", AUTHENTICATORS)
             .hint("For private_key_jwt, add the public key under Keys."),
-        Field::select(attribute(names::SECRET_AUTHENTICATION_ALLOWED_METHOD), "Accept the secret in", methods),
-        algorithm(names::TOKEN_ENDPOINT_AUTH_SIGNING_ALG, "Signature of the JWT", "Any"),
+        Field::attribute(names::SECRET_AUTHENTICATION_ALLOWED_METHOD).choices(methods),
+        algorithm(names::TOKEN_ENDPOINT_AUTH_SIGNING_ALG, "Any"),
         Field::attribute(names::TOKEN_ENDPOINT_AUTH_SIGNING_MAX_EXP),
-        Field::text(attribute(names::JWT_CREDENTIAL_ISSUER), "Identity provider of the JWT").hint("Its alias."),
-        Field::text(attribute(names::JWT_CREDENTIAL_SUB), "Federated subject").hint("The sub claim of that provider's JWT, such as system:serviceaccount:shop:api."),
-        Field::text(attribute(names::X509_SUBJECTDN), "Subject of the certificate").hint("Such as CN=shop,O=Example."),
-        Field::select(attribute(names::X509_ALLOW_REGEX.key), "Compare the subject as", comparisons),
-        Field::text(attribute(names::X509_CASUBJECTDN), "Subject of the root CA").hint("If empty, any trusted CA will do."),
+        Field::attribute(names::JWT_CREDENTIAL_ISSUER),
+        Field::attribute(names::JWT_CREDENTIAL_SUB),
+        Field::attribute(names::X509_SUBJECTDN),
+        Field::attribute(names::X509_ALLOW_REGEX).three_way(comparisons),
+        Field::attribute(names::X509_CASUBJECTDN),
         Field::attribute(names::X509_SELF_SIGNED),
     ]
 }

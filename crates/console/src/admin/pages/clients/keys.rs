@@ -5,11 +5,7 @@ use keyraft_crypto::{digest, encoding};
 use keyraft_model::{Client, EntityKind, HasSettings as _, JsonObject, client_attribute as names};
 use keyraft_oidc::key_files;
 
-use super::{
-    CLIENT, below, client_path, frame, is_management, operation, saml,
-    settings::{self, attribute},
-    subpage, title,
-};
+use super::{CLIENT, below, client_path, frame, is_management, operation, saml, settings, subpage, title};
 use crate::admin::prelude::*;
 
 const FORMAT_FIELD: &str = "keystoreFormat";
@@ -46,9 +42,9 @@ pub(super) fn routes() -> Vec<Route> {
 pub(super) fn fields() -> Vec<Field> {
     vec![
         Field::attribute(names::USE_JWKS_URL),
-        Field::text(attribute(names::JWKS_URL), "JWKS URL"),
+        Field::attribute(names::JWKS_URL),
         Field::attribute(names::USE_JWKS_STRING),
-        Field::json(attribute(names::JWKS_STRING), "JWK Set").hint("Public keys only."),
+        Field::attribute(names::JWKS_STRING),
     ]
 }
 

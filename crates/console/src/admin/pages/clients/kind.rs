@@ -76,7 +76,7 @@ impl Kind {
     /// Full scope stays on, as in Keycloak: without it, a role that is assigned to a user would not appear in tokens.
     pub(super) fn settings(self) -> Value {
         let attributes = match self {
-            _ if self.has_redirect() => json!({attribute::PKCE_CODE_CHALLENGE_METHOD: "S256"}),
+            _ if self.has_redirect() => json!({attribute::PKCE_CODE_CHALLENGE_METHOD.key: "S256"}),
             Self::Device => json!({attribute::OAUTH2_DEVICE_AUTHORIZATION_GRANT_ENABLED.key: "true"}),
             _ => json!({}),
         };

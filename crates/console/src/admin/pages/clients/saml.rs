@@ -6,7 +6,7 @@ pub(super) mod setup;
 use keyraft_core::realm::saml_encryption;
 use keyraft_model::{Client, HasSettings as _, Setting, saml_attribute as names};
 
-use super::settings::{Groups, attribute};
+use super::settings::Groups;
 use crate::admin::{
     pages::saml::{KEY_NAMES, SIGNATURE_ALGORITHMS},
     prelude::*,
@@ -54,10 +54,6 @@ const MASKS: [(&str, &str); 5] = [
     ("http://www.w3.org/2009/xmlenc11#mgf1sha512", "MGF1 with SHA-512"),
 ];
 
-fn text(name: &str, label: &str) -> Field {
-    Field::text(attribute(name), label)
-}
-
 /// The fields of the Settings tab that only SAML clients have.
 pub(super) fn groups() -> Groups {
     vec![
@@ -72,20 +68,17 @@ pub(super) fn groups() -> Groups {
 
 /// The fields of the Keys tab.
 pub(super) fn key_fields() -> Vec<Field> {
-    vec![Field::attribute(names::USE_METADATA_URL), text(names::METADATA_URL, "Metadata descriptor URL")]
+    vec![Field::attribute(names::USE_METADATA_URL), Field::attribute(names::METADATA_URL)]
 }
 
 fn responses() -> Vec<Field> {
     vec![
         Field::toggle("standardFlowEnabled", "Allow sign-in")
             .hint("While it is off, every request is refused."),
-        text(names::CONSUMER_URL_POST, "Assertion consumer service POST binding URL").hint(
-            "Responses go to the URL of their binding, unless the request names one of the redirect URIs.",
-        ),
-        text(names::CONSUMER_URL_REDIRECT, "Assertion consumer service redirect binding URL"),
-        text(names::CONSUMER_URL_ARTIFACT, "Artifact binding URL"),
-        text(names::ARTIFACT_RESOLUTION_URL, "Artifact resolution service")
-            .hint("The URL at which Keyraft resolves the client's own artifacts."),
+        Field::attribute(names::CONSUMER_URL_POST),
+        Field::attribute(names::CONSUMER_URL_REDIRECT),
+        Field::attribute(names::CONSUMER_URL_ARTIFACT),
+        Field::attribute(names::ARTIFACT_RESOLUTION_URL),
         Field::attribute(names::FORCE_POST_BINDING),
         Field::attribute(names::ARTIFACT_BINDING),
     ]
@@ -99,9 +92,7 @@ fn assertions() -> Vec<Field> {
         ("transient", "Transient: a random name for each sign-in"),
     ];
     vec![
-        Field::select(attribute(names::NAME_ID_FORMAT), "Name ID format", formats).default("username").hint(
-            "The client identifies users by this name. If you change it, the client may not recognize them.",
-        ),
+        Field::attribute(names::NAME_ID_FORMAT).choices(formats).default("username"),
         Field::attribute(names::FORCE_NAME_ID_FORMAT),
         Field::attribute(names::AUTHN_STATEMENT),
         Field::attribute(names::ONE_TIME_USE),
@@ -114,16 +105,13 @@ fn signatures() -> Vec<Field> {
         Field::attribute(names::CLIENT_SIGNATURE),
         Field::attribute(names::SERVER_SIGNATURE),
         Field::attribute(names::ASSERTION_SIGNATURE),
-        Field::select(attribute(names::SIGNATURE_ALGORITHM), "Signature algorithm", SIGNATURE_ALGORITHMS)
+        Field::attribute(names::SIGNATURE_ALGORITHM)
+            .choices(SIGNATURE_ALGORITHMS)
             .default(SIGNATURE_ALGORITHMS[0]),
-        Field::select(attribute(names::KEY_NAME_TRANSFORMER), "Signature key name", KEY_NAMES)
-            .default("KEY_ID"),
-        Field::select(
-            attribute(names::CANONICALIZATION_METHOD),
-            "Canonicalization method",
-            CANONICALIZATIONS,
-        )
-        .default(CANONICALIZATIONS[0].0),
+        Field::attribute(names::KEY_NAME_TRANSFORMER).choices(KEY_NAMES).default("KEY_ID"),
+        Field::attribute(names::CANONICALIZATION_METHOD)
+            .choices(CANONICALIZATIONS)
+            .default(CANONICALIZATIONS[0].0),
         Field::attribute(names::KEY_INFO_EXTENSION),
     ]
 }
@@ -131,32 +119,25 @@ fn signatures() -> Vec<Field> {
 fn encryption() -> Vec<Field> {
     vec![
         Field::attribute(names::ENCRYPT),
-        Field::select(attribute(names::ENCRYPTION_ALGORITHM), "Encryption algorithm", CIPHERS),
-        Field::select(attribute(names::ENCRYPTION_KEY_ALGORITHM), "Key transport algorithm", KEY_TRANSPORTS),
-        Field::select(attribute(names::ENCRYPTION_MASK_FUNCTION), "Mask generation function", MASKS)
-            .hint("It applies if you choose RSA-OAEP."),
-        Field::select(attribute(names::ENCRYPTION_DIGEST_METHOD), "Digest method", DIGESTS)
-            .hint("It is only stored: Keyraft uses the hash of the mask generation function."),
+        Field::attribute(names::ENCRYPTION_ALGORITHM).choices(CIPHERS),
+        Field::attribute(names::ENCRYPTION_KEY_ALGORITHM).choices(KEY_TRANSPORTS),
+        Field::attribute(names::ENCRYPTION_MASK_FUNCTION).choices(MASKS),
+        Field::attribute(names::ENCRYPTION_DIGEST_METHOD).choices(DIGESTS),
     ]
 }
 
 fn idp_initiated() -> Vec<Field> {
-    vec![
-        text(names::IDP_INITIATED_URL_NAME, "URL name")
-            .hint("With a name, the client has a link that signs users in without a request from it."),
-        text(names::IDP_INITIATED_RELAY_STATE, "Relay state")
-            .hint("It is sent if the link has no RelayState."),
-    ]
+    vec![Field::attribute(names::IDP_INITIATED_URL_NAME), Field::attribute(names::IDP_INITIATED_RELAY_STATE)]
 }
 
 fn logout() -> Vec<Field> {
     vec![
         Field::toggle("frontchannelLogout", "Front-channel logout")
             .hint("The user's browser carries the logout request. Otherwise Keyraft sends it."),
-        text(names::LOGOUT_URL_POST, "Logout service POST binding URL"),
-        text(names::LOGOUT_URL_REDIRECT, "Logout service redirect binding URL"),
-        text(names::LOGOUT_URL_SOAP, "Logout service SOAP binding URL"),
-        text(names::LOGOUT_URL_ARTIFACT, "Logout service artifact binding URL"),
+        Field::attribute(names::LOGOUT_URL_POST),
+        Field::attribute(names::LOGOUT_URL_REDIRECT),
+        Field::attribute(names::LOGOUT_URL_SOAP),
+        Field::attribute(names::LOGOUT_URL_ARTIFACT),
     ]
 }
 

@@ -11,7 +11,7 @@ use keyraft_core::{
     auth::client_access,
 };
 use keyraft_crypto::keys::Algorithm;
-use keyraft_model::{Client, JsonObject, client_attribute as names};
+use keyraft_model::{Client, JsonObject, Setting, client_attribute as names};
 
 use super::{CLIENT, access, create::at_client_id, frame, saml};
 use crate::admin::{pages::used_by, prelude::*};
@@ -39,9 +39,9 @@ pub(super) fn attribute(name: &str) -> String {
 }
 
 /// A list of signature algorithms. `unset` describes the lack of a choice.
-pub(super) fn algorithm(name: &str, label: &str, unset: &str) -> Field {
+pub(super) fn algorithm(setting: Setting, unset: &str) -> Field {
     let algorithms = Algorithm::ALL.map(|algorithm| Choice::from(algorithm.as_str()));
-    Field::select(attribute(name), label, std::iter::once(Choice::new("", unset)).chain(algorithms))
+    Field::attribute(setting).choices(std::iter::once(Choice::new("", unset)).chain(algorithms))
 }
 
 /// The representation of a client without its secret and private keys.
@@ -137,8 +137,7 @@ pub(super) fn groups(is_openid_connect: bool) -> Groups {
         return [vec![("General", general), ("URLs", urls)], saml::groups(), shared].concat();
     }
     urls.extend([
-        Field::lines(attribute(names::POST_LOGOUT_REDIRECT_URIS), "Post-logout redirect URIs")
-            .hint("One on each line. Empty or + stands for the redirect URIs, and - for none."),
+        Field::attribute(names::POST_LOGOUT_REDIRECT_URIS),
         Field::lines("webOrigins", "Web origins")
             .hint("The origins that CORS allows, one on each line. + stands for those of the redirect URIs."),
         Field::text("adminUrl", "Admin URL")
@@ -156,11 +155,7 @@ pub(super) fn groups(is_openid_connect: bool) -> Groups {
 }
 
 fn forward_auth() -> Vec<Field> {
-    vec![
-        Field::attribute(names::FORWARD_AUTH_ENABLED),
-        Field::text(attribute(names::FORWARD_AUTH_PATH), "Path on the application's host")
-            .hint("The callback and the sign-out link are below it. Empty stands for /_keyraft."),
-    ]
+    vec![Field::attribute(names::FORWARD_AUTH_ENABLED), Field::attribute(names::FORWARD_AUTH_PATH)]
 }
 
 fn grants() -> Vec<Field> {
@@ -168,8 +163,7 @@ fn grants() -> Vec<Field> {
         [("", "Optional"), ("S256", "Required, with S256"), ("plain", "Required, with plain (not safe)")];
     vec![
         Field::toggle("standardFlowEnabled", "Authorization code flow").hint("Users sign in with a browser."),
-        Field::select(attribute(names::PKCE_CODE_CHALLENGE_METHOD), "PKCE", methods)
-            .hint("Makes a stolen authorization code useless. It applies to the device grant too."),
+        Field::attribute(names::PKCE_CODE_CHALLENGE_METHOD).choices(methods),
         Field::toggle("serviceAccountsEnabled", "Client credentials grant")
             .hint("The client gets tokens without a user. Change this under Credentials.")
             .read_only(true),
@@ -177,8 +171,7 @@ fn grants() -> Vec<Field> {
         Field::attribute(names::OIDC_CIBA_GRANT_ENABLED),
         Field::attribute(names::STANDARD_TOKEN_EXCHANGE_ENABLED),
         Field::attribute(names::OAUTH2_JWT_AUTHORIZATION_GRANT_ENABLED),
-        Field::text(attribute(names::OAUTH2_JWT_AUTHORIZATION_GRANT_IDP), "Identity providers of assertions")
-            .hint("Their aliases. Separate several with ##."),
+        Field::attribute(names::OAUTH2_JWT_AUTHORIZATION_GRANT_IDP),
         Field::toggle("directAccessGrantsEnabled", "Password grant")
             .hint("Direct access grants: the application sees the user's password. RFC 9700 forbids it."),
         Field::toggle("implicitFlowEnabled", "Implicit flow")
@@ -191,21 +184,20 @@ fn consent() -> Vec<Field> {
         Field::toggle("consentRequired", "Ask users for consent")
             .hint("Usual for applications of third parties."),
         Field::attribute(names::DISPLAY_ON_CONSENT_SCREEN),
-        Field::text(attribute(names::CONSENT_SCREEN_TEXT), "Text of that line"),
-        Field::text(attribute(names::POLICY_URI), "Privacy policy URL"),
-        Field::text(attribute(names::TOS_URI), "Terms of service URL"),
+        Field::attribute(names::CONSENT_SCREEN_TEXT),
+        Field::attribute(names::POLICY_URI),
+        Field::attribute(names::TOS_URI),
     ]
 }
 
 fn logout() -> Vec<Field> {
     vec![
-        Field::text(attribute(names::BACKCHANNEL_LOGOUT_URL), "Back-channel logout URL")
-            .hint("Keyraft posts a logout token there when a session ends."),
+        Field::attribute(names::BACKCHANNEL_LOGOUT_URL),
         Field::attribute(names::BACKCHANNEL_LOGOUT_SESSION_REQUIRED),
         Field::attribute(names::BACKCHANNEL_LOGOUT_REVOKE_OFFLINE_TOKENS),
         Field::toggle("frontchannelLogout", "Front-channel logout")
             .hint("The user's browser loads the following URL in a frame."),
-        Field::text(attribute(names::FRONTCHANNEL_LOGOUT_URL), "Front-channel logout URL"),
+        Field::attribute(names::FRONTCHANNEL_LOGOUT_URL),
         Field::attribute(names::FRONTCHANNEL_LOGOUT_SESSION_REQUIRED),
         Field::attribute(names::LOGOUT_CONFIRMATION_ENABLED),
     ]

@@ -6,7 +6,7 @@ use keyraft_core::{
     admin::{access_warnings, access_warnings::AccessWarning, client_lookups::ClientRisk, users::UserQuery},
     realm::admin_roles::MASTER,
 };
-use keyraft_model::{ClientUuid, UnixMs, User, action_id, user_attribute};
+use keyraft_model::{ClientUuid, UnixMs, User, action_id, setting::smtp_config, user_attribute};
 use keyraft_web::time;
 
 use crate::admin::prelude::*;
@@ -161,7 +161,7 @@ fn missing_email_server(cx: &Context, _: &Loaded) -> Option<Finding> {
     } else {
         return None;
     };
-    let is_missing = realm.smtp_server.get("host").is_none_or(String::is_empty);
+    let is_missing = realm.smtp_server.get(smtp_config::HOST.key).is_none_or(String::is_empty);
     is_missing.then(|| Finding::new("No email server is configured.", hint, "Set up email", "settings/email"))
 }
 

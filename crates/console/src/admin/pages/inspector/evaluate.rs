@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use askama::Template;
 use keyraft_core::{ClientView, UserRecord};
+use keyraft_model::setting::mapper_config;
 use keyraft_oidc::{
     example::{
         Example, ExampleRequest,
@@ -131,7 +132,7 @@ fn without_user(
         .flat_map(|(scope, mappers)| mappers.iter().map(move |mapper| (scope, mapper)))
         .map(|(scope, mapper)| {
             Row::new(reasons::mapper_link(cx, client, scope, &mapper.id, &mapper.name))
-                .cell(mapper.config("claim.name").map(Text::code))
+                .cell(mapper.config(mapper_config::CLAIM_NAME).map(Text::code))
         })
         .collect();
     let lede =

@@ -1,6 +1,7 @@
 //! Shows the response that a user would get at a SAML client.
 
 use keyraft_core::{ClientView, UserRecord};
+use keyraft_model::setting::mapper_config;
 use keyraft_saml::{
     assertions::requested_scopes,
     example::{self, ExampleRequest},
@@ -63,7 +64,7 @@ fn mappers(cx: &Context, client: &ClientView) -> Section {
         .filter(|(_, mapper)| mapper.protocol == crate::admin::pages::saml::PROTOCOL)
         .map(|(scope, mapper)| {
             Row::new(reasons::mapper_link(cx, client, scope, &mapper.id, &mapper.name))
-                .cell(mapper.config("attribute.name").map(Text::code))
+                .cell(mapper.config(mapper_config::ATTRIBUTE_NAME).map(Text::code))
         });
     let table = Table::new("Mappers that apply", [Column::new("Mapper"), Column::new("Attribute")]);
     Section::new("Mappers").with(table.rows(rows).empty("No mapper applies."))

@@ -70,7 +70,9 @@ pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
             Ok(created) => {
                 Ok(cx.done(&page_of(&created), format!("The organization {} is created.", created.name)))
             }
-            Err(Error::Invalid { field, rule }) if field == "reserved" => Err(invalid("alias", rule)),
+            Err(Error::Invalid { field: keyraft_core::Field::ReservedAlias, rule }) => {
+                Err(invalid("alias", rule))
+            }
             Err(error) => Err(error),
         }
     })

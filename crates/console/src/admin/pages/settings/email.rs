@@ -1,48 +1,49 @@
 //! The realm's mail server, and a test of it.
 
-use keyraft_core::services::mail::MailError;
-use keyraft_model::setting::smtp_config;
+use keyraft_core::services::mail::{MailError, Smtp};
+use keyraft_model::{HasSettings as _, JsonObject, Realm, Setting, setting::smtp_config};
 use keyraft_oidc::emails::EmailRequest;
 
 use super::{Groups, form, frame, patch, stored};
-use crate::admin::{form::provider, prelude::*};
+use crate::admin::{
+    form::{provider, take},
+    prelude::*,
+};
+
+const SENDER_RULE: &str = "Write the address with its domain, such as no-reply@example.com.";
+
+fn field<T: Copy>(setting: Setting<T>) -> Field {
+    provider::field("smtpServer", setting)
+}
 
 pub(super) fn fields() -> Groups {
     let sender = vec![
-        Field::text("smtpServer/from", "Sender address").required(),
-        Field::text("smtpServer/fromDisplayName", "Sender name"),
-        Field::text("smtpServer/replyTo", "Reply-to address"),
-        Field::text("smtpServer/replyToDisplayName", "Reply-to name"),
-        Field::text("smtpServer/envelopeFrom", "Envelope sender")
-            .hint("Bounces go to this address. If it is empty, they go to the sender."),
+        field(smtp_config::FROM),
+        field(smtp_config::FROM_DISPLAY_NAME),
+        field(smtp_config::REPLY_TO),
+        field(smtp_config::REPLY_TO_DISPLAY_NAME),
+        field(smtp_config::ENVELOPE_FROM),
     ];
     let connection = vec![
-        Field::text("smtpServer/host", "SMTP host").hint("If it is empty, localhost is used."),
-        provider::field("smtpServer", smtp_config::PORT),
-        provider::field("smtpServer", smtp_config::SSL),
-        provider::field("smtpServer", smtp_config::STARTTLS),
-        provider::field("smtpServer", smtp_config::ALLOWUTF8),
+        field(smtp_config::HOST),
+        field(smtp_config::PORT),
+        field(smtp_config::SSL),
+        field(smtp_config::STARTTLS),
+        field(smtp_config::ALLOWUTF8),
     ];
     let authentication = vec![
-        provider::field("smtpServer", smtp_config::AUTH),
-        Field::select(
-            "smtpServer/authType",
-            "Authentication type",
-            [("basic", "Username and password"), ("token", "OAuth token (XOAUTH2)")],
-        )
-        .default("basic"),
-        Field::text("smtpServer/user", "SMTP username"),
-        Field::text("smtpServer/password", "SMTP password")
-            .hint("Leave it empty to keep the stored one. Type it again when the server or username changes.")
-            .secret(),
+        field(smtp_config::AUTH),
+        field(smtp_config::AUTH_TYPE)
+            .choices([("basic", "Username and password"), ("token", "OAuth token (XOAUTH2)")])
+            .default("basic"),
+        field(smtp_config::USER),
+        field(smtp_config::PASSWORD),
     ];
     let token = vec![
-        Field::text("smtpServer/authTokenUrl", "Token URL").hint("The endpoint for the client credentials grant."),
-        Field::text("smtpServer/authTokenScope", "Token scope"),
-        Field::text("smtpServer/authTokenClientId", "Token client ID"),
-        Field::text("smtpServer/authTokenClientSecret", "Token client secret")
-            .hint("Leave it empty to keep the stored one. Type it again when the URL, server or username changes.")
-            .secret(),
+        field(smtp_config::AUTH_TOKEN_URL),
+        field(smtp_config::AUTH_TOKEN_SCOPE),
+        field(smtp_config::AUTH_TOKEN_CLIENT_ID),
+        field(smtp_config::AUTH_TOKEN_CLIENT_SECRET),
     ];
     vec![
         ("Sender", sender),
@@ -52,49 +53,42 @@ pub(super) fn fields() -> Groups {
     ]
 }
 
-fn check(cx: &Context, changes: &mut Value) -> Result<(), Error> {
-    for secret in keyraft_model::Realm::SMTP_SECRETS {
-        if changes["auth"] == "false" && changes.get(secret).is_none() {
-            // Otherwise `core` would ask for the secret again if the server changes too, only to drop it.
-            changes[secret] = Value::Null;
+/// Refuses changes after which no email could be sent.
+fn check(cx: &Context, changes: &mut JsonObject) -> Result<(), Error> {
+    let at = |key: &str, rule: &str| Err(invalid(&Field::key_in("smtpServer", key), rule));
+    let mut server = cx.realm.smtp_server.clone();
+    server.extend(
+        changes.iter().map(|(key, value)| (key.clone(), value.as_str().unwrap_or_default().to_owned())),
+    );
+    if !server.setting(smtp_config::AUTH) {
+        let mut credentials = Realm::SMTP_SECRETS.into_iter().chain([smtp_config::USER.key]);
+        if credentials.any(|key| changes.get(key).is_some_and(Value::is_string)) {
+            return at(smtp_config::AUTH.key, "Turn this on, or the username and password are not stored.");
+        }
+        if changes.contains_key(smtp_config::AUTH.key) {
+            // Otherwise `core` would ask for a secret again if the server changes too, only to drop it.
+            changes.extend(Realm::SMTP_SECRETS.map(|key| (key.to_owned(), Value::Null)));
         }
     }
-    if changes["port"].as_str().is_some_and(|port| !port.parse::<u16>().is_ok_and(|port| port > 0)) {
-        return Err(invalid("smtpServer/port", "Write a port from 1 to 65535."));
-    }
-    let after = |name: &str| match changes.get(name) {
-        Some(changed) => changed.as_str(),
-        None => cx.realm.smtp_server.get(name).map(String::as_str),
-    };
-    if after("from").is_none() {
-        return Err(invalid("smtpServer/from", "Fill in this field."));
-    }
-    let authenticates = smtp_config::AUTH.parse(after(smtp_config::AUTH.key));
-    if authenticates && after("authType") == Some("token") {
-        let needed = ["authTokenUrl", "authTokenClientId", "authTokenClientSecret"];
-        if let Some(missing) = needed.into_iter().find(|name| after(name).is_none()) {
-            return Err(invalid(&format!("smtpServer/{missing}"), "Fill in this field."));
+    let is_empty = |key: &str| server.stored(key).is_none_or(str::is_empty);
+    match Smtp::of(&server) {
+        Err(MailError::Sender(_)) if is_empty(smtp_config::FROM.key) => {
+            at(smtp_config::FROM.key, "Fill in this field.")
         }
-    }
-    let has_new_credentials =
-        ["user", "password", "authTokenClientSecret"].into_iter().any(|name| changes[name].is_string());
-    match authenticates {
-        true if after("user").is_none() => Err(invalid("smtpServer/user", "Fill in this field.")),
-
-        false if has_new_credentials => {
-            Err(invalid("smtpServer/auth", "Turn this on, or the username and password are not stored."))
-        }
-        _ => Ok(()),
+        Err(MailError::Sender(_)) => at(smtp_config::FROM.key, SENDER_RULE),
+        Err(MailError::Setting(key)) if is_empty(key) => at(key, "Fill in this field."),
+        Err(error @ (MailError::Setting(key) | MailError::Header(key))) => at(key, &error.to_string()),
+        other => other.map(drop).map_err(|error| failure(&error)),
     }
 }
 
 /// Moves the errors of `core` to their fields.
 fn at_field(error: Error) -> Error {
     match error {
-        Error::Invalid { field, .. } if field == "smtpServer" => {
-            invalid("smtpServer/from", "Write the address with its domain, such as no-reply@example.com.")
+        Error::Invalid { field: keyraft_core::Field::SmtpServer, .. } => {
+            invalid("smtpServer/from", SENDER_RULE)
         }
-        Error::Invalid { field, rule } => invalid(&field.replace('.', "/"), rule),
+        Error::Invalid { field, rule } => invalid(&field.as_str().replace('.', "/"), rule),
         other => other,
     }
 }
@@ -102,7 +96,7 @@ fn at_field(error: Error) -> Error {
 fn host(cx: &Context) -> &str {
     cx.realm
         .smtp_server
-        .get("host")
+        .get(smtp_config::HOST.key)
         .map(String::as_str)
         .filter(|host| !host.is_empty())
         .unwrap_or("localhost")
@@ -110,7 +104,7 @@ fn host(cx: &Context) -> &str {
 
 pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     let is_set_up = !cx.realm.smtp_server.is_empty();
-    let lede = match cx.realm.smtp_server.get("from") {
+    let lede = match cx.realm.smtp_server.get(smtp_config::FROM.key) {
         Some(from) => format!("Emails come from {from}, through {}.", host(&cx)),
         None => "This realm sends no email. Password resets and verification need a mail server.".to_owned(),
     };
@@ -118,7 +112,10 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
         .action(cx.link("Send a test email…", "settings/email/test").button().only_if(is_set_up))
         .action(cx.link("Remove…", "settings/email/remove").button().dialog().only_if(is_set_up));
     let form = form(stored(&cx), fields(), |patch| {
-        patch.get_mut("smtpServer").map_or(Ok(()), |changes| check(&cx, changes))
+        patch
+            .get_mut("smtpServer")
+            .and_then(Value::as_object_mut)
+            .map_or(Ok(()), |changes| check(&cx, changes))
     });
     form.serve(&cx, page, async |submission| {
         patch(&cx, &submission).await.map_err(at_field)?;
@@ -152,7 +149,7 @@ pub(super) async fn test(cx: Context) -> Result<Reply, Error> {
         return Ok(page(lede.to_owned()).action(account.primary()).into());
     };
     let form = Form::query("Send a test email")
-        .initial(stored(&cx)["smtpServer"].take())
+        .initial(take(&mut stored(&cx), "smtpServer").unwrap_or_default())
         .consequence(format!("It is sent through {}, with the saved settings.", host(&cx)))
         .cancel(cx.link("Cancel", "settings/email"));
     form.serve(&cx, page(format!("Send a test email to {address}?")), async |_| {

@@ -8,7 +8,7 @@ use keyraft_core::{
 };
 use keyraft_model::{EventType, JsonObject, realm_attribute::ADMIN_EVENTS_EXPIRATION};
 
-use super::{Groups, attribute, check_lifespans, form, frame, optional_duration};
+use super::{Groups, attribute, form, frame, optional_duration};
 use crate::admin::{form::duration::format as in_words, prelude::*};
 
 pub(super) fn fields() -> Groups {
@@ -76,15 +76,11 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
             *field = field.clone().read_only(!cx.has(Permission::ManageRealm));
         }
     }
-    let form = form(current, groups, |patch| check_lifespans(patch, &[ADMIN_EVENTS_EXPIRATION.key]))
-        .api_calls(|body| {
-            let (config, patch) = split(&cx, body);
-            let config = config.map(|config| ApiCall::new("PUT", "events/config").json(&config.into()));
-            config
-                .into_iter()
-                .chain(patch.map(|patch| ApiCall::new("PATCH", "").json(&patch.into())))
-                .collect()
-        });
+    let form = form(current, groups, |_| Ok(())).api_calls(|body| {
+        let (config, patch) = split(&cx, body);
+        let config = config.map(|config| ApiCall::new("PUT", "events/config").json(&config.into()));
+        config.into_iter().chain(patch.map(|patch| ApiCall::new("PATCH", "").json(&patch.into()))).collect()
+    });
     let page = frame(&cx, lede(&cx)).action(cx.link("View events", "events").button());
     form.serve(&cx, page, async |submission| {
         let (config, patch) = split(&cx, &submission.body);

@@ -4,17 +4,14 @@ use http::Uri;
 use keyraft_core::{
     admin::realms::RealmInput,
     features::AdminPermissions,
-    realm::{
-        admin_roles::MASTER,
-        settings::{Settings, realm::ATTRIBUTES},
-    },
+    realm::{admin_roles::MASTER, settings::aliases},
 };
 use keyraft_model::{
-    JsonObject, Realm, Support,
-    realm_attribute::{ABUSE_LIMITS_PREFIX, ACR_LOA_MAP, BROWSER_HEADER_PREFIX, FRONTEND_URL, OFFER_PASSKEY},
+    JsonObject, Realm, Setting, levels,
+    realm_attribute::{self, ABUSE_LIMITS_PREFIX, ACR_LOA_MAP, ACR_URI_MAP, FRONTEND_URL},
 };
 
-use super::{Groups, attribute, form, frame, patch, stored};
+use super::{Groups, form, frame, patch, stored};
 use crate::admin::{
     form::patch_attributes,
     layout,
@@ -26,8 +23,6 @@ use crate::admin::{
 pub(super) const OTHER_ATTRIBUTES: &str = "otherAttributes";
 
 const USER_MANAGED_ACCESS: &str = "userManagedAccessAllowed";
-
-const ACR_URI_MAP: &str = "acr.uri.map";
 
 const ADMIN_PERMISSIONS: &str = "adminPermissionsEnabled";
 
@@ -42,10 +37,7 @@ pub(super) fn fields() -> Groups {
         Field::toggle("enabled", "Enabled").hint(
             "While it is off, no user of the realm can sign in. Only an administrator in master can turn it on again.",
         ),
-        Field::text(attribute(FRONTEND_URL), "Frontend URL").hint(
-            "Replaces the server's URL in the issuer and in links, such as https://id.example.com. \
-             Changing it makes issued tokens fail, and a wrong one stops every sign-in.",
-        ),
+        Field::attribute(FRONTEND_URL),
         Field::radios("sslRequired", "Require HTTPS for", ssl).required(),
         Field::toggle("organizationsEnabled", "Organizations")
             .hint("Lets users belong to organizations, each with its own domains and invitations."),
@@ -55,20 +47,16 @@ pub(super) fn fields() -> Groups {
             .hint("Lets policies give administrators access to some users, groups, clients and roles."),
     ];
     let advanced = vec![
-        Field::json(attribute(ACR_LOA_MAP), "ACR to level of authentication").hint(
-            r#"Names the levels of step-up authentication, such as {"silver": 1, "gold": 2}. A client can have its own."#,
-        ),
+        Field::attribute(ACR_LOA_MAP),
         Field::pairs(OTHER_ATTRIBUTES, "Other attributes")
             .hint("The attributes that have no field of their own. Write name = value on each line."),
     ];
     let algorithms =
         std::iter::once(Choice::new("", "Unsigned")).chain(saml::SIGNATURE_ALGORITHMS.map(Choice::from));
     let of_saml = vec![
-        Field::select(attribute("saml.signature.algorithm"), "Signature of the SAML metadata", algorithms),
-        Field::duration(attribute("saml.descriptor.cache.seconds"), "Cache duration of the SAML metadata"),
-        Field::json(attribute(ACR_URI_MAP), "ACR to authentication context class").hint(
-            r#"Gives ACR values their URIs in SAML, such as {"gold": "https://refeds.org/profile/mfa"}."#,
-        ),
+        Field::attribute(realm_attribute::SAML_SIGNATURE_ALGORITHM).choices(algorithms),
+        Field::attribute(realm_attribute::SAML_DESCRIPTOR_CACHE_SECONDS),
+        Field::attribute(ACR_URI_MAP),
     ];
     vec![("", realm), ("SAML", of_saml), ("Advanced", advanced)]
 }
@@ -88,9 +76,10 @@ fn offered_fields(cx: &Context) -> Groups {
 
 /// Whether an attribute has a field of its own, or stands for one.
 fn has_field(name: &str) -> bool {
-    Settings::find(ATTRIBUTES, name).is_some_and(|settings| settings.support == Support::Run)
-        || name == OFFER_PASSKEY.key
-        || [ABUSE_LIMITS_PREFIX, BROWSER_HEADER_PREFIX, keyraft_model::branding::PREFIX]
+    aliases::stands_for_field(name)
+        || matches!(name, realm_attribute::CIBA_TOKEN_DELIVERY_MODE | realm_attribute::CIBA_USER_HINT)
+        || Setting::find(realm_attribute::ALL, name).is_some()
+        || [ABUSE_LIMITS_PREFIX, keyraft_model::branding::PREFIX]
             .iter()
             .any(|prefix| name.starts_with(prefix))
 }
@@ -108,25 +97,22 @@ fn is_base_url(text: &str) -> bool {
     !text.contains(['?', '#', '@']) && text.parse().is_ok_and(is_http)
 }
 
-fn is_level_map(text: &str) -> bool {
-    let is_level =
-        |level: &Value| level.is_i64() || level.as_str().is_some_and(|text| text.parse::<i64>().is_ok());
-    serde_json::from_str::<JsonObject>(text).is_ok_and(|map| map.values().all(is_level))
-}
-
 fn check(cx: &Context, patch: &RealmInput) -> Result<(), Error> {
     let changed = |name: &str| patch.attributes.as_ref()?.0.get(name)?.as_deref();
-    if changed(FRONTEND_URL).is_some_and(|url| !is_base_url(url)) {
-        return Err(invalid(FRONTEND_URL, "Write a URL such as https://id.example.com, without a query."));
+    if changed(FRONTEND_URL.key).is_some_and(|url| !is_base_url(url)) {
+        return Err(invalid(
+            FRONTEND_URL.key,
+            "Write a URL such as https://id.example.com, without a query.",
+        ));
     }
-    if changed(ACR_LOA_MAP).is_some_and(|map| !is_level_map(map)) {
-        return Err(invalid(ACR_LOA_MAP, "Write a JSON object with a whole number for each ACR value."));
+    if changed(ACR_LOA_MAP.key).is_some_and(|map| !levels::is_valid(map)) {
+        return Err(invalid(ACR_LOA_MAP.key, "Write a JSON object with a whole number for each ACR value."));
     }
     let is_uri_map = |text: &str| {
         serde_json::from_str::<JsonObject>(text).is_ok_and(|map| map.values().all(Value::is_string))
     };
-    if changed(ACR_URI_MAP).is_some_and(|map| !is_uri_map(map)) {
-        return Err(invalid(ACR_URI_MAP, "Write a JSON object with a URI for each ACR value."));
+    if changed(ACR_URI_MAP.key).is_some_and(|map| !is_uri_map(map)) {
+        return Err(invalid(ACR_URI_MAP.key, "Write a JSON object with a URI for each ACR value."));
     }
     let refuses_this_request = |required: &str| {
         !cx.origin.is_secure_enough(&Realm { ssl_required: required.to_owned(), ..Realm::default() })

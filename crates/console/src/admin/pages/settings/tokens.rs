@@ -1,15 +1,10 @@
 //! The signature and lifespans of tokens, codes and emailed links.
 
 use keyraft_crypto::keys::Algorithm;
-use keyraft_model::realm_attribute::{PAR_REQUEST_URI_LIFESPAN, SHORT_VERIFICATION_URI};
+use keyraft_model::realm_attribute;
 
-use super::{Groups, attribute, check_lifespans, duration, form, frame, serve, stored};
+use super::{Groups, duration, form, frame, serve, stored};
 use crate::admin::{form::duration::format as in_words, prelude::*};
-
-const RESET_LINK: &str = "actionTokenGeneratedByUserLifespan.reset-credentials";
-const VERIFICATION_LINK: &str = "actionTokenGeneratedByUserLifespan.verify-email";
-const EMAIL_CHANGE_LINK: &str = "actionTokenGeneratedByUserLifespan.update-email";
-const ACCOUNT_LINK: &str = "actionTokenGeneratedByUserLifespan.idp-verify-account-via-email";
 
 pub(super) fn fields() -> Groups {
     let algorithms = Algorithm::ALL.map(Algorithm::as_str);
@@ -19,6 +14,7 @@ pub(super) fn fields() -> Groups {
         duration("accessTokenLifespan", "Access token lifespan")
             .hint("Also that of ID tokens. An API that only checks the signature accepts a token this long after sign-out."),
         duration("accessTokenLifespanForImplicitFlow", "Access token lifespan in the implicit flow"),
+        Field::attribute(realm_attribute::ROTATE_SIGNING_KEYS_AFTER_DAYS),
     ];
     let refresh = vec![
         Field::toggle("revokeRefreshToken", "Revoke refresh tokens")
@@ -30,22 +26,20 @@ pub(super) fn fields() -> Groups {
     let requests = vec![
         duration("accessCodeLifespan", "Authorization code lifespan")
             .hint("The time that a client has to redeem its code."),
-        Field::attribute(PAR_REQUEST_URI_LIFESPAN),
+        Field::attribute(realm_attribute::PAR_REQUEST_URI_LIFESPAN),
     ];
     let device = vec![
         duration("oauth2DeviceCodeLifespan", "Device code lifespan"),
         duration("oauth2DevicePollingInterval", "Device polling interval")
             .hint("The time that a device must wait between its token requests."),
-        Field::text(attribute(SHORT_VERIFICATION_URI), "Short verification URI")
-            .hint("Devices show this URL instead of the realm's device page. You must redirect it there."),
+        Field::attribute(realm_attribute::SHORT_VERIFICATION_URI),
     ];
-    let inherited = "If it is empty, the lifespan of links that users ask for applies.";
     let links = vec![
         duration("actionTokenGeneratedByUserLifespan", "Lifespan of links that users ask for"),
-        Field::duration(attribute(RESET_LINK), "Password reset link lifespan").hint(inherited),
-        Field::duration(attribute(VERIFICATION_LINK), "Email verification link lifespan").hint(inherited),
-        Field::duration(attribute(EMAIL_CHANGE_LINK), "Email change link lifespan").hint(inherited),
-        Field::duration(attribute(ACCOUNT_LINK), "Account linking email lifespan").hint(inherited),
+        Field::attribute(realm_attribute::RESET_LINK_LIFESPAN),
+        Field::attribute(realm_attribute::VERIFICATION_LINK_LIFESPAN),
+        Field::attribute(realm_attribute::EMAIL_CHANGE_LINK_LIFESPAN),
+        Field::attribute(realm_attribute::ACCOUNT_LINK_LIFESPAN),
         duration("actionTokenGeneratedByAdminLifespan", "Lifespan of links that administrators send"),
     ];
     vec![
@@ -59,11 +53,6 @@ pub(super) fn fields() -> Groups {
 
 pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     let lede = format!("Access tokens are valid for {}.", in_words(cx.realm.access_token_lifespan));
-    let form = form(stored(&cx), fields(), |patch| {
-        check_lifespans(
-            patch,
-            &[PAR_REQUEST_URI_LIFESPAN.key, RESET_LINK, VERIFICATION_LINK, EMAIL_CHANGE_LINK, ACCOUNT_LINK],
-        )
-    });
+    let form = form(stored(&cx), fields(), |_| Ok(()));
     serve(&cx, frame(&cx, lede), form).await
 }

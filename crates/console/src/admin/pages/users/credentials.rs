@@ -4,7 +4,7 @@ use keyraft_core::{UserRecord, auth::passwords::NewPassword, realm::federation};
 use keyraft_crypto::Secret;
 use keyraft_model::{
     Credential, EntityKind, UnixMs, User,
-    credential_type::{OTP, PASSWORD, RECOVERY_CODES, TRUSTED_DEVICE, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
+    credential_type::{self, OTP, PASSWORD, RECOVERY_CODES, TRUSTED_DEVICE, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
 };
 
 use super::{emails, frame, lockout, question, user_path};
@@ -72,8 +72,7 @@ fn name(credential: &Credential) -> String {
 
 /// The algorithm of a credential, or the reason why it is not used.
 fn details(credential: &Credential) -> Text {
-    let known = [PASSWORD, OTP, WEBAUTHN, WEBAUTHN_PASSWORDLESS, RECOVERY_CODES, TRUSTED_DEVICE];
-    if !known.contains(&credential.kind.as_str()) {
+    if !credential_type::is_built(&credential.kind) {
         return Text::state(State::Care, "Keyraft cannot verify this type");
     }
     let data: Value = serde_json::from_str(&credential.credential_data).unwrap_or_default();

@@ -1,11 +1,17 @@
 //! `client-scopes`: one of the given scopes is a default scope of the client, or an optional one that is requested.
 
-use keyraft_model::{ClientScope, Setting, setting::Kind, settings};
+use keyraft_model::{
+    ClientScope, Setting,
+    setting::{Effect, Kind, Target},
+    settings,
+};
 
 use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
 use crate::realm::client_policies::{Context, Event, provider::InvalidValue};
 
-const SCOPES: Setting = Setting::text("scopes", "").kind(Kind::MultivaluedString);
+const SCOPES: Setting = Setting::text("scopes", "")
+    .kind(Kind::MultivaluedString)
+    .refers_to(Target::ClientScope, Effect::Restricts);
 const TYPE: Setting = Setting::text("type", "").kind(Kind::List).options(&["Default", "Optional", "Any"]);
 
 pub(super) const PROVIDER: Row = Row::with("client-scopes", |config| {

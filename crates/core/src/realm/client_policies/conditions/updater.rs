@@ -1,6 +1,10 @@
 //! Conditions on the caller who creates or updates a client: how they authenticated, their groups and their roles.
 
-use keyraft_model::{Setting, setting::Kind, settings};
+use keyraft_model::{
+    Setting,
+    setting::{Effect, Kind, Target},
+    settings,
+};
 
 use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
 use crate::realm::client_policies::Context;
@@ -8,8 +12,10 @@ use crate::realm::client_policies::Context;
 const UPDATE_CLIENT_SOURCE: Setting = Setting::text("update-client-source", "")
     .kind(Kind::MultivaluedList)
     .options(&["ByAuthenticatedUser", "ByAnonymous", "ByInitialAccessToken", "ByRegistrationAccessToken"]);
-const GROUP_NAMES: Setting = Setting::text("groups", "").kind(Kind::MultivaluedString);
-const ROLE_NAMES: Setting = Setting::text("roles", "").kind(Kind::MultivaluedString);
+const GROUP_NAMES: Setting =
+    Setting::text("groups", "").kind(Kind::MultivaluedString).refers_to(Target::GroupName, Effect::Restricts);
+const ROLE_NAMES: Setting =
+    Setting::text("roles", "").kind(Kind::MultivaluedString).refers_to(Target::Role, Effect::Restricts);
 
 pub(super) const CONTEXT: Row = Row::with("client-updater-context", |config| {
     Ok(Box::new(Caller::Sources(config.list(UPDATE_CLIENT_SOURCE.key)?)))

@@ -1,6 +1,10 @@
 //! `auth-flow-enforcer`: selects the browser flow of an authorization request, and the level that the flow reaches.
 
-use keyraft_model::{Client, Realm, Setting, client_attribute, settings};
+use keyraft_model::{
+    Client, Realm, Setting, client_attribute,
+    setting::{Effect, Target},
+    settings,
+};
 
 use super::{Executor, Row};
 use crate::{
@@ -11,7 +15,8 @@ use crate::{
     },
 };
 
-const AUTH_FLOW_ALIAS: Setting = Setting::text("auth-flow-alias", "");
+const AUTH_FLOW_ALIAS: Setting =
+    Setting::text("auth-flow-alias", "").refers_to(Target::Flow, Effect::Describes);
 const AUTH_FLOW_LOA: Setting<Option<i64>> = Setting::number("auth-flow-loa", "Level of authentication");
 
 pub(super) const PROVIDER: Row = Row::with("auth-flow-enforcer", |config| {

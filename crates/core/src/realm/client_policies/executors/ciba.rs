@@ -9,14 +9,14 @@ use crate::realm::client_policies::{
     violation::{Verdict, require},
 };
 
-const PERIOD: Setting<Option<i64>> =
-    Setting::number("available-period", "").help("In seconds.").kind(Kind::String).initial("3600");
+const PERIOD: Setting<i64> =
+    Setting::number("available-period", "").help("In seconds.").kind(Kind::String).initial("3600").or(3600);
 
 pub(super) const SESSION: Row = Row::with("secure-ciba-session", |_| Ok(Box::new(BindingMessage)))
     .help("Requires a binding message in CIBA requests.");
 
 pub(super) const SIGNED_REQUEST: Row = Row::with("secure-ciba-signed-authn-req", |config| {
-    Ok(Box::new(SignedRequest { available_secs: config.number(PERIOD)?.unwrap_or(3600) }))
+    Ok(Box::new(SignedRequest { available_secs: config.number(PERIOD)? }))
 })
 .help("Requires CIBA requests to be signed, with the claims that FAPI-CIBA requires.")
 .settings(settings![PERIOD]);

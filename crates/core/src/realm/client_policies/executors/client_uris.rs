@@ -41,19 +41,19 @@ impl Executor for ClientUris {
             ("rootUrl", proposal.values("rootUrl")),
             ("adminUrl", proposal.values("adminUrl")),
             ("baseUrl", proposal.values("baseUrl")),
-            ("logoutUrl", attribute(client_attribute::BACKCHANNEL_LOGOUT_URL)),
+            ("logoutUrl", attribute(client_attribute::BACKCHANNEL_LOGOUT_URL.key)),
             ("redirectUris", redirect_uris),
             ("webOrigins", expanded(proposal.values("webOrigins"))),
-            ("jwksUri", attribute(client_attribute::JWKS_URL)),
-            ("requestUris", attribute(client_attribute::REQUEST_URIS)),
+            ("jwksUri", attribute(client_attribute::JWKS_URL.key)),
+            ("requestUris", attribute(client_attribute::REQUEST_URIS.key)),
             (
                 "cibaClientNotificationEndpoint",
-                attribute(client_attribute::CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT),
+                attribute(client_attribute::CIBA_BACKCHANNEL_CLIENT_NOTIFICATION_ENDPOINT.key),
             ),
-            ("postLogoutUris", expanded(attribute(client_attribute::POST_LOGOUT_REDIRECT_URIS))),
+            ("postLogoutUris", expanded(attribute(client_attribute::POST_LOGOUT_REDIRECT_URIS.key))),
             ("logoUri", attribute(client_attribute::LOGO_URI)),
-            ("tosUri", attribute(client_attribute::TOS_URI)),
-            ("policyUri", attribute(client_attribute::POLICY_URI)),
+            ("tosUri", attribute(client_attribute::TOS_URI.key)),
+            ("policyUri", attribute(client_attribute::POLICY_URI.key)),
         ];
         for (name, uris) in fields {
             if !uris.iter().all(|uri| uri.is_empty() || is_secure(uri)) {

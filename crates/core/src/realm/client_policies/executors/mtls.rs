@@ -78,7 +78,7 @@ struct CaSubject {
 
 impl Executor for CaSubject {
     fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
-        let (stored, attribute) = (proposal.stored, client_attribute::X509_CASUBJECTDN);
+        let (stored, attribute) = (proposal.stored, client_attribute::X509_CASUBJECTDN.key);
         let authenticator = stored.map(|client| client.client_authenticator_type.as_str());
         let uses_certificate =
             proposal.text("clientAuthenticatorType").or(authenticator) == Some(AUTHENTICATOR);

@@ -25,7 +25,7 @@ struct Pkce {
 impl Executor for Pkce {
     fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
         let is_on = proposal.ensure_attribute(
-            client_attribute::PKCE_CODE_CHALLENGE_METHOD,
+            client_attribute::PKCE_CODE_CHALLENGE_METHOD.key,
             "S256",
             self.auto_configure,
         );

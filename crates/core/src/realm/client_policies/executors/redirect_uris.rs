@@ -94,7 +94,7 @@ impl Executor for RedirectUris {
         if self.open_redirect {
             return Ok(());
         }
-        let after_logout = proposal.attribute_values(client_attribute::POST_LOGOUT_REDIRECT_URIS);
+        let after_logout = proposal.attribute_values(client_attribute::POST_LOGOUT_REDIRECT_URIS.key);
         let after_logout = after_logout.iter().filter(|uri| !matches!(uri.as_str(), "+" | "-"));
         uris.extend(after_logout.map(|uri| proposal.absolute(uri)));
         uris.iter().try_for_each(|uri| self.check(uri, Use::Registered))

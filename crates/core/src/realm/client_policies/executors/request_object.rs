@@ -15,17 +15,17 @@ use crate::realm::client_policies::{
 
 const VERIFY_NBF: Setting<bool> =
     Setting::flag("verify-nbf", "Verify nbf").trimmed().on_by_default().initial_json(Literal::Bool(true));
-const AVAILABLE_PERIOD: Setting<Option<i64>> =
-    Setting::number("available-period", "").help("In seconds.").kind(Kind::String).initial("3600");
+const AVAILABLE_PERIOD: Setting<i64> =
+    Setting::number("available-period", "").help("In seconds.").kind(Kind::String).initial("3600").or(3600);
 const ENCRYPTION_REQUIRED: Setting<bool> = Setting::flag("encryption-required", "").trimmed();
-const ALLOWED_CLOCK_SKEW: Setting<Option<i64>> =
-    Setting::number("allowed-clock-skew", "").help("In seconds.").kind(Kind::String).initial("15");
+const ALLOWED_CLOCK_SKEW: Setting<i64> =
+    Setting::number("allowed-clock-skew", "").help("In seconds.").kind(Kind::String).initial("15").or(15);
 
 pub(super) const PROVIDER: Row = Row::with("secure-request-object", |config| {
     Ok(Box::new(RequestObject {
         verifies_nbf: config.flag(VERIFY_NBF)?,
-        available_secs: config.number(AVAILABLE_PERIOD)?.unwrap_or(3600),
-        skew_secs: config.number(ALLOWED_CLOCK_SKEW)?.unwrap_or(15),
+        available_secs: config.number(AVAILABLE_PERIOD)?,
+        skew_secs: config.number(ALLOWED_CLOCK_SKEW)?,
         requires_encryption: config.flag(ENCRYPTION_REQUIRED)?,
     }))
 })

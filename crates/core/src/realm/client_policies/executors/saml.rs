@@ -62,16 +62,16 @@ impl Executor for AvoidRedirect {
 type Urls = [(&'static str, &'static str)];
 
 const LOGIN_URLS: &Urls = &[
-    (attribute::CONSUMER_URL_POST, "Assertion Consumer Service POST Binding URL"),
-    (attribute::CONSUMER_URL_REDIRECT, "Assertion Consumer Service Redirect Binding URL"),
-    (attribute::CONSUMER_URL_ARTIFACT, "Artifact Binding URL"),
+    (attribute::CONSUMER_URL_POST.key, "Assertion Consumer Service POST Binding URL"),
+    (attribute::CONSUMER_URL_REDIRECT.key, "Assertion Consumer Service Redirect Binding URL"),
+    (attribute::CONSUMER_URL_ARTIFACT.key, "Artifact Binding URL"),
 ];
 
 const LOGOUT_URLS: &Urls = &[
-    (attribute::LOGOUT_URL_POST, "Logout Service POST Binding URL"),
-    (attribute::LOGOUT_URL_ARTIFACT, "Logout Service ARTIFACT Binding URL"),
-    (attribute::LOGOUT_URL_REDIRECT, "Logout Service Redirect Binding URL"),
-    (attribute::LOGOUT_URL_SOAP, "Logout Service SOAP Binding URL"),
+    (attribute::LOGOUT_URL_POST.key, "Logout Service POST Binding URL"),
+    (attribute::LOGOUT_URL_ARTIFACT.key, "Logout Service ARTIFACT Binding URL"),
+    (attribute::LOGOUT_URL_REDIRECT.key, "Logout Service Redirect Binding URL"),
+    (attribute::LOGOUT_URL_SOAP.key, "Logout Service SOAP Binding URL"),
 ];
 
 #[derive(Debug)]
@@ -107,7 +107,7 @@ impl SecureUris {
                 return Err(Violation::metadata(description));
             }
         }
-        let resolution = [(attribute::ARTIFACT_RESOLUTION_URL, "Artifact Resolution Service")];
+        let resolution = [(attribute::ARTIFACT_RESOLUTION_URL.key, "Artifact Resolution Service")];
         require_https_endpoints(client, &[LOGIN_URLS, LOGOUT_URLS, &resolution].concat(), INVALID_METADATA)
     }
 }

@@ -35,7 +35,7 @@ impl SecureLogout {
 impl Executor for SecureLogout {
     fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
         let has_url = proposal
-            .attribute(client_attribute::FRONTCHANNEL_LOGOUT_URL)
+            .attribute(client_attribute::FRONTCHANNEL_LOGOUT_URL.key)
             .is_some_and(|url| !url.trim().is_empty());
         self.check(has_url || proposal.flag("frontchannelLogout") == Some(true))
     }

@@ -17,13 +17,13 @@ pub(super) const TOKENS: Row = Row::with("secure-signature-algorithm", |config| 
     Ok(Box::new(SignatureAlgorithm {
         default: default_algorithm(config)?,
         attributes: &[
-            client_attribute::USER_INFO_RESPONSE_SIGNATURE_ALG,
-            client_attribute::REQUEST_OBJECT_SIGNATURE_ALG,
-            client_attribute::ID_TOKEN_SIGNED_RESPONSE_ALG,
-            client_attribute::TOKEN_ENDPOINT_AUTH_SIGNING_ALG,
+            client_attribute::USER_INFO_RESPONSE_SIGNATURE_ALG.key,
+            client_attribute::REQUEST_OBJECT_SIGNATURE_ALG.key,
+            client_attribute::ID_TOKEN_SIGNED_RESPONSE_ALG.key,
+            client_attribute::TOKEN_ENDPOINT_AUTH_SIGNING_ALG.key,
         ],
-        admin_attribute: Some(client_attribute::ACCESS_TOKEN_SIGNED_RESPONSE_ALG),
-        initial_attribute: Some(client_attribute::AUTHORIZATION_SIGNED_RESPONSE_ALG),
+        admin_attribute: Some(client_attribute::ACCESS_TOKEN_SIGNED_RESPONSE_ALG.key),
+        initial_attribute: Some(client_attribute::AUTHORIZATION_SIGNED_RESPONSE_ALG.key),
     }))
 })
 .help("Requires FAPI signature algorithms in the settings of a client.")
@@ -32,7 +32,7 @@ pub(super) const TOKENS: Row = Row::with("secure-signature-algorithm", |config| 
 pub(super) const CIBA_REQUESTS: Row = Row::with("secure-ciba-req-sig-algorithm", |config| {
     Ok(Box::new(SignatureAlgorithm {
         default: default_algorithm(config)?,
-        attributes: &[client_attribute::CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_ALG],
+        attributes: &[client_attribute::CIBA_BACKCHANNEL_AUTH_REQUEST_SIGNING_ALG.key],
         admin_attribute: None,
         initial_attribute: None,
     }))

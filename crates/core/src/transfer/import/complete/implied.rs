@@ -20,7 +20,9 @@ const REDIRECTOR: &str = "identity-provider-redirector";
 /// Completes the representation's own clients, mappers and browser flow.
 pub(super) fn before_completion(representation: &mut Representation) {
     for client in each(representation, "clients") {
-        object(client, "attributes").entry(client_attribute::POST_LOGOUT_REDIRECT_URIS).or_insert(json!("+"));
+        object(client, "attributes")
+            .entry(client_attribute::POST_LOGOUT_REDIRECT_URIS.key)
+            .or_insert(json!("+"));
     }
     for owners in ["clients", "clientScopes"] {
         each(representation, owners).flat_map(|owner| each(owner, "protocolMappers")).for_each(mapper);

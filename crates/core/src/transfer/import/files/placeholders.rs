@@ -37,7 +37,7 @@ const LABELS: [&str; 9] = [
     "displayHeader",
     "displayDescription",
     "consentText",
-    client_attribute::CONSENT_SCREEN_TEXT,
+    client_attribute::CONSENT_SCREEN_TEXT.key,
     "kc.user.profile.config",
 ];
 

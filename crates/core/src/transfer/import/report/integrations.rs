@@ -3,7 +3,7 @@
 use keyraft_crypto::keys::KeyMaterial;
 use keyraft_federation::{
     saml,
-    upstream::{self, AssertionUse, UpstreamError},
+    upstream::{self, AssertionUse},
 };
 use keyraft_model::{
     HasSettings as _, IdentityProvider, Realm, Setting, component::KEY_PROVIDER, setting::broker_config,
@@ -11,7 +11,7 @@ use keyraft_model::{
 
 use super::users::{Sample, Samples};
 use crate::{
-    broker::mappers,
+    broker::defects,
     realm::{
         federation,
         federation::{Kind, Provider},
@@ -74,15 +74,7 @@ fn identity_provider(realm: &Realm, idp: &IdentityProvider, unbuilt: &mut Vec<St
         }
         return unbuilt.push(format!("{name} is not built; it signs nobody in"));
     }
-    if saml::is_saml(idp) {
-        let fault = saml::check_settings(saml::Settings(idp)).err();
-        unbuilt.extend(fault.map(|reason| format!("{name} signs nobody in: {reason}")));
-    } else if let Err(UpstreamError::Misconfigured(reason)) = upstream::check_settings(idp) {
-        unbuilt.push(format!("{name} signs nobody in: {reason}"));
-    }
-    if let Some(reason) = mappers::defect(realm, idp) {
-        unbuilt.push(format!("{name} signs nobody in: {reason}"));
-    }
+    unbuilt.extend(defects(realm, idp).iter().map(|reason| format!("{name} signs nobody in: {reason}")));
     for (option, effect) in PROVIDER_OPTIONS {
         if idp.setting(option) {
             unbuilt.push(format!("{name}: {} is not built; {effect}", option.key));

@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::few;
 use crate::{
     realm::settings::{Settings, client, realm, realm::default_settings, saml_client},
+    services::mail::Smtp,
     transfer::realm_data::RealmData,
 };
 
@@ -22,7 +23,7 @@ pub(super) fn client_attributes(data: &RealmData, unbuilt: &mut Vec<String>, ign
     let groups = of_oidc.chain(saml_client::ATTRIBUTES.iter().map(|group| (group, true)));
     let names =
         groups.flat_map(|(group, of_saml)| group.names.iter().map(move |name| (group, of_saml, name)));
-    for (group, of_saml, name) in names.filter(|(group, ..)| group.support != Support::Run) {
+    for (group, of_saml, name) in names {
         let has_protocol = if of_saml { Client::is_saml } else { Client::is_openid_connect };
         let clients = data.clients.iter().map(|entry| &entry.client).filter(|client| {
             has_protocol(client) && client.attribute(name).is_some_and(|value| group.is_reported(value))
@@ -70,6 +71,9 @@ pub(super) fn realm(
     }
     let attribute = |name: &str| settings.attribute(name).map(str::to_owned);
     report("realm attribute", realm::ATTRIBUTES, attribute, unbuilt, ignored);
+    if let Some(fault) = Smtp::of(&settings.smtp_server).err().filter(|_| !settings.smtp_server.is_empty()) {
+        unbuilt.push(format!("realm setting smtpServer: no email is sent. {fault}"));
+    }
     let is_translated = |tag: &&String| locale::built_in(tag).is_some();
     let untranslated: Vec<_> =
         settings.supported_locales.iter().flatten().filter(|tag| !is_translated(tag)).cloned().collect();
@@ -94,7 +98,7 @@ fn report(
     unbuilt: &mut Vec<String>,
     ignored: &mut Vec<String>,
 ) {
-    for group in registry.iter().filter(|group| group.support != Support::Run) {
+    for group in registry {
         let is_set = |name: &&str| value(name).is_some_and(|value| group.is_reported(&value));
         let names = group.names.iter().copied().filter(is_set).collect::<Vec<_>>().join(", ");
         match group.support {

@@ -75,10 +75,7 @@ impl Tally {
             }
         }
         for credential in &data.credentials {
-            if !matches!(
-                credential.kind.as_str(),
-                credential_type::PASSWORD | credential_type::PASSWORD_HISTORY | credential_type::OTP
-            ) {
+            if !credential_type::is_built(&credential.kind) {
                 add(&mut self.credentials, &credential.kind);
             }
             for name in credential.extra.keys() {

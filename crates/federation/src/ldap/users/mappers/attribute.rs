@@ -32,7 +32,7 @@ pub(super) struct AttributeMapper {
 
 impl AttributeMapper {
     pub(super) fn of(mapper: &Component, id: &Id) -> Result<Self, LdapError> {
-        let attribute = attribute(mapper, "ldap.attribute", None)?;
+        let attribute = attribute(mapper, ldap_mapper_config::LDAP_ATTRIBUTE.key, None)?;
         let is_guid = match setting(mapper, ldap_mapper_config::BINARY_ATTRIBUTE_DECODER.key) {
             Some("base64") => false,
             Some("uuid") => true,
@@ -43,7 +43,7 @@ impl AttributeMapper {
             .or(forces_default.then_some(BLANK));
         let is_mandatory = mapper.setting(ldap_mapper_config::IS_MANDATORY_IN_LDAP);
         Ok(Self {
-            field: Field::new(required(mapper, "user.model.attribute")?),
+            field: Field::new(required(mapper, ldap_mapper_config::USER_MODEL_ATTRIBUTE.key)?),
             attribute,
             is_read_only: mapper.setting(ldap_mapper_config::READ_ONLY),
             is_mandatory,

@@ -19,7 +19,7 @@ pub(super) struct FullNameMapper {
 
 impl FullNameMapper {
     pub(super) fn of(mapper: &Component, rdn: &str) -> Result<Self, LdapError> {
-        let attribute = attribute(mapper, "ldap.full.name.attribute", Some("cn"))?;
+        let attribute = attribute(mapper, ldap_mapper_config::LDAP_FULL_NAME_ATTRIBUTE.key, Some("cn"))?;
         Ok(Self {
             falls_back_to_username: attribute.eq_ignore_ascii_case(rdn),
             attribute,

@@ -53,7 +53,7 @@ async fn by_hand(cx: Context) -> Result<Reply, Error> {
                 .hint("The Issuer of its requests. It is the client ID.")
                 .required(),
             name_field(),
-            Field::text(attribute(names::CONSUMER_URL_POST), "Assertion consumer service URL")
+            Field::text(attribute(names::CONSUMER_URL_POST.key), "Assertion consumer service URL")
                 .hint("Users return there after signing in.")
                 .required(),
             Field::attribute(names::CLIENT_SIGNATURE.help("")).default("true"),
@@ -70,10 +70,10 @@ async fn by_hand(cx: Context) -> Result<Reply, Error> {
 /// Makes the consumer URL the only redirect URI, and stores the certificate as Keycloak does: in base64.
 fn complete(mut client: ClientInput) -> Result<Value, Error> {
     let attributes = &mut client.attributes.get_or_insert_default().0;
-    if let Some(Some(url)) = attributes.get(names::CONSUMER_URL_POST) {
+    if let Some(Some(url)) = attributes.get(names::CONSUMER_URL_POST.key) {
         if url.contains('*') || !(url.starts_with("https://") || url.starts_with("http://")) {
             return Err(invalid(
-                names::CONSUMER_URL_POST,
+                names::CONSUMER_URL_POST.key,
                 "Write the URL in full, with https:// or http://.",
             ));
         }

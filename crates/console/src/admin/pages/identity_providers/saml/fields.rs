@@ -12,15 +12,7 @@ use crate::admin::{
     prelude::*,
 };
 
-const CERTIFICATES: &str = "signingCertificate";
-
-fn key(name: &str) -> String {
-    Field::key_in("config", name)
-}
-
-fn text(name: &str, label: &str) -> Field {
-    Field::text(key(name), label)
-}
+const CERTIFICATES: &str = broker_config::SIGNING_CERTIFICATE.key;
 
 /// The configuration that a new provider starts with.
 pub(in crate::admin::pages::identity_providers) fn defaults() -> Value {
@@ -59,10 +51,9 @@ pub(in crate::admin::pages::identity_providers) fn check_new(config: &Attributes
 fn connection(is_new: bool) -> Vec<Field> {
     let needed = |field: Field| if is_new { field.required() } else { field };
     vec![
-        needed(text("idpEntityId", "Identity provider entity ID").hint("The Issuer of its responses.")),
-        needed(text("singleSignOnServiceUrl", "Single sign-on service URL")),
-        text("entityId", "Service provider entity ID")
-            .hint("The name of this realm at the provider. If empty, it is the realm's issuer."),
+        needed(field(broker_config::IDP_ENTITY_ID)),
+        needed(field(broker_config::SINGLE_SIGN_ON_SERVICE_URL)),
+        field(broker_config::ENTITY_ID),
     ]
 }
 
@@ -73,16 +64,15 @@ fn responses() -> Vec<Field> {
             broker_config::VALIDATE_SIGNATURE
                 .help("Without it, anyone can sign in as any user of this provider."),
         ),
-        Field::paragraph(key(CERTIFICATES), "Validating X.509 certificates")
-            .hint("As PEM or base64. Separate several with commas."),
+        field(broker_config::SIGNING_CERTIFICATE),
         field(broker_config::USE_METADATA_DESCRIPTOR_URL),
-        text("metadataDescriptorUrl", "Metadata descriptor URL"),
+        field(broker_config::METADATA_DESCRIPTOR_URL),
         field(broker_config::WANT_ASSERTIONS_SIGNED),
         field(broker_config::WANT_ASSERTIONS_ENCRYPTED),
-        Field::select(key("encryptionAlgorithm"), "Algorithm of the realm's decryption keys", algorithms),
+        field(broker_config::ENCRYPTION_ALGORITHM).choices(algorithms),
         field(broker_config::POST_BINDING_RESPONSE),
         field(broker_config::ARTIFACT_BINDING_RESPONSE),
-        text("artifactResolutionServiceUrl", "Artifact resolution service URL"),
+        field(broker_config::ARTIFACT_RESOLUTION_SERVICE_URL),
         field(broker_config::ALLOWED_CLOCK_SKEW.help("At most a day.").kind(Kind::Duration)),
     ]
 }
@@ -94,22 +84,14 @@ fn users() -> Vec<Field> {
         ("FRIENDLY_ATTRIBUTE", "An attribute, by its friendly name"),
     ];
     vec![
-        Field::select(key("nameIDPolicyFormat"), "Name ID policy format", NAME_ID_FORMATS)
-            .default(NAME_ID_FORMATS[0].0),
+        field(broker_config::NAME_ID_POLICY_FORMAT).choices(NAME_ID_FORMATS).default(NAME_ID_FORMATS[0].0),
         field(broker_config::ALLOW_CREATE),
-        Field::select(key("principalType"), "Identify users by", principals)
-            .default("SUBJECT")
-            .hint("If you change it, existing users lose their link to the provider."),
-        text("principalAttribute", "Principal attribute").hint("Choose one that users cannot change."),
+        field(broker_config::PRINCIPAL_TYPE).choices(principals).default("SUBJECT"),
+        field(broker_config::PRINCIPAL_ATTRIBUTE),
         field(broker_config::CASE_SENSITIVE_ORIGINAL_USERNAME),
         field(broker_config::TRUST_USERNAME),
-        Field::select(key("syncMode"), "Sync mode", ["IMPORT", "LEGACY", "FORCE"]),
-        Field::select(
-            key("showInAccountConsole"),
-            "Show in the account pages",
-            ["ALWAYS", "WHEN_LINKED", "NEVER"],
-        )
-        .default("ALWAYS"),
+        field(broker_config::SYNC_MODE),
+        field(broker_config::SHOW_IN_ACCOUNT_CONSOLE).default("ALWAYS"),
     ]
 }
 
@@ -120,29 +102,29 @@ fn requests() -> Vec<Field> {
         field(broker_config::FORCE_AUTHN),
         field(broker_config::LOGIN_HINT.label("Pass the login hint as Subject")),
         field(broker_config::ACCEPTS_PROMPT_NONE_FORWARD_FROM_CLIENT),
-        Field::json(key("authnContextClassRefs"), "Requested authentication context classes")
-            .hint(r#"A JSON list, such as ["https://refeds.org/profile/mfa"]. Responses are not checked against it."#),
-        Field::json(key("authnContextDeclRefs"), "Requested authentication context declarations").hint("A JSON list."),
-        Field::select(key("authnContextComparisonType"), "Comparison of contexts", comparisons).default("exact"),
+        field(broker_config::AUTHN_CONTEXT_CLASS_REFS),
+        field(broker_config::AUTHN_CONTEXT_DECL_REFS),
+        field(broker_config::AUTHN_CONTEXT_COMPARISON_TYPE).choices(comparisons).default("exact"),
     ]
 }
 
 fn signatures() -> Vec<Field> {
     vec![
         field(broker_config::WANT_AUTHN_REQUESTS_SIGNED),
-        Field::select(key("signatureAlgorithm"), "Signature algorithm", SIGNATURE_ALGORITHMS)
+        field(broker_config::SIGNATURE_ALGORITHM)
+            .choices(SIGNATURE_ALGORITHMS)
             .default(SIGNATURE_ALGORITHMS[0]),
-        Field::select(key("xmlSigKeyInfoKeyNameTransformer"), "Signature key name", KEY_NAMES)
-            .default("NONE"),
+        field(broker_config::XML_SIG_KEY_INFO_KEY_NAME_TRANSFORMER).choices(KEY_NAMES).default("NONE"),
         field(broker_config::ADD_EXTENSIONS_ELEMENT_WITH_KEY_INFO),
     ]
 }
 
 fn logout() -> Vec<Field> {
-    let bindings = [("", "That of responses"), ("true", "POST"), ("false", "Redirect")];
+    let bindings = ["That of responses", "POST", "Redirect"];
     vec![
-        text("singleLogoutServiceUrl", "Single logout service URL"),
-        Field::select(key("postBindingLogout"), "Binding of logout messages", bindings)
+        field(broker_config::SINGLE_LOGOUT_SERVICE_URL),
+        field(broker_config::POST_BINDING_LOGOUT.label("Binding of logout messages"))
+            .three_way(bindings)
             .when_empty(Value::Null),
         field(broker_config::BACKCHANNEL_SUPPORTED),
     ]
@@ -153,7 +135,7 @@ fn metadata() -> Vec<Field> {
         field(broker_config::SIGN_SP_METADATA),
         field(broker_config::DESCRIPTOR_CACHE_SECONDS),
         field(broker_config::ATTRIBUTE_CONSUMING_SERVICE_INDEX),
-        text("attributeConsumingServiceName", "Attribute consuming service name"),
+        field(broker_config::ATTRIBUTE_CONSUMING_SERVICE_NAME),
     ]
 }
 

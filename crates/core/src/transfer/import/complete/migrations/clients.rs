@@ -56,7 +56,7 @@ pub(super) fn account_console(realm: &mut Representation) -> bool {
     }
     for id in [ADMIN_CONSOLE, ACCOUNT_CONSOLE] {
         changed |= clients::find(realm, id).is_some_and(|client| {
-            edit::set(object(client, "attributes"), client_attribute::PKCE_CODE_CHALLENGE_METHOD, "S256")
+            edit::set(object(client, "attributes"), client_attribute::PKCE_CODE_CHALLENGE_METHOD.key, "S256")
         });
     }
     changed

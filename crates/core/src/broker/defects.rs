@@ -1,0 +1,24 @@
+//! Runs the checks of a login on a provider's configuration alone.
+
+use keyraft_federation::{
+    saml,
+    upstream::{self, UpstreamError},
+};
+use keyraft_model::{IdentityProvider, Realm};
+
+/// Returns the reasons why every login through a provider would fail, for the import report and the console.
+///
+/// Saving does not refuse them: as with Keycloak, tools create a provider first and complete it later.
+pub fn defects(realm: &Realm, provider: &IdentityProvider) -> Vec<String> {
+    if !upstream::signs_in(&provider.provider_id) {
+        return Vec::new();
+    }
+    let of_settings = if saml::is_saml(provider) {
+        saml::check_settings(saml::Settings(provider)).err().map(|reason| reason.to_string())
+    } else if let Err(UpstreamError::Misconfigured(reason)) = upstream::check_settings(provider) {
+        Some(reason)
+    } else {
+        None
+    };
+    of_settings.into_iter().chain(super::mappers::defect(realm, provider)).collect()
+}

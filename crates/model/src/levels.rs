@@ -1,0 +1,54 @@
+//! Reads `acr.loa.map`, which names levels of authentication, and `acr.uri.map`, which gives those names URIs.
+
+use indexmap::IndexMap;
+use serde_json::Value;
+
+use crate::{Client, JsonObject, Realm, client_attribute, realm_attribute};
+
+/// Levels by name, in their configured order.
+pub type LevelMap = IndexMap<String, i64>;
+
+/// Whether a text is a map with a level for each name. The readers skip what is not.
+pub fn is_valid(text: &str) -> bool {
+    serde_json::from_str::<JsonObject>(text).is_ok_and(|map| map.values().all(|value| level(value).is_some()))
+}
+
+/// The realm's names.
+pub fn of_realm(realm: &Realm) -> LevelMap {
+    read(realm.attribute(realm_attribute::ACR_LOA_MAP))
+}
+
+/// The client's own names.
+pub fn of_client(client: &Client) -> LevelMap {
+    read(client.attribute(client_attribute::ACR_LOA_MAP))
+}
+
+/// The `acr` values of an OpenID Connect client: its own, or else the realm's.
+///
+/// Keycloak's console stores `{}` for a client without its own. Taking that for a map would lift its minimum level.
+pub fn acr_values(realm: &Realm, client: &Client) -> LevelMap {
+    Some(of_client(client)).filter(|own| !own.is_empty()).unwrap_or_else(|| of_realm(realm))
+}
+
+/// The context classes of a SAML client: its own, or else the realm's levels that have a URI. A URI can occur twice.
+pub fn context_classes(realm: &Realm, client: &Client) -> Vec<(String, i64)> {
+    let own = of_client(client);
+    if !own.is_empty() {
+        return own.into_iter().collect();
+    }
+    let uris = object(realm.attribute(realm_attribute::ACR_URI_MAP));
+    let with_uri = |(name, level): (String, i64)| Some((uris.get(&name)?.as_str()?.to_owned(), level));
+    of_realm(realm).into_iter().filter_map(with_uri).collect()
+}
+
+fn read(text: Option<&str>) -> LevelMap {
+    object(text).into_iter().filter_map(|(name, value)| Some((name, level(&value)?))).collect()
+}
+
+fn object(text: Option<&str>) -> JsonObject {
+    text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
+}
+
+fn level(value: &Value) -> Option<i64> {
+    value.as_i64().or_else(|| value.as_str()?.parse().ok())
+}
