@@ -10,7 +10,10 @@ pub type LevelMap = IndexMap<String, i64>;
 
 /// Whether a text is a map with a level for each name. The readers skip what is not.
 pub fn is_valid(text: &str) -> bool {
-    serde_json::from_str::<JsonObject>(text).is_ok_and(|map| map.values().all(|value| level(value).is_some()))
+    // Keycloak reads a string as an integer of 32 bits.
+    let is_level =
+        |value: &Value| value.is_i64() || level(value).is_some_and(|level| i32::try_from(level).is_ok());
+    serde_json::from_str::<JsonObject>(text).is_ok_and(|map| map.values().all(is_level))
 }
 
 /// The realm's names.

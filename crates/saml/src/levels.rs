@@ -78,7 +78,9 @@ mod tests {
     fn requested_context_selects_a_level_by_its_comparison_and_the_minimum() {
         let mut realm = Realm::default();
         realm.attributes.insert("acr.loa.map".into(), r#"{"low":1,"mid":"2","high":3}"#.into());
-        realm.attributes.insert(URI_MAP.into(), r#"{"low":"urn:1","mid":"urn:2","high":"urn:3"}"#.into());
+        realm
+            .attributes
+            .insert("acr.uri.map".into(), r#"{"low":"urn:1","mid":"urn:2","high":"urn:3"}"#.into());
         for (minimum, comparison, classes, expected) in [
             ("", "exact", "urn:unknown urn:2", Some(2)),
             ("", "exact", "urn:unknown", None),

@@ -22,6 +22,8 @@
   const applies = (setting) => {
     const control = setting?.closest("form")?.elements.namedItem(setting.getAttribute("data-depends-on") ?? "");
     if (!(control instanceof HTMLInputElement || control instanceof HTMLSelectElement)) return true;
+    // A text field holds a stored key that this type of provider does not read.
+    if (control.type === "text") return true;
     const value = control instanceof HTMLInputElement ? String(control.checked) : control.value;
     return ["", setting?.getAttribute("data-value")].includes(value) && applies(control.closest(".setting"));
   };

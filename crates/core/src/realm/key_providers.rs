@@ -48,7 +48,7 @@ fn kind(provider: &str) -> Option<(&'static str, &'static str, &'static [&'stati
 /// [`Error::Invalid`] with Keycloak's message, or one that names the unsupported feature.
 pub(crate) fn check(component: &Component) -> Result<(), Error> {
     if let Some(priority) = single(component, "priority", "Priority")?
-        && (priority.is_empty() || key_config::PRIORITY.check(Some(priority)).is_err())
+        && (priority.trim().is_empty() || key_config::PRIORITY.check(Some(priority)).is_err())
     {
         return Err(invalid("priority", "'Priority' should be a number"));
     }

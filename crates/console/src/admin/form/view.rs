@@ -173,7 +173,7 @@ fn error_of(entry: &Entry<'_>, outcome: &Outcome) -> Option<String> {
     }
     let Outcome::Failed(_, problems) = outcome else {
         let expected = entry.field.check_number(&entry.stored).err().filter(|_| !entry.is_changed())?;
-        return Some(format!("The stored value does not apply, because it is not {expected}."));
+        return Some(format!("The stored value is not {expected}."));
     };
     let messages: Vec<_> = problems
         .iter()

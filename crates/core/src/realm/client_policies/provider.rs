@@ -47,7 +47,10 @@ impl<'a> Config<'a> {
     }
 
     pub(super) fn number<T: Parse>(self, setting: Setting<T>) -> Parsed<T> {
-        setting.check(self.text(setting.key)?.as_deref()).map_err(|wrong| InvalidValue(wrong.key))
+        match self.text(setting.key)? {
+            Some(text) if text.trim().is_empty() => Err(InvalidValue(setting.key)),
+            text => setting.check(text.as_deref()).map_err(|wrong| InvalidValue(wrong.key)),
+        }
     }
 
     /// A list of strings; a single string is a list of one.

@@ -148,6 +148,13 @@ pub(super) async fn update(pass: &mut Pass<'_>, changes: &Value, has: &Value) ->
     });
     if let Some(checked) = diff::merged(has, &body).as_object().filter(|_| pass.validates()) {
         keyraft_core::transfer::new_realm::check_update(pass.preview, checked).context("realm settings")?;
+        // The server checks only a changed port, and the preview has the new one already.
+        let port = body[SMTP][smtp_config::PORT.key].as_str();
+        if port != has[SMTP][smtp_config::PORT.key].as_str() {
+            smtp_config::PORT
+                .check(port)
+                .map_err(|wrong| anyhow::anyhow!("realm settings: the SMTP {wrong}"))?;
+        }
     }
     pass.put("", REALM, body).await
 }
