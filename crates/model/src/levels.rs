@@ -55,3 +55,18 @@ fn object(text: Option<&str>) -> JsonObject {
 fn level(value: &Value) -> Option<i64> {
     value.as_i64().or_else(|| value.as_str()?.parse().ok())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn acr_map_accepts_only_integer_levels() {
+        let good = r#"{"gold": 2, "silver": "1"}"#;
+        assert!(is_valid(good));
+        assert_eq!((read(Some(good)).len(), read(Some("")).len()), (2, 0));
+        for bad in ["x", "[]", r#"{"gold": "x"}"#, r#"{"gold": 1.5}"#, r#"{"gold": "3000000000"}"#] {
+            assert!(!is_valid(bad), "{bad}");
+        }
+    }
+}

@@ -62,17 +62,3 @@ pub fn browser_levels(realm: &RealmView) -> Vec<String> {
         .filter_map(|step| realm.configs.iter().find(|config| Some(&config.id) == step.config.as_ref()));
     configs.filter_map(|config| config.config.get(flow_config::LOA_CONDITION_LEVEL.key)).cloned().collect()
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn acr_map_accepts_only_integer_levels() {
-        assert_eq!(read("").map(|map| map.len()), Some(0));
-        assert_eq!(read(r#"{"gold": 2, "silver": "1"}"#).map(|map| map.len()), Some(2));
-        for bad in ["x", "[]", r#"{"gold": "x"}"#, r#"{"gold": 1.5}"#] {
-            assert_eq!(read(bad), None, "{bad}");
-        }
-    }
-}
