@@ -13,12 +13,9 @@ pub(crate) struct Times {
 
 impl Times {
     /// Returns `None` if a claim is not a time: to ignore it would accept an expired JWT.
-    ///
-    /// A string of digits counts as a number, because Keycloak accepts clients that send one.
     pub(crate) fn of(claims: &Map<String, Value>) -> Option<Self> {
         let time = |name: &str| match claims.get(name) {
             None | Some(Value::Null) => Some(None),
-            Some(Value::String(text)) => text.parse().ok().map(Some),
             Some(other) => numeric_date(other).map(Some),
         };
         Some(Self { exp: time("exp")?, nbf: time("nbf")?, iat: time("iat")? })

@@ -1,4 +1,4 @@
-//! Parses JSON objects and rejects duplicate fields.
+//! Parses JSON objects and rejects ambiguous fields.
 
 use std::fmt;
 
@@ -6,8 +6,9 @@ use serde::Deserialize;
 use serde::de::{self, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Number, Value};
 
-/// Parses a JSON object and rejects duplicate fields at any depth. Otherwise two parsers could read different values
-/// from the same token (RFC 7515 §4, RFC 7519 §4).
+/// Parses a JSON object and rejects a field that is repeated with another value, at any depth.
+///
+/// Otherwise two parsers could read different values from the same token (RFC 7515 §4, RFC 7519 §4).
 pub fn parse_object(json: &[u8]) -> Option<Map<String, Value>> {
     match serde_json::from_slice::<Strict>(json) {
         Ok(Strict(Value::Object(object))) => Some(object),
@@ -29,7 +30,7 @@ impl<'de> Visitor<'de> for StrictVisitor {
     type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("JSON without duplicate members")
+        f.write_str("JSON without ambiguous members")
     }
 
     fn visit_unit<E>(self) -> Result<Value, E> {
@@ -71,9 +72,10 @@ impl<'de> Visitor<'de> for StrictVisitor {
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Value, A::Error> {
         let mut object = Map::new();
         while let Some((name, Strict(value))) = members.next_entry::<String, Strict>()? {
-            if object.insert(name, value).is_some() {
-                return Err(de::Error::custom("duplicate member"));
+            if object.get(&name).is_some_and(|earlier| *earlier != value) {
+                return Err(de::Error::custom("member with two values"));
             }
+            object.insert(name, value);
         }
         Ok(Value::Object(object))
     }

@@ -7,7 +7,7 @@ use crate::Error;
 use crate::keys::VerifyingKey;
 
 /// The maximum number of keys read from one set; further keys are ignored.
-const MAX_KEYS: usize = 64;
+const MAX_KEYS: usize = 256;
 
 /// Parses the signature keys of a JWK Set (RFC 7517 §5). Skips entries with an unknown type, use or algorithm, as the
 /// RFC requires, and entries with private parameters.
