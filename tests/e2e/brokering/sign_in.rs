@@ -118,6 +118,8 @@ async fn default_provider_gets_forwarded_parameters_and_stands_aside_after_an_er
 
     for (error, text) in [
         ("access_denied", "Access denied when authenticating with Corp"),
+        ("user_cancelled_authorize", "Access denied when authenticating with Corp"),
+        ("user_cancelled_login", "Access denied when authenticating with Corp"),
         ("server_error", "Unexpected error when authenticating with identity provider"),
     ] {
         broker.provider.script(|script| script.error = Some(error.into()));

@@ -30,6 +30,9 @@ const PARAMETERS: [&str; 6] = ["state", "code", "iss", "user", "error", "error_d
 /// The maximum characters of a provider's error code that are kept.
 const MAX_ERROR: usize = 64;
 
+/// The error codes that Apple and `LinkedIn` send instead of `access_denied`.
+const CANCELLED: [&str; 2] = ["user_cancelled_authorize", "user_cancelled_login"];
+
 /// A provider's answer that it has not authenticated the user.
 pub(super) struct Declined {
     /// The OAuth error code; empty for SAML.
@@ -144,6 +147,7 @@ async fn accept(
     pending::retire(cx);
     let outcome = match answer.filled("error") {
         Some(error) => {
+            let error = if CANCELLED.contains(&error) { "access_denied" } else { error };
             let code: String = error.chars().take(MAX_ERROR).collect();
             Err(Declined { reason: format!("the identity provider answered {code:?}"), code })
         }
