@@ -10,6 +10,7 @@ mod client_auth;
 mod diagnose;
 mod encrypted;
 mod endpoints;
+mod entra;
 mod external;
 mod keys;
 mod kinds;
@@ -33,12 +34,16 @@ pub use oauth2::{HttpRequest, HttpResponse};
 pub use self::{
     client_auth::is_apple_key,
     diagnose::{Finding, Outcome, Step},
+    endpoints::has_issuer,
+    entra::{GROUPS_LINK, has_group_overage},
     external::{ExternalToken, accepts_external_tokens},
     kinds::{default_display_name, signs_in},
     logout::{LogoutRequest, logout_url},
     settings::check_settings,
     transport::ProviderState,
-    trust::{AssertionRules, AssertionUse, KUBERNETES, SPIFFE, assertion_issuer, trust_domain},
+    trust::{
+        AssertionRules, AssertionUse, KUBERNETES, SPIFFE, assertion_issuer, is_social_issuer, trust_domain,
+    },
 };
 use self::{kinds::Kind, settings::Settings};
 use crate::identity::{BrokeredIdentity, Claims};
@@ -115,17 +120,18 @@ impl<'a> Upstream<'a> {
         let endpoints = self.endpoints().await?;
         // Prevents a mix-up attack (RFC 9207): another provider's code is never sent to this one.
         for (_, issuer) in callback.response.iter().filter(|(name, _)| name == "iss") {
-            endpoints.check_issuer(Some(issuer), "the authorization response")?;
+            endpoints.check_response_issuer(issuer)?;
         }
         let code = parameter(callback.response, "code").ok_or_else(|| invalid("the response has no code"))?;
         let reply = self.exchange_code(&endpoints, code, callback.exchange).await?;
-        let (profile, claims) = if self.kind.is_openid {
+        let (mut profile, claims) = if self.kind.is_openid {
             self.openid_profile(&endpoints, &reply, callback).await?
         } else {
             let (profile, user_info) = self.oauth_profile(&endpoints, reply.bearer()).await?;
             self.check_essential_claim(&user_info)?;
             (profile, Claims { user_info, ..Claims::default() })
         };
+        endpoints.distrust_foreign_email(&mut profile, &claims);
         profile.into_identity(self.settings, claims, reply.into_tokens(self.host.now()))
     }
 }

@@ -164,3 +164,42 @@ async fn broker_mappers_add_session_notes_but_not_those_of_the_server() -> Resul
     assert_eq!(claims["notes"], json!({ "source": "partner", "given_name": "Upstream" }));
     Ok(())
 }
+
+#[tokio::test]
+async fn broker_mappers_of_the_apple_extension_run_as_the_generic_ones() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("apple-mappers", json!({})).await?;
+    let broker = Broker::open(&realm, json!({})).await?;
+    broker.show_attributes().await?;
+    for (kind, config) in [
+        ("apple-user-attribute-mapper", json!({ "claim": "team", "user.attribute": "claimed" })),
+        ("apple-json-user-attribute-mapper", json!({ "jsonField": "team", "userAttribute": "posted" })),
+        ("apple-username-template-mapper", json!({ "template": "apple.${CLAIM.team}" })),
+        ("apple-claim-user-session-note-mapper", json!({ "claims": r#"[{"key":"team","value":"red"}]"# })),
+    ] {
+        broker.map(kind, config).await?;
+    }
+
+    let user = broker.alice_with(json!({ "team": "red" })).await?;
+
+    assert_eq!(user["username"], "apple.red");
+    assert_eq!(user["attributes"], json!({ "claimed": ["red"], "posted": ["red"] }));
+    Ok(())
+}
+
+#[tokio::test]
+async fn broker_group_overage_removes_mapped_roles_and_is_named_in_the_event() -> Result<()> {
+    const DETAIL: &str = "identity_provider_group_overage";
+    let keyraft = keyraft().await?;
+    let settings = json!({ "eventsEnabled": true, "roles": { "realm": [{ "name": "boss" }] } });
+    let realm = keyraft.realm("overage", settings).await?;
+    let broker = Broker::open(&realm, json!({ "config": { "syncMode": "FORCE" } })).await?;
+    broker
+        .map("oidc-role-idp-mapper", json!({ "claim": "groups", "claim.value": "g", "role": "boss" }))
+        .await?;
+
+    assert_eq!(broker.alice_with(json!({ "groups": ["g"] })).await?["roles"], json!(["boss"]));
+    assert_eq!(broker.event("LOGIN").await?["details"][DETAIL], Value::Null);
+    assert_eq!(broker.alice_with(json!({ "_claim_names": { "groups": "src1" } })).await?["roles"], json!([]));
+    broker.event_where("LOGIN", |event| event["details"][DETAIL] == "true").await.map(drop)
+}

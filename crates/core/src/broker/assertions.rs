@@ -1,7 +1,9 @@
 //! Finds the identity provider of an assertion (RFC 7523) and verifies its signature.
 
 pub use keyraft_federation::upstream::{AssertionRules, AssertionUse};
-use keyraft_federation::upstream::{KUBERNETES, UpstreamError, assertion_issuer, trust_domain};
+use keyraft_federation::upstream::{
+    KUBERNETES, UpstreamError, assertion_issuer, is_social_issuer, trust_domain,
+};
 use keyraft_model::{IdentityProvider, JsonObject};
 
 use super::{links, upstream::Connection};
@@ -19,7 +21,7 @@ impl Core {
         let mut found = realm.identity_providers().filter(|provider| {
             links::is_active(realm, provider)
                 && usage.is_allowed_by(provider)
-                && assertion_issuer(provider) == Some(issuer)
+                && (assertion_issuer(provider) == Some(issuer) || is_social_issuer(provider, issuer))
                 && (has_kubernetes || provider.provider_id != KUBERNETES)
         });
         let first = found.next()?;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_cluster::session::UserSession;
-use keyraft_federation::upstream::accepts_external_tokens;
+use keyraft_federation::upstream::{accepts_external_tokens, has_issuer};
 pub use keyraft_federation::{
     identity::{BrokeredIdentity, Tokens},
     upstream::{ExternalToken, UpstreamError},
@@ -65,7 +65,7 @@ pub fn provider_of_issuer(realm: &RealmView, issuer: &str) -> Option<IdentityPro
     let is_usable = |provider: &IdentityProvider| {
         links::may_sign_in(realm, provider) && accepts_external_tokens(provider)
     };
-    let has_issuer = |provider: &IdentityProvider| {
+    let lists_issuer = |provider: &IdentityProvider| {
         provider
             .config(broker_config::ISSUER.key)
             .is_some_and(|list| list.split(',').any(|own| own.trim() == issuer))
@@ -73,7 +73,11 @@ pub fn provider_of_issuer(realm: &RealmView, issuer: &str) -> Option<IdentityPro
     match realm.identity_provider(issuer) {
         Some(provider) => Some(provider).filter(is_usable),
         None if issuer.is_empty() => None,
-        None => realm.identity_providers().filter(is_usable).find(has_issuer),
+        None => {
+            // The provider of one tenant comes before that of all tenants.
+            let usable = || realm.identity_providers().filter(is_usable);
+            usable().find(lists_issuer).or_else(|| usable().find(|provider| has_issuer(provider, issuer)))
+        }
     }
 }
 
@@ -92,8 +96,9 @@ impl Core {
         realm: &RealmView,
         provider: &IdentityProvider,
         token: ExternalToken<'_>,
+        apple_user: Option<&str>,
     ) -> Result<ExternalUser, ExternalError> {
-        let identity = Connection::new(self, realm, provider).client()?.identify(token).await?;
+        let identity = Connection::new(self, realm, provider).client()?.identify(token, apple_user).await?;
         let identity =
             mappers::preprocess(&realm.settings, provider, identity).map_err(UpstreamError::Misconfigured)?;
         let Some(user) = self.brokered_user(realm, &provider.alias, &identity.subject).await? else {

@@ -10,7 +10,10 @@ mod settings;
 mod template;
 mod user;
 
-use keyraft_federation::identity::{BrokeredIdentity, Claims};
+use keyraft_federation::{
+    identity::{BrokeredIdentity, Claims},
+    upstream::{GROUPS_LINK, has_group_overage},
+};
 use keyraft_model::{IdentityProvider, IdentityProviderMapper, Realm, User, text};
 use keyraft_wire::saml::assertion::Attribute;
 
@@ -106,6 +109,15 @@ pub(super) fn preprocess(
     mut identity: BrokeredIdentity,
 ) -> Result<BrokeredIdentity, String> {
     let mappers = Mappers::read(realm, provider)?;
+    if has_group_overage(&identity.claims) {
+        tracing::warn!(
+            realm = realm.name,
+            alias = provider.alias,
+            subject = identity.subject,
+            "group overage: the identity provider left out the user's groups, so mappers find none; \
+             make it send only the groups assigned to the application, or map app roles"
+        );
+    }
     if let Some(id) = mappers.name(Target::BrokerId, &identity.claims) {
         // Otherwise all users who lack the claim would share one account.
         if id.trim().is_empty() {
@@ -137,7 +149,7 @@ pub(super) fn drop_unread_attributes(realm: &Realm, provider: &IdentityProvider,
         let mut values = std::mem::take(&mut attribute.values);
         values.retain(|value| mappers.all.iter().any(|mapper| mapper.rule.reads(attribute, value)));
         attribute.values = values;
-        !attribute.values.is_empty()
+        !attribute.values.is_empty() || attribute.name == GROUPS_LINK
     });
 }
 

@@ -20,6 +20,7 @@ pub struct VerifyingKey(Arc<Inner>);
 
 struct Inner {
     kid: Option<String>,
+    issuer: Option<String>,
     algorithm: Option<Algorithm>,
     material: Material,
 }
@@ -40,6 +41,15 @@ impl VerifyingKey {
     /// `KeyUnusable` when the key is invalid (not on the curve, RSA below 2048 bits) or when the algorithm is for
     /// another key type.
     pub fn public(key: PublicKey, kid: Option<String>, algorithm: Option<Algorithm>) -> Result<Self, Error> {
+        Self::of_issuer(key, kid, algorithm, None)
+    }
+
+    fn of_issuer(
+        key: PublicKey,
+        kid: Option<String>,
+        algorithm: Option<Algorithm>,
+        issuer: Option<String>,
+    ) -> Result<Self, Error> {
         let natural = algorithm.unwrap_or(match &key {
             PublicKey::Rsa { .. } => Algorithm::RS256,
             PublicKey::Ec { curve, .. } => curve.algorithm(),
@@ -49,7 +59,7 @@ impl VerifyingKey {
         if parsed.get(&key, natural).is_none() {
             return Err(Error::KeyUnusable("public key does not fit its algorithm"));
         }
-        Ok(Self(Arc::new(Inner { kid, algorithm, material: Material::Public { key, parsed } })))
+        Ok(Self(Arc::new(Inner { kid, issuer, algorithm, material: Material::Public { key, parsed } })))
     }
 
     /// Creates a key from a shared secret for one HMAC algorithm, as in `client_secret_jwt`.
@@ -65,7 +75,7 @@ impl VerifyingKey {
             key: Box::new(hmac::Key::new(hmac, secret)),
             decoding: DecodingKey::from_secret(secret),
         };
-        Ok(Self(Arc::new(Inner { kid, algorithm: Some(algorithm), material })))
+        Ok(Self(Arc::new(Inner { kid, issuer: None, algorithm: Some(algorithm), material })))
     }
 
     /// Reads a public JWK (RFC 7517). Rejects a `use` other than `sig`, symmetric keys and private parameters: a JWK is
@@ -82,7 +92,8 @@ impl VerifyingKey {
             return Err(Error::KeyUnusable("JWK holds private parts"));
         }
         let algorithm = text("alg").map(str::parse).transpose()?;
-        Self::public(PublicKey::from_jwk(jwk)?, text("kid").map(str::to_owned), algorithm)
+        let [kid, issuer] = ["kid", "issuer"].map(|name| text(name).map(str::to_owned));
+        Self::of_issuer(PublicKey::from_jwk(jwk)?, kid, algorithm, issuer)
     }
 
     /// Reads the public key of an X.509 certificate, bare base64 or PEM, as client attributes hold it.
@@ -99,6 +110,11 @@ impl VerifyingKey {
     /// `KeyUnusable` for an invalid public key or an unsupported key type.
     pub fn from_public_key(text: &str, kid: Option<String>) -> Result<Self, Error> {
         Self::public(PublicKey::from_spki(&crate::der::from_text(text)?)?, kid, None)
+    }
+
+    /// Returns the `issuer` of a JWK, a parameter with which Microsoft Entra ID confines a key to one tenant.
+    pub fn issuer(&self) -> Option<&str> {
+        self.0.issuer.as_deref()
     }
 
     /// Returns the key id, if the source has one.

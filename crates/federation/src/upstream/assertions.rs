@@ -12,7 +12,9 @@ use serde_json::Value;
 use url::Url;
 
 use super::{
-    Host, ProviderState, Upstream, UpstreamError, UrlOrigin, invalid,
+    Host, ProviderState, Upstream, UpstreamError, UrlOrigin,
+    entra::keys_of_tenant,
+    invalid,
     keys::{parse_key_set, stored_keys, suffice},
     kinds::Kind,
     misconfigured,
@@ -44,6 +46,7 @@ impl<'a> Upstream<'a> {
             }
             None => Keys::from(stored_keys(self.settings)?),
         };
+        let keys = keys_of_tenant(&keys, token);
         let verified = jose::verify_inbound(keys.iter(), &Algorithm::ASYMMETRIC, token);
         verified.map(drop).map_err(|error| invalid(format!("the assertion: {error}")))
     }

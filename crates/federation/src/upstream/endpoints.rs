@@ -1,10 +1,14 @@
 //! Determines a provider's URLs and issuers.
 
-use keyraft_model::{JsonObject, setting::broker_config};
+use keyraft_model::{IdentityProvider, JsonObject, setting::broker_config};
+use serde_json::Value;
 use url::Url;
 
 use super::{
-    Upstream, UpstreamError, UrlOrigin, invalid, misconfigured,
+    Upstream, UpstreamError, UrlOrigin, entra, invalid,
+    kinds::Kind,
+    misconfigured,
+    openid::issuer,
     settings::{Settings, http_url},
 };
 
@@ -78,13 +82,32 @@ impl Endpoints {
         self.profile.as_ref().ok_or_else(|| misconfigured("userInfoUrl is not set"))
     }
 
-    /// Checks the issuer of a token or response. `what` is its name in the error.
-    pub(super) fn check_issuer(&self, issuer: Option<&str>, what: &str) -> Result<(), UpstreamError> {
-        if self.issuers.is_empty() || self.issuers.iter().any(|own| Some(own.as_str()) == issuer) {
+    /// Checks the issuer of a token. `what` is its name in the error.
+    pub(super) fn check_issuer(&self, claims: &JsonObject, what: &str) -> Result<(), UpstreamError> {
+        let tenant = claims.get("tid").and_then(Value::as_str);
+        if self.issuers.is_empty() || issuer(claims).is_some_and(|issuer| self.lists(issuer, tenant)) {
             return Ok(());
         }
         Err(invalid(format!("{what} has another issuer")))
     }
+
+    /// Checks the `iss` parameter of an authorization response (RFC 9207).
+    pub(super) fn check_response_issuer(&self, issuer: &str) -> Result<(), UpstreamError> {
+        if self.issuers.is_empty() || self.lists(issuer, entra::tenant_in(issuer)) {
+            return Ok(());
+        }
+        Err(invalid("the authorization response has another issuer"))
+    }
+
+    fn lists(&self, issuer: &str, tenant: Option<&str>) -> bool {
+        self.issuers.iter().any(|own| entra::is_issuer(own, issuer, tenant))
+    }
+}
+
+/// Whether a provider's type or settings name an issuer, if only by the placeholder for a tenant.
+pub fn has_issuer(provider: &IdentityProvider, issuer: &str) -> bool {
+    let endpoints = Kind::of(provider).and_then(|kind| kind.endpoints.resolve(Settings(provider)));
+    endpoints.is_ok_and(|endpoints| endpoints.lists(issuer, entra::tenant_in(issuer)))
 }
 
 impl Upstream<'_> {

@@ -17,7 +17,8 @@ use serde_json::Value;
 use url::Url;
 
 use super::{
-    Upstream, UpstreamError, endpoints::Endpoints, invalid, kinds::Kind, misconfigured, settings::Settings,
+    Upstream, UpstreamError, endpoints::Endpoints, entra::keys_of_tenant, invalid, kinds::Kind,
+    misconfigured, settings::Settings,
 };
 
 /// The source of a provider's keys.
@@ -75,12 +76,13 @@ impl Upstream<'_> {
         endpoints: &Endpoints,
         token: &str,
     ) -> Result<Arc<[VerifyingKey]>, UpstreamError> {
-        match KeySource::of(self.kind, self.settings, endpoints)? {
-            KeySource::Stored(keys) => Ok(keys.into()),
+        let keys: Arc<[VerifyingKey]> = match KeySource::of(self.kind, self.settings, endpoints)? {
+            KeySource::Stored(keys) => keys.into(),
             KeySource::Url(url) => {
-                self.state.keys.get(url, |keys| suffice(keys, token), self.fetch_keys(url)).await
+                self.state.keys.get(url, |keys| suffice(keys, token), self.fetch_keys(url)).await?
             }
-        }
+        };
+        Ok(keys_of_tenant(&keys, token))
     }
 
     /// Drops the cached JWK Set and fetches it again. Returns whether there is a JWKS URL and it answered.

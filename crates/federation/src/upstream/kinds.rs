@@ -103,7 +103,8 @@ static KINDS: [Kind; 15] = [
             token: "https://oauth2.googleapis.com/token",
             profile: Some("https://openidconnect.googleapis.com/v1/userinfo"),
             jwks: Some("https://www.googleapis.com/oauth2/v3/certs"),
-            issuers: &["https://accounts.google.com"],
+            // Google documents both.
+            issuers: &["https://accounts.google.com", "accounts.google.com"],
         }),
         ..OIDC
     },

@@ -4,7 +4,7 @@ use keyraft_crypto::jose::numeric_date;
 use keyraft_model::{HasSettings as _, IdentityProvider, setting::broker_config};
 use url::Url;
 
-use super::{LogoutToken, Upstream, UpstreamError, invalid, keys::decode, misconfigured, openid::issuer};
+use super::{LogoutToken, Upstream, UpstreamError, invalid, keys::decode, misconfigured};
 
 const EVENT: &str = "http://schemas.openid.net/event/backchannel-logout";
 
@@ -13,7 +13,7 @@ const MAX_AGE: i64 = 10 * 60;
 /// The seconds by which `iat` may lie in the future, in addition to `allowedClockSkew`.
 const MAX_AHEAD: i64 = 60;
 /// The maximum length of `jti`, `sub` and `sid`, in bytes.
-const MAX_ID: usize = 1024;
+pub(super) const MAX_ID: usize = 1024;
 
 /// A request to end the user's session at the provider.
 #[derive(Clone, Copy)]
@@ -65,7 +65,7 @@ impl Upstream<'_> {
             return Err(misconfigured("issuer is not set"));
         }
         let claims = decode(token, WHAT)?.claims;
-        endpoints.check_issuer(issuer(&claims), WHAT)?;
+        endpoints.check_issuer(&claims, WHAT)?;
         self.check_audience(&claims, WHAT)?;
         self.check_times(&claims, WHAT)?;
         let refusal = |reason: &str| invalid(format!("{WHAT} {reason}"));

@@ -31,6 +31,10 @@ const ID_TOKEN: &str = "the ID token";
 /// The seconds that the way back from the provider may add to `max_age`. Without them `max_age=0` could not be met.
 const RETURN_TIME: i64 = 10;
 
+/// The further requests for a GitLab profile. Its API can refuse an access token just after issuing it.
+const GITLAB_RETRIES: u8 = 5;
+const GITLAB_PAUSE: Duration = Duration::from_millis(300);
+
 impl Upstream<'_> {
     pub(super) async fn openid_profile(
         &self,
@@ -39,7 +43,7 @@ impl Upstream<'_> {
         callback: Callback<'_>,
     ) -> Result<(Profile, Claims), UpstreamError> {
         let id_token = self.verify_id_token(endpoints, reply, callback).await?;
-        let user_info = self.user_info(endpoints, reply.bearer()).await?;
+        let mut user_info = self.user_info(endpoints, reply.bearer()).await?;
         // As in Keycloak, the userinfo response replaces the ID token's profile as a whole.
         let mut profile = match &user_info {
             Some(user_info) => (self.kind.read)(user_info, self),
@@ -51,7 +55,7 @@ impl Upstream<'_> {
         self.check_hosted_domain(&id_token)?;
         self.check_essential_claim(&id_token)?;
         if self.kind.id == "apple" {
-            social::add_apple_name(&mut profile, parameter(callback.response, "user"));
+            user_info = Some(social::add_apple_name(&mut profile, parameter(callback.response, "user")));
         }
         let session_state = || reply.tokens.get("session_state").map(str::to_owned);
         profile.session_id = text(&id_token, "sid").or_else(session_state);
@@ -59,7 +63,7 @@ impl Upstream<'_> {
         if self.kind.id == "keycloak-oidc" || self.settings.is_on(broker_config::IS_ACCESS_TOKEN_JWT) {
             const WHAT: &str = "the access token";
             claims.access_token = self.fetched_claims(endpoints, reply.bearer(), WHAT).await?;
-            endpoints.check_issuer(issuer(&claims.access_token), WHAT)?;
+            endpoints.check_issuer(&claims.access_token, WHAT)?;
             self.check_times(&claims.access_token, WHAT)?;
         }
         Ok((profile, claims))
@@ -86,8 +90,10 @@ impl Upstream<'_> {
         }
         let claims = decoded.claims;
         // The library compares with one issuer, and the settings may list several.
-        endpoints.check_issuer(issuer(&claims), ID_TOKEN)?;
-        let expected = parameter(callback.response, "iss").or(issuer(&claims)).unwrap_or_default();
+        endpoints.check_issuer(&claims, ID_TOKEN)?;
+        // The issuers of a social provider are spellings of one.
+        let named = parameter(callback.response, "iss").filter(|_| !self.kind.is_social());
+        let expected = named.or(issuer(&claims)).unwrap_or_default();
         let expected = IssuerUrl::new(issuer_urn(expected)).map_err(|error| invalid(error.to_string()))?;
         let client_id = ClientId::new(self.settings.client_id()?.to_owned());
         let earliest = u64::try_from(self.host.now() - self.settings.skew()).unwrap_or_default();
@@ -120,7 +126,14 @@ impl Upstream<'_> {
         // GitLab's ID token has no username.
         let is_disabled = self.settings.is_on(broker_config::DISABLE_USER_INFO) && self.kind.id != "gitlab";
         let Some(url) = endpoints.profile.as_ref().filter(|_| !is_disabled) else { return Ok(None) };
-        let response = self.get(url, Some(bearer), "the userinfo endpoint").await?;
+        let mut retries = if self.kind.id == "gitlab" { GITLAB_RETRIES } else { 0 };
+        let response = loop {
+            match self.get(url, Some(bearer), "the userinfo endpoint").await {
+                Err(UpstreamError::Invalid(_)) if retries > 0 => retries -= 1,
+                other => break other?,
+            }
+            tokio::time::sleep(GITLAB_PAUSE).await;
+        };
         let media_type =
             response.headers().get(http::header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
         if !media_type.is_some_and(|text| text.to_ascii_lowercase().starts_with("application/jwt")) {
@@ -137,7 +150,7 @@ impl Upstream<'_> {
             }
         };
         if claims.contains_key("iss") {
-            endpoints.check_issuer(issuer(&claims), WHAT)?;
+            endpoints.check_issuer(&claims, WHAT)?;
         }
         if claims.contains_key("aud") {
             self.check_audience(&claims, WHAT)?;
@@ -214,17 +227,28 @@ impl Upstream<'_> {
     }
 }
 
-/// Returns an ID token with only the claims that the library verifies. [`ProviderKey`] verifies the received token.
+/// Returns an ID token with only the fields that the library verifies. [`ProviderKey`] verifies the received token.
 ///
-/// The library refuses a whole token for one claim of a nonstandard type, such as a text in `amr`. Keycloak does not.
+/// The library refuses a whole token for one claim of a nonstandard type, such as a text in `amr`, or for a `cty`
+/// header. Keycloak does not.
 pub(super) fn reduced_id_token(encoded: &str) -> Result<CoreIdToken, String> {
-    let mut claims = decode(encoded, ID_TOKEN).map_err(|error| error.to_string())?.claims;
+    let jose::Unverified { header, mut claims, .. } =
+        decode(encoded, ID_TOKEN).map_err(|error| error.to_string())?;
     claims.retain(|name, _| ["iss", "sub", "aud", "exp", "iat", "nonce"].contains(&name.as_str()));
     let (urn, subject) = (issuer(&claims).map(issuer_urn), text(&claims, "sub"));
     claims.extend(urn.map(|urn| ("iss".to_owned(), Value::String(urn))));
     claims.extend(subject.map(|subject| ("sub".to_owned(), Value::String(subject))));
-    let payload = encoding::base64url(Value::Object(claims).to_string().as_bytes());
-    let header = encoded.split('.').next().unwrap_or_default();
+    for name in ["exp", "iat"] {
+        if let Some(time) = claims.get(name).and_then(numeric_date) {
+            claims.insert(name.to_owned(), time.into());
+        }
+    }
+    let header: JsonObject = ["alg", "kid", "crit"]
+        .into_iter()
+        .filter_map(|name| Some((name.to_owned(), header.get(name)?.clone())))
+        .collect();
+    let [header, payload] =
+        [header, claims].map(|part| encoding::base64url(Value::Object(part).to_string().as_bytes()));
     format!("{header}.{payload}.").parse::<CoreIdToken>().map_err(|error| error.to_string())
 }
 

@@ -3,10 +3,10 @@
 use keyraft_model::{JsonObject, setting::broker_config};
 use serde_json::Value;
 
-use super::{Upstream, UpstreamError, invalid, settings::Settings};
+use super::{Upstream, UpstreamError, invalid, logout, settings::Settings};
 use crate::identity::{BrokeredIdentity, Claims, Tokens};
 
-/// The maximum length in characters of a subject (OpenID Connect Core section 2), a username and a session id.
+/// The maximum length in characters of a subject (OpenID Connect Core section 2) and a username.
 const MAX_ID: usize = 255;
 
 /// A function that reads a provider's document about a user.
@@ -69,12 +69,15 @@ impl Profile {
             },
             (first, last, _) => (first, last),
         };
-        let ids = [Some(&subject), Some(&username), self.session_id.as_ref()];
+        let ids = [Some(&subject), Some(&username)];
         if ids.into_iter().flatten().any(|id| id.chars().count() > MAX_ID) {
             return Err(invalid(format!("an id or the username is longer than {MAX_ID} characters")));
         }
+        if self.session_id.as_ref().is_some_and(|id| id.len() > logout::MAX_ID) {
+            return Err(invalid(format!("the session id is longer than {} bytes", logout::MAX_ID)));
+        }
         // PostgreSQL cannot store it.
-        let others = [self.email.as_ref(), first_name.as_ref(), last_name.as_ref()];
+        let others = [self.email.as_ref(), first_name.as_ref(), last_name.as_ref(), self.session_id.as_ref()];
         if ids.into_iter().chain(others).flatten().any(|text| text.contains('\0')) {
             return Err(invalid("the profile contains a NUL character"));
         }

@@ -2,7 +2,7 @@
 
 use keyraft_crypto::jose;
 use keyraft_model::{JsonObject, setting::broker_config};
-use serde_json::Value;
+use serde_json::{Value, json};
 use url::Url;
 
 use super::{
@@ -111,17 +111,9 @@ pub(super) fn instagram(user: &JsonObject, _: &Upstream<'_>) -> Profile {
 
 pub(super) fn microsoft(user: &JsonObject, upstream: &Upstream<'_>) -> Profile {
     let principal = text(user, "userPrincipalName").filter(|name| upstream.host.is_email(name));
-    let email = text(user, "mail").or_else(|| principal.clone());
-    let tenant = upstream.settings.text(broker_config::TENANT_ID.key).unwrap_or("common");
-    let is_open = ["common", "organizations"].iter().any(|open| open.eq_ignore_ascii_case(tenant));
-    // Prevents account takeover (nOAuth): the administrator of any tenant can set `mail` to any address, whereas the
-    // domain of a principal name must be verified.
-    let is_principal =
-        email.as_ref().zip(principal).is_some_and(|(own, name)| own.eq_ignore_ascii_case(&name));
     Profile {
         subject: text(user, "id"),
-        email,
-        email_verified: (is_open && !is_principal).then_some(false),
+        email: text(user, "mail").or(principal),
         first_name: text(user, "givenName"),
         last_name: text(user, "surname"),
         ..Profile::default()
@@ -153,14 +145,17 @@ pub(super) fn stackoverflow(user: &JsonObject, _: &Upstream<'_>) -> Profile {
     }
 }
 
-/// Adds the name that Apple posts at a user's first sign-in. It passes the browser unsigned, so the email address next
-/// to it is not read.
-pub(super) fn add_apple_name(profile: &mut Profile, user: Option<&str>) {
+/// Adds the name that Apple posts at a user's first sign-in, and returns the document that mappers read.
+///
+/// The name passes the browser or app unsigned, so nothing next to it is read: the email address is the ID token's.
+pub(super) fn add_apple_name(profile: &mut Profile, user: Option<&str>) -> JsonObject {
     let user = user.filter(|user| user.len() <= MAX_APPLE_USER);
     if let Some(user) = user.and_then(|user| jose::parse_object(user.as_bytes())) {
         (profile.first_name, profile.last_name) =
             (text(&user, "name.firstName"), text(&user, "name.lastName"));
     }
+    let name = json!({"firstName": profile.first_name, "lastName": profile.last_name});
+    JsonObject::from_iter([("name".to_owned(), name), ("email".to_owned(), json!(profile.email))])
 }
 
 /// Replaces the character references that the Stack Exchange API writes.

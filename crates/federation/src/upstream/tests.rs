@@ -1,12 +1,14 @@
 //! Tests against an in-memory provider. The social providers' answers are written by hand, not recorded.
 
 mod diagnosis;
+mod entra;
 mod keys;
 mod logout;
 mod openid;
 mod parsers;
 mod requests;
 mod social;
+mod spellings;
 
 use std::{
     collections::HashMap,

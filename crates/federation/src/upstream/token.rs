@@ -187,18 +187,20 @@ impl<'c> AsyncHttpClient<'c> for Transport<'_> {
     }
 }
 
-/// Rewrites a response in the form of RFC 6749 section 5. Some providers send a form, or an error with status 200.
+/// Rewrites a response in the form of RFC 6749 section 5. Some providers send a form, an error with status 200, or
+/// an empty `error` on success.
 ///
 /// Of an error only a well-formed code is kept, because it is logged and shown to administrators.
 pub(super) fn normalize(response: &HttpResponse) -> Result<HttpResponse, UpstreamError> {
     let (status, body) = (response.status(), response.body().trim_ascii());
-    let members = if body.starts_with(b"{") {
+    let mut members = if body.starts_with(b"{") {
         jose::parse_object(body).unwrap_or_default()
     } else {
         url::form_urlencoded::parse(body)
             .map(|(name, value)| (name.into(), value.into()))
             .collect::<JsonObject>()
     };
+    members.retain(|name, value| name != "error" || value.as_str() != Some(""));
     let error = members.get("error").filter(|error| !error.is_null());
     let is_code =
         |code: &&str| code.len() <= 64 && code.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_');

@@ -2,7 +2,11 @@
 
 use keyraft_model::{HasSettings as _, IdentityProvider, setting::broker_config};
 
-use super::settings::Settings;
+use super::{
+    endpoints::has_issuer,
+    kinds::{APPLE, Kind},
+    settings::Settings,
+};
 
 /// The provider type that only issues authorization grants.
 const GRANTS_ONLY: &str = "jwt-authorization-grant";
@@ -46,7 +50,7 @@ impl AssertionUse {
         let settings = Settings(provider);
         match (self, provider.provider_id.as_str()) {
             (Self::Grant, GRANTS_ONLY) | (Self::Client, KUBERNETES | SPIFFE) => true,
-            (Self::Grant, "oidc" | "keycloak-oidc" | "google") => {
+            (Self::Grant, "oidc" | "keycloak-oidc" | "google" | "apple") => {
                 settings.is_on(broker_config::JWT_AUTHORIZATION_GRANT_ENABLED)
             }
             (Self::Client, "oidc" | "keycloak-oidc") => {
@@ -62,10 +66,12 @@ impl AssertionUse {
         let number = |setting| settings.0.setting(setting);
         let is_grant = self == Self::Grant;
         let is_workload = matches!(kind, KUBERNETES | SPIFFE);
+        // Their assertions are ID tokens, which have the client ID as their audience and need not have a `jti`.
+        let is_id_token = matches!(kind, "google" | "apple");
         let (max_age, is_reusable) = if is_grant {
             (
                 number(broker_config::JWT_AUTHORIZATION_GRANT_MAX_ALLOWED_ASSERTION_EXPIRATION),
-                settings.is_on(broker_config::JWT_AUTHORIZATION_GRANT_ASSERTION_REUSE_ALLOWED),
+                is_id_token || settings.is_on(broker_config::JWT_AUTHORIZATION_GRANT_ASSERTION_REUSE_ALLOWED),
             )
         } else {
             (
@@ -89,7 +95,7 @@ impl AssertionUse {
             algorithm: settings
                 .text(broker_config::JWT_AUTHORIZATION_GRANT_ASSERTION_SIGNATURE_ALG.key)
                 .filter(|_| is_grant),
-            audience: settings.text(broker_config::CLIENT_ID.key).filter(|_| is_for_client_id),
+            audience: settings.text(broker_config::CLIENT_ID.key).filter(|_| is_id_token || is_for_client_id),
             limits_access_token: is_grant
                 && settings.is_on(broker_config::JWT_AUTHORIZATION_GRANT_LIMIT_ACCESS_TOKEN_EXP),
         }
@@ -101,10 +107,16 @@ pub fn assertion_issuer(provider: &IdentityProvider) -> Option<&str> {
     let configured = Settings(provider).text(broker_config::ISSUER.key);
     match provider.provider_id.as_str() {
         "google" => Some("https://accounts.google.com"),
+        "apple" => Some(APPLE),
         KUBERNETES => configured.or(Some("https://kubernetes.default.svc.cluster.local")),
         SPIFFE => None,
         _ => configured,
     }
+}
+
+/// Whether an issuer is one of the spellings that a social provider uses for its own.
+pub fn is_social_issuer(provider: &IdentityProvider, issuer: &str) -> bool {
+    Kind::of(provider).is_ok_and(Kind::is_social) && has_issuer(provider, issuer)
 }
 
 /// Returns the trust domain of a SPIFFE provider, such as `spiffe://example.org`, if it is valid.

@@ -7,7 +7,7 @@ use http::StatusCode;
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{Error, UserRecord, auth::eligibility, broker::mappers};
 use keyraft_crypto::jose::numeric_date;
-use keyraft_federation::identity::BrokeredIdentity;
+use keyraft_federation::{identity::BrokeredIdentity, upstream::has_group_overage};
 use keyraft_model::{
     EventType, FlowId, HasSettings as _, IdentityProvider, UnixMs, credential_type, setting::broker_config,
 };
@@ -176,6 +176,9 @@ impl AuthContext {
             ("identity_provider_identity", login.identity.username.clone()),
         ];
         details.extend(session.map(|id| ("identity_provider_broker_session_id", id)));
+        if has_group_overage(&login.identity.claims) {
+            details.push(("identity_provider_group_overage", "true".to_owned()));
+        }
         details
     }
 

@@ -44,7 +44,7 @@ declare!(
         Setting::flag("validateSignature", "Validate signatures").trimmed();
     pub const ISSUER: Setting = Setting::text("issuer", "Issuer identifier");
     pub const USE_JWKS_URL: Setting<bool> = Setting::flag("useJwksUrl", "Use the JWKS URL").trimmed();
-    pub const JWKS_URL: Setting = Setting::text("jwksUrl", "JWKS URL").depends_on(USE_JWKS_URL);
+    pub const JWKS_URL: Setting = Setting::text("jwksUrl", "JWKS URL");
     pub const PUBLIC_KEY_SIGNATURE_VERIFIER: Setting =
         Setting::text("publicKeySignatureVerifier", "Validating public key")
             .help("A PEM key, a certificate or a JWK Set, for use without a JWKS URL.")
@@ -187,6 +187,8 @@ declare!(
     pub const TEAM_ID: Setting =
         Setting::text("teamId", "Team ID").help("The id of the Apple developer account.");
     pub const KEY_ID: Setting = Setting::text("keyId", "Key ID").help("The id of the private key.");
+    pub const APP_IDS: Setting = Setting::text("keyraft.appIds", "Bundle IDs of native apps")
+        .help("Token exchange accepts the ID tokens of these apps. Separate them with commas.");
     pub const FETCHED_FIELDS: Setting = Setting::text("fetchedFields", "Additional user's profile fields");
     pub const BASE_URL: Setting = Setting::text("baseUrl", "Base URL");
     pub const API_URL: Setting = Setting::text("apiUrl", "API URL");
@@ -244,7 +246,10 @@ declare!(
     pub const STORE_TOKEN_IN_SESSION: Setting<bool> =
         Setting::flag("storeTokenInSession", "Store tokens in the session").trimmed();
     pub const DISABLE_TYPE_CLAIM_CHECK: Setting<bool> =
-        Setting::flag("disableTypeClaimCheck", "Disable the check of the typ claim").trimmed();
+        Setting::flag("disableTypeClaimCheck", "Disable the check of the typ claim")
+            .trimmed()
+            .help("Token exchange then accepts JWTs without this claim, such as those of Entra ID.")
+            .advanced();
     pub const ORG_BROKER_LOGIN_HIDE_WHEN_ORG_UNKNOWN: Setting<bool> =
         Setting::flag("kc.org.broker.login.hide-when-org-unknown", "Hide if the organization is unknown")
             .trimmed();

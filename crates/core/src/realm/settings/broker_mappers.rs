@@ -53,9 +53,35 @@ const fn social(id: &'static str) -> MapperType {
         .settings(settings![config::JSON_FIELD, config::SOCIAL_USER_ATTRIBUTE])
 }
 
-/// The types that run, and that the admin API does not offer.
-pub(crate) const UNLISTED: &[MapperType] =
-    &[social("linkedin-user-attribute-mapper"), social("openshift-v4-user-attribute-mapper")];
+const fn claim_importer(id: &'static str) -> MapperType {
+    mapper(id, M::ClaimImporter, "Attribute Importer").name("Attribute Importer").settings(settings![
+        config::CLAIM,
+        config::USER_ATTRIBUTE,
+        config::ALLOW_NULLABLE_PROPERTY
+    ])
+}
+
+const fn claims_to_notes(id: &'static str) -> MapperType {
+    mapper(id, M::ClaimsToNotes, "User Session")
+        .name("User Session Note Mapper")
+        .settings(settings![config::CLAIMS, config::ARE_CLAIM_VALUES_REGEX])
+}
+
+const fn username(id: &'static str) -> MapperType {
+    mapper(id, M::Username, "Preprocessor")
+        .name("Username Template Importer")
+        .settings(settings![config::TEMPLATE, config::TARGET])
+}
+
+/// The types that run, and that server info does not list. Apple's are those of a Keycloak extension.
+pub(crate) const UNLISTED: &[MapperType] = &[
+    claims_to_notes("apple-claim-user-session-note-mapper"),
+    social("apple-json-user-attribute-mapper").name("Profile Attribute Importer"),
+    claim_importer("apple-user-attribute-mapper"),
+    username("apple-username-template-mapper"),
+    social("linkedin-user-attribute-mapper"),
+    social("openshift-v4-user-attribute-mapper"),
+];
 
 /// The types, sorted by id.
 pub const BROKER_MAPPERS: &[MapperType] = &[
@@ -91,15 +117,9 @@ pub const BROKER_MAPPERS: &[MapperType] = &[
     mapper("oidc-role-idp-mapper", M::ClaimToRole, "Role Importer")
         .name("Claim to Role")
         .settings(settings![config::CLAIM, config::CLAIM_VALUE, config::ROLE]),
-    mapper("oidc-user-attribute-idp-mapper", M::ClaimImporter, "Attribute Importer")
-        .name("Attribute Importer")
-        .settings(settings![config::CLAIM, config::USER_ATTRIBUTE, config::ALLOW_NULLABLE_PROPERTY]),
-    mapper("oidc-user-session-note-idp-mapper", M::ClaimsToNotes, "User Session")
-        .name("User Session Note Mapper")
-        .settings(settings![config::CLAIMS, config::ARE_CLAIM_VALUES_REGEX]),
-    mapper("oidc-username-idp-mapper", M::Username, "Preprocessor")
-        .name("Username Template Importer")
-        .settings(settings![config::TEMPLATE, config::TARGET]),
+    claim_importer("oidc-user-attribute-idp-mapper"),
+    claims_to_notes("oidc-user-session-note-idp-mapper"),
+    username("oidc-username-idp-mapper"),
     social("paypal-user-attribute-mapper"),
     mapper("saml-advanced-group-idp-mapper", M::AttributesToGroup, "Group Importer")
         .name("Advanced Attribute to Group")

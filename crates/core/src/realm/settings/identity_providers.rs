@@ -80,6 +80,7 @@ const OPENID_OPTIONS: &[Setting] = settings![
     config::ALLOWED_CLOCK_SKEW,
     config::DISABLE_USER_INFO,
     config::DISABLE_NONCE,
+    config::DISABLE_TYPE_CLAIM_CHECK,
     config::PASS_MAX_AGE,
     config::BACKCHANNEL_SUPPORTED,
     config::SEND_ID_TOKEN_ON_LOGOUT,
@@ -119,6 +120,10 @@ const GRANTS: &[Setting] = settings![
     config::JWT_AUTHORIZATION_GRANT_ASSERTION_SIGNATURE_ALG,
     config::JWT_AUTHORIZATION_GRANT_LIMIT_ACCESS_TOKEN_EXP
 ];
+const ID_TOKEN_GRANTS: &[Setting] = settings![
+    config::JWT_AUTHORIZATION_GRANT_ASSERTION_SIGNATURE_ALG,
+    config::JWT_AUTHORIZATION_GRANT_LIMIT_ACCESS_TOKEN_EXP
+];
 const GRANT_SKEW: &[Setting] = settings![config::JWT_AUTHORIZATION_GRANT_ALLOWED_CLOCK_SKEW];
 const CLIENT_ASSERTIONS: &[Setting] =
     settings![config::SUPPORTS_CLIENT_ASSERTIONS, config::SUPPORTS_CLIENT_ASSERTION_REUSE];
@@ -127,18 +132,30 @@ const ASSERTION_EXPIRY: &[Setting] = settings![config::FED_CLIENT_ASSERTION_MAX_
 const SKEW: &[Setting] = settings![config::ALLOWED_CLOCK_SKEW];
 const SYNC_MODE: &[Setting] = settings![config::SYNC_MODE];
 
+/// The types whose service has closed. Their providers can be stored and edited, but the types are not offered.
+pub(crate) const RETIRED: &[Provider] = &[ProviderDescriptor::with(
+    "instagram",
+    social(&["instagram-user-attribute-mapper", "oidc-username-idp-mapper"]),
+)
+.name("Instagram")];
+
 /// The types, sorted by id.
 pub const IDENTITY_PROVIDERS: &[Provider] = &[
     ProviderDescriptor::with(
         "apple",
         Capabilities {
             types: &[],
-            mappers: &["oidc-username-idp-mapper"],
-            common: &[APPLE_CLIENT, LOGIN, SYNC_MODE],
+            mappers: &[
+                "apple-claim-user-session-note-mapper",
+                "apple-json-user-attribute-mapper",
+                "apple-user-attribute-mapper",
+                "oidc-username-idp-mapper",
+            ],
+            common: &[APPLE_CLIENT, LOGIN, GRANT_SWITCH, GRANT_EXPIRY, ID_TOKEN_GRANTS, SYNC_MODE],
         },
     )
     .name("Apple")
-    .settings(settings![config::TEAM_ID, config::KEY_ID]),
+    .settings(settings![config::TEAM_ID, config::KEY_ID, config::APP_IDS]),
     ProviderDescriptor::with("bitbucket", social(&["oidc-username-idp-mapper"])).name("BitBucket"),
     ProviderDescriptor::with(
         "facebook",
@@ -155,7 +172,7 @@ pub const IDENTITY_PROVIDERS: &[Provider] = &[
         Capabilities {
             types: &[],
             mappers: &["google-user-attribute-mapper", "oidc-username-idp-mapper"],
-            common: &[CLIENT, LOGIN, AUDIENCE, GRANTS, SYNC_MODE],
+            common: &[CLIENT, LOGIN, ID_TOKEN_GRANTS, SYNC_MODE],
         },
     )
     .name("Google")
@@ -170,11 +187,6 @@ pub const IDENTITY_PROVIDERS: &[Provider] = &[
             .kind(Kind::Number)
             .initial("3600")
     ]),
-    ProviderDescriptor::with(
-        "instagram",
-        social(&["instagram-user-attribute-mapper", "oidc-username-idp-mapper"]),
-    )
-    .name("Instagram"),
     ProviderDescriptor::with(
         "jwt-authorization-grant",
         Capabilities {

@@ -164,7 +164,9 @@ async fn apple_signs_its_client_secret_and_takes_only_the_name_from_the_browser(
         let user = mock.redeem_with(&[], &[("user", posted)]).await.unwrap();
 
         assert_eq!(summary(&user), json!(["u-1", "r@relay", "r@relay", true, "Jo", "Apple"]));
-        assert!(user.claims.user_info.is_empty() && mock.redeem_with(&[], &[("user", "{")]).await.is_ok());
+        let for_mappers = json!({"name": {"firstName": "Jo", "lastName": "Apple"}, "email": "r@relay"});
+        assert_eq!(json!(user.claims.user_info), for_mappers);
+        assert!(mock.redeem_with(&[], &[("user", "{")]).await.is_ok());
         let form = form(mock.requests(urls[0])[0].body());
         let secret =
             jose::verify([key.verifying_key()], &Algorithm::ALL, form["client_secret"].as_str().unwrap());
@@ -326,7 +328,7 @@ async fn microsoft_token_of_another_tenant_is_not_exchanged() {
         [(token("ours"), true), (token("theirs"), false), ("opaque".to_owned(), false)]
     {
         assert_eq!(
-            mock.client().identify(crate::upstream::ExternalToken::Access(&token)).await.is_ok(),
+            mock.client().identify(crate::upstream::ExternalToken::Access(&token), None).await.is_ok(),
             is_accepted,
             "{token}"
         );
@@ -343,8 +345,87 @@ async fn exchanged_tokens_need_a_subject_and_the_hosted_domain() {
         ("github", "https://api.github.com/user", json!({"id": null, "login": "o", "email": "o@x"}), false),
     ] {
         let mock = Mock::of(kind, &json!({"hostedDomain": "b.test"}));
-        let found =
-            mock.json(url, &user).client().identify(crate::upstream::ExternalToken::Access("opaque")).await;
+        let found = mock
+            .json(url, &user)
+            .client()
+            .identify(crate::upstream::ExternalToken::Access("opaque"), None)
+            .await;
         assert_eq!(found.is_ok(), is_accepted, "{user}: {found:?}");
     }
+}
+
+#[tokio::test]
+async fn google_has_two_spellings_of_its_issuer() {
+    let mock = Mock::of("google", &json!({"disableUserInfo": "true"}));
+    let urls = ["https://oauth2.googleapis.com/token", "https://www.googleapis.com/oauth2/v3/certs"];
+
+    for (issuer, is_own) in [("accounts.google.com", true), ("http://accounts.google.com", false)] {
+        issue(&mock, urls, &KEY, &json!({"iss": issuer}));
+        assert_eq!(mock.redeem_with(&[], &[("iss", "https://accounts.google.com")]).await.is_ok(), is_own);
+        assert_eq!(is_social_issuer(&mock.provider, issuer), is_own);
+    }
+}
+
+#[tokio::test]
+async fn grants_of_google_and_apple_are_reusable_id_tokens_for_the_client_id() {
+    for (id, issuer, jwks) in [
+        ("google", "https://accounts.google.com", "https://www.googleapis.com/oauth2/v3/certs"),
+        ("apple", "https://appleid.apple.com", "https://appleid.apple.com/auth/keys"),
+    ] {
+        assert!(!AssertionUse::Grant.is_allowed_by(&Mock::of(id, &json!({})).provider));
+        let mock = Mock::of(id, &json!({"jwtAuthorizationGrantEnabled": "true"}));
+        let rules = AssertionUse::Grant.rules(&mock.provider);
+
+        assert!(AssertionUse::Grant.is_allowed_by(&mock.provider) && rules.is_reusable);
+        assert_eq!((assertion_issuer(&mock.provider), rules.audience), (Some(issuer), Some("shop")));
+        let token = sign(&KEY, &id_claims(&json!({"iss": issuer})));
+        mock.json(jwks, &key_set(&[&KEY])).client().verify_assertion(&token).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn apple_id_token_is_exchanged_by_signature_issuer_and_audience() {
+    let mock = Mock::of("apple", &json!({"keyraft.appIds": "test.tv, test.ios"}));
+    mock.json("https://appleid.apple.com/auth/keys", &key_set(&[&KEY]));
+    let usual = id_claims(&json!({"iss": "https://appleid.apple.com", "email": "r@relay"}));
+    let posted = r#"{"name": {"firstName": "Jo"}, "email": "victim@x"}"#;
+    let exchange = async |key: &SigningKey, changes: Value| {
+        let token = sign(key, &with(usual.clone(), &changes));
+        mock.client().identify(ExternalToken::Id(&token), Some(posted)).await
+    };
+
+    assert!(
+        accepts_external_tokens(&mock.provider) && has_issuer(&mock.provider, "https://appleid.apple.com")
+    );
+    for audience in ["shop", "test.ios"] {
+        let user = exchange(&KEY, json!({"aud": audience})).await.unwrap();
+        assert_eq!(summary(&user), json!(["u-1", "r@relay", "r@relay", null, "Jo", null]));
+    }
+    for (changes, reason) in [
+        (json!({"aud": "other.ios"}), "keyraft.appIds"),
+        (json!({"aud": null}), "keyraft.appIds"),
+        (json!({"iss": ISSUER}), "another issuer"),
+        (json!({"exp": NOW}), "expired"),
+        (json!({"events": "{}"}), "neither an ID token"),
+    ] {
+        assert_refused(exchange(&KEY, changes).await, "Invalid", reason);
+    }
+    assert_refused(exchange(&other_key(), json!({})).await, "Invalid", "no key fits");
+    assert_refused(mock.client().identify(ExternalToken::Access("c0de"), None).await, "Invalid", "ID tokens");
+}
+
+#[tokio::test(start_paused = true)]
+async fn gitlab_is_asked_again_briefly_for_a_refused_profile() {
+    const PROFILE: &str = "https://gitlab.com/api/v4/user";
+    let mock = Mock::of("gitlab", &json!({}));
+    let urls = ["https://gitlab.com/oauth/token", "https://gitlab.com/oauth/discovery/keys"];
+    issue(&mock, urls, &KEY, &json!({"iss": "https://gitlab.com", "sub": "1"}));
+
+    assert_refused(mock.status(PROFILE, 401, &json!({})).redeem().await, "Invalid", "status 401");
+    assert_eq!(mock.requests(PROFILE).len(), 6);
+    let (user, ()) = tokio::join!(mock.redeem(), async {
+        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+        mock.json(PROFILE, &json!({"id": 1}));
+    });
+    assert_eq!((user.unwrap().subject.as_str(), mock.requests(PROFILE).len()), ("1", 8));
 }

@@ -180,7 +180,10 @@ async fn external(cx: &GrantContext<'_>, issuer: &str, token: &str) -> Result<Su
         Some(None) if kind == Some(JWT) => ExternalToken::Jwt(token),
         Some(_) => return Err(Refusal::ExternalType.into()),
     };
-    let found = core.user_of_external_token(realm, &provider, token).await.map_err(Refusal::External)?;
+    let found = core
+        .user_of_external_token(realm, &provider, token, cx.params.get("user_profile"))
+        .await
+        .map_err(Refusal::External)?;
     let user = &found.user.user;
     cx.about.get_or_init(|| user.id.clone());
     if found.is_new {
