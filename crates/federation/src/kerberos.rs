@@ -14,7 +14,7 @@ mod ticket;
 
 use std::path::Path;
 
-use keyraft_model::{Component, DurationMs, setting::directory_config};
+use keyraft_model::{Component, DurationMs, HasSettings as _, setting::directory_config};
 use tokio::io::AsyncReadExt as _;
 use zeroize::Zeroizing;
 
@@ -60,6 +60,8 @@ pub enum KerberosError {
 pub struct Service {
     realm: String,
     keytab: Keytab,
+    /// Whether a ticket may list transited realms without `TRANSITED-POLICY-CHECKED`.
+    trusts_transited: bool,
 }
 
 impl Service {
@@ -68,15 +70,27 @@ impl Service {
     /// # Errors
     /// [`KerberosError::Misconfigured`].
     pub async fn load(provider: &Component) -> Result<Self, KerberosError> {
+        let [realm, principal, keytab] = Self::settings(provider)?;
+        let file = read_file(Path::new(keytab)).await;
+        // One error for a missing file and any other content: a realm's administrator must not probe the server's files.
+        let service = Self::new(realm, principal, file.as_deref().map(Vec::as_slice).unwrap_or_default())?;
+        Ok(Self { trusts_transited: trusts_transited(provider), ..service })
+    }
+
+    /// Returns `kerberosRealm`, `serverPrincipal` and `keyTab`, without reading that file.
+    ///
+    /// # Errors
+    /// [`KerberosError::Misconfigured`] if one is missing.
+    pub fn settings(provider: &Component) -> Result<[&str; 3], KerberosError> {
         let setting = |name, missing| {
             let value = provider.config(name).map(str::trim).filter(|value| !value.is_empty());
             value.ok_or(KerberosError::Misconfigured(missing))
         };
-        let realm = setting(directory_config::KERBEROS_REALM.key, "kerberosRealm is not set")?;
-        let principal = setting(directory_config::SERVER_PRINCIPAL.key, "serverPrincipal is not set")?;
-        let file = read_file(Path::new(setting(directory_config::KEY_TAB.key, "keyTab is not set")?)).await;
-        // One error for a missing file and any other content: a realm's administrator must not probe the server's files.
-        Self::new(realm, principal, file.as_deref().map(Vec::as_slice).unwrap_or_default())
+        Ok([
+            setting(directory_config::KERBEROS_REALM.key, "kerberosRealm is not set")?,
+            setting(directory_config::SERVER_PRINCIPAL.key, "serverPrincipal is not set")?,
+            setting(directory_config::KEY_TAB.key, "keyTab is not set")?,
+        ])
     }
 
     fn new(realm: &str, principal: &str, keytab: &[u8]) -> Result<Self, KerberosError> {
@@ -91,7 +105,7 @@ impl Service {
         if keytab.entries.is_empty() {
             return Err(Misconfigured("the keytab has no AES key for serverPrincipal"));
         }
-        Ok(Self { realm: realm.to_owned(), keytab })
+        Ok(Self { realm: realm.to_owned(), keytab, trusts_transited: false })
     }
 
     /// The provider's `kerberosRealm`.
@@ -103,6 +117,12 @@ impl Service {
     pub fn is_local(&self, principal: &Principal) -> bool {
         principal.realm().eq_ignore_ascii_case(&self.realm)
     }
+}
+
+/// Active Directory does not set `TRANSITED-POLICY-CHECKED` (MS-KILE 3.1.5.4).
+fn trusts_transited(provider: &Component) -> bool {
+    provider.config(directory_config::VENDOR.key).map(str::trim) == Some("ad")
+        || provider.setting(directory_config::TRUST_TRANSITED_REALMS)
 }
 
 /// Reads a regular file of at most [`MAX_FILE`] bytes.

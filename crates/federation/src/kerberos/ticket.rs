@@ -47,7 +47,7 @@ impl Service {
         let client = read_principal(&part, 2)?;
         check_validity(&part, now)?;
         // The realm beside the ticket is not protected, unlike that of the key which opened it.
-        check_origin(&part, &client, entry.principal.realm())?;
+        check_origin(&part, &client, entry.principal.realm(), self.trusts_transited)?;
         Ok(Ticket { client, session_key: read_key(&part.fields(1)?)? })
     }
 }
@@ -63,13 +63,22 @@ fn check_validity(part: &Fields<'_>, now: UnixMs) -> Result<(), KerberosError> {
     Ok(())
 }
 
-fn check_origin(part: &Fields<'_>, client: &Principal, own_realm: &str) -> Result<(), KerberosError> {
+fn check_origin(
+    part: &Fields<'_>,
+    client: &Principal,
+    own_realm: &str,
+    trusts_transited: bool,
+) -> Result<(), KerberosError> {
     let flags = part.flags(0)?;
     if flags & ANONYMOUS != 0 || client.name() == "WELLKNOWN/ANONYMOUS" {
         return Err(Refused("the ticket is anonymous"));
     }
-    if flags & TRANSITED_POLICY_CHECKED == 0 && !part.fields(4)?.octets(1)?.is_empty() {
-        return Err(Refused("the KDC has not checked the realms that the ticket passed through"));
+    // Prevents impersonation by a realm on the path: a user of the service's own realm passes through no other.
+    let is_trusted = trusts_transited && client.realm() != own_realm;
+    if !is_trusted && flags & TRANSITED_POLICY_CHECKED == 0 && !part.fields(4)?.octets(1)?.is_empty() {
+        return Err(Refused(
+            "the KDC has not checked the realms that the ticket passed through; see trustTransitedRealms",
+        ));
     }
     // Realms are case-sensitive, but users are stored with theirs in upper case. Two must not become one.
     let realm = client.realm();

@@ -15,6 +15,13 @@ declare!(
         .message_key("keytab")
         .help("The path of the file with that principal's keys, on every node.")
         .depends_on(ALLOW_KERBEROS_AUTHENTICATION);
+    pub const TRUST_TRANSITED_REALMS: Setting<bool> = Setting::flag(
+        "trustTransitedRealms",
+        "Trust transited realms",
+    )
+    .trimmed()
+    .help("Accepts tickets that passed through other realms unchecked, as between Active Directory domains.")
+    .depends_on(ALLOW_KERBEROS_AUTHENTICATION);
     pub const DEBUG: Setting<bool> =
         Setting::flag("debug", "").trimmed().message_key("debug").initial("false");
     pub const ALLOW_PASSWORD_AUTHENTICATION: Setting<bool> =

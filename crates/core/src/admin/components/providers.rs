@@ -60,7 +60,8 @@ impl From<&ProviderDescriptor> for AdaptedProvider {
 }
 
 /// The configuration keys that all providers of user storage share.
-const STORAGE_KEYS: [&str; 10] = [
+const STORAGE_KEYS: [&str; 11] = [
+    keyraft_model::setting::directory_config::TRUST_TRANSITED_REALMS.key,
     "enabled",
     "priority",
     "fullSyncPeriod",

@@ -168,6 +168,25 @@ fn client_of_a_trusted_realm_keeps_its_realm() {
 }
 
 #[test]
+fn unchecked_transited_realms_are_accepted_for_active_directory_or_by_the_setting() {
+    for (name, value, client, is_accepted) in [
+        ("vendor", "ad", "alice@EU.CORP.TEST", true),
+        ("trustTransitedRealms", "true", "alice@EU.CORP.TEST", true),
+        ("vendor", "other", "alice@EU.CORP.TEST", false),
+        ("vendor", "ad", "alice", false),
+    ] {
+        let settings = provider(&serde_json::json!({ name: value }));
+        let service = Service { trusts_transited: trusts_transited(&settings), ..service() };
+        let ticket = TestTicket { client, transited: "CORP.TEST", ..TestTicket::default() };
+        let token = request(&ticket, client, &key(1), 0);
+
+        let accepted = service.accept(&Token::parse(&token).unwrap(), NOW);
+
+        assert_eq!(accepted.is_ok(), is_accepted, "{name}={value}, {client}");
+    }
+}
+
+#[test]
 fn key_version_selects_the_key_and_a_missing_one_is_named() {
     let (recorded, mut service) = (recorded(), service());
     let token = Token::parse(&recorded[1]).unwrap();

@@ -59,11 +59,12 @@ fn general(modes: &[&str], hint: &str) -> [Field; 3] {
     ]
 }
 
-fn kerberos_service() -> [Field; 3] {
+fn kerberos_service() -> [Field; 4] {
     [
         field(directory_config::KERBEROS_REALM),
         field(directory_config::SERVER_PRINCIPAL),
         field(directory_config::KEY_TAB),
+        field(directory_config::TRUST_TRANSITED_REALMS),
     ]
 }
 
