@@ -2,6 +2,7 @@
 
 mod connection_test;
 mod copy;
+mod defects;
 mod freshness;
 pub(crate) mod groups;
 mod import;
@@ -13,12 +14,15 @@ mod providers;
 mod revalidate;
 mod search;
 pub(crate) mod sync;
+mod user_handle;
 pub(crate) mod writes;
 
-pub(crate) use self::providers::Directories;
 pub use self::{
     connection_test::{Capability, ConnectionTestInput, Step, StepResult},
+    defects::defects,
     providers::LdapProvider,
     revalidate::Purpose,
     sync::{StartedSync, SyncFailure, SyncKind, SyncResult, SyncRun, SyncStatus},
+    user_handle::{is_handle_of, user_handle},
 };
+pub(crate) use self::{defects::log_defects, providers::Directories};

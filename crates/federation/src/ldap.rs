@@ -21,6 +21,7 @@ pub use self::{
     entry::Entry,
     filter::Filter,
     search::{Pages, Scope, Search},
+    settings::{configured_dn, expects_referrals},
 };
 
 /// The reason why a directory operation failed. The texts contain no password.

@@ -2,7 +2,9 @@
 
 mod edit_modes;
 mod outages;
+mod passkeys;
 mod realm_files;
+mod settings;
 mod sign_in;
 
 use anyhow::Result;
@@ -123,5 +125,25 @@ async fn deleted_entry_ends_forward_authentication_and_tokens_without_a_cache() 
         ldap.apply(&format!("dn: {}\nchangetype: delete\n", OpenLdap::person_dn(name)))?;
     }
     assert_eq!((proxied.status().await?, shop.is_active(tokens.text("access_token")?).await?), (401, false));
+    Ok(())
+}
+
+#[tokio::test]
+async fn unlinked_directory_users_lose_their_ldap_attributes() -> Result<()> {
+    let Some((keyraft, ldap)) = start(&["ada", "bob"]).await? else { return Ok(()) };
+    let realm = realm(&keyraft, "ldap-unlink", json!({})).await?;
+    let link = provider(&realm, &ldap, json!({})).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let (ada, bob) = (subject(&shop, "ada").await?, subject(&shop, "bob").await?);
+
+    for (id, method, path, body) in [
+        (&ada, Method::PUT, format!("/users/{ada}"), json!({ "federationLink": "" })),
+        (&bob, Method::POST, format!("/user-storage/{link}/unlink-users"), Value::Null),
+    ] {
+        let user = format!("/users/{id}");
+        assert!(read(&realm, &user).await?.to_string().contains("LDAP_"));
+        assert_eq!(admin(&realm, method, &path, body).await?.status, 204, "{path}");
+        assert!(!read(&realm, &user).await?.to_string().contains("LDAP_"), "{path}");
+    }
     Ok(())
 }

@@ -121,6 +121,7 @@ impl Administration<'_> {
         };
         component.config.retain(|_, values| !values.iter().any(|value| value == MASKED));
         self.prepare(realm, &mut component, None).await?;
+        crate::directory::log_defects(realm, &component);
         let audit = actor.audit(realm, Operation::Create, ResourceType::Component, "components");
         let audit = audit.created(&component.id).input(input);
         let (of, stored) = (&realm.id, &component);
@@ -163,7 +164,13 @@ impl Administration<'_> {
             config: was.config.clone(),
             extra: was.extra.clone(),
         };
-        provider(&component.provider_type, &component.provider_id).ok_or_else(unknown)?;
+        // An imported component keeps a provider that is not known here.
+        let is_known = provider(&component.provider_type, &component.provider_id).is_some();
+        let keeps_provider =
+            component.provider_type == was.provider_type && component.provider_id == was.provider_id;
+        if !is_known && !keeps_provider {
+            return Err(unknown());
+        }
         let mut keeps_secret = true;
         let config = input.config();
         // An entry that is `null` or an empty list removes the stored one.
@@ -181,7 +188,10 @@ impl Administration<'_> {
         if keeps_secret && component.config(BIND_SECRET).is_some() {
             check_secret_destination(&component, &was)?;
         }
-        self.prepare(realm, &mut component, Some(&was)).await?;
+        if is_known || component != was {
+            self.prepare(realm, &mut component, Some(&was)).await?;
+        }
+        crate::directory::log_defects(realm, &component);
         let audit = audit(actor, realm, Operation::Update, id).input(input);
         let (stored, was) = (&component, &was);
         let written = self

@@ -45,7 +45,7 @@ impl Administration<'_> {
                     if let Some(mut found) = users::load(&tx, of, id).await? {
                         actor.require_permissions_of_user(realm, &found.value)?;
                         crate::directory::groups::release(&tx, of, &mut found.value).await?;
-                        found.value.user.federation_link = None;
+                        crate::realm::federation::unlink(&mut found.value.user);
                         users::update(&tx, of, &found.value.user, found.ver, unique_email).await?;
                     }
                 }

@@ -277,6 +277,7 @@ impl Administration<'_> {
             Permission::ViewRoleMembers
         };
         actor.require(realm, permission, Resource::Role(&role.id))?;
+        self.import_members(realm, crate::directory::groups::Mapped::Role(&role.id), first).await?;
         if !actor.has(Permission::ViewUsers) {
             let among = keyraft_store::users::search::Among::Role(role.id.clone());
             return self.list_visible(actor, realm, among, first, max).await;

@@ -122,10 +122,8 @@ impl LdapProvider {
         if let Some(digest) = user.extra.get(SEEN_UNDER) {
             return *digest == self.search_digest();
         }
-        let parse = |text: Option<&str>| Dn::parse(text?).ok();
-        let names = parse(user.attribute(LDAP_ENTRY_DN))
-            .zip(parse(self.component.config(directory_config::USERS_DN.key)));
-        names.is_some_and(|(entry, base)| entry.is_within(&base))
+        let entry = user.attribute(LDAP_ENTRY_DN).and_then(|name| Dn::parse(name).ok());
+        entry.is_some_and(|entry| entry.is_within(&self.users.search(None).base))
     }
 
     fn search_digest(&self) -> String {

@@ -8,7 +8,9 @@ mod export;
 mod import;
 mod lookup;
 mod mapper;
+mod members;
 mod origins;
+mod referrals;
 mod tree;
 
 use std::sync::Arc;
@@ -19,6 +21,7 @@ use keyraft_model::{Component, GroupId, RoleId, User, setting::ldap_mapper_confi
 pub(crate) use self::{
     changes::{Edit, maps_groups, maps_roles},
     mapper::{GROUP_MAPPER, HARDCODED_GROUP, HARDCODED_ROLE, Mapper, ROLE_MAPPER, user_attributes},
+    members::Mapped,
     origins::{local_memberships, release},
 };
 use self::{
@@ -104,6 +107,9 @@ impl Core {
                     }
                 }
             }
+        }
+        if mappers.iter().any(Mapper::is_partial) {
+            Box::pin(self.keep_unseen_memberships(realm, provider, &mappers, entries, &mut all)).await?;
         }
         Ok(all)
     }

@@ -78,6 +78,16 @@ impl Core {
         }
     }
 
+    /// Creates the users of entries, and refreshes the known ones as a check does.
+    pub(super) async fn import_found(
+        &self,
+        realm: &RealmView,
+        provider: &LdapProvider,
+        entries: &[UserEntry],
+    ) -> Result<(), Error> {
+        self.import(realm, provider, entries, Read::Always).await.map(drop)
+    }
+
     /// Creates or updates the users of one page of a sync, in few transactions.
     ///
     /// # Errors

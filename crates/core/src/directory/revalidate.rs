@@ -37,7 +37,8 @@ pub enum Purpose {
     /// An access token is used. As [`Self::Session`] if `cachePolicy` limits the age of an answer; otherwise the check at
     /// the token's issue stands.
     Token,
-    /// An administrator reads the user. As [`Self::Session`], but without an answer the stored user is shown.
+    /// An administrator reads the user. As [`Self::Session`], but without an answer the stored user is shown. The
+    /// directory is always asked about a user who is not imported.
     Administration,
 }
 
@@ -71,7 +72,7 @@ impl Core {
         purpose: Purpose,
     ) -> Result<Option<Arc<UserRecord>>, Error> {
         match self.check_entry(realm, &record, purpose).await {
-            Ok(true) => self.user(realm, &record.user.id).await,
+            Ok(true) => self.checked_user(realm, &record.user.id).await,
             Ok(false) => Ok(Some(record)),
             Err(error) if error.is_of_directory() && purpose == Purpose::Administration => {
                 log_failure(realm, federation::link(&record.user).unwrap_or_default(), &error);
@@ -79,6 +80,16 @@ impl Core {
             }
             Err(error) => Err(error),
         }
+    }
+
+    /// Reads a user after the directory has answered. A row from `federatedUsers` is no user until its entry has been seen.
+    pub(super) async fn checked_user(
+        &self,
+        realm: &RealmView,
+        id: &UserId,
+    ) -> Result<Option<Arc<UserRecord>>, Error> {
+        let is_vacant = |user: &User| federation::is_entry_missing(user) && user.attribute(LDAP_ID).is_none();
+        Ok(self.user(realm, id).await?.filter(|found| !is_vacant(&found.user)))
     }
 
     /// Asks the directory unless an earlier answer will do. Returns whether it has answered now.
@@ -103,7 +114,9 @@ impl Core {
             }
         };
         let (checks, key) = (&self.directories.checks, (realm.id.clone(), record.user.id.clone()));
-        let last = checks.get(&key).filter(|_| purpose != Purpose::SignIn);
+        let always_asks = purpose == Purpose::SignIn
+            || (purpose == Purpose::Administration && record.user.external_name().is_some());
+        let last = checks.get(&key).filter(|_| !always_asks);
         let freshness = last.as_ref().map_or(Freshness::Expired, |last| last.freshness(&provider));
         if freshness == Freshness::Fresh {
             return Ok(false);
@@ -146,7 +159,8 @@ impl Core {
         self.refresh_user(realm, source, record).await
     }
 
-    /// Removes a user whose entry is gone. If the settings could be the cause, the user is only refused until it shows again.
+    /// Removes a user whose entry is gone. If the settings or a referral could be the cause, the user is only refused until
+    /// it shows again.
     async fn handle_missing_entry(
         &self,
         realm: &RealmView,
@@ -160,7 +174,10 @@ impl Core {
         if provider.component.setting(directory_config::REMOVE_INVALID_USERS_ENABLED)
             && provider.would_find(user)
         {
-            return self.remove_user_of_entry(realm, user).await;
+            if !provider.users.may_be_elsewhere(user.attribute(LDAP_ID), &user.username).await? {
+                return self.remove_user_of_entry(realm, user).await;
+            }
+            tracing::warn!(realm = realm.name, user = %user.id, "kept a user whose LDAP entry may be behind a referral");
         }
         if federation::is_entry_missing(user) {
             return Ok(());

@@ -59,7 +59,9 @@ impl Core {
             let Some(record) = self.user(realm, &user.id).await? else { continue };
             match tokio::time::timeout(left, self.check_entry(realm, &record, Purpose::Administration)).await
             {
-                Ok(Ok(true)) => listed.extend(self.user(realm, &user.id).await?.map(|now| now.user.clone())),
+                Ok(Ok(true)) => {
+                    listed.extend(self.checked_user(realm, &user.id).await?.map(|now| now.user.clone()));
+                }
                 Ok(Ok(false)) | Err(_) => listed.push(user),
                 Ok(Err(error)) => {
                     log_failure(realm, link, &error);

@@ -88,6 +88,13 @@ pub fn link(user: &User) -> Option<&str> {
     user.federation_link.as_deref().filter(|link| !link.trim().is_empty())
 }
 
+/// Makes a linked user a local one, without the attributes that name their entry.
+pub(crate) fn unlink(user: &mut User) {
+    if user.federation_link.take().is_some() {
+        user.attributes.retain(|name, _| name != LDAP_ID && name != LDAP_ENTRY_DN);
+    }
+}
+
 fn components_in<'a>(
     realm: &'a Realm,
     components: &'a [Component],

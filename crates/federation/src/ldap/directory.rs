@@ -12,7 +12,7 @@ use super::{
     Dn, Entry, LdapError, Pages, Search,
     message::Request,
     pool::Pool,
-    settings::{Settings, misconfigured, positive, service_bind, setting},
+    settings::{Settings, expects_referrals, positive, service_bind},
 };
 use crate::network::Network;
 
@@ -26,6 +26,7 @@ pub struct Directory {
     pub(super) pool: Arc<Pool>,
     pub(super) is_paged: bool,
     pub(super) page_size: usize,
+    pub(super) expects_referrals: bool,
 }
 
 /// A change to one attribute of an entry.
@@ -47,19 +48,18 @@ impl Directory {
     /// # Errors
     /// [`LdapError::Misconfigured`].
     pub fn new(provider: &Component, network: Arc<dyn Network>) -> Result<Self, LdapError> {
-        // Ignoring this setting would make the users behind referrals look deleted.
-        if setting(provider, directory_config::REFERRAL.key) == Some("follow") {
-            return Err(misconfigured(
-                "referral is follow, but referrals are never followed: set it to ignore",
-            ));
-        }
-        let page_size = positive(provider, directory_config::BATCH_SIZE_FOR_SYNC)?
-            .and_then(|size| usize::try_from(size).ok());
         Ok(Self {
             pool: Arc::new(Pool::new(Settings::of(provider)?, service_bind(provider)?, network)),
             is_paged: provider.setting(directory_config::PAGINATION),
-            page_size: page_size.unwrap_or(PAGE_SIZE).min(MAX_PAGE_SIZE),
+            page_size: page_size(provider)?,
+            expects_referrals: expects_referrals(provider),
         })
+    }
+
+    /// Returns each reason for which [`Directory::new`] fails.
+    pub fn defects(provider: &Component) -> Vec<LdapError> {
+        let errors = [Settings::of(provider).err(), service_bind(provider).err(), page_size(provider).err()];
+        errors.into_iter().flatten().collect()
     }
 
     /// Returns the first `max` entries that match. A base that does not exist is an error.
@@ -118,6 +118,11 @@ impl Directory {
     pub(super) async fn write(&self, request: Request) -> Result<(), LdapError> {
         Box::pin(self.pool.write(&request)).await
     }
+}
+
+fn page_size(provider: &Component) -> Result<usize, LdapError> {
+    let size = positive(provider, directory_config::BATCH_SIZE_FOR_SYNC)?;
+    Ok(size.and_then(|size| usize::try_from(size).ok()).unwrap_or(PAGE_SIZE).min(MAX_PAGE_SIZE))
 }
 
 pub(super) fn modification(dn: &Dn, changes: Vec<Change>) -> Request {

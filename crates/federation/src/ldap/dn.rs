@@ -63,6 +63,11 @@ impl Dn {
         Some(&part.value)
     }
 
+    /// The first attribute of the first RDN, with its unescaped value.
+    pub fn first_part(&self) -> Option<(&str, &str)> {
+        self.0.first()?.parts.first().map(|part| (part.attribute.as_str(), part.value.as_str()))
+    }
+
     /// Whether this name is `base` or lies below it.
     pub fn is_within(&self, base: &Self) -> bool {
         self.0.ends_with(&base.0)

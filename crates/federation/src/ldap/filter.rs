@@ -49,7 +49,7 @@ impl Filter {
     /// # Errors
     /// [`LdapError::Invalid`].
     pub fn parse(text: &str) -> Result<Self, LdapError> {
-        parse::parse(text).map(Self)
+        Ok(Self::all(parse::parse(text)?.into_iter().map(Self)))
     }
 
     /// `(attribute=value)`. An empty value matches nothing.
@@ -231,13 +231,40 @@ mod tests {
     }
 
     #[test]
+    fn filter_parser_reads_keycloaks_spellings() {
+        for (text, standard) in [
+            ("(sn=Ng) (cn=Bo)", "(&(sn=Ng)(cn=Bo))"),
+            ("(ou=Sales (EU))", r"(ou=Sales \28EU\29)"),
+            ("((a=b))", "(a=b)"),
+            ("(|((a=b)(c=d)))", "(|(a=b)(c=d))"),
+            (r"(a=\*\(\\*)", r"(a=\2a\28\5c*)"),
+            (r"(cn=Doe\, Jo)", "(cn=Doe, Jo)"),
+            (r"(member=cn=Doe\\, Jo,dc=a)", r"(member=cn=Doe\5c, Jo,dc=a)"),
+        ] {
+            assert_eq!(parsed(text), parsed(standard), "{text}");
+        }
+        assert!(Filter::parse("(a=é)(b)").unwrap_err().to_string().ends_with("at character 7"));
+    }
+
+    #[test]
     fn filter_parser_refuses_malformed_and_oversized_filters() {
         let deep = format!("{}(a=b){}", "(!".repeat(40), ")".repeat(40));
         let long = format!("(a={})", "b".repeat(70_000));
-        for text in
-            ["", "a=b", "(a=b", "(a=b))", "(a=b)(c=d)", "(&)", "(=b)", "(a b=c)", "(a=(b)", "(a>=*)", "(:=a)"]
-                .into_iter()
-                .chain(["(!(a=b)(c=d))", "(a=\\)", &deep, &long])
+        for text in [
+            "",
+            "a=b",
+            "(a=b",
+            "(a=b))",
+            "(a=b)|(c=d)",
+            "(&)",
+            "(=b)",
+            "(a b=c)",
+            "(a=(b)",
+            "(a>=*)",
+            "(:=a)",
+        ]
+        .into_iter()
+        .chain(["(!(a=b)(c=d))", "(a=\\)", &deep, &long])
         {
             assert!(Filter::parse(text).is_err(), "{text:.40}");
         }
@@ -272,6 +299,7 @@ mod tests {
         #[test]
         fn filter_parser_accepts_only_balanced_text(text in "\\((a=|\\(a=b\\)|[*()\\\\&|!=:<a2é ]){0,8}\\)") {
             if Filter::parse(&text).is_ok() {
+                let text = text.replace(r"\\", "").replace(r"\(", "").replace(r"\)", "");
                 prop_assert_eq!(text.matches('(').count(), text.matches(')').count());
             }
         }

@@ -57,6 +57,7 @@ pub struct Pages {
     /// The number of entries after which the search ends. A search with a limit is read as one page.
     limit: Option<usize>,
     state: State,
+    is_partial: bool,
 }
 
 #[derive(Debug)]
@@ -113,7 +114,13 @@ pub(super) fn ping() -> Request {
 
 impl Pages {
     pub(super) fn new(directory: Directory, search: Search, limit: Option<usize>) -> Self {
-        Self { directory, search, limit, state: State::New }
+        Self { directory, search, limit, state: State::New, is_partial: false }
+    }
+
+    /// Whether the result so far held a reference that the provider is set to follow. The absence of an entry then proves
+    /// nothing.
+    pub fn is_partial(&self) -> bool {
+        self.is_partial
     }
 
     /// Returns the next page; `None` after the last one. A result that the server cut short is an error.
@@ -139,7 +146,7 @@ impl Pages {
     }
 
     /// Reads entries until the page is full or the search has ended.
-    async fn read(&self, mut state: State) -> Result<(Vec<Entry>, State), LdapError> {
+    async fn read(&mut self, mut state: State) -> Result<(Vec<Entry>, State), LdapError> {
         let pool = &self.directory.pool;
         let wanted = self.limit.unwrap_or(self.directory.page_size);
         let (mut entries, mut bytes) = (Vec::new(), 0);
@@ -169,7 +176,10 @@ impl Pages {
                     State::Reading(lease)
                 }
                 // Referrals are never followed: that would send the service account's password to another host.
-                LdapOp::SearchResultReference(_) => State::Reading(lease),
+                LdapOp::SearchResultReference(_) => {
+                    self.is_partial = self.directory.expects_referrals;
+                    State::Reading(lease)
+                }
                 _ => self.end_of_page(lease, &response, entries.len())?,
             };
             if self.limit.is_some() && bytes > MAX_BYTES {

@@ -7,9 +7,10 @@ use keyraft_model::{
     Component, HasSettings as _,
     setting::{Number, directory_config},
 };
+use percent_encoding::percent_decode_str;
 use url::{Host, Url};
 
-use super::{LdapError, entry::is_attribute, message::Request};
+use super::{Dn, LdapError, entry::is_attribute, message::Request};
 
 const MAX_SERVERS: usize = 8;
 /// Keycloak's default.
@@ -34,6 +35,10 @@ pub(super) struct Server {
     pub(super) host: String,
     pub(super) port: u16,
     pub(super) security: Security,
+    /// The URL's path as it was written; empty without a base DN.
+    path: String,
+    /// The base DN in the path.
+    base: Dn,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,9 +57,15 @@ impl Settings {
         }
         let servers =
             urls.into_iter().map(|url| Server::parse(url, provider.setting(directory_config::START_TLS)));
-        let servers = servers.collect::<Option<_>>().ok_or_else(|| {
-            misconfigured("connectionUrl must be ldap://host:port or ldaps://host:port, separated by spaces")
+        let servers: Vec<Server> = servers.collect::<Option<_>>().ok_or_else(|| {
+            misconfigured(
+                "connectionUrl must be ldap://host:port or ldaps://host:port with an optional base DN, separated by spaces",
+            )
         })?;
+        // After a failover, the users below the first base would look deleted.
+        if servers.iter().any(|server| server.base != servers[0].base) {
+            return Err(misconfigured("the URLs in connectionUrl have different base DNs"));
+        }
         Ok(Self {
             servers,
             connect_timeout: timeout(provider, directory_config::CONNECTION_TIMEOUT, CONNECT_TIMEOUT)?,
@@ -71,29 +82,43 @@ impl Server {
             "ldap" => (if start_tls { Security::StartTls } else { Security::None }, 389),
             _ => return None,
         };
-        // A base DN in the URL would change the meaning of every other name.
-        let has_more = !matches!(url.path(), "" | "/")
-            || url.query().is_some()
-            || !url.username().is_empty()
-            || url.password().is_some();
+        let base = percent_decode_str(url.path().trim_start_matches('/')).decode_utf8().ok()?;
+        let base = Dn::parse(&base).ok()?;
+        let path = if base.is_root() { String::new() } else { url.path().to_owned() };
+        let has_more = url.query().is_some() || !url.username().is_empty() || url.password().is_some();
         let host = match url.host().filter(|_| !has_more)? {
             Host::Ipv6(ip) => ip.to_string(),
             host => host.to_string(),
         };
-        Some(Self { host, port: url.port().unwrap_or(port), security })
+        Some(Self { host, port: url.port().unwrap_or(port), security, path, base })
     }
 }
 
 impl fmt::Display for Server {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let scheme = if self.security == Security::Tls { "ldaps" } else { "ldap" };
-        let Self { host, port, .. } = self;
+        let Self { host, port, path, .. } = self;
         if host.contains(':') {
-            write!(f, "{scheme}://[{host}]:{port}")
+            write!(f, "{scheme}://[{host}]:{port}{path}")
         } else {
-            write!(f, "{scheme}://{host}:{port}")
+            write!(f, "{scheme}://{host}:{port}{path}")
         }
     }
+}
+
+/// Parses a configured name, such as `usersDn`. It is relative to the base DN in `connectionUrl`, if there is one.
+///
+/// # Errors
+/// [`LdapError::Invalid`].
+pub fn configured_dn(provider: &Component, name: &str) -> Result<Dn, LdapError> {
+    let urls = setting(provider, directory_config::CONNECTION_URL.key).unwrap_or_default();
+    let first = urls.split_whitespace().find_map(|url| Server::parse(url, false));
+    Ok(Dn::parse(name)?.below(&first.map(|server| server.base).unwrap_or_default()))
+}
+
+/// Whether a provider counts the entries behind referrals as its own. They are never read.
+pub fn expects_referrals(provider: &Component) -> bool {
+    setting(provider, directory_config::REFERRAL.key) == Some("follow")
 }
 
 /// The bind of the service account; `None` for anonymous access. Its name need not be a DN: Active Directory also takes
@@ -157,16 +182,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn connection_url_has_a_scheme_a_host_and_nothing_else() {
+    fn connection_url_has_a_scheme_a_host_and_at_most_a_base_dn() {
         for (url, normalized) in [
             ("LDAP://dc.example.test", "ldap://dc.example.test:389"),
             ("ldaps://dc.example.test/", "ldaps://dc.example.test:636"),
+            ("ldap://a/o=b%20c,dc=d", "ldap://a:389/o=b%20c,dc=d"),
             ("ldaps://[::1]:3269", "ldaps://[::1]:3269"),
         ] {
             assert_eq!(Server::parse(url, false).unwrap().to_string(), normalized);
         }
         for url in
-            ["a", "http://a", "ldap://", "ldap:///dc=a", "ldap://a/dc=b", "ldap://u:p@a", "ldap://a,ldap://b"]
+            ["a", "http://a", "ldap://", "ldap:///dc=a", "ldap://a/b", "ldap://u:p@a", "ldap://a,ldap://b"]
         {
             assert_eq!(Server::parse(url, false), None, "{url}");
         }

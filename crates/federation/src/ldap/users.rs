@@ -91,6 +91,16 @@ impl Users {
         })
     }
 
+    /// Returns the reasons for which [`Users::new`] fails: that of the provider, or else one for each mapper at fault.
+    pub fn defects(provider: &Component, mappers: &[&Component]) -> Vec<LdapError> {
+        match Schema::of(provider) {
+            Ok(schema) => {
+                mappers.iter().filter_map(|one| Mappers::of(provider, &[*one], &schema).err()).collect()
+            }
+            Err(error) => vec![error],
+        }
+    }
+
     /// The directory.
     pub fn directory(&self) -> &Directory {
         &self.directory
@@ -118,6 +128,20 @@ impl Users {
             )));
         }
         found.pop().map(|entry| self.parse(entry)).transpose()
+    }
+
+    /// Whether a user who was not found could be behind a referral. `id` is that of their entry, if it is known.
+    ///
+    /// # Errors
+    /// [`LdapError`].
+    pub async fn may_be_elsewhere(&self, id: Option<&str>, username: &str) -> Result<bool, LdapError> {
+        if !self.directory.expects_referrals {
+            return Ok(false);
+        }
+        let filter =
+            id.map_or_else(|| Filter::equal(&self.schema.username, username), |id| self.schema.id.filter(id));
+        let mut pages = self.directory.pages(self.search(Some(filter)));
+        Ok(pages.next().await?.is_some() || pages.is_partial())
     }
 
     /// Returns the first `max` of the provider's users that match. Malformed entries are logged and left out.

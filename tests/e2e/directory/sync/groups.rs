@@ -47,7 +47,7 @@ async fn ldap_groups_keep_their_hierarchy_and_follow_the_directory() -> Result<(
     lab.user("u0").await?;
     assert_eq!(
         lab.members("ldap/staff/night").await?,
-        ["u0"],
+        ["u0", "u11"],
         "a look-up creates the group with its ancestors"
     );
     assert_eq!(lab.sync(&import).await?, "1 imported groups, 2 updated groups, 0 removed groups");
@@ -214,5 +214,34 @@ async fn ldap_sync_keeps_and_reports_a_missing_group_that_a_rule_depends_on() ->
     assert_eq!((&result.body["removed"], &result.body["failed"]), (&json!(1), &json!(2)), "{}", result.body);
     assert!(result.text("status")?.contains("2 groups kept"), "{}", result.body);
     assert_eq!(lab.listed(&format!("/groups/{outer}/children"), "name").await?, ["guarded"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn ldap_members_of_groups_and_roles_include_those_not_yet_imported() -> Result<()> {
+    let (Some(mut ldap), keyraft) = (OpenLdap::start().await?, keyraft().await?) else { return Ok(()) };
+    let dns = people(&ldap, 4)?;
+    let staff = ldap.group("staff", &[&dns[0], &dns[1], "uid=u3,dc=elsewhere"])?;
+    ldap.apply(&format!(
+        "dn: cn=posix,{}\nobjectClass: posixGroup\ngidNumber: 1\nmemberUid: u2\n",
+        OpenLdap::GROUPS
+    ))?;
+    let lab = Lab::new(&keyraft, &ldap, "sync-members", json!({})).await?;
+    let groups = json!({"groups.dn": OpenLdap::GROUPS, "mode": "READ_ONLY"});
+    let roles = json!({
+        "roles.dn": OpenLdap::GROUPS, "mode": "READ_ONLY", "role.object.classes": "posixGroup",
+        "membership.ldap.attribute": "memberUid", "membership.attribute.type": "UID", "use.realm.roles.mapping": "true",
+    });
+    for id in [lab.mapper(MAPPER, groups).await?, lab.mapper("role-ldap-mapper", roles).await?] {
+        lab.sync(&format!("mappers/{id}/sync?direction=fedToKeycloak")).await?;
+    }
+
+    assert_eq!(lab.members("staff").await?, ["u0", "u1"]);
+    assert_eq!(lab.listed("/roles/posix/users", "username").await?, ["u2"]);
+    assert_eq!(lab.read("/users/count").await?, 3, "a member's namesake is not imported");
+    ldap.replace(&staff, "member", &[&dns[0], &dns[1], &dns[2]])?;
+    assert_eq!(lab.members("staff").await?, ["u0", "u1", "u2"]);
+    ldap.stop().await?;
+    assert_eq!(lab.members("staff").await?, ["u0", "u1", "u2"]);
     Ok(())
 }

@@ -53,7 +53,7 @@ async fn directory_without_import_has_keycloaks_ids_and_second_factors() -> Resu
     let Some((keyraft, ldap)) = start(&["Alice", "bob", "carol"]).await? else { return Ok(()) };
     let file = json!({
         "components": components(&ldap, &json!({ "importEnabled": "false" })),
-        "federatedUsers": [{ "id": "f:corp:bob", "credentials": [otp()] }],
+        "federatedUsers": [{ "id": "f:corp:bob", "credentials": [otp()] }, { "id": "f:corp:gone" }],
     });
     let realm = realm(&keyraft, "ldap-external", file).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -68,6 +68,11 @@ async fn directory_without_import_has_keycloaks_ids_and_second_factors() -> Resu
     assert_eq!(admin(&realm, Method::GET, "/users/f:corp:nobody", Value::Null).await?.status, 404);
     assert_eq!(usernames(&realm, "/users").await?, json!(["alice", "bob", "carol"]));
     assert_eq!(read(&realm, "/users/count").await?, 0);
+
+    ldap.delete(&OpenLdap::person_dn("carol"))?;
+    for path in ["/users/f:corp:carol", "/users/f:corp:gone"] {
+        assert_eq!(admin(&realm, Method::GET, path, Value::Null).await?.status, 404, "{path}");
+    }
 
     rename(&ldap, "Alice", "alicia")?;
     assert_eq!(subject(&shop, "alicia").await?, "f:corp:alicia");

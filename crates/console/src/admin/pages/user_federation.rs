@@ -7,6 +7,7 @@ mod sync;
 
 use keyraft_core::{
     admin::components,
+    directory::defects,
     realm::{federation, federation::USER_STORAGE},
 };
 use keyraft_model::{Component, EntityKind, HasSettings as _, setting::directory_config};
@@ -93,6 +94,11 @@ fn frame(cx: &Context, storage: &Component) -> Page {
             cx.link("Sync", &format!("{base}/sync")).only_if(is_ldap),
             cx.link("History", &format!("{base}/history")),
         ])
+        .with_all(
+            defects(storage, &cx.realm.components, &cx.realm.groups)
+                .iter()
+                .map(|defect| Notice::warning(format!("This provider {defect}."))),
+        )
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {

@@ -32,7 +32,7 @@ fn check_filter(component: &Component, key: &str) -> Result<(), Error> {
     let Some(filter) = setting(component, key) else { return Ok(()) };
     let rule = r#"Custom configured LDAP filter does not start with "(" or does not end with ")"."#;
     refuse(!filter.starts_with('(') || !filter.ends_with(')'), key, rule)?;
-    Filter::parse(filter).map(drop).map_err(|error| invalid(key, error.to_string()))
+    Filter::parse(filter).map(drop).map_err(|error| invalid(key, format!("{key}: {error}")))
 }
 
 fn check_urls(urls: &str) -> Result<(), Error> {

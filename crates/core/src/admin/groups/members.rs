@@ -10,7 +10,7 @@ use super::{GroupInput, Tree, representation, representation::GroupShape};
 use crate::{
     Error, RealmView, UserRecord,
     admin::Administration,
-    directory::groups::Edit,
+    directory::groups::{Edit, Mapped},
     identity::{
         actor::{Actor, Resource},
         audit::Audit,
@@ -34,6 +34,7 @@ impl Administration<'_> {
         max: Option<i64>,
     ) -> Result<Vec<User>, Error> {
         require_viewer(actor, realm, group, Permission::QueryMembers)?;
+        self.import_members(realm, Mapped::Group(group), first).await?;
         if !actor.has(Permission::ViewUsers) {
             return self.list_visible(actor, realm, Among::Group(group.clone()), first, max).await;
         }

@@ -21,6 +21,7 @@ use crate::{
         audit::Audit,
         fine_grained::{Deleted, schema::EntityType},
     },
+    realm::group_index::Groups,
     references::Names,
 };
 
@@ -39,9 +40,23 @@ pub(super) struct RoleOwner {
 impl GroupSettings {
     /// The group at `groups.path`. If it is gone, the mapper fails rather than use the top level.
     pub(super) fn base<'a>(&self, realm: &'a RealmView) -> Result<Option<&'a GroupId>, LdapError> {
+        self.base_in(&realm.groups)
+    }
+
+    fn base_in<'a>(&self, groups: &'a Groups) -> Result<Option<&'a GroupId>, LdapError> {
         let Some(path) = &self.path else { return Ok(None) };
         let missing = || LdapError::Misconfigured(format!("groups.path: the group {path} does not exist"));
-        Ok(Some(&realm.groups.find_by_path(path).ok_or_else(missing)?.id))
+        Ok(Some(&groups.find_by_path(path).ok_or_else(missing)?.id))
+    }
+}
+
+impl Mapper {
+    /// Fails if the group at `groups.path` is missing.
+    pub(crate) fn check_path(&self, groups: &Groups) -> Result<(), LdapError> {
+        match &self.target {
+            Target::Groups(settings) => settings.base_in(groups).map(drop),
+            Target::Roles(_) => Ok(()),
+        }
     }
 }
 
@@ -86,8 +101,11 @@ impl Core {
         let nodes = tree::resolve(&listed, settings.ignores_missing).map_err(LdapError::from)?;
         let (ids, added) = self.store_groups(&realm.id, settings, &nodes).await?;
         let kept: HashSet<&GroupId> = ids.iter().collect();
+        if settings.drops && mapper.is_partial() {
+            tracing::warn!(realm = realm.name, "LDAP sync drops no groups: its search held a referral");
+        }
         // A service account that may not read the groups also gets an empty result.
-        let (removed, failed) = if settings.drops && !listed.is_empty() {
+        let (removed, failed) = if settings.drops && !listed.is_empty() && !mapper.is_partial() {
             // `realm` was read before the search, so a group that a login has created since is not among these.
             let missing =
                 tree::below(&realm.groups, base).filter(|group| !kept.contains(&group.id)).collect();

@@ -2,7 +2,10 @@
 
 use std::collections::{HashMap, HashSet};
 
-use keyraft_federation::ldap::{Directory, Dn, Entry, Filter, LdapError, users::UserEntry};
+use keyraft_federation::ldap::{
+    Directory, Dn, Entry, Filter, LdapError,
+    users::{UserEntry, Users},
+};
 
 use super::{
     mapper::{Mapper, Strategy},
@@ -13,6 +16,8 @@ use super::{
 const IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
 /// The most alternatives in one filter.
 const ALTERNATIVES: usize = 500;
+/// The members that one search for users asks for.
+const MEMBERS: usize = 200;
 /// Up to this many users get a search each, which does not transfer the members of their groups.
 const FEW: usize = 4;
 
@@ -58,6 +63,44 @@ impl Mapper {
         // RFC 2307 gives `memberUid` a case-sensitive matching rule.
         let is_exact = self.member_attribute.eq_ignore_ascii_case("memberUid");
         Some(Member::Uid(if is_exact { value.to_owned() } else { value.to_lowercase() }))
+    }
+
+    /// Returns the users among the first `max` direct members of the groups of that name.
+    pub(super) async fn members(
+        &self,
+        users: &Users,
+        name: &str,
+        max: usize,
+    ) -> Result<Vec<UserEntry>, LdapError> {
+        let mut members = Vec::new();
+        let add = |group: DirectoryGroup, entry: &Entry| {
+            if group.name == name {
+                let values = entry.values(&self.member_attribute).into_iter().take(max - members.len());
+                members.extend(values.map(str::to_owned));
+            }
+        };
+        self.each_group(users.directory(), Some(Filter::equal(&self.name_attribute, name)), true, add)
+            .await?;
+        let mut found = HashMap::new();
+        for chunk in members.chunks(MEMBERS) {
+            let wanted: HashSet<Member> = chunk.iter().filter_map(|value| self.member(value)).collect();
+            let filter = Filter::any(chunk.iter().filter_map(|value| self.user_condition(value)));
+            for user in users.find(Some(filter), 2 * MEMBERS).await? {
+                let member = self.member_value(&user).and_then(|value| self.member(&value));
+                if member.is_some_and(|member| wanted.contains(&member)) {
+                    found.insert(user.id.clone(), user);
+                }
+            }
+        }
+        Ok(found.into_values().collect())
+    }
+
+    /// The condition on the user behind a value of the membership attribute. Namesakes in other branches match too.
+    fn user_condition(&self, member: &str) -> Option<Filter> {
+        match &self.uid_attribute {
+            Some(attribute) => Some(Filter::equal(attribute, member)),
+            None => Dn::parse(member).ok()?.first_part().map(|(name, value)| Filter::equal(name, value)),
+        }
     }
 
     /// Finds the groups of users. It fails rather than return a part of them.

@@ -1,6 +1,13 @@
 //! The settings of `group-ldap-mapper` and `role-ldap-mapper`, and the searches that follow from them.
 
-use keyraft_federation::ldap::{Directory, Dn, Entry, Filter, LdapError, Scope, Search, users::Users};
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
+
+use keyraft_federation::ldap::{
+    Directory, Dn, Entry, Filter, LdapError, Scope, Search, configured_dn, users::Users,
+};
 use keyraft_model::{
     Component, HasSettings as _,
     setting::{directory_config, ldap_mapper_config},
@@ -63,7 +70,7 @@ pub(super) struct GroupSettings {
     pub(super) drops: bool,
 }
 
-/// A mapper of groups or roles.
+/// A mapper of groups or roles. Each operation builds its own.
 #[derive(Clone, Debug)]
 pub(crate) struct Mapper {
     pub(super) mode: Mode,
@@ -83,6 +90,7 @@ pub(crate) struct Mapper {
     uuids: Option<Users>,
     scope: Scope,
     filter: Filter,
+    is_partial: Arc<AtomicBool>,
 }
 
 /// The attributes of a user's entry that the mappers of groups and roles read.
@@ -193,8 +201,9 @@ impl Mapper {
             mode: mode(mapper)?,
             strategy: strategy(mapper)?,
             target: target(mapper)?,
-            base: Dn::parse(base).map_err(|error| refuse("s.dn", error))?,
-            create_base: Dn::parse(&create_base).map_err(|error| refuse("s.relative.create.dn", error))?,
+            base: configured_dn(provider, base).map_err(|error| refuse("s.dn", error))?,
+            create_base: configured_dn(provider, &create_base)
+                .map_err(|error| refuse("s.relative.create.dn", error))?,
             name_attribute: name_attribute.to_owned(),
             member_attribute: setting(mapper, ldap_mapper_config::MEMBERSHIP_LDAP_ATTRIBUTE.key)
                 .unwrap_or("member")
@@ -211,12 +220,23 @@ impl Mapper {
             },
             classes,
             filter,
+            is_partial: Arc::default(),
         })
+    }
+
+    /// Whether one of its searches held a reference that the provider is set to follow.
+    pub(super) fn is_partial(&self) -> bool {
+        self.is_partial.load(Ordering::Relaxed)
+    }
+
+    /// Returns a mapper that searches only one entry.
+    pub(super) fn only(&self, base: Dn) -> Self {
+        Self { base, scope: Scope::Base, is_partial: Arc::default(), ..self.clone() }
     }
 
     /// Passes each of the mapper's groups that matches `condition` to `visit`, page by page.
     ///
-    /// It succeeds only if the result is complete. An entry whose name cannot be stored is logged and left out.
+    /// It succeeds only if the server's own result is complete. An entry whose name cannot be stored is logged and left out.
     pub(super) async fn each_group(
         &self,
         directory: &Directory,
@@ -244,6 +264,7 @@ impl Mapper {
                 }
             }
         }
+        self.is_partial.fetch_or(pages.is_partial(), Ordering::Relaxed);
         Ok(())
     }
 

@@ -1,57 +1,91 @@
-//! Parses the string form of filters (RFC 4515).
+//! Parses the string form of filters (RFC 4515), with the further spellings that Keycloak reads.
 
 use keyraft_crypto::encoding::from_hex;
 
 use super::{Node, Operator};
 use crate::ldap::{
-    LdapError,
+    Dn, LdapError,
     entry::{is_attribute, is_attribute_type},
 };
 
 const MAX_LENGTH: usize = 64 * 1024;
 const MAX_DEPTH: usize = 32;
 
-/// Parses a filter. As in Keycloak, white space may stand between filters.
-pub(super) fn parse(text: &str) -> Result<Node, LdapError> {
+/// Filters and the text after them, or the text at which reading failed.
+type Parsed<'a> = Result<(Vec<Node>, &'a str), &'a str>;
+
+/// Parses filters that must all match. White space may stand between them.
+pub(super) fn parse(text: &str) -> Result<Vec<Node>, LdapError> {
     if text.len() > MAX_LENGTH {
         return Err(LdapError::Invalid(format!("a filter is longer than {MAX_LENGTH} bytes")));
     }
-    match filter(text, MAX_DEPTH) {
-        Some((node, "")) => Ok(node),
-        _ => Err(LdapError::Invalid(format!("not a filter of RFC 4515 with at most {MAX_DEPTH} levels"))),
+    match list(text, MAX_DEPTH) {
+        Ok((nodes, "")) => Ok(nodes),
+        Ok((_, rest)) | Err(rest) => {
+            let position = text.chars().count() - rest.chars().count() + 1;
+            Err(LdapError::Invalid(format!(
+                "not a filter of RFC 4515 with at most {MAX_DEPTH} levels, at character {position}"
+            )))
+        }
     }
 }
 
-/// Reads the filter at the start of `text`, and returns it with the remaining text.
-fn filter(text: &str, depth: usize) -> Option<(Node, &str)> {
-    let depth = depth.checked_sub(1)?;
-    let text = text.trim_start().strip_prefix('(')?.trim_start();
-    let (node, rest) = if let Some(rest) = text.strip_prefix('&') {
-        list(rest, depth).map(|(nodes, rest)| (Node::And(nodes), rest))?
+/// Reads the parentheses at the start of `text`. Without an operator, the filters in them join the enclosing list.
+fn filter(text: &str, depth: usize) -> Parsed<'_> {
+    let depth = depth.checked_sub(1).ok_or(text)?;
+    let text = text.trim_start().strip_prefix('(').ok_or(text)?.trim_start();
+    let (nodes, rest) = if let Some(rest) = text.strip_prefix('&') {
+        list(rest, depth).map(|(nodes, rest)| (vec![Node::And(nodes)], rest))?
     } else if let Some(rest) = text.strip_prefix('|') {
-        list(rest, depth).map(|(nodes, rest)| (Node::Or(nodes), rest))?
+        list(rest, depth).map(|(nodes, rest)| (vec![Node::Or(nodes)], rest))?
     } else if let Some(rest) = text.strip_prefix('!') {
-        filter(rest, depth).map(|(node, rest)| (Node::Not(Box::new(node)), rest))?
+        let (nodes, rest) = filter(rest, depth)?;
+        let [node] = <[Node; 1]>::try_from(nodes).map_err(|_| text)?;
+        (vec![Node::Not(Box::new(node))], rest)
+    } else if text.starts_with('(') {
+        list(text, depth)?
     } else {
-        let (text, rest) = text.split_at(text.find(['(', ')'])?);
-        (item(text)?, rest)
+        let (own, rest) = text.split_at(item_length(text).ok_or(text)?);
+        (vec![item(own).ok_or(text)?], rest)
     };
-    Some((node, rest.strip_prefix(')')?.trim_start()))
+    Ok((nodes, rest.strip_prefix(')').ok_or(rest)?.trim_start()))
 }
 
-fn list(mut text: &str, depth: usize) -> Option<(Vec<Node>, &str)> {
+fn list(mut text: &str, depth: usize) -> Parsed<'_> {
     let mut nodes = Vec::new();
     while nodes.is_empty() || text.starts_with('(') {
-        let (node, rest) = filter(text, depth)?;
-        nodes.push(node);
+        let (more, rest) = filter(text, depth)?;
+        nodes.extend(more);
         text = rest;
     }
-    Some((nodes, text))
+    Ok((nodes, text))
+}
+
+/// Returns a predicate for the characters of a text, in order: whether no backslash escapes this one.
+fn unescaped() -> impl FnMut(char) -> bool {
+    let mut is_escaped = false;
+    move |c| {
+        let is_plain = !is_escaped;
+        is_escaped = is_plain && c == '\\';
+        is_plain
+    }
+}
+
+/// The position of the parenthesis that closes a condition. Its value may contain balanced ones.
+fn item_length(text: &str) -> Option<usize> {
+    let (mut is_plain, mut open) = (unescaped(), 1);
+    text.find(|c: char| {
+        if is_plain(c) {
+            open += i32::from(c == '(') - i32::from(c == ')');
+        }
+        open == 0
+    })
 }
 
 fn item(text: &str) -> Option<Node> {
     let (left, right) = text.split_once('=')?;
-    let mut parts = right.split('*').map(unescape).collect::<Option<Vec<_>>>()?;
+    let mut is_plain = unescaped();
+    let mut parts = right.split(|c: char| is_plain(c) && c == '*').map(decode).collect::<Option<Vec<_>>>()?;
     if parts.len() > 1 {
         return is_attribute(left).then(|| Node::substrings(left, parts));
     }
@@ -80,19 +114,27 @@ fn extensible(left: &str, value: Vec<u8>) -> Option<Node> {
     is_valid.then_some(Node::Extensible { attribute, rule, in_dn, value })
 }
 
-fn unescape(mut text: &str) -> Option<Vec<u8>> {
+/// Decodes a value. A DN that was pasted into a filter keeps its own escapes if it is no DN without them.
+fn decode(text: &str) -> Option<Vec<u8>> {
+    let is_dn = |value: &[u8]| str::from_utf8(value).is_ok_and(|value| Dn::parse(value).is_ok());
+    let (plain, pasted) = (unescape(text, "")?, unescape(text, ",+;\"<>#= ")?);
+    Some(if is_dn(&pasted) && !is_dn(&plain) { pasted } else { plain })
+}
+
+/// Reads `\XX` as a byte, and `\*` and the like as their second character (RFC 1960). The backslash stays before `kept`.
+fn unescape(mut text: &str, kept: &str) -> Option<Vec<u8>> {
     let mut value = Vec::new();
     while let Some((plain, rest)) = text.split_once('\\') {
         value.extend(plain.as_bytes());
         if let Some(byte) = rest.get(..2).and_then(from_hex) {
             value.extend(byte);
             text = rest.get(2..)?;
-        } else if rest.starts_with([',', '+', ';', '"', '<', '>', '#', '=', ' ']) {
-            // Keycloak keeps the escapes of a DN that was pasted into a filter.
-            value.push(b'\\');
-            text = rest;
         } else {
-            return None;
+            let escaped = rest.chars().next().filter(|c| !c.is_ascii_hexdigit())?;
+            value.extend(kept.contains(escaped).then_some(b'\\'));
+            let (own, rest) = rest.split_at(escaped.len_utf8());
+            value.extend(own.as_bytes());
+            text = rest;
         }
     }
     value.extend(text.as_bytes());

@@ -161,7 +161,7 @@ async fn invalid_settings_and_unknown_mappers_are_refused_by_name() -> Result<()
         ("authType", "GSSAPI"),
         ("bindCredential", ""),
         ("bindCredential", "${vault.ldap}"),
-        ("referral", "follow"),
+        ("connectionUrl", "ldap://127.0.0.1/dc=a ldap://127.0.0.1/dc=b"),
         ("usersDn", "people"),
         ("searchScope", "3"),
         ("customUserSearchFilter", "uid=a"),

@@ -5,7 +5,7 @@ use keyraft_model::{Component, HasSettings as _, setting::directory_config};
 use super::id::Id;
 use crate::ldap::{
     Dn, Filter, LdapError, Scope,
-    settings::{attribute, misconfigured, required, setting},
+    settings::{attribute, configured_dn, misconfigured, required, setting},
 };
 
 /// The layout of a provider's users.
@@ -42,7 +42,7 @@ impl Schema {
         let is_ad = setting(provider, directory_config::VENDOR.key) == Some("ad");
         let base = required(provider, directory_config::USERS_DN.key)
             .or_else(|missing| setting(provider, "userDnSuffix").ok_or(missing));
-        let base = Dn::parse(base?).map_err(named("usersDn"))?;
+        let base = configured_dn(provider, base?).map_err(named("usersDn"))?;
         let relative = setting(provider, directory_config::RELATIVE_CREATE_DN.key)
             .unwrap_or_default()
             .trim_end_matches(',');

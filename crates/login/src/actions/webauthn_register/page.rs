@@ -1,7 +1,7 @@
 //! The page that registers a key, and the suggested label.
 
 use axum::response::{IntoResponse as _, Response};
-use keyraft_core::{UserRecord, realm::required_actions::Action};
+use keyraft_core::{UserRecord, directory::user_handle, realm::required_actions::Action};
 use keyraft_crypto::encoding;
 use keyraft_web::{Page, device, layout};
 use serde_json::json;
@@ -57,7 +57,7 @@ fn ceremony(cx: &AuthContext, kind: &'static str, user: &UserRecord) -> Ceremony
     let excluded = if policy.avoid_same_authenticator_register { cx.ceremony.ids(kind) } else { Vec::new() };
     let options = json!({
         "challenge": party.challenge(cx),
-        "userid": encoding::base64url(user.user.id.as_str().as_bytes()),
+        "userid": encoding::base64url(user_handle(&user.user.id).as_bytes()),
         "username": user.user.username,
         "signatureAlgorithms": algorithms(policy).into_iter().map(super::Algorithm::cose_id).collect::<Vec<_>>(),
         "rpEntityName": policy.rp_entity_name,

@@ -6,9 +6,13 @@
 use std::sync::Arc;
 
 use axum::response::Response;
-use keyraft_core::{Error, UserRecord, auth::eligibility, directory::Purpose};
+use keyraft_core::{
+    Error, UserRecord,
+    auth::eligibility,
+    directory::{Purpose, is_handle_of},
+};
 use keyraft_crypto::{encoding, webauthn};
-use keyraft_model::{EventType, UserId};
+use keyraft_model::EventType;
 use keyraft_web::Fields;
 
 use super::is_user_identified;
@@ -25,8 +29,8 @@ struct Assertion {
     client_data: Vec<u8>,
     authenticator_data: Vec<u8>,
     signature: Vec<u8>,
-    /// The user's id, which only a discoverable credential returns.
-    user_handle: Option<UserId>,
+    /// The user's handle, which only a discoverable credential returns.
+    user_handle: Option<String>,
 }
 
 /// The reason why an assertion is refused. Texts are for the event.
@@ -55,7 +59,7 @@ impl Assertion {
             client_data: ceremony::binary(form, "clientDataJSON")?,
             authenticator_data: ceremony::binary(form, "authenticatorData")?,
             signature: ceremony::binary(form, "signature")?,
-            user_handle: handle.map(UserId::from),
+            user_handle: handle,
         })
     }
 }
@@ -117,8 +121,11 @@ async fn check(
     };
     let (realm, is_identified) = (&cx.browser.realm, is_user_identified(cx));
     let user = match &assertion.user_handle {
-        Some(id) if !is_identified => cx.core().current_user(realm, id, Purpose::SignIn).await?,
-        Some(id) if cx.user.as_ref().is_some_and(|user| user.user.id != *id) => {
+        Some(handle) if !is_identified => {
+            let id = cx.core().id_of_user_handle(realm, handle).await?;
+            cx.core().current_user(realm, &id, Purpose::SignIn).await?
+        }
+        Some(handle) if cx.user.as_ref().is_some_and(|user| !is_handle_of(handle, &user.user.id)) => {
             return Ok(Err(Refusal::DifferentUser));
         }
         _ => cx.user.clone(),

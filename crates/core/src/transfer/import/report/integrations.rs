@@ -12,9 +12,11 @@ use keyraft_model::{
 use super::users::{Sample, Samples};
 use crate::{
     broker::defects,
+    directory,
     realm::{
         federation,
         federation::{Kind, Provider},
+        group_index::Groups,
     },
     transfer::realm_data::RealmData,
 };
@@ -42,15 +44,16 @@ pub(super) fn providers(data: &RealmData, unbuilt: &mut Vec<String>) {
             format!("user federation {name:?} is not built; {DIRECTORY}")
         }));
     }
-    for component in &data.parts.components {
-        if component.provider_type == federation::USER_STORAGE && Provider::of(component).kind == Kind::Other
-        {
-            let name = component.name.as_deref().unwrap_or_default();
-            unbuilt.push(format!(
-                "user federation {name:?} ({}) is not built; {DIRECTORY}",
-                component.provider_id
-            ));
+    let components = &data.parts.components;
+    let groups = std::cell::LazyCell::new(|| Groups::new(data.parts.groups.clone()));
+    for provider in components.iter().filter(|of| of.provider_type == federation::USER_STORAGE) {
+        let name = provider.name.as_deref().unwrap_or_default();
+        let name = format!("user federation {name:?} ({})", provider.provider_id);
+        if Provider::of(provider).kind == Kind::Other {
+            unbuilt.push(format!("{name} is not built; {DIRECTORY}"));
         }
+        let found = directory::defects(provider, components, &groups);
+        unbuilt.extend(found.iter().map(|defect| format!("{name} {defect}")));
     }
 }
 

@@ -1,0 +1,103 @@
+//! Imports the members of a group or role when an administrator lists them.
+
+use futures::future::BoxFuture;
+use keyraft_model::{ComponentId, GroupId, RoleId};
+
+use super::{
+    mapper::{Mapper, Mode, Target},
+    tree,
+};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    directory::{providers::log_failure, search::within_patience},
+    realm::federation,
+};
+
+/// The most members that one list reads through one mapper.
+const MAX_MEMBERS: usize = 1_000;
+
+/// A local group or role that a directory's group may stand for.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Mapped<'a> {
+    Group(&'a GroupId),
+    Role(&'a RoleId),
+}
+
+impl Mapped<'_> {
+    pub(super) fn is_held_by(self, user: &UserRecord) -> bool {
+        match self {
+            Self::Group(id) => user.groups.contains(id),
+            Self::Role(id) => user.roles.contains(id),
+        }
+    }
+}
+
+impl Core {
+    /// Stores the members that only directories know, for a page that starts at `first`. A directory that fails is left
+    /// out.
+    pub(crate) fn import_members<'a>(
+        &'a self,
+        realm: &'a RealmView,
+        of: Mapped<'a>,
+        first: i64,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            if usize::try_from(first).is_ok_and(|first| first >= MAX_MEMBERS) {
+                return Ok(());
+            }
+            for provider in federation::enabled_providers(realm) {
+                match self.import_members_from(realm, &provider.id, of).await {
+                    Err(error) if error.is_of_directory() => log_failure(realm, provider.id.as_str(), &error),
+                    other => other?,
+                }
+            }
+            Ok(())
+        })
+    }
+
+    async fn import_members_from(
+        &self,
+        realm: &RealmView,
+        id: &ComponentId,
+        of: Mapped<'_>,
+    ) -> Result<(), Error> {
+        let Some(provider) = self.ldap_provider(realm, id)? else { return Ok(()) };
+        for mapper in Mapper::all(&provider)? {
+            let Some(name) = self.mapped_name(realm, &mapper, of).await? else { continue };
+            let mut entries = within_patience(mapper.members(&provider.users, name, MAX_MEMBERS)).await?;
+            let known = self.imported_users(realm, &provider, &entries).await?;
+            entries.retain(|entry| known.get(&entry.id).is_none_or(|user| !of.is_held_by(user)));
+            if !entries.is_empty() {
+                self.import_found(realm, &provider, &entries).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The name of a group or role, if the directory decides its members through this mapper.
+    pub(super) async fn mapped_name<'a>(
+        &self,
+        realm: &'a RealmView,
+        mapper: &Mapper,
+        of: Mapped<'_>,
+    ) -> Result<Option<&'a str>, Error> {
+        if mapper.mode == Mode::Import {
+            return Ok(None);
+        }
+        Ok(match (&mapper.target, of) {
+            (Target::Groups(settings), Mapped::Group(id)) => {
+                let group = tree::below(&realm.groups, settings.base(realm)?).find(|group| group.id == *id);
+                group.map(|group| group.name.as_str())
+            }
+            (Target::Roles(client), Mapped::Role(id)) => {
+                let owner = self.role_owner(realm, client.as_deref()).await?;
+                let role = realm
+                    .roles
+                    .find(id)
+                    .filter(|role| owner.is_some_and(|owner| owner.client == role.client));
+                role.map(|role| role.name.as_str())
+            }
+            _ => None,
+        })
+    }
+}
