@@ -3,6 +3,8 @@
 //! Loopback stands in for a private network: `start-dev` allows it for administrators, and for other sources only if
 //! `outbound.allowed_networks` lists it.
 
+mod tls;
+
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::{Result, ensure};

@@ -6,8 +6,10 @@ use std::sync::Arc;
 use anyhow::Result;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::ServerConfig;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::crypto::aws_lc_rs::sign::any_supported_type;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
+use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
+use tokio_rustls::rustls::{ALL_VERSIONS, ServerConfig, SupportedProtocolVersion, version::TLS12};
 
 /// A server certificate for `127.0.0.1` and `localhost`, with its key and CA.
 #[derive(Debug)]
@@ -17,6 +19,7 @@ pub struct Certificate {
     key: Vec<u8>,
     /// The certificate and its key as PEM.
     pem: [String; 2],
+    versions: Vec<&'static SupportedProtocolVersion>,
 }
 
 impl Certificate {
@@ -36,7 +39,29 @@ impl Certificate {
             chain: vec![leaf.der().clone()],
             key: key.serialize_der(),
             pem: [leaf.pem(), key.serialize_pem()],
+            versions: ALL_VERSIONS.to_vec(),
         })
+    }
+
+    /// Reads a certificate, which stands in for its CA, and a key that need not be its own.
+    ///
+    /// # Errors
+    /// A file is not PEM.
+    pub fn read(certificate: &Path, key: &Path) -> Result<Self> {
+        let pem = [std::fs::read_to_string(certificate)?, std::fs::read_to_string(key)?];
+        Ok(Self {
+            authority: pem[0].clone(),
+            chain: vec![CertificateDer::from_pem_slice(pem[0].as_bytes())?],
+            key: PrivateKeyDer::from_pem_slice(pem[1].as_bytes())?.secret_der().to_vec(),
+            pem,
+            versions: ALL_VERSIONS.to_vec(),
+        })
+    }
+
+    /// Limits its acceptors to TLS 1.2.
+    #[must_use]
+    pub fn only_tls12(self) -> Self {
+        Self { versions: vec![&TLS12], ..self }
     }
 
     /// Writes the CA certificate, as PEM, into `folder`.
@@ -62,11 +87,14 @@ impl Certificate {
     /// Returns a TLS acceptor with this certificate.
     ///
     /// # Errors
-    /// The key does not fit.
+    /// The key is not supported.
     pub fn acceptor(&self) -> Result<TlsAcceptor> {
         let key = PrivateKeyDer::try_from(self.key.clone()).map_err(anyhow::Error::msg)?;
-        let config =
-            ServerConfig::builder().with_no_client_auth().with_single_cert(self.chain.clone(), key)?;
+        let certified =
+            SingleCertAndKey::from(CertifiedKey::new(self.chain.clone(), any_supported_type(&key)?));
+        let config = ServerConfig::builder_with_protocol_versions(&self.versions)
+            .with_no_client_auth()
+            .with_cert_resolver(Arc::new(certified));
         Ok(TlsAcceptor::from(Arc::new(config)))
     }
 }

@@ -113,13 +113,13 @@ fn failure(error: &OutboundError) -> UpstreamError {
             UpstreamError::Unreachable("no answer in time".to_owned())
         }
         OutboundError::Transport(cause) => {
-            // The innermost cause tells a refused connection from an unknown name or an untrusted certificate.
+            // The innermost cause tells a refused connection from an unknown name.
             let first: &dyn std::error::Error = cause;
             let innermost =
                 std::iter::successors(Some(first), |cause| cause.source()).last().unwrap_or(first);
             UpstreamError::Unreachable(innermost.to_string())
         }
-        OutboundError::Unresolved(_) => UpstreamError::Unreachable(error.to_string()),
+        OutboundError::Unresolved(_) | OutboundError::Tls(_) => UpstreamError::Unreachable(error.to_string()),
         OutboundError::TooLong | OutboundError::Status(_) | OutboundError::NotJson => {
             UpstreamError::Invalid(error.to_string())
         }

@@ -8,14 +8,14 @@ use tokio::net::TcpStream;
 
 use crate::{
     Core,
-    services::outbound::{Guard, OutboundError, UrlSource, tunnel},
+    services::outbound::{Guard, OutboundError, UrlSource, tls::Tls},
 };
 
 /// Direct connections: as in Keycloak, HTTP proxies do not apply to LDAP and Kerberos.
 #[derive(Debug)]
 struct Guarded {
     guard: Guard,
-    tls: tunnel::Tls,
+    tls: Tls,
 }
 
 impl Network for Guarded {
@@ -37,14 +37,16 @@ impl Network for Guarded {
         stream: Box<dyn Stream>,
         host: &'a str,
     ) -> BoxFuture<'a, io::Result<Box<dyn Stream>>> {
-        Box::pin(async move { Ok(Box::new(self.tls.encrypt(stream, host).await?) as Box<dyn Stream>) })
+        Box::pin(
+            async move { Ok(Box::new(self.tls.encrypt(Box::new(stream), host).await?) as Box<dyn Stream>) },
+        )
     }
 }
 
 impl Core {
     /// The network for directories and KDCs.
     pub(crate) fn directory_network(&self) -> Arc<dyn Network> {
-        let tls = tunnel::Tls::new(&self.outbound.egress().roots);
+        let tls = self.outbound.tls().clone();
         Arc::new(Guarded { guard: self.outbound.guard().clone(), tls })
     }
 }

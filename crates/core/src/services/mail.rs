@@ -1,20 +1,22 @@
 //! Sends email through a realm's SMTP server (`smtpServer`), one message per connection.
 //!
-//! Untrusted text is checked for header injection. A message takes at most [`DEADLINE`], and the number in flight is
+//! Untrusted text is checked for header injection. A message takes at most two minutes, and the number in flight is
 //! bounded. Neither the server's password nor a message's content is logged, because its links sign users in.
 
 mod connect;
 mod permits;
 mod smtp;
 mod token;
+mod transport;
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use keyraft_model::{
     Attributes, HasSettings as _, RealmId, Setting,
     setting::smtp_config::{
-        AUTH_TOKEN_CLIENT_SECRET, AUTH_TOKEN_URL, AUTH_TYPE, HOST, PASSWORD, PORT, SSL, STARTTLS, USER,
+        AUTH_TOKEN_CLIENT_SECRET, AUTH_TOKEN_URL, AUTH_TYPE, HOST, PASSWORD, PORT, SSL, STARTTLS, TIMEOUT,
+        USER,
     },
     settings,
 };
@@ -31,10 +33,11 @@ use self::{
     permits::Permits,
     token::{TokenError, Tokens},
 };
-use crate::{Core, RealmView, error::chain, services::outbound::Outbound};
-
-/// The timeout of the whole SMTP conversation for one message.
-pub const DEADLINE: Duration = Duration::from_secs(20);
+use crate::{
+    Core, RealmView,
+    error::chain,
+    services::outbound::{Outbound, tls::TlsRefusal},
+};
 
 /// The maximum length of an SMTP reply that an administrator sees, in characters.
 const MAX_REPLY: usize = 500;
@@ -110,9 +113,16 @@ pub enum MailError {
 }
 
 impl MailError {
+    /// The cause and remedy of a failure of TLS or of the choice of an authentication mechanism, for an administrator.
+    pub fn advice(&self) -> Option<String> {
+        let Self::Transport(Some(cause)) = self else { return None };
+        let refusal = TlsRefusal::of(&**cause).map(|refusal| refusal.to_string());
+        refusal.or_else(|| cause.is::<smtp::NoMechanism>().then(|| cause.to_string()))
+    }
+
     /// The SMTP reply with which the server refused the message.
     ///
-    /// Any other cause is only logged, because it would reveal which ports are open and what listens on them.
+    /// Any other answer is only logged, because it would reveal what listens on the port.
     pub fn smtp_reply(&self) -> Option<String> {
         let Self::Transport(Some(cause)) = self else { return None };
         let error = cause.downcast_ref::<lettre::transport::smtp::Error>()?;
@@ -134,7 +144,11 @@ pub struct Mailer {
 impl Mailer {
     /// A mailer that connects only to the addresses that the guard of `outbound` allows.
     pub fn new(outbound: &Outbound) -> Self {
-        let connector = Connector { guard: outbound.guard().clone(), egress: outbound.egress().clone() };
+        let connector = Connector {
+            guard: outbound.guard().clone(),
+            egress: outbound.egress().clone(),
+            tls: outbound.tls().clone(),
+        };
         Self { connector, permits: Arc::default(), tokens: Arc::new(Tokens::new(outbound.clone())) }
     }
 
@@ -161,14 +175,17 @@ impl Mailer {
                 server.port = i64::from(smtp.port()),
             );
             let delivery = smtp.deliver(self, realm, &hello, &envelope, &formatted);
-            let sent = tokio::time::timeout(DEADLINE, delivery).instrument(span.clone()).await;
+            let sent = tokio::time::timeout(smtp.timeouts.whole, delivery).instrument(span.clone()).await;
             let error = match sent {
                 Ok(Ok(())) => return Ok(()),
                 Ok(Err(error)) => Some(error),
                 Err(_) => None,
             };
             span.record("otel.status_code", "error");
-            let reason = error.as_deref().map_or_else(|| "timed out".to_owned(), |error| chain(error));
+            let reason = error.as_deref().map_or_else(
+                || transport::timed_out(TIMEOUT.key, smtp.timeouts.whole).to_string(),
+                |error| chain(error),
+            );
             tracing::warn!(host = smtp.host(), port = smtp.port(), reason, "failed to send email");
             let lacks_token = error.as_ref().is_some_and(|error| error.is::<TokenError>());
             Err(if lacks_token { MailError::Token } else { MailError::Transport(error) })

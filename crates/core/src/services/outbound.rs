@@ -11,13 +11,14 @@ mod kubernetes;
 mod proxy;
 mod source;
 pub(crate) mod source_hosts;
+pub mod tls;
 pub(crate) mod tunnel;
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use keyraft_crypto::Secret;
 use reqwest::{
-    Certificate, Client, Method, RequestBuilder, StatusCode,
+    Client, Method, RequestBuilder, StatusCode,
     dns::{Addrs, Name, Resolve, Resolving},
     redirect::Policy,
 };
@@ -31,7 +32,11 @@ pub use self::{
     proxy::{Proxies, ProxyError},
     source::UrlSource,
 };
-use self::{guard::Reach, proxy::Proxy};
+use self::{
+    guard::Reach,
+    proxy::Proxy,
+    tls::{Tls, TlsRefusal},
+};
 
 /// The maximum size of a response body.
 pub const MAX_RESPONSE: usize = 256 * 1024;
@@ -53,6 +58,9 @@ pub enum OutboundError {
     /// The connection failed or timed out.
     #[error("no answer")]
     Transport(#[source] reqwest::Error),
+    /// One side refused the TLS connection.
+    #[error(transparent)]
+    Tls(TlsRefusal),
     /// The response body exceeds [`MAX_RESPONSE`].
     #[error("answer is longer than {MAX_RESPONSE} bytes")]
     TooLong,
@@ -69,6 +77,15 @@ impl From<reqwest::Error> for OutboundError {
         let mut causes = std::iter::successors(std::error::Error::source(&error), |cause| cause.source());
         if causes.any(|cause| matches!(cause.downcast_ref::<Self>(), Some(Self::Refused))) {
             return Self::Refused;
+        }
+        let refusal =
+            if error.is_connect() { TlsRefusal::of_handshake(&error) } else { TlsRefusal::of(&error) };
+        if let Some(refusal) = refusal {
+            // Logged here, because many callers report only that their request failed.
+            let (host, port) =
+                (error.url().and_then(Url::host_str), error.url().and_then(Url::port_or_known_default));
+            tracing::warn!(host, port, reason = %refusal, "outbound TLS connection failed");
+            return Self::Tls(refusal);
         }
         // The query may contain an API key.
         Self::Transport(error.without_url())
@@ -91,7 +108,7 @@ pub struct Egress {
     pub proxies: Proxies,
     /// The use of those proxies for SMTP.
     pub mail_proxy: MailProxy,
-    /// CAs that are trusted in addition to the system's.
+    /// The truststore: CAs beside the system's, and the certificates of single servers.
     pub roots: Vec<CertificateDer<'static>>,
 }
 
@@ -119,6 +136,7 @@ pub struct Outbound {
     private: Client,
     local: Client,
     egress: Egress,
+    tls: Tls,
     proxied: HashMap<Proxy, Client>,
 }
 
@@ -145,15 +163,14 @@ impl Outbound {
     /// Fails if TLS cannot be initialised.
     #[expect(clippy::disallowed_methods, reason = "this is the guard that all others must use")]
     pub fn with(guard: Guard, recaptcha: RecaptchaUrls, egress: Egress) -> Result<Self, reqwest::Error> {
-        let roots =
-            egress.roots.iter().map(|root| Certificate::from_der(root)).collect::<Result<Vec<_>, _>>()?;
+        let tls = Tls::new(&egress.roots);
         let builder = || {
             Client::builder()
                 .redirect(Policy::none())
                 .timeout(DEADLINE)
                 .no_proxy()
                 .user_agent("keyraft")
-                .tls_certs_merge(roots.clone())
+                .tls_backend_preconfigured(tls.for_http("http/1.1"))
         };
         let client =
             |reach| builder().dns_resolver(Arc::new(Resolver { guard: guard.clone(), reach })).build();
@@ -168,12 +185,17 @@ impl Outbound {
                 );
             }
         }
-        Ok(Self { guard, recaptcha, ciba_channel: None, public, private, local, egress, proxied })
+        Ok(Self { guard, recaptcha, ciba_channel: None, public, private, local, egress, tls, proxied })
     }
 
     /// The proxies and CAs, for connections that are not HTTP.
     pub fn egress(&self) -> &Egress {
         &self.egress
+    }
+
+    /// The TLS client, for connections that are not HTTP.
+    pub(crate) fn tls(&self) -> &Tls {
+        &self.tls
     }
 
     /// The guard, for connections that are not HTTP.
@@ -276,8 +298,19 @@ impl Outbound {
         request: http::Request<Vec<u8>>,
         source: UrlSource,
     ) -> Result<http::Response<Vec<u8>>, OutboundError> {
+        self.exchange_within(request, source, DEADLINE).await
+    }
+
+    /// Like [`Outbound::exchange`], with another time limit.
+    pub(crate) async fn exchange_within(
+        &self,
+        request: http::Request<Vec<u8>>,
+        source: UrlSource,
+        deadline: Duration,
+    ) -> Result<http::Response<Vec<u8>>, OutboundError> {
         let (head, body) = request.into_parts();
-        let request = self.request(head.method, &head.uri.to_string(), source).await?.headers(head.headers);
+        let request = self.request(head.method, &head.uri.to_string(), source).await?;
+        let request = request.headers(head.headers).timeout(deadline);
         traced(if body.is_empty() { request } else { request.body(body) }, |_| true).await
     }
 

@@ -1,4 +1,4 @@
-//! The CAs that vouch for client certificates, and path validation against them.
+//! The CAs that vouch for the certificates of clients or servers, and path validation against them.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::der;
 
 type Path = Vec<CertificateDer<'static>>;
 
-/// The certificates that the operator trusts for client authentication. By default there are none.
+/// The certificates that the operator trusts for clients, or for servers. By default there are none.
 #[derive(Default)]
 pub struct TrustStore {
     all: Vec<CertificateDer<'static>>,
@@ -59,9 +59,24 @@ impl TrustStore {
         &self.all
     }
 
+    /// Returns the certificates that may issue others.
+    pub fn authorities(&self) -> Vec<CertificateDer<'static>> {
+        [self.roots.certificates.as_slice(), self.intermediates.certificates.as_slice()].concat()
+    }
+
     /// Returns a path for client authentication from the first certificate of `chain` to the store, with both ends, if
     /// one is valid at `now` (Unix seconds). It ends at a root if it can. Revocation is not checked.
     pub fn path(&self, chain: &[CertificateDer<'static>], now: i64) -> Option<Path> {
+        self.path_for(chain, now, KeyUsage::client_auth())
+    }
+
+    /// Like [`Self::path`], for any usage.
+    pub(crate) fn path_for(
+        &self,
+        chain: &[CertificateDer<'static>],
+        now: i64,
+        usage: KeyUsage,
+    ) -> Option<Path> {
         let (first, presented) = chain.split_first()?;
         let leaf = der::certificate(first).ok()?;
         if !is_valid_at(&leaf, now) {
@@ -76,8 +91,8 @@ impl TrustStore {
         } else {
             let known = [presented, self.intermediates.certificates.as_slice()].concat();
             self.roots
-                .issuers(first, &known, now)
-                .or_else(|| self.intermediates.valid_at(now).issuers(first, presented, now))
+                .issuers(first, &known, now, usage)
+                .or_else(|| self.intermediates.valid_at(now).issuers(first, presented, now, usage))
         };
         let issuers = issuers.or_else(|| self.all.contains(first).then(Vec::new))?;
         Some([vec![first.clone()], issuers].concat())
@@ -99,13 +114,19 @@ impl Anchors {
     }
 
     /// Returns the CAs on a valid path from `leaf` to an anchor.
-    fn issuers(&self, leaf: &CertificateDer<'_>, known: &[CertificateDer<'_>], now: i64) -> Option<Path> {
+    fn issuers(
+        &self,
+        leaf: &CertificateDer<'_>,
+        known: &[CertificateDer<'_>],
+        now: i64,
+        usage: KeyUsage,
+    ) -> Option<Path> {
         if self.anchors.is_empty() {
             return None;
         }
         let leaf = EndEntityCert::try_from(leaf).ok()?;
         let now = UnixTime::since_unix_epoch(Duration::from_secs(u64::try_from(now).ok()?));
-        let (algorithms, usage) = (webpki::ALL_VERIFICATION_ALGS, KeyUsage::client_auth());
+        let algorithms = webpki::ALL_VERIFICATION_ALGS;
         let path = leaf.verify_for_usage(algorithms, &self.anchors, known, now, usage, None, None).ok()?;
         let anchor = self.anchors.iter().position(|anchor| anchor == path.anchor())?;
         let mut issuers: Path = path.intermediate_certificates().map(|it| it.der().into_owned()).collect();

@@ -18,7 +18,7 @@ use crate::digest;
 
 const KEY_USAGE: &str = "2.5.29.15";
 const DISTRIBUTION_POINTS: &str = "2.5.29.31";
-const EXTENDED_KEY_USAGE: &str = "2.5.29.37";
+pub(super) const EXTENDED_KEY_USAGE: &str = "2.5.29.37";
 const OCSP_ACCESS: &str = "1.3.6.1.5.5.7.48.1";
 const USER_PRINCIPAL_NAME: &str = "1.3.6.1.4.1.311.20.2.3";
 
@@ -27,7 +27,7 @@ const USER_PRINCIPAL_NAME: &str = "1.3.6.1.4.1.311.20.2.3";
 pub struct Certificate<'a> {
     /// Its encoding.
     pub der: &'a [u8],
-    fields: X509Certificate<'a>,
+    pub(super) fields: X509Certificate<'a>,
 }
 
 impl<'a> Certificate<'a> {
@@ -172,7 +172,7 @@ impl<'a> Certificate<'a> {
         })
     }
 
-    fn extension(&self, oid: &str) -> Option<&X509Extension<'a>> {
+    pub(super) fn extension(&self, oid: &str) -> Option<&X509Extension<'a>> {
         self.fields.extensions().iter().find(|extension| extension.oid.to_id_string() == oid)
     }
 

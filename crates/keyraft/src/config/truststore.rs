@@ -22,9 +22,9 @@ const MAX_FILE: usize = 4 << 20;
 const MAX_DEPTH: usize = 8;
 
 section! {
-    /// CAs that outbound HTTPS and SMTP connections trust in addition to the system's.
+    /// Certificates that outbound HTTPS, LDAP and SMTP connections trust in addition to the system's CAs.
     pub Truststore in "truststore" {
-        /// Comma-separated files with CA certificates in PEM or DER, or folders that contain such files.
+        /// Comma-separated files with CA or server certificates in PEM or DER, or folders that contain such files.
         ///
         /// These CAs, but not the system's, also vouch for WebAuthn attestation.
         ///

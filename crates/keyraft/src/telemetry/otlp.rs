@@ -24,7 +24,10 @@ use hyper_util::{
     client::legacy::Client,
     rt::{TokioExecutor, TokioIo},
 };
-use keyraft_core::services::outbound::{Guard, UrlSource};
+use keyraft_core::services::outbound::{
+    Guard, UrlSource,
+    tls::{Tls, TlsRefusal},
+};
 use opentelemetry_proto::{
     tonic::collector::trace::v1::ExportTraceServiceRequest,
     transform::{
@@ -37,8 +40,6 @@ use opentelemetry_sdk::{
     trace::{SpanData, SpanExporter},
 };
 use prost::Message as _;
-use rustls::{ClientConfig, RootCertStore, crypto::aws_lc_rs::default_provider, pki_types::CertificateDer};
-use rustls_platform_verifier::Verifier;
 use tokio::{net::TcpStream, runtime::Handle};
 use tower::Service;
 
@@ -86,7 +87,9 @@ impl SpanExporter for Exporter {
         });
         // The task is cancelled only after the flush at shutdown has timed out, which is logged there.
         let result = sending.await.map_err(|_| OTelSdkError::AlreadyShutdown)?;
-        let result = result.map_err(|error| format!("{error:#}"));
+        let result = result.map_err(|error| {
+            TlsRefusal::of(&*error).map_or_else(|| format!("{error:#}"), |refusal| refusal.to_string())
+        });
         match (&result, self.is_failing.swap(result.is_err(), Ordering::Relaxed)) {
             (Err(error), false) => {
                 tracing::warn!(error, "failed to export spans; dropping them until it works again");
@@ -112,7 +115,7 @@ impl Collector {
     /// Creates the client that the settings describe.
     ///
     /// # Errors
-    /// Fails if TLS cannot be initialised or the endpoint is not a valid URI.
+    /// Fails if the endpoint is not a valid URI.
     pub(super) fn new(config: &Config) -> anyhow::Result<Self> {
         let Config { tracing, telemetry, .. } = config;
         let endpoint = tracing.endpoint.as_ref().unwrap_or(&telemetry.endpoint);
@@ -135,9 +138,7 @@ impl Collector {
         if is_gzip {
             headers.insert(encoding, HeaderValue::from_static("gzip"));
         }
-        let mut tls =
-            tls_config(endpoint.scheme() == "https", &config.roots).context("cannot initialise TLS")?;
-        tls.alpn_protocols = vec![alpn.into()];
+        let tls = Tls::new(&config.roots).for_http(alpn);
         let connector = HttpsConnector::from((GuardedConnector(config.outbound.guard(config.mode)), tls));
         let client = Client::builder(TokioExecutor::new()).http2_only(is_grpc).build(connector);
         let uri = format!("{base}{path}").parse().context("the endpoint is not a valid URI")?;
@@ -169,20 +170,6 @@ impl Collector {
         }
         Ok(())
     }
-}
-
-/// Loads CAs only for an `https` endpoint, so that plain HTTP works on a system without any.
-fn tls_config(is_https: bool, roots: &[CertificateDer<'static>]) -> Result<ClientConfig, rustls::Error> {
-    let provider = Arc::new(default_provider());
-    let builder =
-        ClientConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions()?;
-    let builder = if is_https {
-        let verifier = Verifier::new_with_extra_roots(roots.to_vec(), provider)?;
-        builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier))
-    } else {
-        builder.with_root_certificates(RootCertStore::empty())
-    };
-    Ok(builder.with_no_client_auth())
 }
 
 /// Connects to those addresses of a host that the outbound guard allows for the operator's URLs.

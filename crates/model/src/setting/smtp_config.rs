@@ -6,6 +6,15 @@ declare!(
     pub const PORT: Number = Setting::number("port", "SMTP port")
         .help("If it is empty, 25 is used, or 465 with TLS.")
         .within(1, 65_535);
+    pub const CONNECTION_TIMEOUT: Number = Setting::number("connectionTimeout", "Connection timeout")
+        .help("In milliseconds. If it is empty, 10000 is used.")
+        .at_least(0);
+    pub const TIMEOUT: Number = Setting::number("timeout", "Read timeout")
+        .help("In milliseconds. If it is empty, 20000 is used. No email may take more than two minutes.")
+        .at_least(0);
+    pub const WRITE_TIMEOUT: Number = Setting::number("writeTimeout", "Write timeout")
+        .help("In milliseconds. If it is empty, 20000 is used.")
+        .at_least(0);
     pub const SSL: Setting<bool> =
         Setting::flag("ssl", "TLS").trimmed().help("Encrypts from the first byte, usually on port 465.");
     pub const STARTTLS: Setting<bool> = Setting::flag("starttls", "STARTTLS")

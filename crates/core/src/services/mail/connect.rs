@@ -2,73 +2,86 @@
 
 use std::{
     io,
-    net::SocketAddr,
-    pin::Pin,
-    task::{Context, Poll},
+    sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
-use lettre::transport::smtp::{
-    client::{AsyncSmtpConnection, AsyncTokioStream, Certificate, TlsParameters},
-    extension::ClientId,
-};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use keyraft_model::setting::smtp_config::{CONNECTION_TIMEOUT, TIMEOUT};
+use lettre::transport::smtp::{client::AsyncSmtpConnection, commands::Starttls, extension::ClientId};
+use tokio::{net::TcpStream, time::timeout};
 
-use super::Cause;
+use super::{
+    Cause, Smtp,
+    smtp::Security,
+    transport::{Shared, Transport, timed_out},
+};
 use crate::services::outbound::{
     Egress, Guard, MailProxy, UrlSource,
+    tls::{Tls, TlsRefusal},
     tunnel::{self, Stream},
 };
 
-/// The timeout of a direct connection; Keycloak's limit.
-const CONNECT: Duration = Duration::from_secs(10);
 /// The time that a proxy has to open a tunnel.
 const TUNNEL: Duration = Duration::from_secs(5);
+/// Stands in for the greeting that lettre expects, which a server does not repeat after `STARTTLS`.
+const GREETING: &[u8] = b"220 ready\r\n";
 
 /// The rules, proxies and CAs for SMTP connections.
 #[derive(Clone, Debug)]
 pub(super) struct Connector {
     pub(super) guard: Guard,
     pub(super) egress: Egress,
+    /// The client for an HTTPS proxy.
+    pub(super) tls: Tls,
 }
 
 impl Connector {
-    /// Connects and greets the server; with `implicit_tls`, under TLS from the first byte.
-    pub(super) async fn connect(
-        &self,
-        host: &str,
-        port: u16,
-        hello: &ClientId,
-        implicit_tls: bool,
-    ) -> Result<AsyncSmtpConnection, Cause> {
-        if let Some(mut stream) = self.tunnel(host, port).await? {
-            if implicit_tls {
-                stream = tunnel::encrypt(stream, host, &self.egress.roots).await?;
-            }
-            return Ok(AsyncSmtpConnection::connect_with_transport(Box::new(Tunnel(stream)), hello).await?);
+    /// Connects, starts TLS if the realm asks for it, and greets the server.
+    pub(super) async fn connect(&self, smtp: &Smtp, hello: &ClientId) -> Result<AsyncSmtpConnection, Cause> {
+        let tunnel = self.tunnel(smtp.host(), smtp.port()).await?;
+        let mut stream = match tunnel {
+            Some(stream) => stream,
+            None => self.direct(smtp).await?,
+        };
+        let mut prefix: &[u8] = &[];
+        if smtp.security == Security::StartTls {
+            stream = request_tls(stream, smtp, hello).await?;
+            prefix = GREETING;
         }
-        let addresses = self.guard.resolve(host, port, UrlSource::SmtpServer).await?;
-        let tls = implicit_tls.then(|| self.tls(host)).transpose()?;
-        Ok(AsyncSmtpConnection::connect_tokio1(addresses.as_slice(), Some(CONNECT), hello, tls, None).await?)
+        if smtp.security != Security::None {
+            // The system's CAs are read for each message, so that a new one needs no restart.
+            let listed = self.egress.roots.clone();
+            let tls = tokio::task::spawn_blocking(move || Tls::new(&listed)).await?;
+            let limit = smtp.timeouts.read;
+            let encrypted = timeout(limit, tls.encrypt(stream, smtp.host())).await;
+            stream = encrypted.map_err(|_| timed_out(TIMEOUT.key, limit))??;
+        }
+        let transport = Transport::new(Arc::new(Mutex::new(stream)), prefix, smtp.timeouts);
+        Ok(AsyncSmtpConnection::connect_with_transport(Box::new(transport), hello).await?)
     }
 
-    /// Parameters that verify a certificate for `host` against the system's CAs and the operator's.
-    pub(super) fn tls(&self, host: &str) -> Result<TlsParameters, Cause> {
-        let mut builder = TlsParameters::builder(host.to_owned());
-        for root in &self.egress.roots {
-            builder = builder.add_root_certificate(Certificate::from_der(root.to_vec())?);
+    /// Connects to the first of the host's allowed addresses that answers.
+    async fn direct(&self, smtp: &Smtp) -> Result<Box<dyn Stream>, Cause> {
+        let addresses = self.guard.resolve(smtp.host(), smtp.port(), UrlSource::SmtpServer).await?;
+        let mut failure = io::Error::from(io::ErrorKind::NotFound);
+        for address in addresses {
+            failure = match timeout(smtp.timeouts.connect, TcpStream::connect(address)).await {
+                Ok(Ok(stream)) => return Ok(Box::new(stream)),
+                Ok(Err(error)) => error,
+                Err(_) => timed_out(CONNECTION_TIMEOUT.key, smtp.timeouts.connect),
+            };
         }
-        Ok(builder.build()?)
+        Err(failure.into())
     }
 
     /// A tunnel through the host's proxy, or `None` to connect directly.
     async fn tunnel(&self, host: &str, port: u16) -> Result<Option<Box<dyn Stream>>, Cause> {
-        let Egress { proxies, mail_proxy, roots } = &self.egress;
+        let Egress { proxies, mail_proxy, .. } = &self.egress;
         let Some(proxy) = proxies.of(host).filter(|_| *mail_proxy != MailProxy::Never) else {
             return Ok(None);
         };
         self.guard.check_for_proxy(host, UrlSource::SmtpServer).await?;
-        let opened = tokio::time::timeout(TUNNEL, tunnel::open(proxy, host, port, roots)).await;
+        let opened = timeout(TUNNEL, tunnel::open(proxy, host, port, &self.tls)).await;
         match opened.unwrap_or_else(|elapsed| Err(elapsed.into())) {
             Ok(stream) => Ok(Some(stream)),
             Err(error) if *mail_proxy == MailProxy::Require => Err(error.into()),
@@ -80,36 +93,21 @@ impl Connector {
     }
 }
 
-/// Adapts a tunnel to lettre's stream trait.
-#[derive(Debug)]
-struct Tunnel(Box<dyn Stream>);
-
-impl AsyncTokioStream for Tunnel {
-    fn peer_addr(&self) -> io::Result<SocketAddr> {
-        Err(io::Error::other("only the proxy knows the server's address"))
+/// Sends `STARTTLS` and returns the connection, ready for the handshake. The upgrade in lettre takes no other verifier.
+async fn request_tls(
+    stream: Box<dyn Stream>,
+    smtp: &Smtp,
+    hello: &ClientId,
+) -> Result<Box<dyn Stream>, Cause> {
+    let shared: Shared = Arc::new(Mutex::new(stream));
+    let transport = Transport::new(Arc::clone(&shared), &[], smtp.timeouts);
+    let mut connection = AsyncSmtpConnection::connect_with_transport(Box::new(transport), hello).await?;
+    if !connection.can_starttls() {
+        return Err(TlsRefusal::NoStartTls.into());
     }
-}
-
-impl AsyncRead for Tunnel {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(cx, buffer)
-    }
-}
-
-impl AsyncWrite for Tunnel {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.0).poll_write(cx, bytes)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_shutdown(cx)
-    }
+    connection.command(Starttls).await?;
+    // Dropping its buffer prevents plaintext injection: nothing sent before the handshake is read after it.
+    drop(connection);
+    let stream = Arc::into_inner(shared).expect("the only other owner was dropped");
+    Ok(stream.into_inner().unwrap_or_else(PoisonError::into_inner))
 }

@@ -11,11 +11,12 @@ use lettre::{
     transport::smtp::{
         authentication::{Credentials, DEFAULT_MECHANISMS, Mechanism},
         client::AsyncSmtpConnection,
+        commands::Ehlo,
         extension::ClientId,
     },
 };
 
-use super::{Cause, Connector, MailError, Mailer, header, token::TokenClient};
+use super::{Cause, MailError, Mailer, header, token::TokenClient, transport::Timeouts};
 
 /// An SMTP server with the sender and credentials to use.
 #[derive(Clone)]
@@ -25,7 +26,8 @@ pub struct Smtp {
     from: Mailbox,
     reply_to: Option<Mailbox>,
     envelope_from: Address,
-    security: Security,
+    pub(super) security: Security,
+    pub(super) timeouts: Timeouts,
     login: Option<(String, Authentication)>,
     allows_utf8: bool,
 }
@@ -39,7 +41,7 @@ enum Authentication {
 
 /// The connection's encryption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Security {
+pub(super) enum Security {
     None,
     /// `starttls`, which is then mandatory. Falling back to clear text, as libraries do by default, would allow
     /// STARTTLS stripping (RFC 8314 section 4.1).
@@ -90,7 +92,8 @@ impl Smtp {
         let usual_port = if security == Security::Tls { 465 } else { 25 };
         let port = port.and_then(|port| port.try_into().ok()).unwrap_or(usual_port);
         let host = text(smtp_config::HOST.key).unwrap_or("localhost").trim().to_owned();
-        Ok(Self { host, port, from, reply_to, envelope_from, security, login, allows_utf8 })
+        let timeouts = Timeouts::of(settings);
+        Ok(Self { host, port, from, reply_to, envelope_from, security, timeouts, login, allows_utf8 })
     }
 
     /// The name for `EHLO`, which should be a fully qualified domain (RFC 5321 section 4.1.4); relays refuse `localhost`
@@ -128,7 +131,7 @@ impl Smtp {
         hello: &ClientId,
     ) -> Result<AsyncSmtpConnection, Cause> {
         let Some((user, authentication)) = &self.login else {
-            return self.connect(&mailer.connector, hello).await;
+            return mailer.connector.connect(self, hello).await;
         };
         let mut may_retry = true;
         loop {
@@ -138,7 +141,12 @@ impl Smtp {
                     (&[Mechanism::Xoauth2][..], mailer.tokens.get(realm, client).await?)
                 }
             };
-            let mut connection = self.connect(&mailer.connector, hello).await?;
+            let mut connection = mailer.connector.connect(self, hello).await?;
+            if connection.server_info().get_auth_mechanism(mechanisms).is_none() {
+                // As in Keycloak, a relay without `AUTH` gets the message. It may admit clients by their IP address.
+                let is_expected = offers_auth(&mut connection, hello).await?;
+                return if is_expected { Err(NoMechanism.into()) } else { Ok(connection) };
+            }
             let credentials = Credentials::new(user.clone(), secret.expose().to_owned());
             let Err(refusal) = connection.auth(mechanisms, &credentials).await else { return Ok(connection) };
             let Authentication::Token(client) = authentication else { return Err(refusal.into()) };
@@ -147,15 +155,6 @@ impl Smtp {
                 return Err(refusal.into());
             }
         }
-    }
-
-    async fn connect(&self, connector: &Connector, hello: &ClientId) -> Result<AsyncSmtpConnection, Cause> {
-        let mut connection =
-            connector.connect(&self.host, self.port, hello, self.security == Security::Tls).await?;
-        if self.security == Security::StartTls {
-            connection.starttls(connector.tls(&self.host)?, hello).await?;
-        }
-        Ok(connection)
     }
 
     /// Returns the server's host.
@@ -183,6 +182,21 @@ impl Smtp {
     pub(super) fn allows_utf8(&self) -> bool {
         self.allows_utf8
     }
+}
+
+/// The error for a server whose `AUTH` mechanisms do not fit the realm's credential.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the server offers no supported authentication mechanism; enable PLAIN or LOGIN on it (XOAUTH2 for a token), \
+     or turn on STARTTLS, without which many servers offer only NTLM and GSSAPI"
+)]
+pub(super) struct NoMechanism;
+
+/// Whether the server offers any `AUTH` mechanism. It is asked again, because lettre keeps only those that it knows.
+async fn offers_auth(connection: &mut AsyncSmtpConnection, hello: &ClientId) -> Result<bool, Cause> {
+    let response = connection.command(Ehlo::new(hello.clone())).await?;
+    let mut extensions = response.message().skip(1).filter_map(|line| line.trim().split_once([' ', '=']));
+    Ok(extensions.any(|(keyword, _)| keyword.eq_ignore_ascii_case("AUTH")))
 }
 
 fn login<'a>(text: &impl Fn(&'a str) -> Option<&'a str>) -> Result<(String, Authentication), MailError> {

@@ -1,4 +1,10 @@
+use std::time::Duration;
+
 use keyraft_model::Attributes;
+use tokio::{
+    io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
+    net::TcpListener,
+};
 
 use super::*;
 
@@ -131,4 +137,84 @@ fn ehlo_names_the_public_host_or_else_the_domain_of_the_sender() {
     ] {
         assert_eq!(smtp.hello_name(url).to_string(), expected, "{url}");
     }
+}
+
+/// Sends a message to a relay that announces `extension`, and needs `delay` on the test's clock to accept it.
+async fn relay(pairs: &[(&str, &str)], extension: &str, delay: u64) -> Result<(), MailError> {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = listener.local_addr().unwrap().port().to_string();
+    let hello = format!("250-relay\r\n250 {extension}\r\n");
+    tokio::spawn(async move {
+        let (reader, mut writer) = listener.accept().await?.0.into_split();
+        let mut lines = BufReader::new(reader).lines();
+        writer.write_all(b"220 relay\r\n").await?;
+        while let Some(line) = lines.next_line().await? {
+            let reply = match line.split(' ').next().unwrap_or_default() {
+                "EHLO" => hello.as_str(),
+                "AUTH" => "535 refused\r\n",
+                "MAIL" | "RCPT" | "QUIT" => "250 fine\r\n",
+                "DATA" => "354 go on\r\n",
+                "." => {
+                    tokio::time::pause();
+                    tokio::time::advance(Duration::from_secs(delay)).await;
+                    tokio::time::resume();
+                    tokio::time::sleep(Duration::from_millis(20)).await;
+                    "250 kept\r\n"
+                }
+                _ => "",
+            };
+            writer.write_all(reply.as_bytes()).await?;
+        }
+        std::io::Result::Ok(())
+    });
+    let smtp = Smtp::of(&settings(&[pairs, &[("port", port.as_str())]].concat()))?;
+    let mailer = Mailer::new(&Outbound::new(true).unwrap());
+    mailer.send(&"shop".into(), "https://id.example", &smtp, &message("hello")).await
+}
+
+#[tokio::test]
+async fn smtp_timeout_is_the_realms_up_to_two_minutes() {
+    for (timeout, delay, is_sent) in [
+        ("", 12, true),
+        ("", 25, false),
+        ("60000", 25, true),
+        ("10000", 12, false),
+        ("0", 100, true),
+        ("9223372036854775807", 121, false),
+    ] {
+        let sent = relay(&[("timeout", timeout)], "8BITMIME", delay).await;
+        assert_eq!(sent.is_ok(), is_sent, "{timeout} {delay}: {sent:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn smtp_write_ends_after_its_own_timeout() {
+    let timeouts =
+        transport::Timeouts::of(&settings(&[("writeTimeout", "3000"), ("connectionTimeout", "4000")]));
+    let (stream, _unread) = tokio::io::duplex(1);
+    let shared: transport::Shared = Arc::new(std::sync::Mutex::new(Box::new(stream)));
+
+    let error = transport::Transport::new(shared, &[], timeouts).write_all(b"DATA").await.unwrap_err();
+
+    assert_eq!(error.to_string(), "timed out after 3s (see the email setting writeTimeout)");
+    assert_eq!(timeouts.connect, Duration::from_secs(4));
+}
+
+#[tokio::test]
+async fn smtp_authentication_is_skipped_only_if_the_server_offers_none() {
+    let login = [("auth", "true"), ("user", "u"), ("password", "s3cret")];
+
+    relay(&login, "SIZE 1000000", 0).await.unwrap();
+    let refused = relay(&login, "AUTH NTLM LOGIN", 0).await.unwrap_err();
+    let unsupported = relay(&login, "AUTH GSSAPI NTLM", 0).await.unwrap_err();
+
+    assert!(refused.smtp_reply().unwrap().contains("535"));
+    assert!(unsupported.advice().unwrap().contains("enable PLAIN or LOGIN"));
+}
+
+#[tokio::test]
+async fn smtp_reply_is_not_read_beyond_its_limit() {
+    let error = relay(&[], &"x".repeat(300 * 1024), 0).await.unwrap_err();
+
+    assert!(chain(&error).contains("replies are too long"), "{error:?}");
 }

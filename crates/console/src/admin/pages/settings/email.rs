@@ -30,6 +30,9 @@ pub(super) fn fields() -> Groups {
         field(smtp_config::SSL),
         field(smtp_config::STARTTLS),
         field(smtp_config::ALLOWUTF8),
+        field(smtp_config::CONNECTION_TIMEOUT),
+        field(smtp_config::TIMEOUT),
+        field(smtp_config::WRITE_TIMEOUT),
     ];
     let authentication = vec![
         field(smtp_config::AUTH),
@@ -38,19 +41,12 @@ pub(super) fn fields() -> Groups {
             .default("basic"),
         field(smtp_config::USER),
         field(smtp_config::PASSWORD),
-    ];
-    let token = vec![
         field(smtp_config::AUTH_TOKEN_URL),
         field(smtp_config::AUTH_TOKEN_SCOPE),
         field(smtp_config::AUTH_TOKEN_CLIENT_ID),
         field(smtp_config::AUTH_TOKEN_CLIENT_SECRET),
     ];
-    vec![
-        ("Sender", sender),
-        ("Connection", connection),
-        ("Authentication", authentication),
-        ("OAuth token", token),
-    ]
+    vec![("Sender", sender), ("Connection", connection), ("Authentication", authentication)]
 }
 
 /// Refuses changes after which no email could be sent.
@@ -125,6 +121,9 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
 }
 
 fn failure(error: &MailError) -> Error {
+    if let Some(advice) = error.advice() {
+        return invalid("", format!("The email was not sent: {advice}."));
+    }
     let message = match (error.smtp_reply(), error) {
         (Some(reply), _) => format!("The mail server refused it: {reply}"),
         (None, MailError::Transport(_)) => {

@@ -1,0 +1,155 @@
+//! Lends a connection to lettre, with a realm's timeouts and a limit on the server's replies.
+
+use std::{
+    io,
+    net::SocketAddr,
+    pin::Pin,
+    sync::{Arc, Mutex, PoisonError},
+    task::{Context, Poll, ready},
+    time::Duration,
+};
+
+use keyraft_model::{
+    Attributes, HasSettings as _,
+    setting::smtp_config::{CONNECTION_TIMEOUT, TIMEOUT, WRITE_TIMEOUT},
+};
+use lettre::transport::smtp::client::AsyncTokioStream;
+use tokio::{
+    io::{AsyncRead, AsyncWrite, ReadBuf},
+    time::Sleep,
+};
+
+use crate::services::outbound::tunnel::Stream;
+
+/// The default timeout of a direct connection; Keycloak's.
+const CONNECT: Duration = Duration::from_secs(10);
+/// The time for one message if the realm sets no timeout.
+const DEADLINE: Duration = Duration::from_secs(20);
+/// The time for one message if it sets any.
+const MAX_DEADLINE: Duration = Duration::from_mins(2);
+/// The maximum size of all replies on one transport, in bytes.
+const MAX_RECEIVED: usize = 256 * 1024;
+
+/// The time limits of one message.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Timeouts {
+    pub(super) connect: Duration,
+    pub(super) read: Duration,
+    pub(super) write: Duration,
+    pub(super) whole: Duration,
+}
+
+impl Timeouts {
+    pub(super) fn of(settings: &Attributes) -> Self {
+        let [connect, read, write] = [CONNECTION_TIMEOUT, TIMEOUT, WRITE_TIMEOUT].map(|setting| {
+            settings.setting(setting).map(|ms| match ms {
+                0 => MAX_DEADLINE,
+                _ => Duration::from_millis(ms.unsigned_abs()).min(MAX_DEADLINE),
+            })
+        });
+        Self {
+            connect: connect.unwrap_or(CONNECT),
+            read: read.unwrap_or(DEADLINE),
+            write: write.unwrap_or(DEADLINE),
+            whole: if connect.or(read).or(write).is_some() { MAX_DEADLINE } else { DEADLINE },
+        }
+    }
+}
+
+/// A connection that its owner can take back, to start TLS on it.
+pub(super) type Shared = Arc<Mutex<Box<dyn Stream>>>;
+
+/// Adapts a connection to lettre's stream trait.
+#[derive(Debug)]
+pub(super) struct Transport {
+    stream: Shared,
+    /// The bytes that are read before the connection's.
+    prefix: &'static [u8],
+    received: usize,
+    read: Timer,
+    write: Timer,
+}
+
+impl Transport {
+    pub(super) fn new(stream: Shared, prefix: &'static [u8], timeouts: Timeouts) -> Self {
+        let read = Timer { setting: TIMEOUT.key, limit: timeouts.read, sleep: None };
+        let write = Timer { setting: WRITE_TIMEOUT.key, limit: timeouts.write, sleep: None };
+        Self { stream, prefix, received: 0, read, write }
+    }
+
+    fn with<T>(&self, poll: impl FnOnce(Pin<&mut Box<dyn Stream>>) -> T) -> T {
+        poll(Pin::new(&mut *self.stream.lock().unwrap_or_else(PoisonError::into_inner)))
+    }
+}
+
+/// Limits the time without progress in one direction.
+#[derive(Debug)]
+struct Timer {
+    setting: &'static str,
+    limit: Duration,
+    sleep: Option<Pin<Box<Sleep>>>,
+}
+
+impl Timer {
+    fn watch<T>(&mut self, cx: &mut Context<'_>, polled: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
+        if polled.is_ready() {
+            self.sleep = None;
+            return polled;
+        }
+        let (setting, limit) = (self.setting, self.limit);
+        // It stays elapsed, so that the `QUIT` after a timeout does not wait again.
+        ready!(self.sleep.get_or_insert_with(|| Box::pin(tokio::time::sleep(limit))).as_mut().poll(cx));
+        Poll::Ready(Err(timed_out(setting, limit)))
+    }
+}
+
+/// Returns the error for an exceeded timeout, which names its setting.
+pub(super) fn timed_out(setting: &str, limit: Duration) -> io::Error {
+    io::Error::new(
+        io::ErrorKind::TimedOut,
+        format!("timed out after {limit:?} (see the email setting {setting})"),
+    )
+}
+
+impl AsyncTokioStream for Transport {
+    fn peer_addr(&self) -> io::Result<SocketAddr> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+}
+
+impl AsyncRead for Transport {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        if !self.prefix.is_empty() {
+            return Pin::new(&mut self.prefix).poll_read(cx, buffer);
+        }
+        // Prevents memory exhaustion: lettre measures a line only after its end.
+        if self.received > MAX_RECEIVED {
+            return Poll::Ready(Err(io::Error::other("the server's replies are too long")));
+        }
+        let before = buffer.filled().len();
+        let polled = self.with(|stream| stream.poll_read(cx, buffer));
+        self.received += buffer.filled().len() - before;
+        self.read.watch(cx, polled)
+    }
+}
+
+impl AsyncWrite for Transport {
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        let polled = self.with(|stream| stream.poll_write(cx, bytes));
+        self.write.watch(cx, polled)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let polled = self.with(|stream| stream.poll_flush(cx));
+        self.write.watch(cx, polled)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let polled = self.with(|stream| stream.poll_shutdown(cx));
+        self.write.watch(cx, polled)
+    }
+}

@@ -1,0 +1,159 @@
+//! The TLS client of LDAP, SMTP and HTTP, with their one certificate verifier.
+
+mod refusal;
+
+use std::{io, sync::Arc};
+
+use keyraft_crypto::{
+    client_certificate::{self, MAX_CHAIN, TrustStore},
+    pkix::server::{self, Verdict},
+};
+use tokio_rustls::{
+    TlsConnector,
+    rustls::{
+        CertificateError, ClientConfig, DigitallySignedStruct, Error, OtherError, SignatureScheme,
+        client::{
+            Resumption,
+            danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+        },
+        crypto::{
+            WebPkiSupportedAlgorithms, aws_lc_rs::default_provider, verify_tls13_signature_with_raw_key,
+        },
+        pki_types::{CertificateDer, ServerName, UnixTime},
+    },
+};
+
+pub use self::refusal::TlsRefusal;
+use self::refusal::{Explained, explain};
+use super::{proxy::without_brackets, tunnel::Stream};
+
+/// A TLS client that trusts the system's CAs and the operator's truststore. Cloning shares it.
+#[derive(Clone, Debug)]
+pub struct Tls(Arc<ClientConfig>);
+
+impl Tls {
+    /// Reads the system's CAs, which blocks. `listed` are the certificates of the truststore.
+    #[expect(clippy::missing_panics_doc, reason = "the provider and the versions are constants")]
+    pub fn new(listed: &[CertificateDer<'static>]) -> Self {
+        let (provider, listed) = (Arc::new(default_provider()), TrustStore::new(listed.to_vec()));
+        // Only CAs become anchors. Otherwise a listed server could issue certificates for any host.
+        let ordinary = rustls_platform_verifier::Verifier::new_with_extra_roots(
+            listed.authorities(),
+            Arc::clone(&provider),
+        )
+        .inspect_err(|error| tracing::warn!(%error, "failed to load any CA for outbound TLS"))
+        .ok();
+        let verifier = Verifier { listed, ordinary, algorithms: provider.signature_verification_algorithms };
+        let config = ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .expect("the default provider supports the default versions")
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(verifier))
+            .with_no_client_auth();
+        Self(Arc::new(config))
+    }
+
+    /// Returns the configuration for an HTTP client that offers `protocol` by ALPN, with a session cache of its own.
+    pub fn for_http(&self, protocol: &str) -> ClientConfig {
+        let mut config = ClientConfig::clone(&self.0);
+        config.alpn_protocols = vec![protocol.into()];
+        config.resumption = Resumption::default();
+        config
+    }
+
+    /// Starts TLS, and verifies the certificate for `host`. A refusal by either side is a [`TlsRefusal`].
+    pub(crate) async fn encrypt(&self, stream: Box<dyn Stream>, host: &str) -> io::Result<Box<dyn Stream>> {
+        let name = ServerName::try_from(without_brackets(host).to_owned())
+            .map_err(|_| io::Error::other(TlsRefusal::Host))?;
+        let connected = TlsConnector::from(Arc::clone(&self.0)).connect(name, stream).await;
+        Ok(Box::new(Explained(connected.map_err(|error| explain(error, TlsRefusal::of_handshake))?)))
+    }
+}
+
+#[derive(Debug)]
+struct Verifier {
+    listed: TrustStore,
+    /// Path validation against the system's CAs and the listed ones, if there are any.
+    ordinary: Option<rustls_platform_verifier::Verifier>,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        end_entity: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        server_name: &ServerName<'_>,
+        ocsp_response: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        let chain = std::iter::once(end_entity).chain(intermediates).take(MAX_CHAIN);
+        let chain: Vec<_> = chain.map(|certificate| certificate.clone().into_owned()).collect();
+        let secs = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
+        match server::verify(&self.listed, &chain, server_name, secs) {
+            Ok(Verdict::Trusted) => Ok(ServerCertVerified::assertion()),
+            Ok(Verdict::Undecided) => {
+                let ordinary = self.ordinary.as_ref().ok_or(CertificateError::UnknownIssuer)?;
+                ordinary.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
+            }
+            Err(fault) => Err(CertificateError::Other(OtherError(Arc::new(fault))).into()),
+        }
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        dss: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        verify_tls12_signature(message, cert, dss, &self.algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        cert: &CertificateDer<'_>,
+        dss: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        verify_tls13_signature(message, cert, dss, &self.algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}
+
+/// Verifies the signature of a TLS 1.2 handshake with the bare key, because `rustls` cannot read certificates of
+/// version 1.
+///
+/// # Errors
+/// The certificate's key did not make the signature.
+pub fn verify_tls12_signature(
+    message: &[u8],
+    cert: &CertificateDer<'_>,
+    dss: &DigitallySignedStruct,
+    supported: &WebPkiSupportedAlgorithms,
+) -> Result<HandshakeSignatureValid, Error> {
+    let is_valid = supported.mapping.iter().any(|(scheme, algorithms)| {
+        *scheme == dss.scheme && client_certificate::has_signed(cert, algorithms, message, dss.signature())
+    });
+    if is_valid {
+        Ok(HandshakeSignatureValid::assertion())
+    } else {
+        Err(CertificateError::BadSignature.into())
+    }
+}
+
+/// Like [`verify_tls12_signature`], for TLS 1.3.
+///
+/// # Errors
+/// The certificate's key did not make the signature.
+pub fn verify_tls13_signature(
+    message: &[u8],
+    cert: &CertificateDer<'_>,
+    dss: &DigitallySignedStruct,
+    supported: &WebPkiSupportedAlgorithms,
+) -> Result<HandshakeSignatureValid, Error> {
+    let key = client_certificate::public_key_info(cert).ok_or(CertificateError::BadEncoding)?;
+    verify_tls13_signature_with_raw_key(message, &key, dss, supported)
+}

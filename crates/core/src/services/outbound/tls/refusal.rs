@@ -1,0 +1,151 @@
+//! Explains why a TLS connection failed. The texts quote nothing that the server sent.
+
+use std::{
+    error::Error as StdError,
+    io,
+    pin::Pin,
+    task::{Context, Poll},
+};
+
+use keyraft_crypto::pkix::server::Fault;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio_rustls::{
+    client::TlsStream,
+    rustls::{AlertDescription, CertificateError, Error},
+};
+
+use crate::services::outbound::tunnel::Stream;
+
+type Cause = dyn StdError + 'static;
+
+/// The reason why a TLS connection failed, with the remedy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the messages describe the variants")]
+pub enum TlsRefusal {
+    #[error(transparent)]
+    Certificate(Fault),
+    #[error("the host is no name under which the server offers TLS; use the DNS name in its certificate")]
+    Host,
+    #[error(
+        "the server does not answer with TLS; check the port, and whether it expects STARTTLS or clear text"
+    )]
+    NotTls,
+    #[error(
+        "the server does not offer STARTTLS; enable it there, or use a port with TLS from the first byte"
+    )]
+    NoStartTls,
+    #[error(
+        "the server shares no TLS version or cipher suite with Keyraft, or requires a client certificate; enable \
+         TLS 1.3 on it, or TLS 1.2 with ECDHE and AES-GCM, and make client certificates optional"
+    )]
+    Incompatible,
+    #[error(
+        "the server requires a TLS client certificate, which Keyraft does not send; make it optional there"
+    )]
+    ClientCertificate,
+    #[error(
+        "the server closed the connection during the TLS handshake; check that this port uses TLS, has a \
+         certificate, and offers TLS 1.3, or TLS 1.2 with ECDHE and AES-GCM"
+    )]
+    Closed,
+    #[error("the server ended the TLS connection with the alert {0:?}; look for the cause in its log")]
+    Alert(AlertDescription),
+    #[error(
+        "the server violated the TLS protocol; test it, and any proxy before it, with `openssl s_client`"
+    )]
+    Protocol,
+}
+
+impl TlsRefusal {
+    /// Finds a TLS failure among an error and its causes.
+    pub fn of(error: &(dyn StdError + 'static)) -> Option<Self> {
+        causes(error).find_map(|cause| {
+            cause.downcast_ref::<Self>().copied().or_else(|| cause.downcast_ref().map(Self::classify))
+        })
+    }
+
+    /// Like [`Self::of`], during the handshake, where some servers refuse by closing the connection.
+    pub(crate) fn of_handshake(error: &Cause) -> Option<Self> {
+        let is_closed = causes(error).filter_map(<dyn StdError>::downcast_ref::<io::Error>).any(|cause| {
+            matches!(cause.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset)
+        });
+        Self::of(error).or(is_closed.then_some(Self::Closed))
+    }
+
+    fn classify(error: &Error) -> Self {
+        match error {
+            Error::InvalidCertificate(error) => Self::Certificate(fault(error)),
+            Error::InvalidMessage(_) => Self::NotTls,
+            Error::PeerIncompatible(_)
+            | Error::AlertReceived(
+                AlertDescription::HandshakeFailure
+                | AlertDescription::ProtocolVersion
+                | AlertDescription::InsufficientSecurity,
+            ) => Self::Incompatible,
+            Error::AlertReceived(
+                AlertDescription::CertificateRequired | AlertDescription::BadCertificate,
+            ) => Self::ClientCertificate,
+            Error::AlertReceived(AlertDescription::UnrecognisedName) => Self::Host,
+            Error::AlertReceived(alert) => Self::Alert(*alert),
+            _ => Self::Protocol,
+        }
+    }
+}
+
+fn fault(error: &CertificateError) -> Fault {
+    match error {
+        CertificateError::UnknownIssuer => Fault::UnknownIssuer,
+        CertificateError::Expired | CertificateError::ExpiredContext { .. } => Fault::Expired,
+        CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => Fault::NotValidYet,
+        CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => Fault::Name,
+        CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => Fault::Algorithm,
+        CertificateError::BadSignature => Fault::Signature,
+        CertificateError::Other(other) => Fault::of(&*other.0),
+        _ => Fault::Unusable,
+    }
+}
+
+/// Returns an error and its causes, including the content of an I/O error, which `source` skips.
+fn causes(error: &Cause) -> impl Iterator<Item = &Cause> {
+    std::iter::successors(Some(error), |&cause| match cause.downcast_ref::<io::Error>() {
+        Some(wrapper) => Some(wrapper.get_ref()? as &Cause),
+        None => cause.source(),
+    })
+}
+
+/// Replaces an error's content with the refusal that `find` recognizes in it.
+pub(super) fn explain(error: io::Error, find: fn(&Cause) -> Option<TlsRefusal>) -> io::Error {
+    match find(&error) {
+        Some(refusal) => io::Error::new(error.kind(), refusal),
+        None => error,
+    }
+}
+
+/// A connection that explains its read errors. In TLS 1.3, a server refuses a client after the handshake.
+#[derive(Debug)]
+pub(super) struct Explained(pub(super) TlsStream<Box<dyn Stream>>);
+
+impl AsyncRead for Explained {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_read(cx, buffer).map_err(|error| explain(error, TlsRefusal::of))
+    }
+}
+
+impl AsyncWrite for Explained {
+    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.0).poll_write(cx, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_shutdown(cx)
+    }
+}
