@@ -2,6 +2,8 @@
 //!
 //! Their URLs lead to a path of the test's own server that answers 404. `tests/clients` has a real receiver.
 
+mod responses;
+
 use anyhow::{Context as _, Result};
 use http::Method;
 use keyraft_harness::{Keyraft, Realm};

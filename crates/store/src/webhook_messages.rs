@@ -15,7 +15,7 @@ statements! {
     FIND = "SELECT id, kind, state, at_ms, due_ms, doc, payload FROM webhook_message \
             WHERE realm_id = $1 AND endpoint_id = $2 AND id = $3";
     DUE = "SELECT id, kind, state, at_ms, due_ms, doc, payload FROM webhook_message \
-           WHERE realm_id = $1 AND endpoint_id = $2 AND due_ms <= $3 ORDER BY due_ms, id LIMIT $4";
+           WHERE realm_id = $1 AND endpoint_id = $2 AND due_ms >= $3 AND due_ms <= $4 ORDER BY due_ms, id LIMIT $5";
     NEWEST = "SELECT id, kind, state, at_ms, due_ms, doc, '' FROM webhook_message \
               WHERE realm_id = $1 AND endpoint_id = $2 AND state = $3 ORDER BY at_ms DESC, id DESC LIMIT $4";
     COUNT = "SELECT count(*) FROM (SELECT id FROM webhook_message \
@@ -23,9 +23,10 @@ statements! {
     UPDATE = "UPDATE webhook_message SET state = $5, due_ms = $6, doc = $7 \
               WHERE realm_id = $1 AND endpoint_id = $2 AND id = $3 AND due_ms = $4";
     /// The inner condition on `due_ms` keeps the log unread if the planner turns the subquery into a join.
-    QUEUES_DUE = "SELECT c.realm_id, c.id FROM component c WHERE c.kind = $1 AND (SELECT m.due_ms FROM webhook_message m \
-                  WHERE m.realm_id = c.realm_id AND m.endpoint_id = c.id AND m.due_ms <= $2 \
-                  ORDER BY m.due_ms LIMIT 1) IS NOT NULL";
+    QUEUES_DUE = "SELECT realm_id, id, oldest FROM (SELECT c.realm_id, c.id, (SELECT m.due_ms FROM webhook_message m \
+                  WHERE m.realm_id = c.realm_id AND m.endpoint_id = c.id AND m.due_ms >= $2 AND m.due_ms <= $3 \
+                  ORDER BY m.due_ms LIMIT 1) AS oldest FROM component c WHERE c.kind = $1) AS page \
+                  WHERE oldest IS NOT NULL";
     /// `~` sorts after every id, so this steps over a queue without reading it.
     NEXT_QUEUE = "SELECT realm_id, endpoint_id FROM webhook_message WHERE (realm_id, endpoint_id, id) > ($1, $2, '~') \
                   ORDER BY realm_id, endpoint_id, id LIMIT 1";
@@ -182,12 +183,18 @@ pub async fn find(on: &impl Source, queue: &Queue, id: &str) -> Result<Option<Me
     row.map(|row| from_row(queue, FIND, &row)).transpose()
 }
 
-/// Returns the messages that have been due for longest.
+/// Returns the first messages that became due in a period, which includes both ends.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn due(on: &impl Source, queue: &Queue, now: UnixMs, limit: i64) -> Result<Vec<Message>, Error> {
-    let rows = on.rows(DUE.uncached(), args![queue.realm.as_str(), &queue.endpoint, now.0, limit]).await?;
+pub async fn due(
+    on: &impl Source,
+    queue: &Queue,
+    (from, to): (UnixMs, UnixMs),
+    limit: i64,
+) -> Result<Vec<Message>, Error> {
+    let args = args![queue.realm.as_str(), &queue.endpoint, from.0, to.0, limit];
+    let rows = on.rows(DUE.uncached(), args).await?;
     rows.iter().map(|row| from_row(queue, DUE, row)).collect()
 }
 
@@ -242,13 +249,19 @@ pub async fn requeue_failed(tx: &Tx, queue: &Queue, now: UnixMs, limit: i64) -> 
     tx.exec(REQUEUE_FAILED.uncached(), args![queue.realm.as_str(), &queue.endpoint, now.0, limit]).await
 }
 
-/// Returns the queues that have a message due. Their endpoints are the components of the type `kind`.
+/// Returns the queues in which a message became due in a period, each with the first such time.
+///
+/// Their endpoints are the components of the type `kind`.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn queues_due(on: &impl Source, kind: &str, now: UnixMs) -> Result<Vec<Queue>, Error> {
-    let rows = on.rows(QUEUES_DUE, args![kind, now.0]).await?;
-    rows.iter().map(|row| queue_from_row(QUEUES_DUE, row)).collect()
+pub async fn queues_due(
+    on: &impl Source,
+    kind: &str,
+    (from, to): (UnixMs, UnixMs),
+) -> Result<Vec<(Queue, UnixMs)>, Error> {
+    let rows = on.rows(QUEUES_DUE, args![kind, from.0, to.0]).await?;
+    rows.iter().map(|row| Ok((queue_from_row(QUEUES_DUE, row)?, UnixMs(row.int(QUEUES_DUE, 2)?)))).collect()
 }
 
 /// Returns the next queue that has a message, whether or not its endpoint exists. The default precedes all queues.

@@ -39,8 +39,10 @@ async fn webhook_queue_is_trimmed_by_count_and_age_and_updated_only_if_unchanged
         };
         assert_eq!((trim(10, 0).await, trim(10, 699).await), (689, 8));
 
-        let due = webhook_messages::due(db, large, UnixMs(699), 5).await.expect("reads");
+        let due = webhook_messages::due(db, large, (UnixMs(0), UnixMs(699)), 5).await.expect("reads");
         assert_eq!(due, [pending(large, 699)]);
+        let later = webhook_messages::due(db, large, (UnixMs(700), UnixMs(800)), 5).await.expect("reads");
+        assert_eq!(later, [pending(large, 700)]);
         assert_eq!(webhook_messages::find(db, large, "m2").await.expect("reads").as_ref(), Some(failed));
         webhook_messages::delete_all(db, large).await.expect("deletes");
         let next = async |after: &Queue| webhook_messages::next_queue(db, after).await.expect("reads");

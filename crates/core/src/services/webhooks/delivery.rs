@@ -6,16 +6,16 @@
 use std::{
     collections::HashMap,
     sync::{
-        Arc,
+        Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicUsize, Ordering},
     },
     time::Duration,
 };
 
 use futures::future::join_all;
-use keyraft_model::UnixMs;
+use keyraft_model::{ComponentId, DurationMs, UnixMs};
 use keyraft_store::{
-    Error as StoreError, Tx,
+    Error as StoreError, Tx, components,
     webhook_messages::{self, Message, Queue, State},
 };
 use tokio::{
@@ -23,7 +23,7 @@ use tokio::{
     task::{Id, JoinSet},
 };
 
-use super::request;
+use super::request::{self, Outcome};
 use crate::{
     Core, Error,
     realm::webhooks::{PROVIDER_TYPE, Webhook},
@@ -38,9 +38,50 @@ const PER_ENDPOINT: usize = 16;
 const SHARED: usize = 512;
 /// The number of database connections that deliveries use at a time, so that requests keep the others.
 const CONNECTIONS: usize = 2;
+/// The time by which a message may be committed after it was due, and still be found at once.
+const LATENESS: DurationMs = DurationMs::from_secs(60);
+/// The interval of the scans that also find later ones.
+const FULL_SCAN: DurationMs = DurationMs::from_secs(30);
 
 pub(crate) fn job() -> Job {
-    Job { name: "webhooks", every: INTERVAL, hurries: false, round: Arc::new(|core| Box::pin(run(core))) }
+    let memory = Arc::<Mutex<Memory>>::default();
+    Job {
+        name: "webhooks",
+        every: INTERVAL,
+        hurries: false,
+        round: Arc::new(move |core| Box::pin(run(core, Arc::clone(&memory)))),
+    }
+}
+
+/// The state that a node keeps between rounds. The next holder of the lease starts without it.
+#[derive(Default)]
+struct Memory {
+    cursor: Cursor,
+    /// The URL that asked for a pause, and the end of that pause.
+    pauses: HashMap<Queue, (String, UnixMs)>,
+}
+
+/// The lower bound of a scan for due messages. It skips the dead index entries that earlier deliveries leave until the
+/// database collects them.
+#[derive(Clone, Copy, Default)]
+struct Cursor {
+    from: UnixMs,
+    next_full_scan: UnixMs,
+}
+
+impl Cursor {
+    /// Returns the period to scan.
+    fn period(&mut self, now: UnixMs) -> (UnixMs, UnixMs) {
+        if now >= self.next_full_scan {
+            *self = Self { from: UnixMs(0), next_full_scan: now.plus(FULL_SCAN) };
+        }
+        (self.from, now)
+    }
+
+    /// Returns the cursor after a scan that found nothing due before `oldest`.
+    fn at(self, oldest: UnixMs) -> Self {
+        Self { from: oldest.minus(LATENESS), ..self }
+    }
 }
 
 /// The state that the tasks of one round share.
@@ -49,11 +90,30 @@ struct Round {
     /// The number of endpoints that have a task.
     busy: AtomicUsize,
     connections: Semaphore,
+    memory: Arc<Mutex<Memory>>,
+}
+
+impl Round {
+    fn memory(&self) -> MutexGuard<'_, Memory> {
+        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Ends the pauses that are over, and finds the queues with messages due.
+    async fn queues_due(&self) -> Result<Vec<(Queue, Cursor)>, Error> {
+        let now = self.core.cluster.view().await?.now();
+        let period = self.memory().cursor.period(now);
+        let due = webhook_messages::queues_due(&self.core.store, PROVIDER_TYPE, period).await?;
+        let mut memory = self.memory();
+        memory.pauses.retain(|_, (_, until)| now < *until);
+        memory.cursor = memory.cursor.at(due.iter().map(|(_, oldest)| *oldest).min().unwrap_or(now));
+        Ok(due.into_iter().map(|(queue, oldest)| (queue, memory.cursor.at(oldest))).collect())
+    }
 }
 
 /// Runs one round, which lasts while any endpoint has messages due.
-async fn run(core: Core) -> Result<(), Error> {
-    let round = Arc::new(Round { core, busy: AtomicUsize::new(0), connections: Semaphore::new(CONNECTIONS) });
+async fn run(core: Core, memory: Arc<Mutex<Memory>>) -> Result<(), Error> {
+    let round =
+        Arc::new(Round { core, busy: AtomicUsize::new(0), connections: Semaphore::new(CONNECTIONS), memory });
     let mut tasks: JoinSet<Result<(), Error>> = JoinSet::new();
     let mut busy: HashMap<Queue, Id> = HashMap::new();
     let mut outcome = Ok(());
@@ -69,12 +129,11 @@ async fn run(core: Core) -> Result<(), Error> {
             return outcome;
         }
         if round.core.job_lease.is_held() {
-            let now = round.core.cluster.view().await?.now();
-            let mut due = webhook_messages::queues_due(&round.core.store, PROVIDER_TYPE, now).await?;
-            due.retain(|queue| !busy.contains_key(queue));
+            let mut due = round.queues_due().await?;
+            due.retain(|(queue, _)| !busy.contains_key(queue));
             round.busy.store(busy.len() + due.len(), Ordering::Relaxed);
-            for queue in due {
-                let task = tasks.spawn(drain(Arc::clone(&round), queue.clone()));
+            for (queue, cursor) in due {
+                let task = tasks.spawn(drain(Arc::clone(&round), queue.clone(), cursor));
                 busy.insert(queue, task.id());
             }
         }
@@ -85,24 +144,34 @@ async fn run(core: Core) -> Result<(), Error> {
     }
 }
 
-/// Sends an endpoint's due messages in batches, until none is left or it accepts none of a batch.
-async fn drain(round: Arc<Round>, queue: Queue) -> Result<(), Error> {
+/// Sends an endpoint's due messages in batches, until none is left, it asks for a pause or it accepts none of a batch.
+async fn drain(round: Arc<Round>, queue: Queue, mut cursor: Cursor) -> Result<(), Error> {
     let core = &round.core;
     while core.job_lease.is_held() {
         // Read for each batch, so that a new URL or secret applies at once.
         let Some(realm) = core.realm_by_id(&queue.realm).await? else { break };
         let found = realm.webhooks.iter().find(|webhook| webhook.id == queue.endpoint && webhook.enabled);
         let Some(webhook) = found else { break };
+        if round.memory().pauses.get(&queue).is_some_and(|(url, _)| *url == webhook.url) {
+            break;
+        }
         let width = (SHARED / round.busy.load(Ordering::Relaxed).max(1)).clamp(1, PER_ENDPOINT);
         let connection = round.connections.acquire().await;
         let now = core.cluster.view().await?.now();
-        let due = webhook_messages::due(&core.store, &queue, now, i64::try_from(width).unwrap_or(1)).await?;
+        let limit = i64::try_from(width).unwrap_or(1);
+        let due = webhook_messages::due(&core.store, &queue, cursor.period(now), limit).await?;
         drop(connection);
-        if due.is_empty() {
-            break;
+        let Some(oldest) = due.first().and_then(|message| message.due) else { break };
+        cursor = cursor.at(oldest);
+        let requests: Vec<_> = due.iter().map(|message| request::send(core, webhook, message, now)).collect();
+        let outcomes = join_all(requests).await;
+        if let Some(until) = outcomes.iter().filter_map(Outcome::pauses_until).max() {
+            round.memory().pauses.insert(queue.clone(), (webhook.url.clone(), until));
         }
-        let requests: Vec<_> = due.into_iter().map(|message| attempt(core, webhook, message, now)).collect();
-        let attempted = join_all(requests).await;
+        if outcomes.iter().any(Outcome::is_gone) {
+            disable(&round, &queue, &webhook.url).await?;
+        }
+        let attempted: Vec<_> = due.into_iter().zip(outcomes).map(settled).collect();
         record(&round, &attempted).await?;
         if !attempted.iter().any(|(message, _)| message.state == State::Delivered) {
             break;
@@ -111,17 +180,28 @@ async fn drain(round: Arc<Round>, queue: Queue) -> Result<(), Error> {
     Ok(())
 }
 
-/// Sends a message. Returns it with its new state, and the time at which it was due.
-async fn attempt(
-    core: &Core,
-    webhook: &Webhook,
-    mut message: Message,
-    now: UnixMs,
-) -> (Message, Option<UnixMs>) {
+/// Returns a message with its new state, and the time at which it was due.
+fn settled((mut message, outcome): (Message, Outcome)) -> (Message, Option<UnixMs>) {
     let was_due = message.due;
-    let outcome = request::send(core, webhook, &message, now).await;
     request::settle(&mut message, outcome, true);
     (message, was_due)
+}
+
+/// Disables an endpoint, unless an administrator has replaced the URL that is gone.
+async fn disable(round: &Round, queue: &Queue, url: &str) -> Result<(), Error> {
+    let (of, id) = (&queue.realm, &ComponentId::from(queue.endpoint.as_str()));
+    let _connection = round.connections.acquire().await;
+    let written = round.core.write(async |tx: Tx| {
+        let Some(found) = components::find(&tx, of, id).await? else { return Ok(false) };
+        let stored = Webhook::from_component(&found.value).filter(|it| it.enabled && it.url == url);
+        let Some(webhook) = stored else { return Ok(false) };
+        components::update(&tx, of, &Webhook { enabled: false, ..webhook }.to_component(), found.ver).await?;
+        Ok::<_, StoreError>(true)
+    });
+    if written.await? {
+        tracing::warn!(realm = of.as_str(), webhook = id.as_str(), "webhook answered 410 Gone; disabled it");
+    }
+    Ok(())
 }
 
 async fn record(round: &Round, attempted: &[(Message, Option<UnixMs>)]) -> Result<(), Error> {
@@ -138,4 +218,19 @@ async fn record(round: &Round, attempted: &[(Message, Option<UnixMs>)]) -> Resul
         Ok::<_, StoreError>(())
     });
     Ok(written.await?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn webhook_scan_starts_near_the_oldest_due_message_and_regularly_at_the_beginning() {
+        let mut cursor = Cursor::default();
+        for (now, from, oldest) in [(900, 0, 500), (901, 440, 901), (929, 841, 929), (930, 0, 930)] {
+            let [now, from, oldest] = [now, from, oldest].map(|secs| UnixMs(secs * 1_000));
+            assert_eq!(cursor.period(now), (from, now));
+            cursor = cursor.at(oldest);
+        }
+    }
 }

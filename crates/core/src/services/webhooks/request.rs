@@ -1,8 +1,9 @@
 //! Signs and sends one message, and decides what follows from the response.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use http::{Request, header};
+use jiff::fmt::rfc2822::DateTimeParser;
 use keyraft_crypto::{digest, encoding, random};
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_store::webhook_messages::{Attempt, Message, State};
@@ -13,6 +14,10 @@ use crate::{
     services::outbound::{OutboundError, UrlSource},
 };
 
+/// The time that an endpoint has to answer. The specification recommends 15 to 30 s.
+const TIMEOUT: Duration = Duration::from_secs(15);
+/// The pause of an overloaded endpoint that sends no `Retry-After`, in seconds.
+const OVERLOAD_PAUSE: i64 = 5;
 /// The pause after each failed attempt, in seconds. The attempt after the last pause is the final one.
 const PAUSES: [i64; 11] = [2, 10, 60, 300, 1_800, 7_200, 18_000, 36_000, 50_400, 72_000, 86_400];
 /// The longest pause that `Retry-After` can ask for, in seconds.
@@ -26,6 +31,34 @@ pub(crate) struct Outcome {
     attempt: Attempt,
     /// The pause that the endpoint asked for, in seconds.
     retry_after: i64,
+}
+
+impl Outcome {
+    /// Whether the endpoint declines all further messages, which the specification expresses with 410 Gone.
+    pub(super) fn is_gone(&self) -> bool {
+        self.attempt.status == Some(410)
+    }
+
+    /// The time before which the endpoint should get no other message either.
+    pub(super) fn pauses_until(&self) -> Option<UnixMs> {
+        let secs = match self.attempt.status? {
+            200..300 | 410 => return None,
+            _ if self.retry_after > 0 => self.retry_after.min(MAX_RETRY_AFTER),
+            429 | 502 | 504 => OVERLOAD_PAUSE,
+            _ => return None,
+        };
+        Some(self.end().plus(DurationMs::from_secs(secs)))
+    }
+
+    fn end(&self) -> UnixMs {
+        self.attempt.time.plus(DurationMs(self.attempt.duration_ms))
+    }
+}
+
+/// Reads `Retry-After`, a number of seconds or a date (RFC 9110 section 10.2.3), as seconds from `now`.
+fn seconds_asked(value: &str, now: UnixMs) -> Option<i64> {
+    let until_date = || Some(DateTimeParser::new().parse_timestamp(value).ok()?.as_second() - now.secs());
+    value.parse().ok().or_else(until_date)
 }
 
 /// Returns the value of `webhook-signature`: one signature for each secret.
@@ -50,7 +83,7 @@ pub(crate) async fn send(core: &Core, webhook: &Webhook, message: &Message, now:
         .body(message.payload.clone().into_bytes());
     let start = Instant::now();
     let response = match request {
-        Ok(request) => core.outbound.exchange(request, UrlSource::Administrator).await,
+        Ok(request) => core.outbound.exchange_within(request, UrlSource::Administrator, TIMEOUT).await,
         Err(_) => Err(OutboundError::NotHttp),
     };
     let duration_ms = i64::try_from(start.elapsed().as_millis()).unwrap_or(i64::MAX);
@@ -58,7 +91,8 @@ pub(crate) async fn send(core: &Core, webhook: &Webhook, message: &Message, now:
     match response {
         Ok(response) => {
             let asked = response.headers().get(header::RETRY_AFTER).and_then(|value| value.to_str().ok());
-            let retry_after = asked.and_then(|secs| secs.parse::<i64>().ok()).unwrap_or(0);
+            let end = now.plus(DurationMs(duration_ms));
+            let retry_after = asked.and_then(|value| seconds_asked(value, end)).unwrap_or(0);
             Outcome { attempt: Attempt { status: Some(response.status().as_u16()), ..attempt }, retry_after }
         }
         Err(error) => {
@@ -72,7 +106,7 @@ fn describe(error: &OutboundError) -> String {
     match error {
         OutboundError::Transport(cause) if cause.is_timeout() => "the request timed out".to_owned(),
         OutboundError::Transport(cause) if cause.is_connect() => {
-            "the name lookup, the connection or the TLS handshake failed".to_owned()
+            "the name lookup or the connection failed".to_owned()
         }
         other => other.to_string(),
     }
@@ -80,8 +114,7 @@ fn describe(error: &OutboundError) -> String {
 
 /// Returns the pause after `failures` earlier failures and this one; `None` if the message is given up.
 fn pause(failures: usize, outcome: &Outcome, jitter: u8) -> Option<DurationMs> {
-    // 410 Gone is the specification's way to decline further attempts.
-    let secs = PAUSES.get(failures).filter(|_| outcome.attempt.status != Some(410))?;
+    let secs = PAUSES.get(failures).filter(|_| !outcome.is_gone())?;
     let ms = outcome.retry_after.clamp(0, MAX_RETRY_AFTER).max(*secs) * 1_000;
     // Up to a tenth more, so that messages that failed together do not return together.
     Some(DurationMs(ms + ms * i64::from(jitter) / 2_550))
@@ -92,8 +125,7 @@ pub(crate) fn settle(message: &mut Message, outcome: Outcome, may_retry: bool) {
     let is_accepted = outcome.attempt.status.is_some_and(|status| (200..300).contains(&status));
     let [jitter] = random::bytes::<1>();
     let next = pause(message.progress.failures, &outcome, jitter).filter(|_| may_retry && !is_accepted);
-    let end = outcome.attempt.time.plus(DurationMs(outcome.attempt.duration_ms));
-    message.due = next.map(|pause| end.plus(pause));
+    message.due = next.map(|pause| outcome.end().plus(pause));
     let (state, failures, label) = match next {
         Some(_) => (State::Pending, message.progress.failures + 1, "retried"),
         None if is_accepted => (State::Delivered, 0, "delivered"),
@@ -119,6 +151,28 @@ mod tests {
         let signed = signature(&[secret], id, 1_614_265_330, r#"{"test": 2432232314}"#);
 
         assert_eq!(signed, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
+    }
+
+    #[test]
+    fn webhook_endpoint_is_paused_by_overload_and_by_retry_after_in_both_forms() {
+        for (status, header, expected) in [
+            (429, "600", Some(600)),
+            (503, "Thu, 01 Jan 1970 00:10:00 GMT", Some(600)),
+            (429, "86400", Some(3_600)),
+            (429, "soon", Some(5)),
+            (502, "-1", Some(5)),
+            (500, "", None),
+            (202, "600", None),
+        ] {
+            let retry_after = seconds_asked(header, UnixMs(0)).unwrap_or(0);
+            let outcome =
+                Outcome { attempt: Attempt { status: Some(status), ..Attempt::default() }, retry_after };
+            assert_eq!(
+                outcome.pauses_until(),
+                expected.map(|secs| UnixMs(secs * 1_000)),
+                "{status} {header}"
+            );
+        }
     }
 
     #[test]

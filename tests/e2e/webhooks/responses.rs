@@ -1,0 +1,59 @@
+//! The responses with which a receiver slows or stops its endpoint.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use axum::{Router, routing::post};
+use http::{Method, StatusCode};
+use keyraft_harness::Realm;
+use serde_json::{Value, json};
+use tokio::{net::TcpListener, time::sleep};
+
+use super::{call, webhook};
+use crate::server::in_process;
+
+/// Waits until a value in a response below `webhooks` is the expected one.
+async fn until(realm: &Realm<'_>, path: &str, pointer: &str, expected: Value) -> Result<()> {
+    let began = Instant::now();
+    loop {
+        let found = realm.keyraft().read(&realm.path(&format!("/webhooks/{path}"))).await?;
+        if found.pointer(pointer) == Some(&expected) {
+            return Ok(());
+        }
+        ensure!(began.elapsed() < Duration::from_mins(1), "{path}: {found}");
+        sleep(Duration::from_millis(100)).await;
+    }
+}
+
+#[tokio::test]
+async fn webhook_receiver_may_be_slow_ask_for_a_pause_or_be_gone() -> Result<()> {
+    let (keyraft, listener) = (in_process(&[]).await?, TcpListener::bind("127.0.0.1:0").await?);
+    let (realm, base) =
+        (keyraft.realm("responses", json!({})).await?, format!("http://{}", listener.local_addr()?));
+    let router = Router::new()
+        .route("/fine", post(async || StatusCode::OK))
+        .route("/slow", post(|| sleep(Duration::from_secs(6))))
+        .route("/busy", post(async || (StatusCode::TOO_MANY_REQUESTS, [("retry-after", "600")])))
+        .route("/gone", post(async || StatusCode::GONE));
+    tokio::spawn(axum::serve(listener, router).into_future());
+    for id in ["fine", "slow", "busy", "gone"] {
+        let settings = json!({"url": format!("{base}/{id}"), "types": ["admin.group.*"]});
+        realm.create("/webhooks", webhook(&realm, id, &settings)).await?;
+    }
+
+    realm.create("/groups", json!({"name": "first"})).await?;
+    until(&realm, "busy/messages", "/0/attempts/0/status", json!(429)).await?;
+    until(&realm, "gone", "/enabled", json!(false)).await?;
+    realm.create("/groups", json!({"name": "second"})).await?;
+    until(&realm, "fine/messages/count", "/delivered", json!(2)).await?;
+    until(&realm, "slow/messages", "/1/attempts/0/status", json!(200)).await?;
+    until(&realm, "gone/messages/count", "", json!({"pending": 0, "delivered": 0, "failed": 1})).await?;
+    assert_eq!(keyraft.read(&realm.path("/webhooks/busy/messages")).await?[0]["attempts"], json!([]));
+
+    keyraft.advance(Duration::from_secs(601)).await?;
+    until(&realm, "busy/messages", "/0/attempts/0/status", json!(429)).await?;
+
+    call(&realm, Method::PUT, "/webhooks/busy", &json!({"url": format!("{base}/fine")})).await?;
+    realm.create("/groups", json!({"name": "third"})).await?;
+    until(&realm, "busy/messages", "/0/state", json!("delivered")).await
+}
