@@ -293,7 +293,7 @@ async fn cookies_over_https_are_bound_to_the_host_and_to_the_realm() -> Result<(
 }
 
 #[tokio::test]
-async fn a_cookie_that_comes_twice_or_without_its_prefix_counts_as_absent() -> Result<()> {
+async fn a_cookie_with_two_values_or_without_its_prefix_counts_as_absent() -> Result<()> {
     let keyraft = production(&[]).await?;
     let realm = keyraft.realm("jar", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -310,10 +310,10 @@ async fn a_cookie_that_comes_twice_or_without_its_prefix_counts_as_absent() -> R
     };
 
     assert!(ask(format!("{name}={value}")).await?, "once it counts");
+    assert!(ask(format!("{name}={value}; {name}={value}")).await?, "equal values count");
     let plain = name.trim_start_matches("__Host-");
     let other = name.replace(".jar", ".other");
     for planted in [
-        format!("{name}={value}; {name}={value}"),
         format!("{name}=x; {name}={value}"),
         format!("{name}={value}; a=b; {name}="),
         format!("{plain}={value}"),

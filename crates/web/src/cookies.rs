@@ -2,8 +2,8 @@
 //!
 //! Over HTTPS, our cookies are named `__Host-{name}.{realm}`: the prefix prevents cookie injection from sibling hosts
 //! and plain HTTP, and the suffix separates realms. Over plain HTTP, where browsers reject that prefix, the name is
-//! `{name}.{realm}` on the realm's path. Keycloak's names are kept where scripts read them. A name that arrives twice
-//! counts as absent, because either value may have been injected.
+//! `{name}.{realm}` on the realm's path. Keycloak's names are kept where scripts read them. A name that arrives with
+//! different values counts as absent, because either value may have been injected.
 
 use axum::response::{IntoResponseParts, ResponseParts};
 use bytes::Bytes;
@@ -91,7 +91,7 @@ impl CookieJar {
         }
     }
 
-    /// Returns the value of a cookie; `None` if it is absent or repeated.
+    /// Returns the value of a cookie; `None` if it is absent or has different values.
     pub fn get(&self, cookie: Cookie) -> Option<&str> {
         self.only(&self.name(cookie, ""))
     }
@@ -171,7 +171,7 @@ impl CookieJar {
     fn only(&self, name: &str) -> Option<&str> {
         let mut found = self.received.iter().filter(|(received, _)| received == name);
         let (_, value) = found.next()?;
-        found.next().is_none().then_some(value)
+        found.all(|(_, other)| other == value).then_some(value)
     }
 }
 
@@ -288,9 +288,11 @@ mod tests {
     }
 
     #[test]
-    fn repeated_cookie_counts_as_absent() {
-        let jar = jar(true, "KEYCLOAK_SESSION=a; x=y; KEYCLOAK_SESSION=a");
-        assert_eq!(jar.get(STATUS), None);
+    fn repeated_cookie_counts_only_if_all_values_agree() {
+        let twice = "KEYCLOAK_SESSION=a; x=y; KEYCLOAK_SESSION=a";
+        let differing = "KEYCLOAK_SESSION=a; KEYCLOAK_SESSION=a; KEYCLOAK_SESSION=b";
+        assert_eq!(jar(true, twice).get(STATUS), Some("a"));
+        assert_eq!(jar(true, differing).get(STATUS), None);
     }
 
     #[test]
