@@ -43,7 +43,7 @@ statements! {
                WHERE realm_id = $1 AND id = $2 AND ver = $15 RETURNING ver";
     DELETE = "DELETE FROM usr WHERE realm_id = $1 AND id = $2 \
               RETURNING username, email_key, first_key, last_key, service_client_id, ver";
-    FIND_NAMES = "SELECT username, email_key, first_key, last_key, service_client_id FROM usr \
+    FIND_NAMES = "SELECT username, email_key, first_key, last_key, service_client_id, email, email_unique FROM usr \
                   WHERE realm_id = $1 AND id = $2 AND ver = $3";
     INSERT_ATTRIBUTE = "INSERT INTO usr_attr (realm_id, usr_id, name, pos, value_key, value_lc) \
                         VALUES ($1, $2, $3, $4, $5, $6)";
@@ -126,8 +126,8 @@ pub async fn find_by_username(
     one(on, FIND_BY_USERNAME, args![realm.as_str(), text::lower(username)]).await
 }
 
-/// Finds a user by case-insensitive email address. Returns `None` if the realm allows duplicates and several users have
-/// it.
+/// Finds a user by case-insensitive email address. Returns `None` if several users have it, so `None` does not mean
+/// that the address is free.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -221,7 +221,13 @@ pub async fn update(
 ) -> Result<i64, Error> {
     let user = folded(user);
     let before = tx.row(FIND_NAMES, args![realm.as_str(), user.id.as_str(), ver]).await?;
-    let before = Names::of_row(FIND_NAMES, &before.ok_or_else(|| Error::stale(UPDATE))?)?;
+    let before = before.ok_or_else(|| Error::stale(UPDATE))?;
+    // Users keep an address that they shared before the realm forbade it. The unique index has room for only one of them.
+    let email = user.email.as_deref().unwrap_or_default();
+    let may_be_shared = before.text(FIND_NAMES, 5)? == email && before.text(FIND_NAMES, 6)?.is_empty();
+    let before = Names::of_row(FIND_NAMES, &before)?;
+    let unique_email =
+        unique_email && !(may_be_shared && list_by_email(tx, realm, email, 2).await?.len() > 1);
     let names = Names::of(&user);
     if names != before {
         name_changes::record(tx, realm, before.into_iter().chain(names)).await?;

@@ -1,7 +1,7 @@
 //! Checks that a username and email address are unique. With email login, a username can conflict with another user's
 //! email address.
 
-use keyraft_model::{Conflict, MultiAttributes, User, UserId, text as fold, user_attribute};
+use keyraft_model::{Conflict, MultiAttributes, RealmId, User, UserId, text as fold, user_attribute};
 use keyraft_store::{Source, Versioned, users};
 
 use crate::{Core, Error, RealmView};
@@ -25,20 +25,36 @@ pub(crate) async fn are_free(
         if settings.registration_email_as_username { email.clone() } else { first(user_attribute::USERNAME) };
     let is_other = |found: Option<Versioned<User>>| found.is_some_and(|user| Some(&user.value.id) != own);
     if let Some(email) = email.filter(|_| !settings.duplicate_emails_allowed) {
-        let by_email = users::find_by_email(on, of, &email).await?;
+        let is_taken = is_email_taken(on, of, &email, own).await?;
         let by_name = settings.login_with_email_allowed;
-        if is_other(by_email) || (by_name && is_other(users::find_by_username(on, of, &email).await?)) {
+        if is_taken || (by_name && is_other(users::find_by_username(on, of, &email).await?)) {
             return Err(Error::Conflict { what: Conflict::Email, name: email });
         }
     }
     if let Some(username) = username.filter(|username| !username.is_empty()) {
         let by_name = users::find_by_username(on, of, &username).await?;
-        let by_email = settings.login_with_email_allowed && !settings.duplicate_emails_allowed;
-        if is_other(by_name) || (by_email && is_other(users::find_by_email(on, of, &username).await?)) {
+        let by_email =
+            by_name.is_none() && settings.login_with_email_allowed && !settings.duplicate_emails_allowed;
+        if is_other(by_name) || (by_email && is_email_taken(on, of, &username, own).await?) {
             return Err(Error::Conflict { what: Conflict::Username, name: username });
         }
     }
     Ok(())
+}
+
+/// Whether others have an email address and `own` does not. Users keep one that they shared before the realm forbade it.
+async fn is_email_taken(
+    on: &impl Source,
+    realm: &RealmId,
+    email: &str,
+    own: Option<&UserId>,
+) -> Result<bool, Error> {
+    let holders = users::list_by_email(on, realm, email, 2).await?;
+    if let Some(own) = own.filter(|_| holders.len() > 1) {
+        let stored = users::find(on, realm, own).await?;
+        return Ok(stored.is_none_or(|stored| stored.value.email.as_deref() != Some(email)));
+    }
+    Ok(holders.iter().any(|holder| Some(&holder.value.id) != own))
 }
 
 /// The prefix of a service account's username.

@@ -182,8 +182,12 @@ impl Core {
             return Ok(None);
         }
         let named = self.sharing_user_named(realm, name).await?;
-        let addressed = users::find_by_email(&self.store, &realm.id, name).await.map_err(Error::from)?;
-        match (named, addressed.map(|found| found.value.id)) {
+        let mut addressed =
+            users::list_by_email(&self.store, &realm.id, name, 2).await.map_err(Error::from)?;
+        if addressed.len() > 1 {
+            return Err(SharingError::AmbiguousUser);
+        }
+        match (named, addressed.pop().map(|found| found.value.id)) {
             (Some(named), Some(id)) if named.user.id != id => Err(SharingError::AmbiguousUser),
             (None, Some(id)) => Ok(self.user(realm, &id).await?),
             (named, _) => Ok(named),

@@ -111,7 +111,11 @@ impl Transfer<'_> {
         }
         match text(input, "email").filter(|email| !email.is_empty()) {
             Some(email) if !view.duplicate_emails_allowed => {
-                Ok(user_rows::find_by_email(&self.store, of, email).await?.map(|found| found.value.id))
+                let mut holders = user_rows::list_by_email(&self.store, of, email, 2).await?;
+                if holders.len() > 1 {
+                    return Err(invalid("email", format!("Several users have the email address {email}.")));
+                }
+                Ok(holders.pop().map(|found| found.value.id))
             }
             _ => Ok(None),
         }
