@@ -250,6 +250,42 @@ async fn refused_ticket_submits_one_request_to_the_owner() -> Result<()> {
 }
 
 #[tokio::test]
+async fn inherited_scope_is_requested_from_the_owner_and_its_grant_is_described() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = realm(&keyraft, "uma-inherited").await?;
+    let api = keyraft.read(&realm.path("/clients?clientId=api")).await?;
+    let server =
+        realm.path(&format!("/clients/{}/authz/resource-server", api[0]["id"].as_str().context("no id")?));
+    let typed = json!({ "name": "docs", "type": "doc", "resource_scopes": ["print"] });
+    protection(&realm, Method::POST, "resource_set", Some(typed)).await?;
+    let own = json!({ "name": "cv", "type": "doc", "owner": "alice", "ownerManagedAccess": true, "scopes": [{ "name": "read" }] });
+    let own: Value =
+        keyraft.admin(Method::POST, &format!("{server}/resource"), Some(own)).await?.json().await?;
+    let id = &own["_id"];
+    let ticket = ticket(&realm, json!({ "resource_id": id, "resource_scopes": ["read", "print"] })).await?;
+    let bob = format!("bearer={}&ticket={ticket}", access_token(&realm, "app", "bob").await?);
+
+    assert_eq!(outcome(&realm, &bob).await?, "403 request_submitted");
+
+    let pending = protection(&realm, Method::GET, "permission/ticket?returnNames=true", None).await?.body;
+    let pending = pending.as_array().context("no list")?;
+    assert_eq!(pending.len(), 2);
+    let mut print = pending.iter().find(|one| one["scopeName"] == "print").context("no request")?.clone();
+    print["granted"] = json!(true);
+    protection(&realm, Method::PUT, "permission/ticket", Some(print)).await?;
+    assert_eq!(outcome(&realm, &bob).await?, "cv#print");
+
+    let path = format!("{server}/policy/evaluate");
+    let trial = json!({ "userId": "bob", "resources": [{ "_id": id }] });
+    let result = keyraft.admin(Method::POST, &path, Some(trial)).await?.text().await?;
+    assert!(
+        result.contains("Resource owner (alice") && result.contains(") grants access to bob"),
+        "{result}"
+    );
+    Ok(())
+}
+
+#[tokio::test]
 async fn rpt_widens_neither_the_roles_nor_the_lifetime_nor_the_binding_of_a_token() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {

@@ -55,12 +55,16 @@ fn policy_result(verdict: &PolicyVerdict, is_permission: bool) -> Value {
         (Rule::Uma, None) => Some("User-Managed Policy".to_owned()),
         (_, description) => description.clone(),
     };
+    let share = verdict
+        .share
+        .as_ref()
+        .map(|(owner, user)| format!("Resource owner ({owner}) grants access to {user}"));
     let applied = verdict.applied.iter().filter(|_| is_permission);
     json!({
         "policy": {
             "id": policy.id,
             "name": policy.name,
-            "description": description,
+            "description": share.or(description),
             "type": policy.rule.type_name(),
             "resources": verdict.resources,
             "scopes": verdict.scopes,

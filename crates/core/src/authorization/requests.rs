@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use keyraft_authz::PolicySet;
+use keyraft_authz::{PolicySet, evaluation};
 use keyraft_model::{AuthzScopeId, ResourceId, TicketId, UnixMs, UserId, authorization::Ticket};
 
 use super::quota;
@@ -13,7 +13,7 @@ use crate::{Core, Error, RealmView, identity::audit::Audit};
 pub struct AccessRequest {
     /// The resource.
     pub resource: ResourceId,
-    /// The names of the scopes; empty for all scopes of the resource.
+    /// The names of the scopes; empty for all of the resource's own scopes.
     pub scopes: Vec<String>,
 }
 
@@ -68,12 +68,16 @@ fn missing(
         if resource.scopes.is_empty() && request.scopes.is_empty() {
             wanted.insert((resource.id.clone(), None));
         }
-        let is_requested = |id: &&AuthzScopeId| {
-            request.scopes.is_empty()
-                || set.scope(id).is_some_and(|scope| request.scopes.contains(&scope.name))
-        };
-        let scopes = resource.scopes.iter().filter(is_requested);
-        wanted.extend(scopes.map(|id| (resource.id.clone(), Some(id.clone()))));
+        // As in Keycloak, an inherited scope is requested only by name.
+        let offered = evaluation::access(set, resource, &[]).scopes;
+        let scopes = offered.into_iter().filter(|scope| {
+            if request.scopes.is_empty() {
+                resource.scopes.contains(&scope.id)
+            } else {
+                request.scopes.contains(&scope.name)
+            }
+        });
+        wanted.extend(scopes.map(|scope| (resource.id.clone(), Some(scope.id.clone()))));
     }
     wanted
         .retain(|(resource, scope)| set.tickets_on(resource, requester).all(|ticket| ticket.scope != *scope));

@@ -11,8 +11,8 @@ use keyraft_authz::{
     evaluation::{self, Access, Context, Explanation, PolicyResult},
 };
 use keyraft_model::{
-    ClientUuid, JsonObject, MultiAttributes, ResourceId,
-    authorization::{Policy, Scope},
+    ClientUuid, JsonObject, MultiAttributes, ResourceId, UserId,
+    authorization::{Policy, Rule, Scope},
 };
 use serde::{Deserialize, Serialize};
 
@@ -129,6 +129,8 @@ pub struct PolicyVerdict {
     pub reason: String,
     /// The results of the policies that it applies.
     pub applied: Vec<PolicyVerdict>,
+    /// The owner and the recipient, if the permission stands for a shared resource.
+    pub share: Option<(String, String)>,
 }
 
 impl Verdict {
@@ -169,6 +171,7 @@ impl PolicyVerdict {
             scopes: policy.scopes.iter().filter_map(|id| Some(set.scope(id)?.name.clone())).collect(),
             is_granted: result.is_granted,
             reason: result.reason,
+            share: None,
             applied: result.applied.into_iter().map(|result| Self::of(set, result)).collect(),
         }
     }
@@ -268,7 +271,7 @@ impl Administration<'_> {
             ));
         }
         let requester = self.requester_of_trial(realm, user, &claims, origin).await?;
-        let results = if self.has_authorization_schema(realm, &client.client.id) {
+        let mut results = if self.has_authorization_schema(realm, &client.client.id) {
             let entry = entries.first().ok_or_else(|| invalid(Field::Resources, "No resources provided"))?;
             let kind = input.resource_type.as_deref();
             let entity = entry.id.as_deref().or(entry.name.as_deref()).or(kind).unwrap_or_default();
@@ -283,6 +286,33 @@ impl Administration<'_> {
         if actor.require(realm, Permission::ViewUsers, Resource::User(&user.user.id)).is_err() {
             claims.retain(|name, _| NEUTRAL_CLAIMS.contains(&name.as_str()));
         }
+        for verdict in &mut results {
+            let resource = verdict.resource.as_ref().and_then(|(id, _)| set.resource(&id.as_str().into()));
+            let Some(resource) = resource else { continue };
+            for permission in &mut verdict.permissions {
+                if permission.policy.rule != Rule::Uma {
+                    continue;
+                }
+                let id = Some(&permission.policy.id);
+                let ticket = set.tickets_for(&resource.id).find(|ticket| ticket.policy.as_ref() == id);
+                let Some(ticket) = ticket else { continue };
+                let owner = match &resource.owner {
+                    Some(owner) => self.name_in_share(actor, realm, owner).await?,
+                    None => client.client.client_id.clone(),
+                };
+                permission.share = Some((owner, self.name_in_share(actor, realm, &ticket.requester).await?));
+            }
+        }
         Ok(Evaluation { results, claims })
+    }
+
+    /// Returns a user's email address or else username; only the id if the caller may not view the user.
+    async fn name_in_share(&self, actor: &Actor, realm: &RealmView, id: &UserId) -> Result<String, Error> {
+        Ok(match self.user(realm, id).await? {
+            Some(found) if actor.may(realm, Permission::ViewUsers, Resource::UserRecord(&found)) => {
+                found.user.email.as_ref().unwrap_or(&found.user.username).clone()
+            }
+            _ => id.to_string(),
+        })
     }
 }
