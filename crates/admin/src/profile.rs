@@ -1,18 +1,27 @@
 //! `users/profile`: the realm's user profile configuration.
 
-use keyraft_core::realm::user_profile::Editor;
+use keyraft_core::{
+    realm::user_profile::{Editor, UserProfile, input::UserProfileInput},
+    representation::input::Input as _,
+};
 use serde_json::json;
 
-use crate::{context::Context, error::Error, reply::Reply};
+use crate::{context::Context, error::Error, reply::Reply, representation::plain};
 
 /// `GET users/profile`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(json!(cx.realm.profile())))
 }
 
-/// `PUT users/profile`.
+/// `PUT users/profile`. No body, or `null`, restores the default profile.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
-    let profile = cx.core.admin().set_user_profile(&cx.actor, &cx.realm, &cx.input()?).await?;
+    let input = if matches!(cx.body.trim_ascii(), b"" | b"null") {
+        cx.require_media_type("application/json")?;
+        UserProfileInput::from_object(plain(&UserProfile::standard()))?
+    } else {
+        cx.input()?
+    };
+    let profile = cx.core.admin().set_user_profile(&cx.actor, &cx.realm, &input).await?;
     Ok(Reply::PlainJson(json!(profile)))
 }
 

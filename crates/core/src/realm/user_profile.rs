@@ -22,9 +22,10 @@ use keyraft_model::{
     JsonObject, MultiAttributes, User,
     user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, LOCALE, PENDING_EMAIL, TEMPORARY_ADMIN, USERNAME},
 };
-use reserved::{is_internal, is_persistent_name, is_read_only, is_reserved};
+use reserved::{is_internal, is_of_directory, is_persistent_name, is_read_only, is_reserved};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
+pub(crate) use validators::URL_SCHEMES;
 
 /// A realm's user profile, as Keycloak's `UPConfig`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -355,12 +356,17 @@ impl UserProfile {
             }
             return too_long(name, value);
         };
+        let is_changed = stored.into_iter().flatten().filter(|stored| !stored.is_empty()).ne(value);
+        // Prevents account takeover: another `LDAP_ID` would tie the user to another entry and its password.
+        if is_changed && is_of_directory(name) && self.may_edit(name, change) {
+            return vec![Fault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![])];
+        }
         let required = attribute.is_required(change.editor, change.scopes);
         if required && value.is_empty() {
             return vec![Fault::new(name, Fault::REQUIRED, vec![])];
         }
-        let mut faults = validators::faults(attribute, required, value);
-        if faults.is_empty() && stored.into_iter().flatten().filter(|stored| !stored.is_empty()).ne(value) {
+        let mut faults = validators::faults(attribute, required, value, change.email_as_username);
+        if faults.is_empty() && is_changed {
             let unusable = attribute.unusable_validators();
             faults
                 .extend(unusable.map(|id| Fault::new(name, "error-validator-unavailable", vec![id.into()])));

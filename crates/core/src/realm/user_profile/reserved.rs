@@ -5,23 +5,27 @@ use keyraft_model::user_attribute;
 
 use super::ROOT;
 
-/// Attributes that a directory owns, or that administrators set through fields of the user.
-const READ_ONLY: [&str; 10] = [
+/// Attributes that a directory owns.
+const OF_DIRECTORY: [&str; 6] = [
     "kerberos_principal",
     "ldap_id",
     "ldap_entry_dn",
     "created_timestamp",
     "createtimestamp",
     "modifytimestamp",
-    "usercertificate",
-    "enabled",
-    "email_verified",
-    "disabledreason",
 ];
+
+/// Further attributes that the server writes, or that administrators set through fields of the user.
+const READ_ONLY: [&str; 4] = ["usercertificate", "enabled", "email_verified", "disabledreason"];
 
 /// Whether the server writes this unmanaged attribute. Users may change none, and administrators only persistent names.
 pub(super) fn is_read_only(name: &str) -> bool {
-    READ_ONLY.contains(&fold(name).as_str()) || is_persistent_name(name)
+    READ_ONLY.contains(&fold(name).as_str()) || is_of_directory(name) || is_persistent_name(name)
+}
+
+/// Whether a directory owns this attribute. Administrators cannot change it, even if the profile permits it.
+pub(super) fn is_of_directory(name: &str) -> bool {
+    OF_DIRECTORY.contains(&fold(name).as_str())
 }
 
 /// Whether this attribute holds a persistent SAML name, by which a service provider recognizes the user.

@@ -18,10 +18,21 @@ pub(super) fn exists(id: &str, attribute: &str) -> bool {
 /// The validators that report each invalid value. The others stop at the first.
 const REPORT_EVERY_VALUE: [&str; 3] = ["email", "uri", "iso-date"];
 
-/// Returns the violations in an attribute's values.
-pub(super) fn faults(attribute: &Attribute, required: bool, values: &[String]) -> Vec<Fault> {
+/// Returns the violations in an attribute's values. A username that is the email address may have all of its characters.
+pub(super) fn faults(
+    attribute: &Attribute,
+    required: bool,
+    values: &[String],
+    email_as_username: bool,
+) -> Vec<Fault> {
     let mut faults: Vec<Fault> = count(attribute, required, values).into_iter().collect();
+    let is_address = email_as_username
+        && attribute.name == user_attribute::USERNAME
+        && values.iter().all(|value| email::is_email_within(value, usize::MAX));
     for (name, rules) in &attribute.validations {
+        if is_address && name == "username-prohibited-characters" {
+            continue;
+        }
         let wrong = values.iter().filter(|value| !value.is_empty());
         let wrong = wrong.filter_map(|value| broken(name, rules, value));
         let most = if REPORT_EVERY_VALUE.contains(&name.as_str()) { usize::MAX } else { 1 };
@@ -221,7 +232,7 @@ fn uri(rules: &JsonObject, value: &str) -> Option<Broken> {
 }
 
 /// The schemes that `requireValidUrl` accepts: those for which Java can build a `URL`.
-const URL_SCHEMES: [&str; 6] = ["http", "https", "ftp", "file", "jar", "mailto"];
+pub(crate) const URL_SCHEMES: [&str; 6] = ["http", "https", "ftp", "file", "jar", "mailto"];
 
 /// Month, day and year with slashes, as Keycloak reads dates in English.
 fn is_local_date(value: &str) -> bool {
