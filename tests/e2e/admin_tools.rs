@@ -5,6 +5,9 @@ mod nulls;
 mod patch;
 mod read_back;
 mod server_info;
+mod users;
+mod values;
+mod write_back;
 
 use anyhow::Result;
 use http::Method;

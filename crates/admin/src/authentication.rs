@@ -51,7 +51,7 @@ impl FlowErrorMessages {
             FlowError::Taken => exists(self.taken),
             FlowError::NoKind => Error::duplicate(),
             FlowError::Endless => Error::plain("A flow cannot contain itself, nor so many steps"),
-            FlowError::Bound => exists("The flow is in use and cannot be deleted".to_owned()),
+            FlowError::Bound(owner) => exists(format!("The flow cannot be deleted, because {owner} uses it")),
             FlowError::Rejected(text) => Error::plain(text),
             FlowError::Core(error) => error.into(),
         }

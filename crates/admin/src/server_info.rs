@@ -8,6 +8,7 @@ use keyraft_core::{
     admin::mappers::TYPES,
     features::Features,
     realm::{admin_roles::Permission, policies::password, scope_parameters},
+    transfer::realm_defaults,
 };
 use keyraft_crypto::keys::Algorithm;
 use keyraft_model::{EventType, ResourceType};
@@ -47,7 +48,10 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     shown.insert("identityProviders".to_owned(), providers::identity());
     shown.insert("providers".to_owned(), providers::by_spi(cx.core.features()));
     shown.insert("protocolMapperTypes".to_owned(), mapper_types(cx.core.features()));
-    shown.insert("builtinProtocolMappers".to_owned(), json!({"saml": saml::built_in_mappers()}));
+    shown.insert(
+        "builtinProtocolMappers".to_owned(),
+        json!({"saml": saml::built_in_mappers(), "openid-connect": built_in_mappers()}),
+    );
     shown.insert("clientInstallations".to_owned(), installations());
     shown.insert("componentTypes".to_owned(), providers::component_types());
     shown.insert("passwordPolicies".to_owned(), policies());
@@ -147,6 +151,39 @@ fn mapper_types(switches: Features) -> Value {
         types.map(|name| json!({"id": name, "name": name, "category": "Token mapper", "helpText": "", "priority": 0, "properties": []})).collect()
     };
     json!({"openid-connect": of("oidc-"), "saml": saml::mapper_types(), "docker-v2": of("docker-")})
+}
+
+/// The OpenID Connect mappers that can be added as they are: those of the built-in client scopes, and three of session notes.
+fn built_in_mappers() -> Value {
+    let scopes = realm_defaults::client_scopes().filter(|scope| {
+        scope["protocol"] == "openid-connect"
+            && scope["name"] != "service_account"
+            && scope["name"] != "organization"
+    });
+    let notes = [
+        ("Impersonator User ID", "IMPERSONATOR_ID", "impersonator.id", true),
+        ("Impersonator Username", "IMPERSONATOR_USERNAME", "impersonator.username", true),
+        ("gss delegation credential", "gss_delegation_credential", "gss_delegation_credential", false),
+    ];
+    let of_notes = notes.map(|(name, note, claim, is_in_id_token)| {
+        let mut config = json!({
+            "user.session.note": note, "claim.name": claim, "jsonType.label": "String",
+            "access.token.claim": "true", "introspection.token.claim": "true",
+        });
+        if is_in_id_token {
+            config["id.token.claim"] = json!("true");
+        }
+        json!({
+            "name": name, "protocol": "openid-connect", "protocolMapper": "oidc-usersessionmodel-note-mapper",
+            "consentRequired": false, "config": config,
+        })
+    });
+    scopes
+        .filter_map(|scope| scope["protocolMappers"].as_array())
+        .flatten()
+        .cloned()
+        .chain(of_notes)
+        .collect()
 }
 
 fn policies() -> Value {

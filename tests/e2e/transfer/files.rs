@@ -194,3 +194,20 @@ fn empty_export_is_an_error() -> Result<()> {
     assert_eq!(std::fs::read_dir(site.path("data")).into_iter().flatten().count(), 0);
     Ok(())
 }
+
+#[test]
+fn uma_role_that_a_user_of_a_file_names_is_no_default_role() -> Result<()> {
+    let site = Site::new()?;
+    site.import(
+        &json!({ "realm": "shop", "users": [{ "username": "ann", "realmRoles": ["uma_authorization"] }] }),
+    )?;
+
+    let export = site.export("shop")?;
+    let default = export["roles"]["realm"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .find(|role| role["name"] == "default-roles-shop");
+    assert_eq!(default.map(|role| &role["composites"]["realm"]), Some(&json!(["offline_access"])));
+    Ok(())
+}

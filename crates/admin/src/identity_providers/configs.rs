@@ -38,10 +38,7 @@ fn import_error(error: CoreError) -> Error {
         CoreError::Invalid { field: Field::Metadata, rule } => {
             Error::Described(StatusCode::INTERNAL_SERVER_ERROR, "invalid_request", rule)
         }
-        CoreError::Invalid { field: Field::SamlMetadata, rule } => {
-            Error::Described(StatusCode::BAD_REQUEST, "unknown_error", rule)
-        }
-        CoreError::Invalid { .. } => Error::malformed(),
+        CoreError::Invalid { rule, .. } => Error::Described(StatusCode::BAD_REQUEST, "unknown_error", rule),
         other => other.into(),
     }
 }

@@ -1,5 +1,8 @@
 //! Stores a realm's client profiles and policies.
 
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::json;
+
 use super::Administration;
 use crate::{
     Error, RealmView,
@@ -12,6 +15,14 @@ use crate::{
         },
     },
 };
+
+/// Returns the stored entry that an input repeats. An imported one that is not valid here must not block changes to the others.
+fn repeated<I: Serialize + DeserializeOwned, T: Serialize + Clone>(input: &I, stored: &[T]) -> Option<T> {
+    let input = json!(input);
+    let is_same =
+        |entry: &&T| serde_json::from_value::<I>(json!(entry)).is_ok_and(|read| json!(read) == input);
+    stored.iter().find(is_same).cloned()
+}
 
 impl Administration<'_> {
     /// Replaces a realm's client profiles. It writes no admin event.
@@ -34,7 +45,11 @@ impl Administration<'_> {
         if let Some(name) = named.iter().find(|name| stored::is_global_profile(name)) {
             return refuse(format!("Proposed profile name '{name}' is duplicated as a global profile"));
         }
-        let profiles = proposed.iter().map(profile).collect::<Result<Vec<_>, _>>()?;
+        let before = realm.settings.client_profiles().unwrap_or_default();
+        let profiles = proposed
+            .iter()
+            .map(|input| profile(input).or_else(|error| repeated(input, &before).ok_or(error)))
+            .collect::<Result<Vec<_>, _>>()?;
         self.change_realm(&actor.without_event(realm), realm, |realm| {
             realm.set_client_profiles(&profiles);
             stored::profiles(realm).map(drop).or_else(refuse)
@@ -60,8 +75,11 @@ impl Administration<'_> {
             "proposed client policy name duplicated",
         )?;
         let profiles = realm.client_profile_names();
-        let policies =
-            proposed.iter().map(|input| policy(input, &profiles)).collect::<Result<Vec<_>, _>>()?;
+        let before = realm.settings.client_policies().unwrap_or_default();
+        let policies = proposed
+            .iter()
+            .map(|input| policy(input, &profiles).or_else(|error| repeated(input, &before).ok_or(error)))
+            .collect::<Result<Vec<_>, _>>()?;
         self.change_realm(&actor.without_event(realm), realm, |realm| {
             realm.set_client_policies(&policies);
             stored::policies(realm).or_else(refuse)?;

@@ -32,7 +32,7 @@ use crate::{
         audit::{Audit, IdPosition},
     },
     realm::admin_roles::Permission,
-    references::{Names, Rename},
+    references::{Names, Owner, Rename},
 };
 
 /// The characters that an alias may not contain, because it is used in URLs.
@@ -84,8 +84,8 @@ pub enum FlowError {
     #[error("the flow contains itself or too many executions")]
     Endless,
     /// A flow binding of the realm or of a client uses the flow.
-    #[error("the flow is bound")]
-    Bound,
+    #[error("{0} uses the flow")]
+    Bound(Owner),
     /// The input breaks a rule; the text is Keycloak's.
     #[error("{0}")]
     Rejected(String),
@@ -194,10 +194,11 @@ impl Administration<'_> {
                 return Err(FlowError::BuiltIn);
             }
             let settings = realms::find(&tx, id).await?.ok_or(Error::NotFound(EntityKind::Realm))?.value;
-            if settings.bound_flows().contains(&deleted.alias.as_str())
-                || is_overridden(&tx, id, flow).await?
-            {
-                return Err(FlowError::Bound);
+            if settings.bound_flows().contains(&deleted.alias.as_str()) {
+                return Err(FlowError::Bound(Owner::FlowBinding));
+            }
+            if let Some(client) = overriding_client(&tx, id, flow).await? {
+                return Err(FlowError::Bound(client));
             }
             let mut after = before.clone();
             after.delete(flow)?;
@@ -303,9 +304,10 @@ async fn write(
     Ok(())
 }
 
-/// Whether a client's flow binding override uses the flow.
-async fn is_overridden(tx: &Tx, realm: &RealmId, flow: &FlowId) -> Result<bool, StoreError> {
+/// Returns a client whose flow binding override uses the flow.
+async fn overriding_client(tx: &Tx, realm: &RealmId, flow: &FlowId) -> Result<Option<Owner>, StoreError> {
     let all = clients::list(tx, realm, None, 0, None).await?;
     let uses_flow = |overrides: &keyraft_model::Attributes| overrides.values().any(|id| id == flow.as_str());
-    Ok(all.iter().any(|client| uses_flow(&client.value.authentication_flow_binding_overrides)))
+    let found = all.into_iter().find(|client| uses_flow(&client.value.authentication_flow_binding_overrides));
+    Ok(found.map(|found| Owner::Client(found.value.id, found.value.client_id)))
 }

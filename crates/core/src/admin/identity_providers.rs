@@ -128,6 +128,8 @@ pub fn shown(idp: &IdentityProvider, brief: bool) -> JsonObject {
         }
         shown = IdentityProvider {
             enabled: shown.enabled,
+            first_broker_login_flow_alias: flow_alias(idp.first_broker_login_flow_alias.as_deref()),
+            post_broker_login_flow_alias: flow_alias(idp.post_broker_login_flow_alias.as_deref()),
             hide_on_login: if kind == "kubernetes" { Some(true) } else { idp.hide_on_login },
             config: Some(config),
             extra: provider(kind)
@@ -138,6 +140,11 @@ pub fn shown(idp: &IdentityProvider, brief: bool) -> JsonObject {
         };
     }
     if let Value::Object(fields) = json!(shown) { fields } else { JsonObject::new() }
+}
+
+/// An empty alias names no flow.
+fn flow_alias(alias: Option<&str>) -> Option<String> {
+    alias.filter(|alias| !alias.is_empty()).map(str::to_owned)
 }
 
 /// The identity provider to store for an input. `was` is the one that it replaces.
@@ -170,8 +177,8 @@ fn stored(input: &IdentityProviderInput, was: Option<&IdentityProvider>) -> Iden
         authenticate_by_default: input.authenticate_by_default,
         link_only: input.link_only,
         hide_on_login: is_hidden.or(input.hide_on_login),
-        first_broker_login_flow_alias: input.first_broker_login_flow_alias.clone(),
-        post_broker_login_flow_alias: input.post_broker_login_flow_alias.clone(),
+        first_broker_login_flow_alias: flow_alias(input.first_broker_login_flow_alias.as_deref()),
+        post_broker_login_flow_alias: flow_alias(input.post_broker_login_flow_alias.as_deref()),
         // As in Keycloak, only the organization's own operation ends the link.
         organization_id: was
             .and_then(|was| was.organization_id.clone())
@@ -191,7 +198,6 @@ pub(super) fn without_appearance(idp: &IdentityProvider) -> IdentityProvider {
         _ => !value.is_empty(),
     });
     let set = |flag: Option<bool>| flag.filter(|is_set| *is_set);
-    let filled = |alias: Option<&String>| alias.filter(|alias| !alias.is_empty()).cloned();
     IdentityProvider {
         display_name: None,
         hide_on_login: None,
@@ -202,8 +208,8 @@ pub(super) fn without_appearance(idp: &IdentityProvider) -> IdentityProvider {
         add_read_token_role_on_create: set(idp.add_read_token_role_on_create),
         authenticate_by_default: set(idp.authenticate_by_default),
         link_only: set(idp.link_only),
-        first_broker_login_flow_alias: filled(idp.first_broker_login_flow_alias.as_ref()),
-        post_broker_login_flow_alias: filled(idp.post_broker_login_flow_alias.as_ref()),
+        first_broker_login_flow_alias: flow_alias(idp.first_broker_login_flow_alias.as_deref()),
+        post_broker_login_flow_alias: flow_alias(idp.post_broker_login_flow_alias.as_deref()),
         config: Some(config),
         extra: JsonObject::new(),
         ..idp.clone()

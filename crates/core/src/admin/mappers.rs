@@ -137,11 +137,23 @@ impl MapperInput {
         };
         fits(Field::Id, &mapper.id, 36)?;
         fits(Field::Name, &mapper.name, 255)?;
+        self.replace_config(&mut mapper, None);
+        Ok(mapper)
+    }
+
+    /// Replaces a mapper's configuration. An omitted salt is kept: a new one would change every pairwise subject.
+    fn replace_config(&self, mapper: &mut ProtocolMapper, stored_salt: Option<&str>) {
+        mapper.config.clear();
         if let Some(config) = &self.config {
             config.merge_dropping_empty(&mut mapper.config);
         }
-        pairwise::salt(&mut mapper);
-        Ok(mapper)
+        if let Some(salt) = stored_salt.filter(|_| mapper.protocol_mapper == pairwise::KIND) {
+            mapper
+                .config
+                .entry(mapper_config::PAIRWISE_SALT.key.to_owned())
+                .or_insert_with(|| salt.to_owned());
+        }
+        pairwise::salt(mapper);
     }
 }
 
@@ -149,7 +161,7 @@ impl MapperInput {
 ///
 /// # Errors
 /// [`Error::Invalid`]; [`Error::Conflict`] for two with the same name.
-pub(crate) fn mappers_of(inputs: &[MapperInput]) -> Result<Vec<ProtocolMapper>, Error> {
+fn mappers_of(inputs: &[MapperInput]) -> Result<Vec<ProtocolMapper>, Error> {
     let mut mappers: Vec<ProtocolMapper> = Vec::with_capacity(inputs.len());
     for input in inputs {
         let mapper = input.to_mapper()?;
@@ -157,6 +169,26 @@ pub(crate) fn mappers_of(inputs: &[MapperInput]) -> Result<Vec<ProtocolMapper>, 
             return Err(Error::Conflict { what: Conflict::ProtocolMapper, name: mapper.name });
         }
         mappers.push(mapper);
+    }
+    Ok(mappers)
+}
+
+/// The mappers that replace a client's `stored` ones. One with a stored name keeps the id and the salt that it omits.
+///
+/// # Errors
+/// As [`mappers_of`].
+pub(crate) fn replaced_mappers(
+    stored: &[ProtocolMapper],
+    inputs: &[MapperInput],
+) -> Result<Vec<ProtocolMapper>, Error> {
+    let mut mappers = mappers_of(inputs)?;
+    for (mapper, input) in mappers.iter_mut().zip(inputs) {
+        let Some(was) = stored.iter().find(|was| is_same_name(was, mapper)) else { continue };
+        let is_id_free = inputs.iter().all(|other| other.id.as_ref() != Some(&was.id));
+        if is_id_free && input.id.as_deref().is_none_or(str::is_empty) {
+            mapper.id.clone_from(&was.id);
+        }
+        input.replace_config(mapper, was.config(mapper_config::PAIRWISE_SALT.key));
     }
     Ok(mappers)
 }
@@ -249,7 +281,7 @@ impl Administration<'_> {
     /// Replaces type and configuration of a mapper; name and protocol stay, as in Keycloak.
     ///
     /// # Errors
-    /// [`Error::NotFound`], also for an unknown type; [`Error::Invalid`] if the input has another id;
+    /// [`Error::NotFound`], also for a change to an unknown type; [`Error::Invalid`] if the input has another id;
     /// [`Error::Denied`], also for a role that the caller may not grant.
     pub async fn update_mapper(
         &self,
@@ -265,24 +297,14 @@ impl Administration<'_> {
             .into_iter()
             .find(|mapper| mapper.id == id)
             .ok_or(Error::NotFound(EntityKind::ProtocolMapper))?;
-        input.known_type()?.clone_into(&mut mapper.protocol_mapper);
+        if input.protocol_mapper.as_ref() != Some(&mapper.protocol_mapper) {
+            input.known_type()?.clone_into(&mut mapper.protocol_mapper);
+        }
         if input.id.as_deref() != Some(id) {
             return Err(invalid(Field::Id, "The mapper's id does not match the path"));
         }
-        let was = std::mem::take(&mut mapper.config);
-        if let Some(config) = &input.config {
-            config.merge_dropping_empty(&mut mapper.config);
-        }
-        if mapper.protocol_mapper == pairwise::KIND
-            && mapper.config(mapper_config::PAIRWISE_SALT.key).is_none()
-        {
-            // Keep the salt: a new one would change every user's pairwise subject.
-            mapper.config.extend(
-                was.get(mapper_config::PAIRWISE_SALT.key)
-                    .map(|salt| (mapper_config::PAIRWISE_SALT.key.to_owned(), salt.clone())),
-            );
-            pairwise::salt(&mut mapper);
-        }
+        let salt = mapper.config(mapper_config::PAIRWISE_SALT.key).map(str::to_owned);
+        input.replace_config(&mut mapper, salt.as_deref());
         self.check_mapper(realm, &mapper, actor).await?;
         self.check_owner(realm, owner, std::slice::from_ref(&mapper)).await?;
         let audit = owner.audit(actor, realm, Operation::Update, &format!("models/{id}")).input(input);

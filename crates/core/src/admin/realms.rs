@@ -11,6 +11,7 @@ use keyraft_cluster::{command::FenceScope, session::Kind};
 pub use keyraft_model::secrets::MASKED;
 use keyraft_model::{Client, Conflict, EntityKind, GroupId, Operation, Realm, ResourceType, UnixMs};
 use keyraft_store::{Tx, clients, realms};
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use settings::changed;
 pub use settings::is_smtp_credential;
 
@@ -285,11 +286,19 @@ async fn rename_clients(tx: &Tx, master: Option<&RealmView>, was: &Realm, is: &R
     Ok(())
 }
 
+/// Escapes a valid realm name for the URLs of the built-in clients.
+pub(crate) fn name_in_url(name: &str) -> String {
+    const ESCAPED: &AsciiSet = &CONTROLS.add(b' ').add(b'^').add(b'`').add(b'{').add(b'|').add(b'}');
+    utf8_percent_encode(name, ESCAPED).collect()
+}
+
 fn move_urls(client: &mut Client, was: &str, is: &str) {
     for root in ["realms", "admin"] {
-        let (was, is) = (format!("/{root}/{was}/"), format!("/{root}/{is}/"));
+        // A stored URL may have the name unescaped.
+        let [unescaped, was, is] =
+            [was.to_owned(), name_in_url(was), name_in_url(is)].map(|name| format!("/{root}/{name}/"));
         for url in client.base_url.iter_mut().chain(&mut client.redirect_uris) {
-            *url = url.replace(&was, &is);
+            *url = url.replace(&unescaped, &was).replace(&was, &is);
         }
     }
 }

@@ -447,7 +447,7 @@ fn change(user: &mut User, values: MultiAttributes, representation: &UserInput, 
         user.required_actions = actions.to_vec();
     }
     if unlinks(representation) {
-        user.federation_link = None;
+        federation::unlink(user);
     }
     if let Some(enabled) = representation.enabled {
         user.enabled = enabled;

@@ -8,9 +8,9 @@ use super::{
     import::{Report, preview::Preview},
 };
 use crate::{
-    Error,
+    Error, Field,
     admin::realms::{
-        check::{check, is_ssl_required},
+        check::{check, is_ssl_required, no_reserved},
         check_password_policy,
         input::{RealmDocument, RealmInput},
         settings::changed,
@@ -52,6 +52,10 @@ impl Transfer<'_> {
         let RealmDocument(representation) = document;
         let name = text(&representation, "realm").unwrap_or_default().to_owned();
         validate_name(&name)?;
+        // An export keeps the id that its realm has.
+        if !representation.contains_key("keycloakVersion") {
+            no_reserved(Field::Name, text(&representation, "id").unwrap_or_default())?;
+        }
         check_password_policy(text(&representation, "passwordPolicy")).await?;
         if text(&representation, "sslRequired").is_some_and(|value| !is_ssl_required(value)) {
             return Err(invalid("sslRequired", "Invalid value for sslRequired"));

@@ -49,6 +49,11 @@ pub fn master() -> Representation {
     master::representation()
 }
 
+/// The representations of the built-in client scopes.
+pub fn client_scopes() -> impl Iterator<Item = &'static Value> {
+    CLIENT_SCOPES.as_array().into_iter().flatten()
+}
+
 /// Adds the built-in objects and default settings that a representation lacks.
 pub fn complete(representation: &mut Representation) {
     let name = representation.get("realm").and_then(Value::as_str).unwrap_or_default().to_owned();

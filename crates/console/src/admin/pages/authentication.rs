@@ -114,7 +114,9 @@ fn refused(error: FlowError, name: &str) -> Error {
         FlowError::NoAlias => invalid(name, "Fill in this field."),
         FlowError::NoKind => invalid("", "Choose the type of the flow."),
         FlowError::Endless => invalid("", "The flow would contain itself, or too many steps."),
-        FlowError::Bound => invalid("", "The realm or a client uses this flow. Bind another flow first."),
+        FlowError::Bound(owner) => {
+            invalid("", format!("This flow is used by {owner}. Bind another flow first."))
+        }
         FlowError::Rejected(text) => invalid(name, text),
         FlowError::Core(error) => error,
     }

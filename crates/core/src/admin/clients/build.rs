@@ -8,7 +8,7 @@ use super::{
 use crate::{
     Error, RealmView,
     admin::{
-        mappers::{initial_mappers_of, mappers_of},
+        mappers::{initial_mappers_of, replaced_mappers},
         realms::MASKED,
     },
     identity::new_client::{Origin, RealmScopes, fill_defaults, generate_secret, new_client},
@@ -151,9 +151,11 @@ pub(super) fn changed_client(
     authorization::apply(&mut client, Some(current), representation);
     set_flow_overrides(realm, &mut client, representation)?;
     if let Some(mappers) = &representation.protocol_mappers {
-        client.protocol_mappers = mappers_of(mappers)?;
+        client.protocol_mappers = replaced_mappers(&current.protocol_mappers, mappers)?;
     }
-    if !client.public_client && client.secret.is_none() {
+    // An imported or built-in bearer-only client stays without a secret.
+    let stays_bearer_only = current.bearer_only && client.bearer_only && !current.public_client;
+    if !client.public_client && !stays_bearer_only && client.secret.is_none() {
         generate_secret(&mut client, now);
     }
     client.attributes.retain(|name, _| name != client_attribute::SECRET_EXPIRATION_TIME.key);
@@ -176,11 +178,16 @@ fn normalize(representation: &ClientInput) -> JsonObject {
     representation.to_object()
 }
 
-/// Validates a client, including the rules that depend on its realm.
+/// Validates a new client, including the rules that depend on its realm.
 pub(super) fn check_in_realm(realm: &RealmView, client: &Client) -> Result<(), Error> {
+    check_change(realm, &Client::default(), client)
+}
+
+/// Validates the client that replaces `stored`, including the rules that depend on its realm.
+pub(super) fn check_change(realm: &RealmView, stored: &Client, client: &Client) -> Result<(), Error> {
     let mut results = levels::validate(realm, client);
     results.extend(session_limits::validate(&realm.settings, client));
     results.extend(super::ciba::validate(realm, client));
     results.push(access::validate_in_realm(realm, client));
-    rules::check(client, results)
+    rules::check_request(stored, client, results)
 }

@@ -3,12 +3,15 @@
 //! URLs that browsers are sent to must not run script: that would let a client administrator attack the realm's users
 //! (XSS).
 
+use std::collections::HashSet;
+
 use keyraft_model::{Client, client_attribute, setting::mapper_config};
 use url::Url;
 
 use super::saml;
 use crate::{
     Error, Field,
+    realm::user_profile::URL_SCHEMES,
     representation::merge::{fits, invalid},
 };
 
@@ -88,7 +91,50 @@ fn combine(results: impl IntoIterator<Item = RuleResult>) -> RuleResult {
 /// # Errors
 /// [`Error::Invalid`].
 pub(super) fn check(client: &Client, others: Vec<RuleResult>) -> RuleResult {
-    combine(validate(client).into_iter().chain(others))?;
+    check_with_urls_of(client, client, others)
+}
+
+/// Validates what a request makes of `stored`. A URL that it keeps must only not run script, because an import admits
+/// URLs that a request cannot set.
+///
+/// # Errors
+/// [`Error::Invalid`].
+pub(super) fn check_request(stored: &Client, client: &Client, mut others: Vec<RuleResult>) -> RuleResult {
+    let mut new = client.clone();
+    if stored.is_saml() == client.is_saml() {
+        new.root_url.take_if(|_| client.root_url == stored.root_url);
+        new.base_url.take_if(|_| client.base_url == stored.base_url);
+        new.admin_url.take_if(|_| client.admin_url == stored.admin_url);
+        let kept: HashSet<_> = stored.redirect_uris.iter().collect();
+        new.redirect_uris.retain(|uri| !kept.contains(uri));
+        new.attributes.retain(|name, value| stored.attributes.get(name) != Some(&*value));
+    }
+    others.extend(urls(client, Checks::SchemesOnly));
+    others.extend(redirects(client, Checks::SchemesOnly));
+    others.extend(custom_schemes(&new));
+    check_with_urls_of(client, &new, others)
+}
+
+/// Refuses an application's own scheme, such as `shop://`, where Keycloak needs a URL that Java can open.
+fn custom_schemes(client: &Client) -> [RuleResult; 5] {
+    let attribute = |key: &'static str, name: &'static str| (key, client.attribute(key), name);
+    let fields = [
+        ("rootUrl", client.root_url.as_deref(), "Root URL"),
+        ("baseUrl", client.base_url.as_deref(), "Base URL"),
+        attribute(client_attribute::BACKCHANNEL_LOGOUT_URL.key, "Backchannel logout URL"),
+        attribute(client_attribute::POLICY_URI.key, "Policy URL"),
+        attribute(client_attribute::TOS_URI.key, "Terms of service URL"),
+    ];
+    fields.map(|(field, text, name)| match text.filter(|text| !is_illegal(text)).map(Url::parse) {
+        Some(Ok(url)) if !URL_SCHEMES.contains(&url.scheme()) => {
+            refuse(field, &format!("{name} is not a valid URL"))
+        }
+        _ => Ok(()),
+    })
+}
+
+fn check_with_urls_of(client: &Client, with_urls: &Client, others: Vec<RuleResult>) -> RuleResult {
+    combine(validate(client, with_urls).into_iter().chain(others))?;
     super::access::validate(client)?;
     crate::realm::branding::check(&client.attributes)?;
     let names = [("name", &client.name), ("description", &client.description)];
@@ -97,7 +143,7 @@ pub(super) fn check(client: &Client, others: Vec<RuleResult>) -> RuleResult {
 }
 
 /// Checks each rule, with Keycloak's messages.
-fn validate(client: &Client) -> Vec<RuleResult> {
+fn validate(client: &Client, with_urls: &Client) -> Vec<RuleResult> {
     let mut results = vec![
         if client.client_id.trim().is_empty() {
             refuse("clientId", "Client ID cannot be blank")
@@ -110,14 +156,14 @@ fn validate(client: &Client) -> Vec<RuleResult> {
         },
         sector(client),
     ];
-    results.extend(urls(client, Checks::All));
-    results.extend(redirects(client, Checks::All));
+    results.extend(urls(with_urls, Checks::All));
+    results.extend(redirects(with_urls, Checks::All));
     results
 }
 
 /// Applies the URL rules to a client in a realm file.
 ///
-/// Only the schemes are checked in built-in clients, whose URLs contain the realm's name unescaped, and in clients with
+/// Only the schemes are checked in built-in clients, whose URLs may contain the realm's name unescaped, and in clients with
 /// a `${placeholder}` in a URL, which the import report lists.
 ///
 /// # Errors

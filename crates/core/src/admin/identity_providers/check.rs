@@ -64,7 +64,10 @@ pub(super) fn all(
     }
     fits("alias", alias, 255)?;
     let kind = input.provider_id.as_deref().unwrap_or("null");
-    if provider(kind).is_none() {
+    // An imported provider keeps a type that is not known here.
+    if provider(kind).is_none()
+        && super::find(&view.settings, &idp.alias).is_none_or(|was| was.provider_id != kind)
+    {
         return Err(invalid("providerId", format!("Invalid identity provider id [{kind}]")));
     }
     for (name, called) in URLS {

@@ -41,7 +41,8 @@ impl Administration<'_> {
     ) -> Result<JsonObject, Error> {
         actor.require(realm, Permission::ManageIdentityProviders, Resource::Realm)?;
         let fetched = self.outbound.get(url, UrlSource::Administrator).await;
-        let document = fetched.map_err(|_| invalid("fromUrl", "The metadata could not be fetched"))?;
+        let document = fetched
+            .map_err(|error| invalid("fromUrl", format!("The metadata could not be fetched: {error}")))?;
         let mut config = parse(provider_id, &document, self.sessions.view().await?.now())?;
         config.insert("metadataDescriptorUrl".to_owned(), url.into());
         Ok(config)

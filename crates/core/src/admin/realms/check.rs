@@ -65,7 +65,7 @@ pub(crate) fn check_own_attributes(realm: &Realm) -> Result<(), Error> {
 }
 
 /// Refuses a name with a reserved URL character.
-pub(super) fn no_reserved(field: impl Into<Field>, name: &str) -> Result<(), Error> {
+pub(crate) fn no_reserved(field: impl Into<Field>, name: &str) -> Result<(), Error> {
     none_of(RESERVED, field, name)
 }
 

@@ -93,6 +93,7 @@ pub(crate) fn changed(current: &Realm, input: &RealmInput) -> Result<Realm, Erro
     normalize_policies(&mut fields, input);
     crate::realm::settings::aliases::apply(&mut fields, Some(&current.attributes))?;
     let mut realm: Realm = merge(current, &fields, &UNMERGED_FIELDS)?;
+    check_login_timeouts(current, &realm, &fields)?;
     // These two have no default value, so a replaced policy that omits them must remove them.
     let passwordless = |name: &str| format!("{}{name}", WebAuthnPolicyKind::Passwordless.prefix());
     if fields.contains_key(&passwordless("RpEntityName")) {
@@ -108,7 +109,7 @@ pub(crate) fn changed(current: &Realm, input: &RealmInput) -> Result<Realm, Erro
         return Err(invalid("browserFlow", "A flow without a name is none"));
     }
     if input.otp_policy_type.is_some() {
-        realm.extra.insert(APPS.to_owned(), apps(&realm));
+        derive_otp_apps(&mut realm);
         realm.attributes.insert(
             realm_attribute::REUSABLE_OTP_CODE.to_owned(),
             realm.otp_policy_code_reusable.to_string(),
@@ -135,6 +136,25 @@ pub(crate) fn changed(current: &Realm, input: &RealmInput) -> Result<Realm, Erro
     realm.ssl_required.make_ascii_lowercase();
     resolve_email_settings(&mut realm, input);
     Ok(realm)
+}
+
+/// Refuses a new login timeout of less than a second. As in Keycloak, only an update with both timeouts is checked.
+fn check_login_timeouts(current: &Realm, changed: &Realm, fields: &JsonObject) -> Result<(), Error> {
+    let timeouts = [
+        ("accessCodeLifespanLogin", current.access_code_lifespan_login, changed.access_code_lifespan_login),
+        (
+            "accessCodeLifespanUserAction",
+            current.access_code_lifespan_user_action,
+            changed.access_code_lifespan_user_action,
+        ),
+    ];
+    let has_both = timeouts.iter().all(|(name, ..)| fields.contains_key(*name));
+    match timeouts.into_iter().find(|(_, was, is)| has_both && is != was && *is < 1) {
+        Some((name, ..)) => {
+            Err(invalid(name, "AccessCodeLifespanLogin or AccessCodeLifespanUserAction cannot be 0"))
+        }
+        None => Ok(()),
+    }
 }
 
 /// Whether an update drops this key of `smtpServer` if the server needs no authentication.
@@ -272,18 +292,18 @@ fn normalize_lists(realm: &mut Realm) {
     }
 }
 
-/// Returns the authenticator apps that support the realm's OTP policy, as Keycloak lists them.
-fn apps(realm: &Realm) -> Value {
+/// Sets the authenticator apps that support the realm's OTP policy, as Keycloak lists them.
+pub(crate) fn derive_otp_apps(realm: &mut Realm) {
     let is_plain = realm.otp_policy_digits == 6 && realm.otp_policy_algorithm == "HmacSHA1";
     let is_totp = realm.otp_policy_type == "totp";
     let mut apps = vec!["totpAppFreeOTPName"];
-    if is_plain && (!is_totp || realm.otp_policy_period == 30) {
+    if !is_totp || realm.otp_policy_period == 30 {
         apps.push("totpAppGoogleName");
     }
     if is_plain && is_totp && realm.otp_policy_period == 30 {
         apps.push("totpAppMicrosoftAuthenticatorName");
     }
-    apps.into()
+    realm.extra.insert(APPS.to_owned(), apps.into());
 }
 
 /// Resolves an update that asks for both shared email addresses and email logins as Keycloak does: sharing wins.

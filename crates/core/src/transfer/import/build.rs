@@ -90,6 +90,7 @@ pub(super) fn realm(
     let endpoints = webhooks::attributes::take(&mut data.parts.realm.attributes)?;
     data.parts.components.extend(endpoints.iter().map(Webhook::to_component));
     crate::admin::identity_providers::assign_ids(&mut data.parts.realm);
+    crate::admin::realms::settings::derive_otp_apps(&mut data.parts.realm);
     data.parts.realm.restrict_shared_emails();
     data.parts.realm.default_role = default_role;
     data.parts.realm.default_groups = default_groups;

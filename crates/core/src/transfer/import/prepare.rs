@@ -48,6 +48,9 @@ pub(super) async fn prepare(
     let is_export = representation.contains_key("keycloakVersion");
     let literals = literals::remaining(&representation, "$");
     let masked = masked::in_realm(&mut representation, masked_secrets);
+    if sections.iter().any(Section::has_uma_role) {
+        realm_defaults::roles::add_mapped_uma_role(&mut representation);
+    }
     let completion = complete::realm(&mut representation)?;
     let (mut data, mut names, members) = build::realm(representation, now)?;
     check_own_attributes(&data.parts.realm)?;
@@ -75,6 +78,9 @@ pub(super) async fn prepare(
     }
     let name = data.parts.realm.name.clone();
     key_providers::fill(&mut data.parts.components, &name, now).await?;
+    let clients = data.clients.as_slice();
+    crate::services::fallback_keys::add_missing(&data.parts.realm, clients, &mut data.parts.components, now)
+        .await?;
     let policy = data.parts.realm.password_policy.clone();
     hash_passwords(hasher, policy.as_deref(), &mut data.users, now, progress).await?;
 

@@ -196,6 +196,7 @@ fn build_user(
     representation.retain(|name, _| !DERIVED.contains(&name.as_str()));
     data.user = entity(representation, path)?;
     data.user.email = data.user.email.as_deref().map(lower).filter(|email| !email.is_empty());
+    data.user.attributes.retain(|_, values| !values.is_empty());
     data.user.service_account_client = service_client;
     if data.user.created_timestamp == 0 {
         data.user.created_timestamp = now.0;

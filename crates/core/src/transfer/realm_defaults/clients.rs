@@ -7,7 +7,7 @@ use super::{
     CLIENTS, edit,
     edit::{list, object},
 };
-use crate::{realm::admin_roles::MASTER, transfer::realm_data::Representation};
+use crate::{admin::realms::name_in_url, realm::admin_roles::MASTER, transfer::realm_data::Representation};
 
 pub(crate) const ACCOUNT: &str = "account";
 pub(crate) const ACCOUNT_CONSOLE: &str = "account-console";
@@ -36,7 +36,9 @@ pub(super) fn complete(representation: &mut Representation, realm: &str) {
 /// The built-in client with that id, for the realm of the representation.
 pub(crate) fn built_in(representation: &Representation, id: &str) -> Value {
     let realm = edit::text(representation, "realm").unwrap_or_default();
-    edit::find(&CLIENTS, "clientId", id).map(|client| with_realm(client, realm)).unwrap_or_default()
+    edit::find(&CLIENTS, "clientId", id)
+        .map(|client| with_realm(client, &name_in_url(realm)))
+        .unwrap_or_default()
 }
 
 /// Adds a built-in client. Returns whether it was missing.

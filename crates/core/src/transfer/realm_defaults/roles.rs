@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{authorization::PROTECTION, realm::admin_roles::MASTER, transfer::realm_data::Representation};
 
-const UMA_AUTHORIZATION: &str = "uma_authorization";
+pub(crate) const UMA_AUTHORIZATION: &str = "uma_authorization";
 const REALM_ADMIN: &str = "realm-admin";
 
 /// A role by its client (`None` for a realm role) and name.
@@ -29,6 +29,12 @@ pub(super) fn complete(representation: &mut Representation, realm: &str) {
         || !edit::has(representation, "clientScopes", "name", OFFLINE_ACCESS)
     {
         include(representation, default, (None, OFFLINE_ACCESS));
+    }
+    if ["users", "groups", "scopeMappings"]
+        .into_iter()
+        .any(|holders| any_has_uma_role(representation.get(holders)))
+    {
+        add_mapped_uma_role(representation);
     }
     if add(
         representation,
@@ -56,6 +62,22 @@ pub(super) fn complete(representation: &mut Representation, realm: &str) {
         include(representation, default, (client.as_deref(), name));
     }
     complete_protection(representation);
+}
+
+/// Defines `uma_authorization` like any role that a file maps without defining it. As in Keycloak, it is then no default role.
+pub(crate) fn add_mapped_uma_role(representation: &mut Representation) {
+    add(representation, None, json!({"name": UMA_AUTHORIZATION}));
+}
+
+/// Whether a user, a scope mapping, a group or one of its subgroups names `uma_authorization`.
+pub(crate) fn has_uma_role(holder: &Value) -> bool {
+    let mut roles =
+        ["realmRoles", "roles"].into_iter().filter_map(|field| holder[field].as_array()).flatten();
+    roles.any(|role| role == UMA_AUTHORIZATION) || any_has_uma_role(holder.get("subGroups"))
+}
+
+fn any_has_uma_role(holders: Option<&Value>) -> bool {
+    holders.and_then(Value::as_array).is_some_and(|holders| holders.iter().any(has_uma_role))
 }
 
 /// Creates the default role if the representation does not define it, and returns its name.

@@ -190,6 +190,11 @@ impl Item {
 }
 
 impl Section {
+    /// Whether one of its users names the role `uma_authorization`.
+    pub(in crate::transfer::import) fn has_uma_role(&self) -> bool {
+        self.list.has_uma_role
+    }
+
     /// The number of elements that are not service accounts.
     pub(in crate::transfer::import) fn count(&self) -> usize {
         self.list.count - self.list.service_accounts.len()

@@ -13,6 +13,7 @@ use crate::{
     Error,
     representation::json::{file, shape::Shape},
     transfer::import::{Progress, shape::invalid_at},
+    transfer::realm_defaults::roles,
 };
 
 /// The field that takes the place of a list that was cut out. Its value is an index into [`Document::lists`].
@@ -55,6 +56,8 @@ pub(super) struct List {
     pub(super) bytes: u64,
     /// The service accounts in it, which are needed before the other users.
     pub(super) service_accounts: Vec<Element>,
+    /// Whether a user in it names `uma_authorization`, which decides the default roles.
+    pub(super) has_uma_role: bool,
 }
 
 /// The text of one element of a list.
@@ -71,6 +74,12 @@ pub(super) struct Element {
 keyraft_model::redacted_debug!(Element: index, line);
 
 impl Element {
+    fn has_uma_role(&self) -> bool {
+        std::str::from_utf8(&self.text).is_ok_and(|text| text.contains(roles::UMA_AUTHORIZATION))
+            && file::read(&self.text, 0, &Shape::Any, file::Dialect::default())
+                .is_ok_and(|user| roles::has_uma_role(&user))
+    }
+
     fn is_service_account(&self) -> bool {
         self.mentions_service
             && file::read(&self.text, 0, &Shape::Any, file::Dialect::default()).is_ok_and(|user| {
@@ -189,12 +198,14 @@ impl Splitter {
     /// Passes over a list, whose opening bracket has been read.
     fn list(&mut self, path: String, of_users: bool, progress: &Progress) -> Result<List, Error> {
         let start = (self.offset + self.at as u64, self.line);
-        let mut list = List { start, path, count: 0, bytes: 0, service_accounts: Vec::new() };
+        let mut list =
+            List { start, path, count: 0, bytes: 0, service_accounts: Vec::new(), has_uma_role: false };
         while let Some(element) = self.element(&list.path, list.count)? {
             list.count += 1;
             list.bytes += element.text.len() as u64;
             if of_users {
                 progress.found_user();
+                list.has_uma_role = list.has_uma_role || element.has_uma_role();
                 list.service_accounts.extend(element.is_service_account().then_some(element));
             }
         }
