@@ -12,6 +12,7 @@ use keyraft_harness::{
     Browser, Child, Keyraft, Window, conda_program, find_program, folder, free_port, skip,
 };
 use serde_json::json;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::KEYRAFT;
 
@@ -27,7 +28,7 @@ async fn nginx_protects_a_page_by_forward_auth() -> Result<()> {
     protects_a_page(program, "nginx.conf", |command, folder, port, location| {
         let paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
         let paths = paths.map(|name| format!("{name}_temp_path {name};")).concat();
-        let server = format!("server {{ listen 127.0.0.1:{port};\n{location}}}");
+        let server = format!("server {{ listen 127.0.0.1:{port}; server_name 127.0.0.1;\n{location}}}");
         let text = format!("daemon off; pid pid; events {{}} http {{ access_log off; {paths} {server} }}");
         std::fs::write(folder.join("nginx.conf"), text)?;
         command.args(["-e", "stderr", "-c", "nginx.conf", "-p"]).arg(folder);
@@ -106,6 +107,18 @@ async fn application() -> Result<String> {
     Ok(address)
 }
 
+/// Checks requests without `Host`, as over HTTP/3, and with one that did not select the server.
+async fn names_its_own_host(port: u16) -> Result<()> {
+    for head in ["GET / HTTP/1.0", "GET http://127.0.0.1/ HTTP/1.0\r\nhost: other.example"] {
+        let mut stream = tokio::net::TcpStream::connect(("127.0.0.1", port)).await?;
+        stream.write_all(format!("{head}\r\naccept: text/html\r\n\r\n").as_bytes()).await?;
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await?;
+        assert!(response.starts_with("HTTP/1.1 302"), "{head}: {response}");
+    }
+    Ok(())
+}
+
 async fn protects_a_page(program: PathBuf, file: &str, setup: Setup) -> Result<()> {
     let keyraft = Keyraft::start(KEYRAFT).await?;
     if keyraft.skip_unless_own() {
@@ -120,8 +133,14 @@ async fn protects_a_page(program: PathBuf, file: &str, setup: Setup) -> Result<(
     // The server is on `localhost`, which makes the application another site.
     let (port, folder) = (free_port()?, Child::folder("proxy")?);
     let site = format!("http://127.0.0.1:{port}");
-    let attributes = json!({ "keyraft.forward-auth.enabled": "true", "keyraft.access.groups": "/staff" });
-    realm.client("wiki", json!({ "redirectUris": [format!("{site}/*")], "attributes": attributes })).await?;
+    let attributes = json!({
+        "keyraft.forward-auth.enabled": "true", "keyraft.forward-auth.preflights": "true",
+        "keyraft.access.groups": "/staff",
+    });
+    let uris = [format!("{site}/*"), "http://127.0.0.1/*".to_owned()];
+    let client =
+        json!({ "redirectUris": uris, "webOrigins": ["https://app.example"], "attributes": attributes });
+    realm.client("wiki", client).await?;
     let text = configuration(file)?
         .replace("wiki.example.com", "127.0.0.1")
         .replace("keyraft:8080", keyraft.url().trim_start_matches("http://"))
@@ -132,7 +151,18 @@ async fn protects_a_page(program: PathBuf, file: &str, setup: Setup) -> Result<(
     let anonymous = || keyraft.http().post(&site).header("remote-user", "root").body("text").send();
     proxy.wait_until(async || anonymous().await.is_ok_and(|answer| answer.status() == 401)).await?;
 
-    let page = format!("{site}/a%20page?x=1&y=%2F");
+    for (method, status) in [(Method::OPTIONS, 200), (Method::GET, 401), (Method::HEAD, 401)] {
+        let request = keyraft.http().request(method, &site).header("origin", "https://app.example");
+        let request = request.header("access-control-request-method", "PUT");
+        let answer = request.header("x-forwarded-method", "OPTIONS").send().await?;
+        assert_eq!(answer.status(), status, "{}", proxy.log());
+        assert_eq!(answer.text().await? == "<main>||</main>", status == 200);
+    }
+    if file == "nginx.conf" {
+        names_its_own_host(port).await?;
+    }
+
+    let page = format!("{site}/a%20page?x=1&y=%2F&z={}", "z".repeat(2_000));
     browser.go(&page).await?;
     browser.sign_in(&alice).await.with_context(|| proxy.log())?;
     browser.arrive(&page).await.with_context(|| proxy.log())?;

@@ -1,5 +1,6 @@
 //! Forward authentication, with the test as the reverse proxy. The clients suite runs real proxies.
 
+mod browsing;
 mod setup;
 
 use std::time::Duration;
@@ -81,10 +82,10 @@ async fn forward_auth_signs_in_and_passes_encoded_identity_headers() -> Result<(
         assert_eq!(admitted.header(name)?, value);
     }
     assert_eq!(browser.request("/", &[("remote_user", "root")]).await?.status, 403);
-    assert_eq!(browser.navigate(&callback).await?.header("location")?, "https://wiki.example/");
+    assert_eq!(browser.navigate(&callback).await?.header("location")?, back.header("location")?);
 
     let (bob, mut other) = (realm.person("bob").await?, visitor(&keyraft, &realm));
-    let long = format!("/page?q={}", "x".repeat(2_000));
+    let long = format!("/page?q={}", "x".repeat(2_100));
     assert_eq!(other.sign_in(&long, &bob).await?, "https://wiki.example/page");
     assert_eq!(other.navigate("/").await?.header("remote-groups")?, "");
     Ok(())
@@ -100,7 +101,11 @@ async fn forward_auth_binds_cookies_and_codes_to_browser_client_and_host() -> Re
     let (alice, mut browser) = (realm.person("alice").await?, visitor(&keyraft, &realm));
 
     let (callback, mut victim) = (browser.callback("/", &alice).await?, visitor(&keyraft, &realm));
-    let refused = victim.navigate(&callback).await?;
+    let restarted = victim.navigate(&callback).await?;
+    assert_eq!(victim.status().await?, 401);
+    let back = victim.agent.sign_in(restarted.header("location")?, &alice).await?;
+    victim.cookies.clear();
+    let refused = victim.navigate(back.as_str().trim_start_matches(WIKI)).await?;
     let page = victim.agent.open(refused.header("location")?).await?;
     assert_eq!((page.status, victim.status().await?), (400, 401));
     assert_eq!(page.link("wiki.example")?, "https://wiki.example/");

@@ -19,6 +19,8 @@ pub struct ProxiedBrowser {
     pub origin: String,
     /// The cookies of the application's host.
     pub cookies: BTreeMap<String, String>,
+    /// The names of the cookies that were set, oldest first, which is the order in which browsers send them.
+    order: Vec<String>,
     /// The same browser at the server's own pages.
     pub agent: Agent,
 }
@@ -52,13 +54,16 @@ impl ProxiedBrowser {
             endpoint: format!("{}/realms/{realm}/forward-auth/{client_id}", keyraft.url()),
             origin: origin.to_owned(),
             cookies: BTreeMap::new(),
+            order: Vec::new(),
             agent: Agent::new(keyraft),
         }
     }
 
     /// Returns the `Cookie` header for the application.
     pub fn cookie_header(&self) -> String {
-        self.cookies.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("; ")
+        let mut cookies: Vec<_> = self.cookies.iter().collect();
+        cookies.sort_by_key(|(name, _)| self.order.iter().position(|known| known == *name));
+        cookies.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("; ")
     }
 
     /// Asks about a request with these headers, and keeps the cookies of the response.
@@ -78,6 +83,7 @@ impl ProxiedBrowser {
         for line in headers.get_all("set-cookie") {
             let pair = line.to_str()?.split(';').next().unwrap_or_default();
             let (name, value) = pair.split_once('=').context("a cookie has no name")?;
+            self.order.push(name.to_owned());
             self.cookies.insert(name.to_owned(), value.to_owned());
         }
         self.cookies.retain(|_, value| !value.is_empty());

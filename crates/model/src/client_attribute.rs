@@ -94,6 +94,12 @@ declare!(
         Setting::text("keyraft.forward-auth.path", "Path on the application's host")
             .help("The callback and the sign-out link are below it. Empty stands for /_keyraft.")
             .depends_on(FORWARD_AUTH_ENABLED);
+    pub const FORWARD_AUTH_PREFLIGHTS: Setting<bool> =
+        Setting::flag("keyraft.forward-auth.preflights", "Let CORS preflights pass")
+            .help(
+                "OPTIONS requests that name one of the web origins reach the application without a sign-in.",
+            )
+            .depends_on(FORWARD_AUTH_ENABLED);
     pub const FRONTCHANNEL_LOGOUT_SESSION_REQUIRED: Setting<bool> =
         Setting::flag("frontchannel.logout.session.required", "Session id in that URL").on_by_default();
     pub const FRONTCHANNEL_LOGOUT_URL: Setting =

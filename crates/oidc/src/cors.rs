@@ -56,9 +56,7 @@ impl Cors {
     /// [`ForeignOrigin`].
     pub(crate) fn check(&self, req: &RealmRequest, client: &ClientView) -> Result<(), ForeignOrigin> {
         let Some(origin) = &self.origin else { return Ok(()) };
-        let allowed = web_origins(client, req.client_base(&client.client));
-        let is_allowed = |one: &str| one == "*" || one.as_bytes() == origin.as_bytes();
-        if allowed.iter().any(|one| is_allowed(one)) { Ok(()) } else { Err(ForeignOrigin) }
+        if is_allowed(req, client, origin) { Ok(()) } else { Err(ForeignOrigin) }
     }
 
     /// Adds the headers that let the origin read the response.
@@ -78,6 +76,12 @@ impl IntoResponse for ForeignOrigin {
     fn into_response(self) -> Response {
         json(StatusCode::FORBIDDEN, r#"{"error":"Invalid origin"}"#)
     }
+}
+
+/// Whether an origin is among the client's web origins.
+pub(crate) fn is_allowed(req: &RealmRequest, client: &ClientView, origin: &HeaderValue) -> bool {
+    let is_match = |one: &str| one == "*" || one.as_bytes() == origin.as_bytes();
+    web_origins(client, req.client_base(&client.client)).iter().any(|one| is_match(one))
 }
 
 /// Responds to a preflight. Every origin passes; the actual request is checked.

@@ -24,17 +24,17 @@ use keyraft_core::{
         eligibility, forward_auth,
     },
 };
-use keyraft_model::Client;
+use keyraft_model::{Client, HasSettings as _, client_attribute};
 use keyraft_web::{
     RequestId, RequestOrigin, accept, failure,
-    hostname::forward_auth::{OriginalRequest, ProxyCheck},
+    hostname::forward_auth::{OnRefusal, OriginalRequest, ProxyCheck},
     page::NO_STORE,
 };
 use keyraft_wire::oauth::{RedirectUris, redirect_uri};
 
 use self::{cookies::Cookies, refusal::Refusal};
 use crate::{
-    Oidc,
+    Oidc, cors,
     local_client::{self, ActiveSession},
     realm_request::RealmRequest,
 };
@@ -61,8 +61,10 @@ pub(crate) async fn check(State(oidc): State<Oidc>, origin: RequestOrigin, reque
     let Some(check) = parts.extensions.remove::<ProxyCheck>() else {
         return failure::no_page(&parts.headers, id, "Unable to find matching target resource method");
     };
+    let is_preflight = check.is_preflight(&parts.method, &parts.headers);
     let result = match Visit::read(&oidc, &check, origin, parts.headers, id).await {
-        Ok(visit) => visit.respond(check.is_status_only).await,
+        Ok(visit) if is_preflight => visit.admit_preflight(),
+        Ok(visit) => visit.respond(check.on_refusal != OnRefusal::Relays).await,
         Err(refusal) => Err(refusal),
     };
     let mut response = match result {
@@ -102,7 +104,8 @@ impl<'a> Visit<'a> {
         let target = self.original.target.as_str();
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let response = match path.strip_prefix(self.own_path.as_str()) {
-            Some("/callback" | "/sign-out") if is_status_only => return Err(Refusal::SignedOut),
+            Some("/callback" | "/sign-in" | "/sign-out") if is_status_only => return Err(Refusal::OwnPath),
+            Some("/sign-in") => Box::pin(self.sign_in(query)).await?,
             Some("/callback") => Box::pin(self.finish_sign_in(query)).await?,
             Some("/sign-out") => self.sign_out()?,
             _ => match self.admit().await {
@@ -110,7 +113,7 @@ impl<'a> Visit<'a> {
                 Err(Refusal::SignedOut | Refusal::NotAdmitted)
                     if !is_status_only && is_navigation(&self.req.headers) =>
                 {
-                    self.start_sign_in()?
+                    self.start_sign_in(&self.destination(target))?
                 }
                 result => return result,
             },
@@ -130,6 +133,19 @@ impl<'a> Visit<'a> {
         let headers = identity::headers(core, realm, &active).await?.ok_or(Refusal::TooLarge)?;
         core.sessions.touch(realm, &active.session, Some(client), active.now).await?;
         Ok((StatusCode::OK, headers).into_response())
+    }
+
+    /// Lets a CORS preflight pass, without an identity, if the client allows that for its origin.
+    fn admit_preflight(&self) -> Result<Response, Refusal> {
+        let (client, headers) = (&self.client.client, &self.req.headers);
+        let origin = headers.get(header::ORIGIN).ok_or(Refusal::Preflight)?;
+        // Any caller can send `Origin`, so web origins alone must not open the application.
+        if !client.setting(client_attribute::FORWARD_AUTH_PREFLIGHTS)
+            || !cors::is_allowed(&self.req, &self.client, origin)
+        {
+            return Err(Refusal::Preflight);
+        }
+        Ok((StatusCode::OK, identity::anonymous(headers).ok_or(Refusal::ImitatedHeader)?).into_response())
     }
 
     /// Returns the session that the browser's cookie names, if it is still valid.

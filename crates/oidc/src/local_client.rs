@@ -13,7 +13,7 @@ use keyraft_core::{
     },
     realm::limits,
 };
-use keyraft_model::UnixMs;
+use keyraft_model::{UnixMs, client_attribute};
 use keyraft_wire::oauth::Params;
 
 use crate::{
@@ -46,6 +46,36 @@ pub async fn redeem(
     req: &RealmRequest,
     redemption: Redemption<'_>,
 ) -> Result<Result<TokenSet, String>, Error> {
+    redeem_as(oidc, req, redemption, |client| client).await
+}
+
+/// Like [`redeem`], for a caller that keeps only the session's id.
+///
+/// No refresh token is issued, so `offline_access` needs no role and does not replace the session by an offline one.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn redeem_for_session(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    redemption: Redemption<'_>,
+) -> Result<Result<String, String>, Error> {
+    let without_refresh_tokens = |view: Arc<ClientView>| {
+        let mut client = view.client.clone();
+        client.attributes.insert(client_attribute::USE_REFRESH_TOKENS.key.to_owned(), "false".to_owned());
+        Arc::new(ClientView { client, ver: view.ver, scope_mappings: view.scope_mappings.clone() })
+    };
+    let tokens = redeem_as(oidc, req, redemption, without_refresh_tokens).await?;
+    Ok(tokens.map(|tokens| tokens.sid().unwrap_or_default().to_owned()))
+}
+
+/// Redeems a code with the settings that `adjust` makes of the client's.
+async fn redeem_as(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    redemption: Redemption<'_>,
+    adjust: fn(Arc<ClientView>) -> Arc<ClientView>,
+) -> Result<Result<TokenSet, String>, Error> {
     let Redemption { client_id, code, redirect_uri, verifier } = redemption;
     let pairs = [
         ("grant_type", "authorization_code"),
@@ -59,7 +89,7 @@ pub async fn redeem(
         Ok(grant) => grant,
         Err(error) => return Ok(Err(error.to_string())),
     };
-    let client = oidc.core.client(&req.realm, client_id).await?;
+    let client = oidc.core.client(&req.realm, client_id).await?.map(adjust);
     let Some(client) = &client.filter(|client| eligibility::check_client(&req.realm, client).is_ok()) else {
         return Ok(Err("the client is missing or disabled".to_owned()));
     };

@@ -146,8 +146,8 @@ async fn finish(
     let redirect_uri = console_url(req);
     let redemption =
         Redemption { client_id: CLIENT, code, redirect_uri: &redirect_uri, verifier: &pending.verifier };
-    let sid = match local_client::redeem(oidc, req, redemption).await? {
-        Ok(tokens) => tokens.sid().unwrap_or_default().to_owned(),
+    let sid = match local_client::redeem_for_session(oidc, req, redemption).await? {
+        Ok(sid) => sid,
         Err(cause) => {
             return Ok(layout::signed_out(
                 req,

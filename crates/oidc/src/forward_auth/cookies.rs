@@ -1,7 +1,9 @@
-//! The cookies on an application's host. Each is sealed for one realm, client and origin, and holds no token.
+//! The cookies on an application's host, and the `state` of a sign-in.
+//!
+//! Each is sealed for one realm, client and origin, and holds no token.
 
 use keyraft_core::Core;
-use keyraft_crypto::{digest, seal::DataKeys};
+use keyraft_crypto::{digest, encoding, seal::DataKeys};
 use keyraft_model::{Client, DurationMs, UnixMs};
 use keyraft_web::{
     CookieJar,
@@ -23,6 +25,9 @@ const PENDING_FOR: DurationMs = DurationMs::from_secs(60 * 60);
 /// The maximum number of sign-ins in progress on one host. Any site can start them, and proxies limit `Cookie`.
 const MAX_PENDING: usize = 4;
 
+/// The maximum length of a `state` in a cookie's name. A longer one is replaced by its digest.
+const MAX_STATE_IN_NAME: usize = 320;
+
 const fn cookie(name: &'static str) -> Cookie {
     Cookie { name, scripts: false, same_site: SameSite::Lax, keycloak: false }
 }
@@ -40,8 +45,17 @@ pub(super) struct Ticket {
 pub(super) struct Pending {
     /// The PKCE verifier.
     pub(super) verifier: String,
-    /// The URL to return to.
+    /// The URL to return to if the `state` names none.
     pub(super) next: String,
+}
+
+/// The content of a `state`. It travels with its tab, so it outlasts the cookie and takes no room in `Cookie`.
+#[derive(Default)]
+pub(super) struct Destination {
+    /// The path and query to return to; empty for the application's first page.
+    pub(super) target: String,
+    /// Whether an earlier sign-in of this tab came back without its cookie.
+    pub(super) is_restart: bool,
 }
 
 /// The cookies of one request.
@@ -78,19 +92,38 @@ impl Cookies {
         self.jar.clear_part(SESSION, &self.part);
     }
 
-    /// Adds a sign-in, and drops the oldest ones beyond the limit.
-    pub(super) fn add_pending(&mut self, state: &str, pending: &Pending) {
-        for oldest in self.jar.parts(PENDING).iter().rev().skip(MAX_PENDING - 1) {
-            self.jar.clear_part(PENDING, oldest);
+    /// Adds a sign-in, drops others beyond the limit, and returns its `state`.
+    pub(super) fn add_pending(&mut self, destination: &Destination, pending: &Pending) -> String {
+        let mut others = self.jar.parts(PENDING);
+        // A restart keeps the oldest, whose callbacks are due. Otherwise tabs could displace each other until all fail.
+        if !destination.is_restart {
+            others.reverse();
         }
-        let sealed = self.seal(PENDING, state, pending);
-        self.jar.set_part(PENDING, state, &sealed, Lifetime::For(PENDING_FOR));
+        for other in others.iter().skip(MAX_PENDING - 1) {
+            self.jar.clear_part(PENDING, other);
+        }
+        let mut content = vec![u8::from(destination.is_restart)];
+        content.extend(destination.target.bytes());
+        let state = encoding::base64url(&self.keys.seal_bytes(self.binding.as_bytes(), &content));
+        let part = part_for(&state);
+        let sealed = self.seal(PENDING, &part, pending);
+        self.jar.set_part(PENDING, &part, &sealed, Lifetime::For(PENDING_FOR));
+        state
+    }
+
+    /// Opens a `state`. It may come from any browser.
+    pub(super) fn destination(&self, state: &str) -> Option<Destination> {
+        let content =
+            self.keys.open_bytes(self.binding.as_bytes(), &encoding::from_base64url(state)?).ok()?;
+        let (restart, target) = content.split_first()?;
+        Some(Destination { target: str::from_utf8(target).ok()?.to_owned(), is_restart: *restart != 0 })
     }
 
     /// Removes and returns the sign-in that this browser started with that `state`.
     pub(super) fn take_pending(&mut self, state: &str) -> Option<Pending> {
-        let pending = self.open(PENDING, state)?;
-        self.jar.clear_part(PENDING, state);
+        let part = part_for(state);
+        let pending = self.open(PENDING, &part)?;
+        self.jar.clear_part(PENDING, &part);
         Some(pending)
     }
 
@@ -110,5 +143,14 @@ impl Cookies {
 
     fn label(&self, cookie: Cookie, part: &str) -> String {
         [cookie.name, part, self.binding.as_str()].join(" ")
+    }
+}
+
+/// Returns the end of the name of a sign-in's cookie.
+fn part_for(state: &str) -> String {
+    if state.len() <= MAX_STATE_IN_NAME {
+        state.to_owned()
+    } else {
+        digest::sha256_base64url(state.as_bytes())
     }
 }

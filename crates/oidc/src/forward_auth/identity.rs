@@ -68,6 +68,14 @@ pub(super) async fn headers(
     Ok(Some(headers))
 }
 
+/// Returns the empty headers for a request that passes without a user; `None` if it brings an identity of its own,
+/// which some proxies would keep.
+pub(super) fn anonymous(request: &HeaderMap) -> Option<HeaderMap> {
+    let has_identity = is_imitated(request) || NAMES.into_iter().any(|name| request.contains_key(name));
+    let empty = NAMES.into_iter().map(|name| (HeaderName::from_static(name), HeaderValue::from_static("")));
+    (!has_identity).then(|| empty.collect())
+}
+
 /// Returns the user's roles that are in the client's scope: realm roles by name, and client roles as `clientId:name`.
 async fn roles(core: &Core, realm: &RealmView, active: &ActiveSession) -> Result<Vec<String>, Error> {
     let scopes: Vec<_> = realm.scopes_of(&active.client.client.default_client_scopes).collect();

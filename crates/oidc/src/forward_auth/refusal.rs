@@ -2,7 +2,7 @@
 
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
-use keyraft_web::hostname::forward_auth::{ProxyCheck, UnusableCheck};
+use keyraft_web::hostname::forward_auth::{OnRefusal, ProxyCheck, UnusableCheck};
 
 use crate::error_response::ErrorResponse;
 
@@ -13,6 +13,10 @@ pub(super) enum Refusal {
     SignedOut,
     #[error("Your account does not have access to this application.")]
     NotAdmitted,
+    #[error("The client does not let CORS preflights from this origin pass.")]
+    Preflight,
+    #[error("The proxy must send requests for this path to Keyraft.")]
+    OwnPath,
     #[error("The request has a header that imitates an identity header.")]
     ImitatedHeader,
     #[error("The user's groups and roles do not fit in the identity headers.")]
@@ -48,8 +52,10 @@ impl Refusal {
         let status = match self {
             Self::Failure(error) => return ErrorResponse::failure(error).into_response(),
             // nginx then fetches the whole response from the standard endpoint.
-            _ if check.is_status_only => StatusCode::UNAUTHORIZED,
-            Self::SignedOut => StatusCode::UNAUTHORIZED,
+            _ if check.on_refusal == OnRefusal::AsksAgain => StatusCode::UNAUTHORIZED,
+            Self::SignedOut | Self::Preflight => StatusCode::UNAUTHORIZED,
+            // The login lets the user change the account.
+            Self::NotAdmitted if check.on_refusal == OnRefusal::Redirects => StatusCode::UNAUTHORIZED,
             Self::NotAdmitted => StatusCode::FORBIDDEN,
             _ => {
                 tracing::warn!(why = %self, "forward authentication refused a request");

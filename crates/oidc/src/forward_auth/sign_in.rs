@@ -1,6 +1,6 @@
 //! Signs a browser in to an application by the authorization code flow with PKCE, and out again.
 //!
-//! `state` and the PKCE verifier are sealed in a cookie of the application's host, so an unauthenticated caller creates
+//! The PKCE verifier of each `state` is sealed in a cookie of the application's host, so an unauthenticated caller creates
 //! no state here, and a code is accepted only in the browser that asked for it. The tokens are discarded.
 
 use axum::response::Response;
@@ -8,14 +8,14 @@ use http::StatusCode;
 use keyraft_core::auth::admission::Path;
 use keyraft_crypto::{digest, random};
 use keyraft_model::EventType;
-use keyraft_web::{Fields, extract::query_value, page};
+use keyraft_web::{Fields, extract::query_value, hostname::forward_auth::OriginalRequest, page};
 use keyraft_wire::oauth::redirect_uri;
 
 use super::{
     Visit,
-    cookies::{Pending, Ticket},
+    cookies::{Destination, Pending, Ticket},
     error_page::Failure,
-    is_registered,
+    is_navigation, is_registered,
     refusal::Refusal,
 };
 use crate::{
@@ -24,54 +24,79 @@ use crate::{
     logout::is_post_logout_uri,
 };
 
-/// The maximum length of the URL to return to, which a cookie holds.
-const MAX_NEXT: usize = 800;
+/// The maximum length of the path and query to return to. The redirect to the login carries them, and proxies commonly
+/// limit a response's headers to 4 KiB.
+const MAX_TARGET: usize = 2_048;
 
 impl Visit<'_> {
+    /// Returns as much of a requested path and query as the browser may return to.
+    pub(super) fn destination(&self, requested: &str) -> Destination {
+        let (path, query) = requested.split_at(requested.find('?').unwrap_or(requested.len()));
+        let allows = |query: &str| {
+            is_registered(&self.req, &self.client.client, &format!("{}{path}{query}", self.original.origin))
+        };
+        // Browsers leave a lone `%` in a query, which no redirect URI may have.
+        let target = if requested.len() <= MAX_TARGET && (allows(query) || allows(&query.replace('%', "%25")))
+        {
+            requested
+        } else if path.len() <= MAX_TARGET && allows("") {
+            path
+        } else {
+            ""
+        };
+        Destination { target: target.to_owned(), is_restart: false }
+    }
+
+    /// Signs in for the URL in the parameter `rd`, for a proxy that cannot pass on a check's redirect.
+    pub(super) async fn sign_in(&mut self, query: &str) -> Result<Response, Refusal> {
+        let query = Fields::read(query.as_bytes()).unwrap_or_default();
+        let requested = query.get("rd").and_then(|url| OriginalRequest::parse(url.as_bytes()));
+        // Prevents an open redirect: any site can link here.
+        let requested = requested.filter(|url| url.origin == self.original.origin);
+        let destination = requested.map(|url| self.destination(&url.target)).unwrap_or_default();
+        match self.session().await? {
+            Ok(_) => Ok(page::redirect(StatusCode::FOUND, &self.url_of(&destination)?)),
+            Err(_) if is_navigation(&self.req.headers) => self.start_sign_in(&destination),
+            Err(refusal) => Err(refusal),
+        }
+    }
+
     /// Redirects to the authorization endpoint.
-    pub(super) fn start_sign_in(&mut self) -> Result<Response, Refusal> {
-        let requested = format!("{}{}", self.original.origin, self.original.target);
-        let without_query = requested.split('?').next().unwrap_or_default();
-        let next = [requested.as_str(), without_query]
-            .into_iter()
-            .find(|url| url.len() <= MAX_NEXT && is_registered(&self.req, &self.client.client, url));
-        let next = next.map_or_else(|| self.home(), |url| Ok(url.to_owned()))?;
-        let (state, verifier) = (random::alphanumeric(22), random::base64url(32));
-        let response = self.redirect(&format!(
+    pub(super) fn start_sign_in(&mut self, destination: &Destination) -> Result<Response, Refusal> {
+        let next = self.home().or_else(|_| self.url_of(destination))?;
+        let pending = Pending { verifier: random::base64url(32), next };
+        let state = self.cookies.add_pending(destination, &pending);
+        self.redirect(&format!(
             "protocol/openid-connect/auth?client_id={}&redirect_uri={}&response_type=code&scope=openid\
              &state={state}&nonce={}&code_challenge={}&code_challenge_method=S256",
             query_value(&self.client.client.client_id),
             query_value(&self.callback),
             random::alphanumeric(22),
-            digest::sha256_base64url(verifier.as_bytes()),
-        ))?;
-        self.cookies.add_pending(&state, &Pending { verifier, next });
-        Ok(response)
+            digest::sha256_base64url(pending.verifier.as_bytes()),
+        ))
     }
 
     /// Redeems the authorization code in the callback's query, sets the session cookie and returns to the application.
     pub(super) async fn finish_sign_in(&mut self, query: &str) -> Result<Response, Refusal> {
         let query = Fields::read(query.as_bytes()).unwrap_or_default();
-        let Some(pending) = self.cookies.take_pending(query.get("state").unwrap_or_default()) else {
-            // Another tab has signed in, or the user went back in the history.
-            if self.session().await?.is_ok() {
-                return Ok(page::redirect(StatusCode::FOUND, &self.home()?));
-            }
-            self.emit_error(
-                "cookie_not_found",
-                "the forward authentication began in another browser or expired",
-            );
-            return self.fail(Failure::NoCookie);
-        };
+        let state = query.get("state").unwrap_or_default();
+        let destination = self.cookies.destination(state).unwrap_or_default();
+        let pending = self.cookies.take_pending(state);
+        // Another tab has signed in, or the user went back in the history.
+        if pending.is_none() && self.session().await?.is_ok() {
+            return Ok(page::redirect(StatusCode::FOUND, &self.url_of(&destination)?));
+        }
         let Some(code) = query.filled("code") else {
             let is_denied = query.get("error") == Some("access_denied");
             return self.fail(if is_denied { Failure::Denied } else { Failure::Refused });
         };
+        // Prevents login CSRF: without the cookie, the code may be another browser's and is not redeemed.
+        let Some(pending) = pending else { return self.restart(destination) };
         let (oidc, client_id) = (self.oidc, self.client.client.client_id.as_str());
         let redemption =
             Redemption { client_id, code, redirect_uri: &self.callback, verifier: &pending.verifier };
-        let sid = match local_client::redeem(oidc, &self.req, redemption).await? {
-            Ok(tokens) => tokens.sid().unwrap_or_default().to_owned(),
+        let sid = match local_client::redeem_for_session(oidc, &self.req, redemption).await? {
+            Ok(sid) => sid,
             Err(cause) => {
                 tracing::warn!(%cause, "forward authentication failed to redeem a code");
                 return self.fail(Failure::Refused);
@@ -90,7 +115,27 @@ impl Visit<'_> {
             return self.fail(Failure::Refused);
         }
         self.cookies.set_ticket(&Ticket { sid, issued });
-        Ok(page::redirect(StatusCode::FOUND, &pending.next))
+        let next = if destination.target.is_empty() { pending.next } else { self.url_of(&destination)? };
+        Ok(page::redirect(StatusCode::FOUND, &next))
+    }
+
+    /// Starts a sign-in whose cookie is gone again, but only once: a browser that refuses cookies would loop.
+    fn restart(&mut self, destination: Destination) -> Result<Response, Refusal> {
+        if destination.is_restart {
+            self.emit_error(
+                "cookie_not_found",
+                "the browser did not keep the cookie of forward authentication",
+            );
+            return self.fail(Failure::NoCookie);
+        }
+        self.start_sign_in(&Destination { is_restart: true, ..destination })
+    }
+
+    fn url_of(&self, destination: &Destination) -> Result<String, Refusal> {
+        match destination.target.as_str() {
+            "" => self.home(),
+            target => Ok(format!("{}{target}", self.original.origin)),
+        }
     }
 
     /// Redirects to the logout endpoint. It asks for confirmation, because any site can link here.
@@ -124,7 +169,7 @@ impl Visit<'_> {
         .ok_or(Refusal::NotRegistered(url))
     }
 
-    /// Redirects to the error page. Starting again instead would loop in a browser that refuses cookies.
+    /// Redirects to the error page.
     fn fail(&self, failure: Failure) -> Result<Response, Refusal> {
         self.redirect(&format!(
             "forward-auth-error?client_id={}&error={}&back={}",

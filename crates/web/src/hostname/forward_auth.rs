@@ -6,7 +6,7 @@
 
 use std::net::SocketAddr;
 
-use http::{HeaderMap, Uri, header};
+use http::{HeaderMap, Method, Uri, header};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, percent_encode};
 
 use super::{Hostname, OriginError, ProxyHeaders, host_of, is_host, scheme, without_default_port};
@@ -35,11 +35,24 @@ enum Dialect<'a> {
     Standard,
     /// The same headers; only the status is read.
     Nginx,
+    /// `X-Original-URL`; only the status is read.
+    Ingress,
     /// `X-Forwarded-Proto` and `Host`, with this original path appended to the endpoint's.
-    Envoy(&'a str),
+    Appended(&'a str),
 }
 
-/// The path `/realms/{realm}/forward-auth/{client_id}`, optionally followed by `/nginx` or by `/envoy` and a path.
+/// What a proxy does with a response that does not admit the request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OnRefusal {
+    /// It sends the response to the browser.
+    Relays,
+    /// It reads only the status, and after a 401 asks again for the whole response.
+    AsksAgain,
+    /// It reads only the status, and after a 401 redirects to the sign-in path.
+    Redirects,
+}
+
+/// The path `/realms/{realm}/forward-auth/{client_id}`, optionally followed by the name of a dialect.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Endpoint<'a> {
     realm: &'a str,
@@ -54,12 +67,27 @@ pub struct ProxyCheck {
     pub realm: String,
     /// The client that protects the application.
     pub client_id: String,
-    /// Whether the proxy reads only the status, and asks again for the response to a refused request.
-    pub is_status_only: bool,
+    /// What the proxy does with a refusal.
+    pub on_refusal: OnRefusal,
+    /// The header in which the proxy names the original method; `None` if the check itself has that method.
+    method_header: Option<&'static str>,
     /// Whether the request's [`OriginInfo`] names this server. Otherwise browsers cannot be sent to it.
     pub knows_own_url: bool,
     /// The request to the application.
     pub original: Result<OriginalRequest, UnusableCheck>,
+}
+
+impl ProxyCheck {
+    /// Whether the original request is a CORS preflight, given the check's own method and headers.
+    pub fn is_preflight(&self, method: &Method, headers: &HeaderMap) -> bool {
+        let is_options = match self.method_header {
+            Some(name) => {
+                headers.get_all(name).iter().map(http::HeaderValue::as_bytes).eq([b"OPTIONS".as_slice()])
+            }
+            None => method == Method::OPTIONS,
+        };
+        is_options && headers.contains_key(header::ACCESS_CONTROL_REQUEST_METHOD)
+    }
 }
 
 /// The URL of a request to an application.
@@ -69,6 +97,24 @@ pub struct OriginalRequest {
     pub origin: String,
     /// The path and query. It starts with a slash, and is ASCII.
     pub target: String,
+}
+
+impl OriginalRequest {
+    /// Parses an http or https URL that has a path.
+    pub fn parse(url: &[u8]) -> Option<Self> {
+        let (path_at, _) = url.iter().enumerate().filter(|(_, byte)| **byte == b'/').nth(2)?;
+        let (origin, target) = url.split_at(path_at);
+        let (name, host) = str::from_utf8(origin).ok()?.split_once("://")?;
+        let (scheme, host) = (scheme(name)?, host.to_ascii_lowercase());
+        is_host(&host).then(|| Self::new(scheme, &host, target))
+    }
+
+    fn new(scheme: &str, host: &str, target: &[u8]) -> Self {
+        Self {
+            origin: [scheme, "://", without_default_port(host, scheme)].concat(),
+            target: percent_encode(target, NOT_IN_URLS).to_string(),
+        }
+    }
 }
 
 /// The reason why a check does not describe a request.
@@ -90,7 +136,11 @@ impl<'a> Endpoint<'a> {
         let dialect = match rest {
             "" => Dialect::Standard,
             "/nginx" => Dialect::Nginx,
-            _ => Dialect::Envoy(rest.strip_prefix("/envoy").filter(|path| path.starts_with('/'))?),
+            "/ingress-nginx" => Dialect::Ingress,
+            _ => {
+                let path = rest.strip_prefix("/envoy").or_else(|| rest.strip_prefix("/ingress-nginx"));
+                Dialect::Appended(path.filter(|path| path.starts_with('/'))?)
+            }
         };
         Some(Self { realm, client_id, dialect })
     }
@@ -105,9 +155,13 @@ impl<'a> Endpoint<'a> {
             let mut lines = headers.get_all(name).iter();
             lines.next().filter(|_| lines.next().is_none()).ok_or(UnusableCheck::Header(name))
         };
+        if self.dialect == Dialect::Ingress {
+            let url = single("X-Original-URL")?.as_bytes();
+            return OriginalRequest::parse(url).ok_or(UnusableCheck::Header("X-Original-URL"));
+        }
         let scheme = single("X-Forwarded-Proto")?.to_str().ok().and_then(scheme);
         let scheme = scheme.ok_or(UnusableCheck::Header("X-Forwarded-Proto"))?;
-        let (host_header, host, target) = if let Dialect::Envoy(path) = self.dialect {
+        let (host_header, host, target) = if let Dialect::Appended(path) = self.dialect {
             let target = uri.query().map_or_else(|| path.to_owned(), |query| format!("{path}?{query}"));
             ("Host", host_of(uri, headers), target.into_bytes())
         } else {
@@ -119,10 +173,7 @@ impl<'a> Endpoint<'a> {
         if !target.starts_with(b"/") {
             return Err(UnusableCheck::Header("X-Forwarded-Uri"));
         }
-        Ok(OriginalRequest {
-            origin: [scheme, "://", without_default_port(&host, scheme)].concat(),
-            target: percent_encode(&target, NOT_IN_URLS).to_string(),
-        })
+        Ok(OriginalRequest::new(scheme, &host, &target))
     }
 }
 
@@ -157,10 +208,18 @@ impl Hostname {
         // For `sslRequired`: the browser's connection is the one to the application.
         origin.https |= original.as_ref().is_ok_and(|original| original.origin.starts_with("https:"));
         let decoded = |segment: &str| percent_decode_str(segment).decode_utf8_lossy().into_owned();
+        let (on_refusal, method_header) = match endpoint.dialect {
+            Dialect::Standard => (OnRefusal::Relays, Some("x-forwarded-method")),
+            // Prevents an authentication bypass: nginx passes on a caller's own `X-Forwarded-Method`.
+            Dialect::Nginx => (OnRefusal::AsksAgain, None),
+            Dialect::Ingress => (OnRefusal::Redirects, Some("x-original-method")),
+            Dialect::Appended(_) => (OnRefusal::Relays, None),
+        };
         let check = ProxyCheck {
             realm: decoded(endpoint.realm),
             client_id: decoded(endpoint.client_id),
-            is_status_only: endpoint.dialect == Dialect::Nginx,
+            on_refusal,
+            method_header,
             knows_own_url,
             original,
         };

@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// The attributes that only an administrator may set or change.
-const ATTRIBUTES: [&str; 14] = [
+const ATTRIBUTES: [&str; 15] = [
     // The client would give a password login the name of a higher level.
     client_attribute::ACR_LOA_MAP.key,
     // The client would lift an administrator's requirement, or make users enrol a factor.
@@ -33,6 +33,7 @@ const ATTRIBUTES: [&str; 14] = [
     // The identity headers would reveal more about users than the client's scopes do.
     client_attribute::FORWARD_AUTH_ENABLED.key,
     client_attribute::FORWARD_AUTH_PATH.key,
+    client_attribute::FORWARD_AUTH_PREFLIGHTS.key,
 ];
 
 /// The claims that carry an identity, an audience, a level or a grant.

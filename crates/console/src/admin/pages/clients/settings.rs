@@ -155,7 +155,11 @@ pub(super) fn groups(is_openid_connect: bool) -> Groups {
 }
 
 fn forward_auth() -> Vec<Field> {
-    vec![Field::attribute(names::FORWARD_AUTH_ENABLED), Field::attribute(names::FORWARD_AUTH_PATH)]
+    vec![
+        Field::attribute(names::FORWARD_AUTH_ENABLED),
+        Field::attribute(names::FORWARD_AUTH_PATH),
+        Field::attribute(names::FORWARD_AUTH_PREFLIGHTS),
+    ]
 }
 
 fn grants() -> Vec<Field> {

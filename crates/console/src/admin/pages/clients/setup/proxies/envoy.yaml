@@ -9,7 +9,9 @@ http_filters:
       allowed_headers:
         patterns:
           - exact: accept
+          - exact: access-control-request-method
           - exact: cookie
+          - exact: origin
           - exact: sec-fetch-mode
           - exact: x-forwarded-for
           - exact: x-forwarded-proto
