@@ -244,6 +244,7 @@ impl Administration<'_> {
             })
             .await;
         written.map_err(|error| taken(error, Conflict::ClientRow, &client.client_id))?;
+        self.publish_keys_for(realm, &client).await;
         Ok(client)
     }
 
@@ -330,7 +331,7 @@ impl Administration<'_> {
         if changes_tokens && actor.has_grants() {
             actor.require(realm, Permission::ManageClients, Resource::Client(&current.id))?;
         }
-        check_in_realm(realm, &changed)?;
+        build::check_change(realm, current, &changed)?;
         self.check_sector(&changed, &changed.protocol_mappers).await?;
         if sets_mappers {
             // An imported mapper that exceeds the bounds does not run, and must not block updates of its client.
@@ -354,7 +355,7 @@ impl Administration<'_> {
                     changed.extra.shift_remove(crate::authorization::resource_servers::settings::FIELD);
                 }
                 // Two changes that are valid alone can be invalid together.
-                check_in_realm(realm, &changed)?;
+                build::check_change(realm, &found.value, &changed)?;
                 clients::update(&tx, of, &changed, found.ver).await?;
                 let (from, to) = (Names::of_client(realm, &found.value), Names::of_client(realm, &changed));
                 let may_grant =
@@ -367,7 +368,9 @@ impl Administration<'_> {
                 Ok::<_, Error>(())
             })
             .await;
-        written.map_err(|error| taken(error, Conflict::ClientId, &changed.client_id))
+        written.map_err(|error| taken(error, Conflict::ClientId, &changed.client_id))?;
+        self.publish_keys_for(realm, &changed).await;
+        Ok(())
     }
 
     /// Reads, changes and writes a client in one transaction.

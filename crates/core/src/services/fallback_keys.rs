@@ -1,22 +1,28 @@
-//! Generates a signing key on first use if a client needs an algorithm for which the realm has none.
+//! Generates a signing key if a client needs an algorithm for which the realm has none: when the client is saved or
+//! imported, so that the key is published before it signs, and otherwise on first use.
 //!
 //! As in Keycloak, fallback keys are components named `fallback-{algorithm}` with the lowest priority, so that any key
 //! that an administrator adds later signs instead. Two nodes may each generate one at the same time; both keys verify,
 //! and one signs.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use futures::future::BoxFuture;
 use keyraft_crypto::{
     jose::{self, HeaderFields},
     keys::{Algorithm, Curve, KeyMaterial, RsaBits, SigningKey},
 };
-use keyraft_model::{Component, EntityKind, component::KEY_PROVIDER};
+use keyraft_model::{
+    Client, Component, EntityKind, Realm, UnixMs, client_attribute, component::KEY_PROVIDER,
+};
 use keyraft_store::components;
 use serde::Serialize;
 use tokio::{sync::Mutex, task::spawn_blocking};
 
-use crate::{Core, Error, RealmView};
+use crate::{
+    Core, Error, RealmView,
+    realm::{keys::KeyRing, view::ClientData},
+};
 
 /// Lower than the priority of any configured key.
 const PRIORITY: &str = "-100";
@@ -48,6 +54,17 @@ impl Core {
         self.add_fallback_key(realm, algorithm).await
     }
 
+    /// Generates the keys that a saved client needs. A failure is only logged, because the first use tries again.
+    pub(crate) async fn publish_keys_for(&self, realm: &RealmView, client: &Client) {
+        for algorithm in public_algorithms(client) {
+            if realm.keys.active(algorithm).is_none()
+                && let Err(error) = self.add_fallback_key(realm, algorithm).await
+            {
+                tracing::warn!(%error, realm = %realm.name, %algorithm, "failed to generate a signing key");
+            }
+        }
+    }
+
     fn add_fallback_key<'a>(
         &'a self,
         realm: &'a RealmView,
@@ -59,11 +76,8 @@ impl Core {
             if realm.keys.active(algorithm).is_some() {
                 return Ok(realm);
             }
-            let name = realm.name.clone();
             let now_secs = self.sessions.view().await?.now().secs().unsigned_abs();
-            let made = spawn_blocking(move || generate(algorithm, &name, now_secs)).await;
-            let made = made.map_err(|error| Error::Internal(format!("failed to generate a key: {error}")))?;
-            let component = component(&realm.id, algorithm, &made.map_err(failed)?)?;
+            let component = new_key(&realm.settings, algorithm, now_secs).await?;
             let id = &realm.id;
             self.store
                 .write(|tx| {
@@ -97,6 +111,44 @@ impl Core {
         let key = realm.keys.active(Algorithm::HS512);
         sign(key.ok_or_else(|| Error::Internal("the realm's new HS512 key does not sign".into()))?)
     }
+}
+
+/// Adds the keys that its clients need to the components of a realm that is not stored yet.
+pub(crate) async fn add_missing(
+    realm: &Realm,
+    clients: &[ClientData],
+    components: &mut Vec<Component>,
+    now: UnixMs,
+) -> Result<(), Error> {
+    let mut needed: BTreeSet<_> = clients.iter().flat_map(|entry| public_algorithms(&entry.client)).collect();
+    if !needed.is_empty() {
+        let keys = KeyRing::new(components.iter());
+        needed.retain(|algorithm| keys.active(*algorithm).is_none());
+    }
+    for algorithm in needed {
+        components.push(new_key(realm, algorithm, now.secs().unsigned_abs()).await?);
+    }
+    Ok(())
+}
+
+/// Returns the public-key algorithms with which a client's settings ask the realm to sign.
+fn public_algorithms(client: &Client) -> BTreeSet<Algorithm> {
+    let settings = [
+        client_attribute::ACCESS_TOKEN_SIGNED_RESPONSE_ALG.key,
+        client_attribute::AUTHORIZATION_SIGNED_RESPONSE_ALG.key,
+        client_attribute::ID_TOKEN_SIGNED_RESPONSE_ALG.key,
+        client_attribute::USER_INFO_RESPONSE_SIGNATURE_ALG.key,
+    ];
+    let named = settings.into_iter().filter_map(|name| client.attribute(name)?.parse::<Algorithm>().ok());
+    named.filter(|algorithm| !algorithm.is_symmetric()).collect()
+}
+
+/// Generates the component of a fallback key, on a blocking thread.
+async fn new_key(realm: &Realm, algorithm: Algorithm, now_secs: u64) -> Result<Component, Error> {
+    let name = realm.name.clone();
+    let made = spawn_blocking(move || generate(algorithm, &name, now_secs)).await;
+    let made = made.map_err(|error| Error::Internal(format!("failed to generate a key: {error}")))?;
+    component(&realm.id, algorithm, &made.map_err(failed)?)
 }
 
 fn generate(algorithm: Algorithm, realm: &str, now_secs: u64) -> Result<KeyMaterial, keyraft_crypto::Error> {
@@ -145,7 +197,6 @@ fn failed(error: keyraft_crypto::Error) -> Error {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::realm::keys::KeyRing;
 
     #[test]
     fn a_fallback_key_signs_with_its_algorithm() {

@@ -195,6 +195,9 @@ impl Transfer<'_> {
             Error::Conflict { what: Conflict::Row, .. } => conflict("Duplicate resource error".to_owned()),
             other => other,
         })?;
+        for entry in &built.clients {
+            self.publish_keys_for(view, &entry.client).await;
+        }
         masked::log(&view.name, &masks);
         for problem in problems {
             tracing::warn!(realm = view.name, problem, "authorization settings were not fully imported");
