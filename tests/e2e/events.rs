@@ -1,5 +1,7 @@
 //! Login events, and the user that they name.
 
+mod causes;
+
 use anyhow::{Context as _, Result};
 use keyraft_harness::{Agent, Keyraft};
 use serde_json::json;

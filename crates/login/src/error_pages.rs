@@ -56,16 +56,34 @@ pub fn error_with_back_link(
     sentence: ErrorMessage,
     back: Option<&str>,
 ) -> Response {
-    render(req, &texts(req, query), sentence, back)
+    render(req, &texts(req, query), sentence, None, back)
+}
+
+/// Like [`error_with_back_link`]. `explanation` replaces the message's usual advice.
+pub fn explained_error(
+    req: &RealmRequest,
+    query: &Fields,
+    sentence: ErrorMessage,
+    explanation: impl FnOnce(&Messages) -> Option<String>,
+    back: Option<&str>,
+) -> Response {
+    let t = texts(req, query);
+    render(req, &t, sentence, explanation(&t).as_deref(), back)
 }
 
 /// Renders the error page that ends a login, in the browser's language and with a link to its client.
 pub fn error_in_login(browser: &Browser, sentence: ErrorMessage) -> Response {
     let back = view::home(&browser.client, &browser.realm, &browser.origin);
-    render(&RealmRequest::of(browser), &view::messages(browser, None), sentence, back.as_deref())
+    render(&RealmRequest::of(browser), &view::messages(browser, None), sentence, None, back.as_deref())
 }
 
-fn render(req: &RealmRequest, t: &Messages, sentence: ErrorMessage, back: Option<&str>) -> Response {
+fn render(
+    req: &RealmRequest,
+    t: &Messages,
+    sentence: ErrorMessage,
+    explanation: Option<&str>,
+    back: Option<&str>,
+) -> Response {
     let frame = Frame::new(t, req.realm.title(), &req.origin.root);
     let text = t.with(sentence.key, &[sentence.argument]);
     let advice = advice(t, sentence.key, sentence.argument);
@@ -74,7 +92,7 @@ fn render(req: &RealmRequest, t: &Messages, sentence: ErrorMessage, back: Option
         t,
         frame: &frame,
         sentence: &text,
-        advice: advice.as_deref(),
+        advice: explanation.or(advice.as_deref()),
         id: req.id.unwrap_or_else(RequestId::current),
         at: req.origin.at,
         back,

@@ -126,6 +126,14 @@ fn consent_text(item: &ConsentItem<'_>, t: &Messages) -> String {
     }
 }
 
+/// Returns the web URL in an attribute of the client.
+fn client_link<'a>(cx: &'a AuthContext, name: &str) -> Option<&'a str> {
+    // Earlier releases imported these URLs unchecked, so a stored one may be a script.
+    let is_web =
+        |link: &&str| url::Url::parse(link).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
+    cx.browser.client.client.attribute(name).filter(is_web)
+}
+
 /// Renders the consent page.
 pub(crate) fn consent(cx: &AuthContext, user: &UserRecord, scopes: Vec<ConsentItem<'_>>) -> Response {
     let t = texts(cx);
@@ -138,10 +146,6 @@ pub(crate) fn consent(cx: &AuthContext, user: &UserRecord, scopes: Vec<ConsentIt
             detail: disclosed_data(item.text, &user.user, &t),
         })
         .collect();
-    // Earlier releases imported these URLs unchecked, so a stored one may be a script.
-    let is_web =
-        |link: &&str| url::Url::parse(link).is_ok_and(|url| matches!(url.scheme(), "http" | "https"));
-    let web_link = |name: &str| cx.browser.client.client.attribute(name).filter(is_web);
     let host = cx.browser.client.client.redirect_uris.first().and_then(|uri| url::Url::parse(uri).ok());
     let host = host.as_ref().and_then(|url| url.host_str()).map(str::to_owned);
     let from_elsewhere = cx.request.demands_consent;
@@ -155,8 +159,8 @@ pub(crate) fn consent(cx: &AuthContext, user: &UserRecord, scopes: Vec<ConsentIt
         username: &user.user.username,
         client_host: host.as_deref(),
         scopes: &scopes,
-        policy: web_link(client_attribute::POLICY_URI.key),
-        terms: web_link(client_attribute::TOS_URI.key),
+        policy: client_link(cx, client_attribute::POLICY_URI.key),
+        terms: client_link(cx, client_attribute::TOS_URI.key),
     };
     cx.with_cookies(Page::new(&page, &t).into_response())
 }

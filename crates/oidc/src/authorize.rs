@@ -132,6 +132,7 @@ async fn begin(
             events::emit_error(oidc, &req, &params, binding, &error);
             let client = match &error {
                 AuthorizeError::RedirectUri
+                | AuthorizeError::NoRedirectUri
                 | AuthorizeError::Redirect(..)
                 | AuthorizeError::Unprotected(..)
                 | AuthorizeError::Policy(Some(_), _) => find_client(oidc, &req, &params).await,
@@ -315,9 +316,10 @@ pub(crate) async fn refuse(
 ) -> Response {
     let (target, code, description) = match error.presentation() {
         checks::Presentation::Page(sentence) => {
-            let lost = client.filter(|_| matches!(error, AuthorizeError::RedirectUri));
+            let lost = client
+                .filter(|_| matches!(error, AuthorizeError::RedirectUri | AuthorizeError::NoRedirectUri));
             let home = lost.and_then(|client| home(&client.client, req));
-            return pages::error_with_back_link(req, query, sentence, home.as_deref());
+            return pages::explained_error(req, query, sentence, |t| error.explanation(t), home.as_deref());
         }
         checks::Presentation::Description(text) => return pages::description(req, query, text),
         checks::Presentation::Failure(error) => return pages::failure(req, query, error),

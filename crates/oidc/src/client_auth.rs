@@ -15,13 +15,16 @@ use std::sync::Arc;
 pub use assertion::AssertionError;
 use http::{StatusCode, header};
 use keyraft_core::ClientView;
-use keyraft_model::UnixMs;
+use keyraft_crypto::jose;
+use keyraft_model::{EventType, UnixMs};
 use keyraft_wire::oauth::{ErrorCode, Params};
 
-use crate::{Oidc, error_response::ErrorResponse, realm_request::RealmRequest};
+use crate::{Oidc, error_response::ErrorResponse, events::ErrorEvent, realm_request::RealmRequest};
 
 const GENERIC: &str = "Invalid client or Invalid client credentials";
 const JWT_BEARER: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
+/// The maximum length of an assertion's subject that an event records, in bytes.
+const MAX_CLAIMED_ID: usize = 255;
 
 /// A failure of client authentication.
 #[derive(Debug, thiserror::Error)]
@@ -38,6 +41,12 @@ pub enum ClientAuthError {
     /// The client exists, but its credentials are wrong, missing or another client's.
     #[error("client credentials are wrong or missing")]
     WrongCredentials,
+    /// Like [`Self::NoClient`], with a cause that only the event names.
+    #[error("{0}")]
+    Unidentified(&'static str),
+    /// Like [`Self::WrongCredentials`], with a cause that only the event names.
+    #[error("{0}")]
+    Unusable(&'static str),
     /// The client is authenticated but uses another protocol.
     #[error("client is not one of OpenID Connect")]
     WrongProtocol,
@@ -62,9 +71,9 @@ impl ClientAuthError {
     /// Returns the event's `error`, which may distinguish cases that the response must not.
     pub fn event_error(&self) -> String {
         match self {
-            Self::NoClient => "client_not_found".to_owned(),
+            Self::NoClient | Self::Unidentified(_) => "client_not_found".to_owned(),
             Self::Disabled => "client_disabled".to_owned(),
-            Self::WrongCredentials => "invalid_client_credentials".to_owned(),
+            Self::WrongCredentials | Self::Unusable(_) => "invalid_client_credentials".to_owned(),
             Self::Failure(error @ keyraft_core::Error::RateLimited) => error.to_string(),
             Self::WrongProtocol
             | Self::NotServed(_)
@@ -76,13 +85,28 @@ impl ClientAuthError {
         }
     }
 
+    /// Returns the event's `reason`, if its `error` does not tell the cause.
+    pub(crate) fn reason(&self) -> Option<String> {
+        matches!(self, Self::Unidentified(_) | Self::Unusable(_)).then(|| self.to_string())
+    }
+
+    /// Emits the error event of type `kind`.
+    pub(crate) fn emit(&self, oidc: &Oidc, req: &RealmRequest, params: &Params, kind: EventType) {
+        ErrorEvent { kind, client: None, error_name: self.event_error(), reason: self.reason() }
+            .emit_event(oidc, req, params);
+    }
+
     /// Returns the error response for every endpoint except introspection.
     pub fn error_response(&self) -> ErrorResponse {
         match self {
-            Self::NoClient | Self::Disabled | Self::NotServed(_) | Self::Certificate(_) => {
+            Self::NoClient
+            | Self::Unidentified(_)
+            | Self::Disabled
+            | Self::NotServed(_)
+            | Self::Certificate(_) => {
                 ErrorResponse::new(StatusCode::UNAUTHORIZED, ErrorCode::InvalidClient, GENERIC)
             }
-            Self::WrongCredentials => {
+            Self::WrongCredentials | Self::Unusable(_) => {
                 ErrorResponse::new(StatusCode::UNAUTHORIZED, ErrorCode::UnauthorizedClient, GENERIC)
             }
             Self::WrongProtocol => {
@@ -121,16 +145,23 @@ pub fn claimed_client_id(req: &RealmRequest, params: &Params) -> Option<String> 
         let header = req.header(header::AUTHORIZATION).ok().flatten();
         header.and_then(secret::Basic::parse).map(|basic| basic.client_id)
     };
-    params.standard("client_id").map(str::to_owned).or_else(in_header)
+    let in_assertion = || {
+        let token = jose::decode_unverified(params.get("client_assertion")?).ok()?;
+        issued::text(&token.claims, "sub").filter(|id| id.len() <= MAX_CLAIMED_ID).map(str::to_owned)
+    };
+    params.standard("client_id").map(str::to_owned).or_else(in_header).or_else(in_assertion)
 }
 
-/// Authenticates a client by the secret in the `Authorization` header alone.
+/// Authenticates a client that reads its own settings, by the `Authorization` header alone. A refusal emits
+/// `CLIENT_INFO_ERROR`.
 ///
 /// # Errors
 ///
 /// See [`ClientAuthError`].
 pub async fn by_header(oidc: &Oidc, req: &RealmRequest) -> Result<Arc<ClientView>, ClientAuthError> {
-    authenticate(oidc, req, &Params::default()).await
+    let params = &Params::default();
+    let client = authenticate(oidc, req, params).await;
+    client.inspect_err(|error| error.emit(oidc, req, params, EventType::ClientInfoError))
 }
 
 /// Identifies and authenticates the client of a request.
@@ -156,7 +187,7 @@ pub async fn authenticate(
     }
     let basic = match req.header(header::AUTHORIZATION) {
         Ok(value) => value.and_then(secret::Basic::parse),
-        Err(_) => return Err(ClientAuthError::NoClient),
+        Err(_) => return Err(ClientAuthError::Unidentified("the Authorization header cannot be read")),
     };
     // The body overrides the header, field by field, as in Keycloak.
     let in_header = basic.as_ref().map(|basic| (basic.client_id.as_str(), basic.secret.expose()));

@@ -71,15 +71,18 @@ impl IntrospectionError {
             Self::HttpsRequired => ErrorResponse::https_required(),
             Self::RealmDisabled => ErrorResponse::realm_disabled(),
             // This endpoint has its own error for wrong client credentials.
-            Self::Client(ClientAuthError::WrongCredentials | ClientAuthError::WrongMethod(_)) => {
-                ErrorResponse::new(
-                    StatusCode::UNAUTHORIZED,
-                    ErrorCode::InvalidClient,
-                    "Client authentication failed.",
-                )
-            }
+            Self::Client(
+                ClientAuthError::WrongCredentials
+                | ClientAuthError::Unusable(_)
+                | ClientAuthError::WrongMethod(_),
+            ) => ErrorResponse::new(
+                StatusCode::UNAUTHORIZED,
+                ErrorCode::InvalidClient,
+                "Client authentication failed.",
+            ),
             Self::Client(
                 error @ (ClientAuthError::NoClient
+                | ClientAuthError::Unidentified(_)
                 | ClientAuthError::Disabled
                 | ClientAuthError::NotServed(_)
                 | ClientAuthError::Certificate(_)
@@ -119,7 +122,7 @@ pub(crate) async fn introspect(State(oidc): State<Oidc>, req: RealmRequest, Form
     }
 }
 
-/// Emits the event only if something consumes it, because these events outnumber all others.
+/// Emits the event. One about the token is built only if something consumes it, because those outnumber all others.
 fn emit_event(
     oidc: &Oidc,
     req: &RealmRequest,
@@ -139,7 +142,9 @@ fn emit_event(
         }
         Ok(Some(_)) => None,
         Ok(None) => Some("invalid_token".to_owned()),
-        Err(IntrospectionError::Client(error)) => Some(error.event_error()),
+        Err(IntrospectionError::Client(error)) => {
+            return error.emit(oidc, req, params, EventType::IntrospectTokenError);
+        }
         Err(
             IntrospectionError::PublicClient | IntrospectionError::Duplicated | IntrospectionError::NoToken,
         ) => Some("invalid_request".to_owned()),

@@ -3,7 +3,7 @@
 use axum::response::Response;
 use http::StatusCode;
 pub(crate) use keyraft_login::error_pages::{
-    ErrorMessage, description, error, error_with_back_link, texts, texts_of_client,
+    ErrorMessage, description, error, error_with_back_link, explained_error, texts, texts_of_client,
 };
 use keyraft_web::Fields;
 

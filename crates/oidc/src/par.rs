@@ -72,6 +72,9 @@ enum PushError {
     Request(#[from] AuthorizeError),
     #[error(transparent)]
     Policy(Violation),
+    /// A policy refuses the client assertion.
+    #[error(transparent)]
+    Assertion(Violation),
     #[error("internal error")]
     Failure(#[from] keyraft_core::Error),
 }
@@ -86,8 +89,12 @@ impl PushError {
             | Self::Proof(ProofError::Failure(error))
             | Self::Failure(error) => ErrorResponse::failure(error),
             Self::Policy(violation) => client_policies::error_response(violation),
+            Self::Assertion(violation) => ErrorResponse {
+                status: StatusCode::UNAUTHORIZED,
+                ..client_policies::error_response(violation)
+            },
             Self::Client(code) => ErrorResponse::new(StatusCode::UNAUTHORIZED, *code, self.to_string()),
-            Self::Request(AuthorizeError::RedirectUri) => {
+            Self::Request(AuthorizeError::RedirectUri | AuthorizeError::NoRedirectUri) => {
                 invalid("Invalid parameter: redirect_uri".to_owned())
             }
             Self::Request(AuthorizeError::Redirect(_, ErrorCode::UnsupportedResponseType, None)) => {
@@ -158,7 +165,11 @@ async fn authenticate_client(
     if !req.realm.enabled {
         return Err(PushError::RealmDisabled);
     }
-    client_auth::authenticate(oidc, req, params).await.map_err(|error| match error {
+    let client = client_auth::authenticate(oidc, req, params).await;
+    if let Err(error) = &client {
+        error.emit(oidc, req, params, EventType::PushedAuthorizationRequestError);
+    }
+    client.map_err(|error| match error {
         ClientAuthError::Failure(error) => PushError::Failure(error),
         // Keycloak's `invalid_request` with 401 is kept for secrets. FAPI clients expect RFC 6749 section 5.2.
         _ if params.get("client_assertion").is_some() => PushError::Client(ErrorCode::InvalidClient),
@@ -233,6 +244,11 @@ fn check_policies(
         |violation| {
             let kind = EventType::PushedAuthorizationRequestError;
             client_policies::emit(oidc, req, kind, Some(&client.client.client_id), &violation);
+            if violation.error == ErrorCode::InvalidClient.as_str()
+                && params.get("client_assertion").is_some()
+            {
+                return PushError::Assertion(violation);
+            }
             PushError::Policy(violation)
         },
     )

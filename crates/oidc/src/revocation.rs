@@ -80,7 +80,7 @@ impl RevocationError {
     /// Emits the error event, if this error has one.
     fn emit_event(&self, oidc: &Oidc, req: &RealmRequest, params: &Params, client: Option<&Client>) {
         let (error_name, has_reason) = match self {
-            Self::Client(error) => (error.event_error(), false),
+            Self::Client(error) => return error.emit(oidc, req, params, EventType::RevokeGrantError),
             Self::Duplicated | Self::NoToken | Self::OtherClient => ("invalid_request".to_owned(), true),
             Self::Invalid => ("invalid_token".to_owned(), false),
             Self::NoSession => ("user_session_not_found".to_owned(), false),

@@ -176,12 +176,16 @@ pub struct Frame<'a> {
     pub root: &'a str,
     /// Links to the other languages; empty when there is no choice.
     pub languages: Vec<Language>,
+    /// The URL of the client's privacy policy, for the footer.
+    pub policy: Option<&'a str>,
+    /// The URL of the client's terms of service, for the footer.
+    pub terms: Option<&'a str>,
 }
 
 impl<'a> Frame<'a> {
     /// A frame without a client and without a choice of languages.
     pub fn new(t: &'a Messages, realm: &'a str, root: &'a str) -> Self {
-        Self { t, realm, client: None, root, languages: Vec::new() }
+        Self { t, realm, client: None, root, languages: Vec::new(), policy: None, terms: None }
     }
 
     /// Sets the client that the user is signing in to.

@@ -1,10 +1,10 @@
 //! The parts that the pages of a flow's steps share, and the page that lists a step's alternatives.
 
 use axum::response::{IntoResponse as _, Response};
-use keyraft_model::FlowId;
+use keyraft_model::{FlowId, client_attribute};
 use keyraft_web::{Frame, Html, Messages, Page, layout};
 
-use super::{Notice, client_name, frame, texts};
+use super::{Notice, client_link, client_name, frame, texts};
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
@@ -42,7 +42,11 @@ pub(crate) fn step(
         (may_register && cx.offers(FlowBinding::Registration)).then(|| links.to("registration", None, false));
     let form = StepForm {
         t: &t,
-        frame: &frame(cx, &t, &client),
+        frame: &Frame {
+            policy: client_link(cx, client_attribute::POLICY_URI.key),
+            terms: client_link(cx, client_attribute::TOS_URI.key),
+            ..frame(cx, &t, &client)
+        },
         action: &links.to(cx.endpoint(), Some(prompt.execution.as_str()), true),
         restart: &links.to("restart", None, false),
         reset: reset.as_deref(),

@@ -14,6 +14,7 @@ use keyraft_core::{
     },
 };
 use keyraft_model::{Client, HasSettings as _, client_attribute};
+use keyraft_web::Messages;
 use keyraft_wire::oauth::{
     AuthorizationRequest, ErrorCode, RedirectUris, ResponseMode, ResponseType,
     authorization_request::ParseError,
@@ -85,6 +86,9 @@ pub enum AuthorizeError {
     /// The redirect URI is not registered for the client.
     #[error("redirect_uri is not registered for this client")]
     RedirectUri,
+    /// The request needs a redirect URI and has none.
+    #[error("redirect_uri is missing")]
+    NoRedirectUri,
     /// The pushed request was used, has expired or belongs to another client.
     #[error("request_uri names no request that waits")]
     PushedGone,
@@ -125,6 +129,28 @@ pub enum Presentation<'a> {
 }
 
 impl AuthorizeError {
+    /// Returns the cause and the advice for an error page whose message, which is Keycloak's, hides the cause.
+    pub(crate) fn explanation(&self, t: &Messages) -> Option<String> {
+        let for_developers = |cause: &str| format!("{} ({cause})", t.get("applicationCannot"));
+        match self {
+            Self::NoRedirectUri => {
+                Some(for_developers(&t.with("missingParameterMessage", &["redirect_uri"])))
+            }
+            Self::PushedGone => Some(format!(
+                "{} {} (request_uri)",
+                t.get("staleInviteOrgLink"),
+                t.get("goBackAndStartAgain")
+            )),
+            // Prevents port scanning: the cause describes another host.
+            Self::RequestObject(RequestObjectError::Unreachable(_)) => None,
+            Self::RequestObject(cause @ RequestObjectError::NotActive) => {
+                Some(format!("{} ({cause})", t.get("goBackAndStartAgain")))
+            }
+            Self::RequestObject(cause) => Some(for_developers(&cause.to_string())),
+            _ => None,
+        }
+    }
+
     /// Returns the public presentation of this error.
     pub fn presentation(&self) -> Presentation<'_> {
         Presentation::Page(match self {
@@ -148,7 +174,9 @@ impl AuthorizeError {
             Self::BearerOnly => {
                 ErrorMessage { status: StatusCode::FORBIDDEN, key: "bearerOnlyMessage", argument: "" }
             }
-            Self::RedirectUri => ErrorMessage::about("invalidParameterMessage", "redirect_uri"),
+            Self::RedirectUri | Self::NoRedirectUri => {
+                ErrorMessage::about("invalidParameterMessage", "redirect_uri")
+            }
             Self::Claims => ErrorMessage::about("invalidParameterMessage", "claims"),
             Self::RegistrationOff => ErrorMessage::bad_request("registrationNotAllowedMessage"),
             Self::ResetOff => ErrorMessage::bad_request("resetCredentialNotAllowedMessage"),
@@ -260,9 +288,10 @@ fn check_redirect_uri(
             let root_url =
                 redirect_uri::resolve_root_url(client.root_url.as_deref(), req.client_base(client));
             let uris = RedirectUris { patterns: &client.redirect_uris, root_url: &root_url };
-            uris.only().ok_or(AuthorizeError::RedirectUri)
+            uris.only().ok_or(AuthorizeError::NoRedirectUri)
         }
-        Some(_) | None => Err(AuthorizeError::RedirectUri),
+        Some(_) => Err(AuthorizeError::RedirectUri),
+        None => Err(AuthorizeError::NoRedirectUri),
     }
 }
 

@@ -44,7 +44,7 @@ const fn event_error(error: &AuthorizeError) -> Option<&'static str> {
         AuthorizeError::ClientUnknown => "client_not_found",
         AuthorizeError::ClientDisabled => "client_disabled",
         AuthorizeError::Protocol => "invalid_client",
-        AuthorizeError::RedirectUri => "invalid_redirect_uri",
+        AuthorizeError::RedirectUri | AuthorizeError::NoRedirectUri => "invalid_redirect_uri",
         AuthorizeError::BearerOnly
         | AuthorizeError::Unprotected(..)
         | AuthorizeError::Redirect(_, ErrorCode::UnauthorizedClient, _) => "not_allowed",

@@ -113,7 +113,7 @@ impl Refusal {
                 client_policies::emit(oidc, req, kind, client_id, violation);
                 return;
             }
-            Self::Client(error) => (error.event_error(), None),
+            Self::Client(error) => (error.event_error(), error.reason()),
             Self::Off => ("not_allowed".to_owned(), None),
             Self::PublicClient => ("invalid_client".to_owned(), Some(self.to_string())),
             Self::Signed(_) => ("invalid_request".to_owned(), Some(self.to_string())),

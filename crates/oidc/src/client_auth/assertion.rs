@@ -29,6 +29,9 @@ const SKEW_SECS: i64 = 15;
 /// The maximum time until `exp`, for which each `jti` is remembered: a day plus the skew.
 const MAX_LIFESPAN_SECS: i64 = 24 * 3600 + SKEW_SECS;
 
+pub(super) const MALFORMED: &str = "the client assertion is not a JWT";
+pub(super) const NO_SUBJECT: &str = "the client assertion has no sub";
+
 const ASYMMETRIC: [Algorithm; 10] = [
     Algorithm::RS256,
     Algorithm::RS384,
@@ -115,16 +118,16 @@ pub(super) async fn authenticate(
 ) -> Result<Arc<ClientView>, ClientAuthError> {
     let Ok(unverified) = jose::decode_unverified(assertion) else {
         // A malformed assertion does not authenticate the client that `client_id` names.
-        let named = params.standard("client_id").ok_or(ClientAuthError::NoClient)?;
+        let named = params.standard("client_id").ok_or(ClientAuthError::Unidentified(MALFORMED))?;
         find(oidc, req, named).await?;
-        return Err(ClientAuthError::WrongCredentials);
+        return Err(ClientAuthError::Unusable(MALFORMED));
     };
     let text =
         |name: &str| unverified.claims.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
     if text("iss") != text("sub") {
         return Box::pin(federated::authenticate(oidc, req, params, assertion)).await;
     }
-    let client_id = text("sub").ok_or(ClientAuthError::NoClient)?;
+    let client_id = text("sub").ok_or(ClientAuthError::Unidentified(NO_SUBJECT))?;
     let client = find(oidc, req, client_id).await?;
     if let Some(named) = params.get("client_id").filter(|named| *named != client_id) {
         // As in Keycloak, a named client that has a secret fails for the lack of it.
@@ -133,7 +136,7 @@ pub(super) async fn authenticate(
             matches!(named.client.client_authenticator_type.as_str(), "client-secret" | "")
         });
         return Err(if uses_secret {
-            ClientAuthError::WrongCredentials
+            ClientAuthError::Unusable("client_id is not the subject of the client assertion")
         } else {
             AssertionError::OtherClient.into()
         });
@@ -149,7 +152,9 @@ pub(super) async fn authenticate(
             secret::check_age(&client.client, req.origin.at)?;
             verify_by_secret(&client.client, assertion)?
         }
-        _ => return Err(ClientAuthError::WrongCredentials),
+        _ => {
+            return Err(ClientAuthError::Unusable("the client's authenticator takes no assertion of its own"));
+        }
     };
     let now = oidc.core.sessions.view().await?.now().secs();
     let mut own = audiences(&req.issuer).to_vec();

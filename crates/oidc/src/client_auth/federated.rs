@@ -27,11 +27,14 @@ pub(super) async fn authenticate(
 ) -> Result<Arc<ClientView>, ClientAuthError> {
     let (core, realm, usage) = (&oidc.core, &req.realm, AssertionUse::Client);
     if !core.features().federated_client_authentication {
-        return Err(ClientAuthError::NoClient);
+        return Err(ClientAuthError::Unidentified(
+            "iss is not sub, and federated client authentication is off",
+        ));
     }
-    let token = jose::decode_unverified(assertion).map_err(|_| ClientAuthError::NoClient)?;
+    let token = jose::decode_unverified(assertion)
+        .map_err(|_| ClientAuthError::Unidentified(super::assertion::MALFORMED))?;
     let claims = &token.claims;
-    let subject = text(claims, "sub").ok_or(ClientAuthError::NoClient)?;
+    let subject = text(claims, "sub").ok_or(ClientAuthError::Unidentified(super::assertion::NO_SUBJECT))?;
     let providers: Vec<IdentityProvider> = if params.get("client_assertion_type") == Some(JWT_SPIFFE) {
         core.spiffe_providers(realm, subject)
     } else {
@@ -39,6 +42,11 @@ pub(super) async fn authenticate(
             .and_then(|issuer| core.assertion_provider(realm, usage, issuer))
             .into_iter()
             .collect()
+    };
+    let mut cause = if providers.is_empty() {
+        "the issuer of the client assertion is neither its subject nor a trusted identity provider"
+    } else {
+        "no key of the identity provider verifies the client assertion"
     };
     for provider in &providers {
         let rules = usage.rules(provider);
@@ -49,7 +57,10 @@ pub(super) async fn authenticate(
         let now = core.sessions.view().await?.now().secs();
         let own: &str = &req.issuer;
         let validity = check_claims(claims, &rules, &[rules.audience.unwrap_or(own)], now)?;
-        let Some(client) = core.federated_client(realm, &provider.alias, subject).await? else { continue };
+        let Some(client) = core.federated_client(realm, &provider.alias, subject).await? else {
+            cause = "the subject of the client assertion names no single enabled client";
+            continue;
+        };
         flow::check(realm, &client.client)?;
         if params.get("client_id").is_some_and(|named| named != client.client.client_id) {
             return Err(AssertionError::OtherClient.into());
@@ -62,5 +73,5 @@ pub(super) async fn authenticate(
         }
         return Ok(client);
     }
-    Err(ClientAuthError::NoClient)
+    Err(ClientAuthError::Unidentified(cause))
 }

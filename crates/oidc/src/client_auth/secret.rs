@@ -41,7 +41,9 @@ fn decode(text: &str) -> Option<String> {
 /// Rejects an expired secret like a wrong one.
 pub(super) fn check_age(client: &Client, now: UnixMs) -> Result<(), ClientAuthError> {
     match client.setting(client_attribute::SECRET_EXPIRATION_TIME) {
-        Some(end) if end > 0 && end < now.secs() => Err(ClientAuthError::WrongCredentials),
+        Some(end) if end > 0 && end < now.secs() => {
+            Err(ClientAuthError::Unusable("the client secret has expired"))
+        }
         Some(_) | None => Ok(()),
     }
 }

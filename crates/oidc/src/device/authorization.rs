@@ -106,6 +106,7 @@ impl DeviceError {
     /// Returns the event's `reason` detail.
     fn reason(&self) -> Option<String> {
         match self {
+            Self::Client(error) => error.reason(),
             Self::Proof(_, text) => text.as_deref().map(str::to_owned),
             Self::Parameter(_) => Some(self.to_string()),
             _ => None,

@@ -69,7 +69,7 @@ impl LegacyError {
     /// Emits the error event, if this error has one.
     fn emit_event(&self, oidc: &Oidc, req: &RealmRequest, params: &Params, client: Option<&Client>) {
         let (error_name, reason) = match self {
-            Self::Client(error) => (error.event_error(), None),
+            Self::Client(error) => (error.event_error(), error.reason()),
             Self::HttpsRequired
             | Self::BearerOnly
             | Self::Failure(_)

@@ -77,6 +77,9 @@ impl GrantEvents<'_> {
             details.insert("code_id".to_owned(), code.sid.to_owned());
             session_id = Some(code.sid.to_owned());
         }
+        if let TokenError::Client(error) = error {
+            details.extend(error.reason().map(|reason| ("reason".to_owned(), reason)));
+        }
         if has_reason(error) {
             details.insert("reason".to_owned(), error.to_string());
         }
