@@ -2,6 +2,7 @@
 
 mod authorization;
 mod conditions;
+mod fapi_guide;
 mod jwt_grant;
 mod open_banking;
 mod registration;

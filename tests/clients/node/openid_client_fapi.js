@@ -197,7 +197,7 @@ async function deviate (app, isFapi1) {
   for (const [claims, expected] of [
     [{ aud: 'https://other.example' }, 'invalid_client'], [{ iss: 'other' }, 'invalid_client'], [{ sub: 'other' }, 'invalid_client'],
     [{ exp: now - 300 }, 'invalid_client'], [{ iat: now + 90, nbf: now + 90 }, 'invalid_client'],
-    [{ iat: now + 8, nbf: now + 8 }, 'accepted'], [{ aud: [issuer, tokenEndpoint] }, isFapi1 ? 'accepted' : 'invalid_request']
+    [{ iat: now + 8, nbf: now + 8 }, 'accepted'], [{ aud: [issuer, tokenEndpoint] }, isFapi1 ? 'accepted' : 'invalid_client']
   ]) {
     const authentication = client.PrivateKeyJwt(key, { [client.modifyAssertion]: (_, payload) => { Object.assign(payload, claims) } })
     assert.equal(await outcome(signIn(await configure(id, style, { authentication }))), expected, JSON.stringify(claims))

@@ -21,7 +21,7 @@ use crate::{
     shop::{REDIRECT, Reply, Shop, claims, parameter, reply},
 };
 
-async fn sign_in_and_consent(realm: &Realm<'_>, url: &str, user: &Person) -> Result<Answer> {
+pub(super) async fn sign_in_and_consent(realm: &Realm<'_>, url: &str, user: &Person) -> Result<Answer> {
     let mut agent = Agent::new(realm.keyraft());
     let mut login = agent.open(url).await?.form()?;
     login.fill("username", &user.name);
@@ -315,7 +315,7 @@ impl<'a> Bank<'a> {
     }
 }
 
-const ASSERTION_TYPE: (&str, &str) =
+pub(super) const ASSERTION_TYPE: (&str, &str) =
     ("client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer");
 
 #[tokio::test]
@@ -330,7 +330,7 @@ async fn client_policy_fapi_2_dpop_profile_serves_a_conforming_client() -> Resul
         [("response_type", "code"), ("redirect_uri", SECURE), ("scope", "openid"), S256[0], S256[1]];
 
     let refused = bank.post("ext/par/request", &realm.endpoint("token"), &request).await?;
-    assert_eq!(outcome(&refused), "400 invalid_request: invalid audience in client assertion");
+    assert_eq!(outcome(&refused), "401 invalid_client: invalid audience in client assertion");
     let pushed = bank.post("ext/par/request", &issuer, &request).await?;
     let url =
         format!("{}?client_id=bank&request_uri={}", realm.endpoint("auth"), pushed.text("request_uri")?);

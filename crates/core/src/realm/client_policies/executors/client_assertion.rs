@@ -45,7 +45,8 @@ impl Executor for Audience {
             other => other,
         };
         let is_issuer = audience.and_then(Value::as_str) == Some(cx.issuer);
-        require(is_issuer, "invalid_request", "invalid audience in client assertion")
+        // RFC 7523 section 3.2.
+        require(is_issuer, "invalid_client", "invalid audience in client assertion")
     }
 }
 

@@ -23,7 +23,8 @@ enum Requirement {
     /// An authorization request is pushed (FAPI 2.0 Security Profile section 5.3.2.2). `secure-par-content` checks that
     /// before the request is validated, when conditions such as `client-scopes` abstain.
     Pushed,
-    /// A pushed request uses PKCE with S256 (FAPI 1.0 Advanced section 5.2.2).
+    /// A pushed request uses PKCE with S256 (FAPI 1.0 Advanced section 5.2.2), and is refused at once if it does not
+    /// (RFC 9126 section 2.1).
     PushedPkce,
     /// A `DPoP` proof is not signed with RS256, RS384 or RS512 (FAPI 2.0 Security Profile section 5.4).
     ProofAlgorithm,
@@ -34,10 +35,12 @@ pub(in crate::realm::client_policies) fn additions(profile: &str) -> Vec<Box<dyn
     use Requirement::{AssertionAlgorithm, ProofAlgorithm, Pushed, PushedPkce, SignedRequest};
     let requirements: &[Requirement] = match profile {
         "fapi-1-advanced" => &[AssertionAlgorithm, SignedRequest, PushedPkce],
-        "fapi-2-security-profile" => &[Pushed, AssertionAlgorithm],
-        "fapi-2-message-signing" => &[Pushed, AssertionAlgorithm, SignedRequest],
-        "fapi-2-dpop-security-profile" => &[Pushed, AssertionAlgorithm, ProofAlgorithm],
-        "fapi-2-dpop-message-signing" => &[Pushed, AssertionAlgorithm, SignedRequest, ProofAlgorithm],
+        "fapi-2-security-profile" => &[Pushed, PushedPkce, AssertionAlgorithm],
+        "fapi-2-message-signing" => &[Pushed, PushedPkce, AssertionAlgorithm, SignedRequest],
+        "fapi-2-dpop-security-profile" => &[Pushed, PushedPkce, AssertionAlgorithm, ProofAlgorithm],
+        "fapi-2-dpop-message-signing" => {
+            &[Pushed, PushedPkce, AssertionAlgorithm, SignedRequest, ProofAlgorithm]
+        }
         _ => &[],
     };
     requirements.iter().map(|requirement| Box::new(*requirement) as Box<dyn Executor>).collect()
