@@ -289,3 +289,28 @@ async fn saml_example_response_is_unsigned_and_stores_nothing() -> Result<()> {
     }
     Ok(())
 }
+
+/// The `Name` is Keyraft's own.
+#[tokio::test]
+async fn saml_mapper_with_only_a_friendly_name_sends_its_attribute() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("friendly-names", staffed()).await?;
+    let mappers = [
+        mapper("user-property", json!({ "user.attribute": "lastName", "friendly.name": "surname" })),
+        mapper(
+            "hardcode-attribute",
+            json!({ "attribute.name": "", "friendly.name": "plan", "attribute.value": "gold" }),
+        ),
+        mapper("group-membership", json!({ "friendly.name": "teams" })),
+        mapper("hardcode-attribute", json!({ "friendly.name": " ", "attribute.value": "nameless" })),
+    ];
+    let chat =
+        ServiceProvider::create(&realm, "chat", json!({}), json!({ "protocolMappers": mappers })).await?;
+
+    let response = chat.sign_in(&mut Agent::new(&keyraft), &alice()).await?;
+
+    assert_eq!([response.values("surname"), response.values("plan")], [["Example"], ["gold"]]);
+    assert_eq!(count(&response, "teams"), 2);
+    assert!(response.xml.contains(r#"FriendlyName="surname""#) && !response.xml.contains("nameless"));
+    Ok(())
+}

@@ -39,7 +39,12 @@ fn providers() -> [(&'static str, Running, &'static [&'static str]); 4] {
         (
             "mappers",
             keys(MAPPERS, Protocol::targets),
-            &["oidc/src/mappers", "core/src/admin/mappers/pairwise.rs", "saml/src/assertions"],
+            &[
+                "oidc/src/mappers",
+                "core/src/admin/mappers/pairwise.rs",
+                "core/src/admin/mappers/saml.rs",
+                "saml/src/assertions",
+            ],
         ),
         (
             "requiredActions",

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use keyraft_core::realm::user_values::{self, Property};
+use keyraft_core::{
+    admin::mappers::saml,
+    realm::user_values::{self, Property},
+};
 use keyraft_model::{HasSettings as _, ProtocolMapper, Role, setting::mapper_config as config};
 use keyraft_wire::saml::{assertion::Attribute, uri};
 
@@ -147,11 +150,8 @@ fn configured(mapper: &ProtocolMapper, values: Vec<String>) -> Attribute {
         _ => uri::ATTRIBUTE_BASIC,
     };
     Attribute {
-        name: mapper.config(config::ATTRIBUTE_NAME.key).unwrap_or_default().to_owned(),
-        friendly_name: mapper
-            .config(config::FRIENDLY_NAME.key)
-            .filter(|name| !name.trim().is_empty())
-            .map(str::to_owned),
+        name: saml::attribute_name(mapper).unwrap_or_default().to_owned(),
+        friendly_name: saml::friendly_name(mapper).map(str::to_owned),
         name_format: Some(name_format.to_owned()),
         values,
     }

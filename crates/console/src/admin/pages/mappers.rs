@@ -117,7 +117,9 @@ fn type_of(mapper: &ProtocolMapper) -> Option<&'static MapperType> {
 
 /// The name of the claim or SAML attribute that a mapper writes.
 fn target(mapper: &ProtocolMapper) -> Option<&str> {
-    mapper.config(mapper_config::CLAIM_NAME).or_else(|| mapper.config(mapper_config::ATTRIBUTE_NAME))
+    mapper
+        .config(mapper_config::CLAIM_NAME)
+        .or_else(|| keyraft_core::admin::mappers::saml::attribute_name(mapper))
 }
 
 fn type_name(mapper: &ProtocolMapper) -> &str {

@@ -1,23 +1,37 @@
 //! The conditions under which a SAML mapper of a known type runs.
 
-use keyraft_model::ProtocolMapper;
+use keyraft_model::{ProtocolMapper, setting::mapper_config};
 
 use super::bounds;
+use crate::realm::settings::mappers::{MAPPERS, MapperType, Protocol, SamlMapper};
 
 /// Explains why a mapper does not run: it exceeds a limit or lacks a required setting.
 pub fn defect(mapper: &ProtocolMapper) -> Option<String> {
-    let required: &[&str] = match mapper.protocol_mapper.as_str() {
-        "saml-user-attribute-mapper" | "saml-user-property-mapper" => &["attribute.name", "user.attribute"],
-        "saml-user-session-note-mapper" => &["attribute.name", "note"],
-        "saml-group-membership-mapper" | "saml-hardcode-attribute-mapper" | "saml-role-list-mapper" => {
-            &["attribute.name"]
-        }
-        "saml-hardcode-role-mapper" => &["role"],
-        "saml-role-name-mapper" => &["role", "new.role.name"],
-        _ => &[],
+    bounds::excess(mapper).or_else(|| missing_key(mapper).map(|key| format!("{key} is empty")))
+}
+
+fn missing_key(mapper: &ProtocolMapper) -> Option<&'static str> {
+    let descriptor = MapperType::find(MAPPERS, &mapper.protocol_mapper)?;
+    let Protocol::Saml { kind, .. } = descriptor.detail else { return None };
+    // Prevents impersonation: if this mapper were skipped, the user would get a name from another source.
+    if matches!(kind, SamlMapper::NameId) {
+        return None;
+    }
+    let value = |key: &str| {
+        if key == mapper_config::ATTRIBUTE_NAME.key { attribute_name(mapper) } else { mapper.config(key) }
     };
-    let missing = || required.iter().find(|key| mapper.config(key).is_none());
-    bounds::excess(mapper).or_else(|| missing().map(|key| format!("{key} is empty")))
+    let required = descriptor.settings.iter().filter(|setting| setting.is_required);
+    required.map(|setting| setting.key).find(|key| value(key).is_none())
+}
+
+/// The `Name` of the attribute that a mapper writes. The schema requires one, so the friendly name stands in for it.
+pub fn attribute_name(mapper: &ProtocolMapper) -> Option<&str> {
+    mapper.config(mapper_config::ATTRIBUTE_NAME).or_else(|| friendly_name(mapper))
+}
+
+/// The `FriendlyName` of the attribute that a mapper writes.
+pub fn friendly_name(mapper: &ProtocolMapper) -> Option<&str> {
+    mapper.config(mapper_config::FRIENDLY_NAME).filter(|name| !name.trim().is_empty())
 }
 
 /// Whether assertions that this mapper applies to must be refused, because it would have renamed a role and cannot.
@@ -25,6 +39,6 @@ pub fn defect(mapper: &ProtocolMapper) -> Option<String> {
 /// As in Keycloak, a role name mapper without a new name leaves the role's name as it is.
 pub fn blocks_assertions(mapper: &ProtocolMapper) -> bool {
     mapper.protocol == "saml"
-        && mapper.protocol_mapper == "saml-role-name-mapper"
+        && matches!(Protocol::of(mapper), Some(Protocol::Saml { kind: SamlMapper::RoleName, .. }))
         && bounds::excess(mapper).is_some()
 }
