@@ -1,4 +1,4 @@
-//! `apply` with an LDAP provider.
+//! `apply` with an LDAP provider or a SAML client.
 
 use anyhow::Result;
 use keyraft_harness::ldap::OpenLdap;
@@ -34,4 +34,15 @@ async fn ldap_provider_gets_only_the_files_mappers_and_pruning_spares_its_users(
     let pruned = tool.settle(&file, &["--prune"]).await?;
     assert!(pruned.writes.is_empty() && ldap.entry(&dn)?.is_some(), "{}", pruned.output);
     Ok(())
+}
+
+#[tokio::test]
+async fn derived_artifact_identifier_of_a_saml_client_is_no_change() -> Result<()> {
+    let keyraft = crate::keyraft().await?;
+    let realm = keyraft.realm("applied-saml", json!({})).await?;
+    let attributes = json!({ "saml.client.signature": "false", "saml.artifact.binding.identifier": "AAAA" });
+    let client = json!({ "clientId": "urn:chat", "protocol": "saml", "attributes": attributes });
+    let file = json!({ "realm": realm.name(), "clients": [client] });
+
+    Tool::start(keyraft.url()).await?.settle(&file, &[]).await.map(drop)
 }

@@ -3,7 +3,7 @@
 use anyhow::Context as _;
 use http::{Method, StatusCode};
 use keyraft_core::identity::fine_grained;
-use keyraft_model::client_attribute;
+use keyraft_model::{client_attribute, saml_attribute};
 use serde_json::{Value, from_value, json};
 
 use super::{
@@ -48,10 +48,11 @@ const NOT_COMPARED: [&str; 6] = [
 ];
 
 /// Attributes that the server maintains.
-const SERVER_ATTRIBUTES: [&str; 3] = [
+const SERVER_ATTRIBUTES: [&str; 4] = [
     client_attribute::SECRET_CREATION_TIME.key,
     client_attribute::SECRET_EXPIRATION_TIME.key,
     client_attribute::REALM_CLIENT.key,
+    saml_attribute::ARTIFACT_BINDING_IDENTIFIER,
 ];
 
 type ScopeList = fn(&Client) -> &List<String>;
