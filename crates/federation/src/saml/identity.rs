@@ -17,8 +17,10 @@ use serde::{Deserialize, Serialize};
 use super::{Check, Principal, Refusal, Settings, name_id_note};
 use crate::identity::{BrokeredIdentity, Claims, Tokens};
 
-/// The maximum length in characters of a principal and of a session index.
+/// The maximum length in characters of a principal.
 const MAX_ID: usize = 255;
+/// The maximum size of a `SessionIndex`, which the database indexes.
+const MAX_SESSION_INDEX_BYTES: usize = 1024;
 /// The maximum size of a `NameID` with its qualifiers, which every node holds for the length of the session.
 const MAX_NAME_ID_BYTES: usize = 2048;
 /// The name of the X.500 attribute for an email address.
@@ -47,7 +49,9 @@ pub fn identity_of(settings: Settings<'_>, assertion: &Assertion) -> Result<Brok
     let name_id = assertion.name_id.as_ref();
     let (principal, source) = match settings.principal() {
         Principal::Subject => (name_id.map(|name_id| name_id.value.clone()), "NameID".to_owned()),
-        Principal::Attribute(name) => (first(&|one| one.name == name), format!("attribute named {name:?}")),
+        Principal::Attribute(name) => {
+            (first(&|one| !name.is_empty() && one.name == name), format!("attribute named {name:?}"))
+        }
         Principal::FriendlyAttribute(name) => (
             first(&|one| one.friendly_name.as_deref() == Some(name)),
             format!("attribute with the friendly name {name:?}"),
@@ -57,8 +61,11 @@ pub fn identity_of(settings: Settings<'_>, assertion: &Assertion) -> Result<Brok
     let subject = principal.filter(|principal| !principal.trim().is_empty());
     let subject = subject.ok_or_else(|| Check::Principal.failed(format!("the assertion has no {source}")))?;
     let session_id = assertion.authn_statements.first().and_then(|statement| statement.session_index.clone());
-    if [Some(&subject), session_id.as_ref()].into_iter().flatten().any(|id| id.chars().count() > MAX_ID) {
-        let reason = format!("the principal or the SessionIndex is longer than {MAX_ID} characters");
+    if subject.chars().count() > MAX_ID {
+        return Err(Check::Principal.failed(format!("the principal is longer than {MAX_ID} characters")));
+    }
+    if session_id.as_ref().is_some_and(|index| index.len() > MAX_SESSION_INDEX_BYTES) {
+        let reason = format!("the SessionIndex is longer than {MAX_SESSION_INDEX_BYTES} bytes");
         return Err(Check::Principal.failed(reason));
     }
     if name_id.is_some_and(|name_id| name_id_note(name_id).len() > MAX_NAME_ID_BYTES) {

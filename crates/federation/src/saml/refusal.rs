@@ -89,7 +89,7 @@ impl From<Error> for Refusal {
         let check = match error {
             Error::TooLarge(_) | Error::Malformed(_) | Error::Invalid(_) => Check::Document,
             Error::Unsupported(_) | Error::Unsigned(_) | Error::Signature(_) => Check::Signature,
-            Error::NotEncrypted | Error::Decryption => Check::Encryption,
+            Error::NotEncrypted | Error::Decryption | Error::UnsupportedEncryption(_) => Check::Encryption,
             Error::Key(_) => Check::Settings,
         };
         check.failed(error.to_string())

@@ -71,7 +71,7 @@ pub struct AuthnStatement {
 /// An `Attribute`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attribute {
-    /// `Name`.
+    /// `Name`; empty if the sender gives none.
     pub name: String,
     /// `FriendlyName`.
     pub friendly_name: Option<String>,
@@ -166,7 +166,7 @@ fn read_attributes(assertion: &Trusted, keys: &[&KeyMaterial]) -> Result<Vec<Att
     {
         for attribute in statement.children() {
             if attribute.element().is(SAML, "Attribute") {
-                attributes.push(Attribute::read(attribute.element())?);
+                attributes.push(Attribute::read(attribute.element()));
             } else if attribute.element().is(SAML, "EncryptedAttribute") {
                 encrypted += 1;
                 if encrypted > MAX_ENCRYPTED_ATTRIBUTES {
@@ -174,7 +174,7 @@ fn read_attributes(assertion: &Trusted, keys: &[&KeyMaterial]) -> Result<Vec<Att
                 }
                 let plain = encryption::decrypt(&attribute, keys)?;
                 let read = values::expect(plain.element(), SAML, "Attribute")
-                    .and_then(|()| Attribute::read(plain.element()));
+                    .map(|()| Attribute::read(plain.element()));
                 attributes.push(read.map_err(|_| Error::Decryption)?);
             }
         }
@@ -303,19 +303,19 @@ impl AuthnStatement {
 
 impl Attribute {
     /// Reads an `Attribute` or a `RequestedAttribute`.
-    pub(super) fn read(element: &Element) -> Result<Self, Error> {
+    pub(super) fn read(element: &Element) -> Self {
         let is_nil = |value: &Element| matches!(value.qualified_attribute(XSI, "nil"), Some("true" | "1"));
         let content = |value: &Element| match value.elements().next() {
             None => values::text(value),
             Some(name) if name.is(SAML, "NameID") => values::text(name),
             Some(_) => value.elements().map(Element::to_xml).collect(),
         };
-        Ok(Self {
-            name: values::required(element, "Name")?,
+        Self {
+            name: values::optional(element, "Name").unwrap_or_default(),
             friendly_name: values::optional(element, "FriendlyName"),
             name_format: values::optional(element, "NameFormat"),
             values: element.all(SAML, "AttributeValue").filter(|value| !is_nil(value)).map(content).collect(),
-        })
+        }
     }
 
     fn to_element(&self) -> Element {

@@ -96,7 +96,7 @@ fn cipher_data(bytes: &[u8]) -> Element {
 /// Decrypts an `EncryptedID` or `EncryptedAttribute` with one of the keys. The result is trusted as far as its wrapper.
 ///
 /// # Errors
-/// [`Error::Decryption`]; [`Error::Unsupported`] for an algorithm.
+/// [`Error::Decryption`]; [`Error::UnsupportedEncryption`].
 pub fn decrypt(wrapper: &Trusted, keys: &[&KeyMaterial]) -> Result<Trusted, Error> {
     wrapper.parse_plaintext(&Encrypted::read(wrapper.element())?.decrypt(keys)?)
 }

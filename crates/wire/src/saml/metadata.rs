@@ -171,7 +171,7 @@ fn read_entity(element: &Element, mut validity: Validity) -> Result<Entity, Erro
         entity_id: values::required(element, "entityID")?,
         valid_until: validity.until,
         cache_seconds: validity.cache_seconds,
-        attributes: attributes.map(Attribute::read).collect::<Result<_, _>>()?,
+        attributes: attributes.map(Attribute::read).collect(),
         identity_provider: identity_provider
             .map(|role| read_role(role, "SingleSignOnService", "WantAuthnRequestsSigned"))
             .transpose()?,
@@ -208,7 +208,7 @@ fn read_role(role: &Element, sign_on_service: &str, signed_requests: &str) -> Re
         artifact_services: endpoints("ArtifactResolutionService")?,
         signed_requests: values::boolean(role, signed_requests)?,
         wants_signed_assertions: values::boolean(role, "WantAssertionsSigned")?,
-        requested_attributes: requested.map(Attribute::read).collect::<Result<_, _>>()?,
+        requested_attributes: requested.map(Attribute::read).filter(|one| !one.name.is_empty()).collect(),
         logo: interface("Logo").next().map(text),
         privacy_statement: statement.map(text),
     })

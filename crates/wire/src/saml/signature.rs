@@ -1,4 +1,4 @@
-//! A narrow profile of XML Signature: one enveloped signature over one element, with exclusive canonicalization.
+//! A narrow profile of XML Signature: one enveloped signature over one element, in its canonical form.
 //!
 //! `docs/decisions/0047-saml-signature-profile.md` lists the algorithms and the reasons.
 

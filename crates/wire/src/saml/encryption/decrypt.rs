@@ -31,6 +31,13 @@ struct EncryptedKey {
 impl Encrypted {
     /// Reads a wrapper such as `EncryptedAssertion`. Keys are inside `KeyInfo` or beside the data; no URI is followed.
     pub(in crate::saml) fn read(wrapper: &Element) -> Result<Self, Error> {
+        Self::read_parts(wrapper).map_err(|error| match error {
+            Error::Unsupported(algorithm) => Error::UnsupportedEncryption(algorithm),
+            other => other,
+        })
+    }
+
+    fn read_parts(wrapper: &Element) -> Result<Self, Error> {
         let data = wrapper.required(XENC, "EncryptedData")?;
         let cipher = Cipher::for_decryption(algorithm(data.required(XENC, "EncryptionMethod")?))?;
         let parents = data.optional(DSIG, "KeyInfo")?.into_iter().chain([wrapper]);

@@ -35,8 +35,12 @@ pub(in crate::saml) fn signed_bytes(
         .map_err(|_| invalid("the element has more than one Signature"))?
         .ok_or(Error::Unsigned(if element.name() == "Assertion" { "assertion" } else { "message" }))?;
     let signed_info = signed_info(signature, &scope.inside(element).inside(signature), limits, certificates)?;
-    if element.attribute("ID").is_none_or(|id| id.is_empty() || signed_info.uri.strip_prefix('#') != Some(id))
-    {
+    let is_referenced = |id: &str| match signed_info.uri.as_deref() {
+        // The empty URI is the whole document (XML Signature 1.1, section 4.4.3.2).
+        Some("") => scope.is_outermost(),
+        uri => uri.and_then(|uri| uri.strip_prefix('#')) == Some(id),
+    };
+    if element.attribute("ID").is_none_or(|id| id.is_empty() || !is_referenced(id)) {
         return Err(invalid("the Reference is not to the ID of the element that contains the Signature"));
     }
     let bytes = signed_info.transform.apply(&element.without_signature(), scope, limits.canonical_bytes)?;
@@ -72,7 +76,7 @@ fn signed_info(
 struct SignedInfo {
     canonicalization: Method,
     method: SignatureMethod,
-    uri: String,
+    uri: Option<String>,
     transform: Method,
     digest_algorithm: DigestAlgorithm,
     digest: Vec<u8>,
@@ -89,7 +93,7 @@ impl SignedInfo {
         Ok(Self {
             canonicalization: canonicalization(canonicalization_method)?,
             method,
-            uri: reference.attribute("URI").unwrap_or_default().to_owned(),
+            uri: reference.attribute("URI").map(str::to_owned),
             transform: transform(transforms)?,
             digest_algorithm: digest_from_uri(plain_algorithm(digest_method)?)?,
             digest: binary(digest)?,
@@ -98,15 +102,18 @@ impl SignedInfo {
 }
 
 fn transform(transforms: &Element) -> Result<Method, Error> {
-    let refused = || invalid("the transforms must be enveloped-signature, then exclusive canonicalization");
-    let [first, second] = children(transforms, ["Transform", "Transform"]).map_err(|_| refused())?;
-    if plain_algorithm(first) != Ok(ENVELOPED)
-        || !matches!(algorithm(second), EXCLUSIVE | EXCLUSIVE_WITH_COMMENTS)
-    {
+    let refused = || invalid("the transforms must be enveloped-signature, then at most one canonicalization");
+    let (first, second) = children(transforms, ["Transform", "Transform"])
+        .map(|[first, second]| (first, Some(second)))
+        .or_else(|_| children(transforms, ["Transform"]).map(|[only]| (only, None)))
+        .map_err(|_| refused())?;
+    if plain_algorithm(first) != Ok(ENVELOPED) {
         return Err(refused());
     }
-    // A reference to an ID selects no comments, whatever the transform says (XML Signature 1.1, section 4.4.3.3).
-    Ok(Method { form: exclusive(second)?, keeps_comments: false })
+    // Inclusive canonicalization is the default (XML Signature 1.1, section 4.4.3.2).
+    let form = second.map(canonicalization).transpose()?.map_or(Form::Inclusive, |method| method.form);
+    // The reference selects no comments, whatever the transform says (section 4.4.3.3).
+    Ok(Method { form, keeps_comments: false })
 }
 
 fn canonicalization(element: &Element) -> Result<Method, Error> {

@@ -86,7 +86,7 @@ fn dtds_and_malformed_documents_are_refused() {
 }
 
 #[test]
-fn messages_are_utf8_and_metadata_may_be_utf16() {
+fn encoding_follows_the_byte_order_mark_or_else_the_declaration() {
     let text = |document: Result<Document, Error>| document.unwrap().accept_unsigned().element().text();
     let declared =
         |encoding: &str, text: &str| format!("<?xml version='1.0' encoding='{encoding}'?><a>{text}</a>");
@@ -98,10 +98,30 @@ fn messages_are_utf8_and_metadata_may_be_utf16() {
     for unit in [u16::to_le_bytes, u16::to_be_bytes] {
         let bytes: Vec<u8> = wide.encode_utf16().flat_map(unit).collect();
         assert_eq!(text(Document::parse_metadata(&bytes)), "é😀");
-        assert_refused(Document::parse(&bytes), "UTF-8");
+        assert_eq!(text(Document::parse(&bytes)), "é😀");
         assert_refused(Document::parse_metadata(&bytes[2..]), "UTF-8");
     }
-    for bytes in [declared("ISO-8859-1", "é").as_bytes(), declared("UTF-7", "e").as_bytes(), b"<a>\xe9</a>"]
+    let encoded = |encoding: &str, content: &[u8]| {
+        [format!("<?xml version='1.0' encoding='{encoding}'?><a>").as_bytes(), content, b"</a>"].concat()
+    };
+    for (encoding, content, expected) in [
+        ("ISO-8859-1", b"\xe9\x80", "é\u{80}"),
+        ("latin1", b"\xeb\xa4", "ë¤"),
+        ("windows-1252", b"\xe9\x80", "é€"),
+        ("ISO-8859-15", b"\xe9\xa4", "é€"),
+        ("ISO-8859-2", b"\xa3\xf3", "Łó"),
+        ("Shift_JIS", b"\x93\x63", "田"),
+    ] {
+        assert_eq!(text(Document::parse(&encoded(encoding, content))), expected);
+        assert_eq!(text(Document::parse_metadata(&encoded(encoding, content))), expected);
+        assert_eq!(text(Document::parse_metadata(declared(encoding, expected).as_bytes())), expected);
+    }
+    assert_eq!(text(Document::parse(declared("ISO-8859-1", "é").as_bytes())), "Ã©");
+    assert_eq!(text(Document::parse(format!("\u{feff}{}", declared("ISO-8859-1", "é")).as_bytes())), "é");
+    assert_refused(Document::parse(&encoded("US-ASCII", b"\xe9")), "US-ASCII");
+    assert_refused(Document::parse(&encoded("Shift_JIS", b"\x93")), "Shift_JIS");
+    assert_refused(Document::parse(&encoded("latin1", &vec![0xe9; 600_000])), "1 MiB");
+    for bytes in [declared("ISO-2022-JP", "e").as_bytes(), declared("UTF-7", "e").as_bytes(), b"<a>\xe9</a>"]
     {
         assert_refused(Document::parse(bytes), "UTF-8");
     }

@@ -23,6 +23,26 @@ fn responses_of_keycloak_and_xmlsec_are_verified_and_decrypted() {
 }
 
 #[test]
+fn inclusive_transforms_and_the_empty_uri_cover_only_their_element() {
+    for (name, xml) in fixtures!("xmlsec-enveloped-only.xml", "xmlsec-inclusive.xml", "xmlsec-empty-uri.xml")
+    {
+        assert_eq!(login(xml).as_deref(), Ok("alice"), "{name}");
+        assert_eq!(login(&edit(xml, "alice", "al<!-- -->ice")).as_deref(), Ok("alice"), "{name}");
+        assert_refused(login(&edit(xml, "alice", "admin")), "digest does not match");
+        assert_refused(login(&edit(xml, "urn:example:unused", "urn:other")), "digest does not match");
+    }
+    let whole = cut(include_str!("fixtures/xmlsec-empty-uri.xml"), "samlp:Response");
+    let wrapped = parse(&format!("<samlp:Response xmlns:samlp='{}'>{whole}</samlp:Response>", SAMLP.uri));
+    assert_refused(wrapped.children()[0].verify(&[certificate()]), "Reference is not to the ID");
+}
+
+#[test]
+fn signature_of_a_latin1_response_covers_its_characters() {
+    let response = Document::parse(include_bytes!("fixtures/xmlsec-latin1.xml")).unwrap();
+    assert_eq!(name_in(&response.children().pop().unwrap().verify(&[certificate()]).unwrap()), "Zoë");
+}
+
+#[test]
 fn ecdsa_and_legacy_rsa_signatures_verify_only_with_their_key() {
     let certificates = fixtures!("p256.crt", "p384.crt", "p521.crt", "rsa1024.crt")
         .map(|(_, pem)| Certificate::parse(pem).unwrap());

@@ -40,21 +40,22 @@ pub(in crate::saml) struct Limits {
     pub(in crate::saml) canonical_bytes: Limit,
     /// Elements, attributes, runs of text, comments and processing instructions.
     pub(super) nodes: Limit,
-    pub(super) allows_utf16: bool,
+    /// Whether people paste or save it, which turns it into UTF-8 and leaves its declaration as it was.
+    pub(super) may_be_transcoded: bool,
 }
 
 pub(in crate::saml) const MESSAGE: Limits = Limits {
     bytes: Limit(MIB, "1 MiB"),
     canonical_bytes: Limit(4 * MIB, "4 MiB in canonical form"),
     nodes: Limit(100_000, "100,000 XML nodes"),
-    allows_utf16: false,
+    may_be_transcoded: false,
 };
 
 pub(in crate::saml) const METADATA: Limits = Limits {
     bytes: Limit(32 * MIB, "32 MiB"),
     canonical_bytes: Limit(64 * MIB, "64 MiB in canonical form"),
     nodes: Limit(2_000_000, "2,000,000 XML nodes"),
-    allows_utf16: true,
+    may_be_transcoded: true,
 };
 
 /// The limit on the total length of the namespaces of all names. Serializing a part repeats the namespaces that it

@@ -2,13 +2,18 @@
 
 use std::{borrow::Cow, sync::Arc};
 
+use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
+
 use super::{
     Attribute, Element, NONE, Name, Node, Scope, XML,
     limits::{self, Limits, SPACE, StartTag, malformed},
     scope::Binding,
     write,
 };
-use crate::saml::Error;
+use crate::saml::{Error, signature::unsupported};
+
+/// The number of bytes in which the XML declaration is looked for.
+const MAX_DECLARATION: usize = 256;
 
 /// Parses a document and returns its root. Comments and processing instructions around the root are dropped.
 pub(in crate::saml) fn document(bytes: &[u8], limits: Limits) -> Result<Element, Error> {
@@ -40,32 +45,42 @@ pub(in crate::saml) fn fragment(bytes: &[u8], scope: &Scope, limits: Limits) -> 
 /// Decodes a document and normalizes its line ends (XML 1.0, section 2.11), which the parser does only in part.
 fn decode(bytes: &[u8], limits: Limits) -> Result<Cow<'_, str>, Error> {
     limits.bytes.check(bytes.len())?;
-    let text = match bytes {
-        [0xff, 0xfe, rest @ ..] if limits.allows_utf16 => utf16(rest, u16::from_le_bytes).map(Cow::Owned),
-        [0xfe, 0xff, rest @ ..] if limits.allows_utf16 => utf16(rest, u16::from_be_bytes).map(Cow::Owned),
-        [0, ..] | [_, 0, ..] => None,
-        [0xef, 0xbb, 0xbf, rest @ ..] | rest => str::from_utf8(rest).ok().map(Cow::Borrowed),
+    let text = match (Encoding::for_bom(bytes), str::from_utf8(bytes)) {
+        (Some((encoding, mark)), _) => decode_as(encoding, &bytes[mark..])?,
+        _ if matches!(bytes, [0, ..] | [_, 0, ..]) => {
+            return Err(malformed("the XML is neither UTF-8 nor UTF-16 with a byte order mark"));
+        }
+        (None, Ok(text)) if limits.may_be_transcoded => text.into(),
+        (None, _) => decode_as_declared(bytes)?,
     };
-    let not_utf8 = || malformed("the XML is not encoded in UTF-8");
-    let text = text.ok_or_else(not_utf8)?;
-    let declared = split_declaration(&text).0.split_once("encoding");
-    let declared = declared.and_then(|(_, rest)| limits::quoted_value(rest));
-    let is_readable = match declared.map(|(name, _)| name.to_ascii_lowercase()).as_deref() {
-        None | Some("utf-8" | "utf8") => true,
-        Some("us-ascii" | "iso-8859-1") => text.is_ascii(),
-        // Metadata keeps this declaration when it is pasted as text.
-        Some("utf-16") => limits.allows_utf16,
-        Some(_) => false,
-    };
-    if !is_readable {
-        return Err(not_utf8());
-    }
+    limits.bytes.check(text.len())?;
     Ok(if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n").into() } else { text })
 }
 
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {
-    let (pairs, []) = bytes.as_chunks() else { return None };
-    char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<_, _>>().ok()
+/// Decodes a document without a byte order mark (XML 1.0, section 4.3.3).
+fn decode_as_declared(bytes: &[u8]) -> Result<Cow<'_, str>, Error> {
+    let start = String::from_utf8_lossy(&bytes[..bytes.len().min(MAX_DECLARATION)]);
+    let declared = split_declaration(&start).0.split_once("encoding");
+    let label = declared.and_then(|(_, rest)| limits::quoted_value(rest)).map(|(label, _)| label);
+    let Some(label) = label else { return decode_as(UTF_8, bytes) };
+    match Encoding::for_label(label.as_bytes()).filter(|encoding| encoding.is_ascii_compatible()) {
+        // Browsers read ISO-8859-1 and ASCII as windows-1252. The parser of a signer does not.
+        Some(encoding) if encoding == WINDOWS_1252 && !label.ends_with("1252") => {
+            if label.to_ascii_lowercase().contains("ascii") && !bytes.is_ascii() {
+                return Err(malformed("the XML is not encoded in US-ASCII"));
+            }
+            Ok(encoding_rs::mem::decode_latin1(bytes))
+        }
+        Some(encoding) => decode_as(encoding, bytes),
+        None => Err(Error::Malformed(format!("{}; use UTF-8", unsupported("declared encoding", label)))),
+    }
+}
+
+/// Replaces no invalid byte, because two users' names could become the same.
+fn decode_as<'a>(encoding: &'static Encoding, bytes: &'a [u8]) -> Result<Cow<'a, str>, Error> {
+    encoding
+        .decode_without_bom_handling_and_without_replacement(bytes)
+        .ok_or_else(|| Error::Malformed(format!("the XML is not encoded in {}", encoding.name())))
 }
 
 /// Returns the content of the XML declaration, which is empty if there is none, and the text after it.

@@ -33,6 +33,11 @@ pub(in crate::saml) struct Scope {
 }
 
 impl Scope {
+    /// Whether it is that of a document's root. Any SAML or SOAP element around another has a namespace.
+    pub(in crate::saml) fn is_outermost(&self) -> bool {
+        self.namespaces.is_empty()
+    }
+
     /// The scope of the children of a parsed element that has this scope.
     pub(in crate::saml) fn inside(&self, element: &Element) -> Self {
         let mut scope = self.clone();

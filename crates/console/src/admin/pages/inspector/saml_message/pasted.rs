@@ -31,7 +31,8 @@ const ATTRIBUTES: [(&str, &str); 9] = [
 /// Decodes XML, a SOAP envelope, a URL, a query, a form body, or the value of its parameter.
 pub(super) fn decode(text: &str) -> Result<Received, Error> {
     if text.starts_with('<') {
-        return from_xml(text.as_bytes());
+        // The byte order mark overrides the declared encoding, which pasted text no longer has.
+        return from_xml(format!("\u{feff}{text}").as_bytes());
     }
     // Text from a log may be wrapped.
     let text: String = text.split_whitespace().collect();
