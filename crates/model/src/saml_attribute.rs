@@ -1,6 +1,6 @@
 //! The attributes of SAML clients.
 
-use crate::setting::{Number, Setting, declare};
+use crate::setting::{Kind, Number, Setting, declare};
 
 // Attributes that the server maintains, or that have a control of their own in the console.
 crate::names::attribute_keys! {
@@ -30,6 +30,14 @@ declare!(
     pub const CLIENT_SIGNATURE: Setting<bool> =
         Setting::flag("saml.client.signature", "Require signed requests")
             .help("The client's certificate is under Keys.");
+    pub const CONSUMER_SERVICES: Setting =
+        Setting::text("keyraft.saml.consumer-services", "Indexed assertion consumer services")
+            .kind(Kind::MultivaluedString)
+            .help(
+                "One on each line, the default first: an index, then post, redirect or artifact, then one \
+                 of the redirect URIs.",
+            )
+            .advanced();
     pub const CONSUMER_URL_ARTIFACT: Setting =
         Setting::text("saml_artifact_binding_url", "Artifact binding URL");
     pub const CONSUMER_URL_POST: Setting =
@@ -92,6 +100,13 @@ declare!(
     );
     pub const ONE_TIME_USE: Setting<bool> =
         Setting::flag("saml.onetimeuse.condition", "Include OneTimeUse condition");
+    pub const ROLLOVER_CERTIFICATES: Setting =
+        Setting::text("keyraft.saml.rollover-certificates", "Signing certificates of a key rollover")
+            .kind(Kind::MultivaluedString)
+            .help(
+                "Up to 8 in base64, one on each line. They all verify requests while the last one is the \
+                 client's signing certificate.",
+            );
     pub const SERVER_SIGNATURE: Setting<bool> = Setting::flag("saml.server.signature", "Sign documents")
         .help("Signs whole responses and logout messages.");
     pub const SIGNATURE_ALGORITHM: Setting =
@@ -99,4 +114,8 @@ declare!(
     pub const USE_METADATA_URL: Setting<bool> =
         Setting::flag("saml.useMetadataDescriptorUrl", "Fetch the certificates from the client's metadata")
             .help("The client can then rotate its keys by itself. The stored keys are ignored.");
+    pub const VERIFY_SIGNATURES: Setting<bool> =
+        Setting::flag("keyraft.saml.verify-signatures", "Verify optional signatures")
+            .help("A signed request must verify, and only a signed one resolves an artifact.")
+            .only_if(CLIENT_SIGNATURE, "false");
 );

@@ -10,6 +10,11 @@ use keyraft_wire::saml::{
     xml::Element,
 };
 
+use crate::SEPARATOR;
+
+/// The maximum number of stored certificates that a signature is tried with.
+pub(crate) const MAX_ROLLOVER_CERTIFICATES: usize = 8;
+
 /// The purpose of a client's certificate.
 #[derive(Clone, Copy)]
 struct Usage {
@@ -86,7 +91,11 @@ async fn certificates(
 ) -> Result<Vec<Certificate>, Error> {
     let Some(url) = metadata_url(client) else {
         let text = client.attribute(usage.attribute).ok_or_else(|| missing(usage))?;
-        return Ok(vec![Certificate::parse(text)?]);
+        let mut found = vec![Certificate::parse(text)?];
+        if usage.name == SIGNING.name {
+            found.extend(rollover_certificates(client, &found[0]));
+        }
+        return Ok(found);
     };
     let entities = Box::pin(core.saml_client_metadata(&realm.id, client, url, freshness)).await;
     let entities =
@@ -98,6 +107,17 @@ async fn certificates(
         return Err(Error::Key(format!("the client's metadata has no usable {} certificate", usage.name)));
     }
     Ok(found)
+}
+
+/// Returns the certificates that were announced together with the current one. Replacing that one revokes them, also
+/// with a tool that knows only Keycloak's attributes.
+fn rollover_certificates(client: &Client, current: &Certificate) -> Vec<Certificate> {
+    let Some(texts) = client.attribute(saml_attribute::ROLLOVER_CERTIFICATES) else { return Vec::new() };
+    let mut all = texts.rsplit(SEPARATOR).take(MAX_ROLLOVER_CERTIFICATES).map(Certificate::parse);
+    match all.next() {
+        Some(Ok(last)) if last.der() == current.der() => all.flatten().collect(),
+        _ => Vec::new(),
+    }
 }
 
 fn metadata_url(client: &Client) -> Option<&str> {

@@ -12,10 +12,12 @@ use keyraft_wire::saml::{
 };
 use serde_json::{Value, json};
 
+use crate::{SEPARATOR, client::MAX_ROLLOVER_CERTIFICATES, consumer_services};
+
 /// The reverse SOAP binding of the ECP profile.
 const BINDING_PAOS: &str = "urn:oasis:names:tc:SAML:2.0:bindings:PAOS";
 
-/// The bindings whose first assertion consumer service becomes a redirect URI.
+/// The bindings whose assertion consumer services become redirect URIs.
 const CONSUMER_BINDINGS: [&str; 5] =
     [uri::BINDING_POST, uri::BINDING_REDIRECT, uri::BINDING_SOAP, BINDING_PAOS, uri::BINDING_ARTIFACT];
 
@@ -43,8 +45,8 @@ pub enum MetadataError {
 
 /// Whether a file is meant to be SAML metadata, as opposed to JSON.
 pub fn is_metadata(file: &[u8]) -> bool {
-    let text = String::from_utf8_lossy(file);
-    let text = text.trim_start_matches('\u{feff}').trim();
+    // Leaves the markup in every encoding that the parser reads, without a byte order mark or the zeros of UTF-16.
+    let text: String = file.iter().copied().filter(u8::is_ascii_graphic).map(char::from).collect();
     text.starts_with('<') && text.ends_with('>') && text.contains("EntityDescriptor")
 }
 
@@ -56,8 +58,15 @@ pub fn convert(file: &[u8]) -> Result<JsonObject, MetadataError> {
     let entities = metadata::read(file)?;
     let [entity] = entities.as_slice() else { return Err(MetadataError::NotOneEntity) };
     let role = entity.service_provider.as_ref().ok_or(MetadataError::NoServiceProvider)?;
-    let redirect_uris =
-        CONSUMER_BINDINGS.iter().filter_map(|binding| location(&role.sign_on_services, binding));
+    if role.sign_on_services.len() > consumer_services::MAX_SERVICES {
+        return Err(Error::TooLarge("1,000 assertion consumer services").into());
+    }
+    let mut urls = BTreeSet::new();
+    let redirect_uris = CONSUMER_BINDINGS
+        .into_iter()
+        .flat_map(|binding| role.sign_on_services.iter().filter(move |service| service.binding == binding))
+        .map(|service| service.location.as_str())
+        .filter(|url| urls.insert(*url));
     // Several attribute consuming services may request one attribute, and a mapper's name is unique.
     let mut seen = BTreeSet::new();
     let requested = role.requested_attributes.iter().filter(|attribute| seen.insert(attribute.name.clone()));
@@ -79,6 +88,15 @@ fn attributes(role: &Role) -> Result<JsonObject, Error> {
     for text in signing.into_iter().chain(encryption) {
         Certificate::parse(text)?;
     }
+    let rollover = signing.and_then(|current| rollover_certificates(role, current));
+    // An absent `AuthnRequestsSigned` is false (SAML Metadata, section 2.4.4).
+    let signs_requests = role.signed_requests == Some(true);
+    // The default is the first that is marked as such, or else the first without a mark (section 2.2.3).
+    let mut consumers = role.sign_on_services.clone();
+    consumers.sort_by_key(|service| (service.is_default != Some(true), service.is_default.is_some()));
+    let indexed = consumer_services::to_attribute(&consumers);
+    let (post, redirect) =
+        (location(&consumers, uri::BINDING_POST), location(&consumers, uri::BINDING_REDIRECT));
     let artifacts = &role.artifact_services;
     let resolution = artifacts.iter().find(|service| service.is_default == Some(true));
     let resolution = resolution.or_else(|| artifacts.iter().min_by_key(|service| service.index));
@@ -89,9 +107,11 @@ fn attributes(role: &Role) -> Result<JsonObject, Error> {
         (names::SIGNATURE_ALGORITHM.key, Some("RSA_SHA256")),
         (names::AUTHN_STATEMENT.key, Some("true")),
         (names::ASSERTION_SIGNATURE.key, (role.wants_signed_assertions == Some(true)).then_some("true")),
-        (names::CONSUMER_URL_POST.key, location(&role.sign_on_services, uri::BINDING_POST)),
-        (names::CONSUMER_URL_REDIRECT.key, location(&role.sign_on_services, uri::BINDING_REDIRECT)),
-        (names::CONSUMER_URL_ARTIFACT.key, location(&role.sign_on_services, uri::BINDING_ARTIFACT)),
+        (names::CONSUMER_URL_POST.key, post),
+        (names::CONSUMER_URL_REDIRECT.key, redirect),
+        (names::CONSUMER_URL_ARTIFACT.key, location(&consumers, uri::BINDING_ARTIFACT)),
+        (names::CONSUMER_SERVICES.key, indexed.as_deref()),
+        (names::FORCE_POST_BINDING.key, (post.is_none() && redirect.is_some()).then_some("false")),
         (names::LOGOUT_URL_POST.key, location(&role.logout_services, uri::BINDING_POST)),
         (names::LOGOUT_URL_REDIRECT.key, location(&role.logout_services, uri::BINDING_REDIRECT)),
         (names::LOGOUT_URL_SOAP.key, location(&role.logout_services, uri::BINDING_SOAP)),
@@ -99,12 +119,23 @@ fn attributes(role: &Role) -> Result<JsonObject, Error> {
         (names::NAME_ID_FORMAT.key, role.name_id_formats.iter().find_map(known).map(|(name, _)| *name)),
         (client_attribute::LOGO_URI, role.logo.as_deref()),
         (client_attribute::POLICY_URI.key, role.privacy_statement.as_deref()),
-        (names::CLIENT_SIGNATURE.key, signing.and(Some("true"))),
+        (names::CLIENT_SIGNATURE.key, if signs_requests { signing.and(Some("true")) } else { Some("false") }),
+        (names::VERIFY_SIGNATURES.key, (signing.is_some() && !signs_requests).then_some("true")),
+        (names::ROLLOVER_CERTIFICATES.key, rollover.as_deref()),
         (names::SIGNING_CERTIFICATE, signing),
         (names::ENCRYPT.key, encryption.and(Some("true"))),
         (names::ENCRYPTION_CERTIFICATE, encryption),
     ];
     Ok(all.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?.into()))).collect())
+}
+
+/// Lists the usable signing certificates with `current` last, if there are several.
+fn rollover_certificates(role: &Role, current: &str) -> Option<String> {
+    let mut seen = BTreeSet::from([current]);
+    let others =
+        role.certificates("signing").filter(|text| seen.insert(*text) && Certificate::parse(text).is_ok());
+    let all: Vec<_> = others.take(MAX_ROLLOVER_CERTIFICATES - 1).chain([current]).collect();
+    (all.len() > 1).then(|| all.join(SEPARATOR))
 }
 
 /// The last certificate with exactly this `use`.

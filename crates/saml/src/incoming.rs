@@ -149,11 +149,14 @@ impl<'a> Endpoint<'a> {
         Ok(view)
     }
 
-    /// Makes a message readable, after verifying its signature if the client must sign.
+    /// Makes a message readable, after verifying its signature if the client's settings ask for that.
     pub(crate) async fn trust(self, client: &Client, received: &Received) -> Result<Trusted, Refusal> {
         // Service providers that sign their requests have a separate setting for this response, which grants nothing.
         let is_exempt = received.document.is(SAMLP, "LogoutResponse") && !has_signature(received);
-        if is_exempt || !client.setting(saml_attribute::CLIENT_SIGNATURE) {
+        // Prevents the theft of an assertion: without a signature, any holder of an artifact could resolve it.
+        let is_verified = client.setting(saml_attribute::VERIFY_SIGNATURES)
+            && (has_signature(received) || received.document.is(SAMLP, "ArtifactResolve"));
+        if is_exempt || !(is_verified || client.setting(saml_attribute::CLIENT_SIGNATURE)) {
             return Ok(received.document.accept_unsigned());
         }
         client::verify(self.core, self.realm, client, received).await.map_err(|error| {

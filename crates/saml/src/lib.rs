@@ -10,6 +10,7 @@ mod browser;
 pub mod client;
 pub mod client_description;
 mod consumer;
+mod consumer_services;
 mod continuation;
 mod delivery;
 pub mod descriptor;
@@ -28,6 +29,9 @@ use keyraft_core::Core;
 use keyraft_login::Login;
 
 pub use self::{protocol::SamlProtocol, router::router};
+
+/// Separates the values of a client attribute that has several.
+const SEPARATOR: &str = "##";
 
 /// The state that the endpoints share: one per server, and cheap to clone.
 #[derive(Clone)]

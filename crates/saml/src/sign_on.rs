@@ -12,6 +12,7 @@ use keyraft_wire::saml::{binding::Binding, message::AuthnRequest, uri};
 
 use crate::{
     consumer::Consumer,
+    consumer_services,
     continuation::{Continuation, SignOn, Solicited},
     incoming::{self, Accepted, Endpoint, Failure, Refusal, quoted},
     levels::{Demand, Levels},
@@ -57,6 +58,7 @@ pub(crate) fn plan(
     {
         return Err(Refusal::invalid("invalid_token", format!("unknown element {}", quoted(child.name()))));
     }
+    let request = &consumer_services::complete(client, request);
     let event = SamlAuthnRequest {
         by_redirect: accepted.binding == Binding::Redirect,
         protocol_binding: request.protocol_binding.as_deref(),

@@ -135,6 +135,21 @@ def check_bindings(sp: ServiceProvider, realm: Realm, client: str) -> None:
         expect(error.status, 400)
 
 
+def check_consumer_index(sp: ServiceProvider, realm: Realm) -> None:
+    """A request with only an index is answered at that service of the metadata. Keycloak ignores the index."""
+    agent = Agent(realm.server)
+    document = minidom.parseString(metadata(sp.client.config))
+    services = document.getElementsByTagNameNS("*", "AssertionConsumerService")
+    expect(len(services), len(CONSUMERS))
+    for service in services:
+        binding, index = service.getAttribute("Binding"), service.getAttribute("index")
+        _, request = sp.client.create_authn_request(realm.saml_url, sign=False, assertion_consumer_service_index=index)
+        request.protocol_binding = request.assertion_consumer_service_url = None
+        message = agent.send(to_message(sp.client.apply_binding(REDIRECT, str(request), realm.saml_url, sign=True)))
+        expect((message.endpoint, "SAMLart" in message.fields), (CONSUMERS[binding], binding == ARTIFACT))
+        expect(message.method, "POST" if binding == POST else "GET")
+
+
 def check_name_id_formats(sp: ServiceProvider, realm: Realm) -> None:
     agent = Agent(realm.server)
 
@@ -224,6 +239,8 @@ def main() -> None:
         client = sp.register(realm)
         check_logout_by_administrator(sp, realm, client, endpoint)
         check_bindings(sp, realm, client)
+        if server.is_keyraft:
+            check_consumer_index(sp, realm)
         check_name_id_formats(sp, realm)
         check_logout_by_redirect(sp, realm)
         check_logout_by_soap(sp, realm)

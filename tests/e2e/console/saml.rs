@@ -66,7 +66,8 @@ async fn client_is_created_by_hand_or_from_metadata_and_edited_without_loss() ->
         &mut console,
         path,
         &[],
-        &metadata("https://signs.example", role, Some(keys.certificate())),
+        &metadata("https://signs.example", role, Some(keys.certificate()))
+            .replace("<SPSSODescriptor", r#"<SPSSODescriptor AuthnRequestsSigned="true""#),
     )
     .await?;
     for (entity_id, signs) in [("https://plain.example", "false"), ("https://signs.example", "true")] {

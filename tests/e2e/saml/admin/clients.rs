@@ -33,7 +33,7 @@ async fn saml_metadata_is_converted_to_a_client() -> Result<()> {
     assert_eq!((status, &client["clientId"]), (200, &json!("https://sp.example.edu/shibboleth")), "{client}");
     let url = |path: &str| format!("https://sp.example.edu/{path}");
     assert_eq!(client["redirectUris"], json!(["SAML2/POST", "SAML2/ECP", "SAML2/Artifact"].map(url)));
-    let attributes = json!({
+    let mut attributes = json!({
         "saml.server.signature": "true", "saml.server.signature.keyinfo.ext": "false", "saml.authnstatement": "true",
         "saml.signature.algorithm": "RSA_SHA256", "saml.assertion.signature": "true",
         "saml.client.signature": "true", "saml.signing.certificate": certificates.first,
@@ -44,6 +44,12 @@ async fn saml_metadata_is_converted_to_a_client() -> Result<()> {
         "saml_artifact_resolution_service_url": url("Artifact/SOAP"),
         "logoUri": url("logo.png"), "policyUri": url("privacy"),
     });
+    if keyraft.is_own() {
+        attributes["saml.client.signature"] = json!("false");
+        attributes["keyraft.saml.verify-signatures"] = json!("true");
+        attributes["keyraft.saml.consumer-services"] =
+            json!(format!("1 post {}##3 artifact {}", url("SAML2/POST"), url("SAML2/Artifact")));
+    }
     assert_eq!(client["attributes"], attributes);
     assert_eq!(client["protocolMappers"][0]["config"]["attribute.nameformat"], "URI Reference");
     assert_eq!(client["protocolMappers"][1]["config"], json!({"attribute.name": "department"}));
@@ -77,6 +83,8 @@ async fn saml_client_registration_obeys_the_policies() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("saml-registration", json!({})).await?;
     let metadata = Certificates::of(&realm).await?.fill(SHIBBOLETH_SP);
+    let metadata =
+        metadata.replace("<md:SPSSODescriptor", r#"<md:SPSSODescriptor AuthnRequestsSigned="true""#);
     let url = format!("{}/clients-registrations/saml2-entity-descriptor", realm.issuer());
     let register = async |token: Option<&str>, media_type: &str, metadata: &str| {
         send(&realm, token, (Method::POST, &url), (media_type, metadata.to_owned())).await

@@ -68,7 +68,11 @@ pub(super) fn groups() -> Groups {
 
 /// The fields of the Keys tab.
 pub(super) fn key_fields() -> Vec<Field> {
-    vec![Field::attribute(names::USE_METADATA_URL), Field::attribute(names::METADATA_URL)]
+    vec![
+        Field::attribute(names::USE_METADATA_URL),
+        Field::attribute(names::METADATA_URL),
+        Field::attribute(names::ROLLOVER_CERTIFICATES),
+    ]
 }
 
 fn responses() -> Vec<Field> {
@@ -81,6 +85,7 @@ fn responses() -> Vec<Field> {
         Field::attribute(names::ARTIFACT_RESOLUTION_URL),
         Field::attribute(names::FORCE_POST_BINDING),
         Field::attribute(names::ARTIFACT_BINDING),
+        Field::attribute(names::CONSUMER_SERVICES),
     ]
 }
 
@@ -103,6 +108,7 @@ fn assertions() -> Vec<Field> {
 fn signatures() -> Vec<Field> {
     vec![
         Field::attribute(names::CLIENT_SIGNATURE),
+        Field::attribute(names::VERIFY_SIGNATURES),
         Field::attribute(names::SERVER_SIGNATURE),
         Field::attribute(names::ASSERTION_SIGNATURE),
         Field::attribute(names::SIGNATURE_ALGORITHM)

@@ -91,7 +91,7 @@ fn complete(mut client: ClientInput) -> Result<Value, Error> {
 async fn from_metadata(cx: Context) -> Result<Reply, Error> {
     let form = Form::action("Add client")
         .consequence("Its entity ID, URLs, certificates and name ID format are taken from the metadata.")
-        .consequence("Its requests must be signed if the metadata has a signing certificate.")
+        .consequence("Its requests must be signed if the metadata says so and has a signing certificate.")
         .fields(metadata_fields())
         .field(name_field())
         .api_calls(|_| {

@@ -1,0 +1,61 @@
+//! Stores the assertion consumer services of a client's metadata, and selects one for a request.
+
+use keyraft_model::{Client, saml_attribute};
+use keyraft_wire::saml::{message::AuthnRequest, metadata::Endpoint, uri};
+
+use crate::SEPARATOR;
+
+/// The maximum number of a client's services.
+pub(crate) const MAX_SERVICES: usize = 1_000;
+
+/// The bindings in which a response is sent, by their stored names.
+const BINDINGS: [(&str, &str); 3] =
+    [("post", uri::BINDING_POST), ("redirect", uri::BINDING_REDIRECT), ("artifact", uri::BINDING_ARTIFACT)];
+
+struct Service<'a> {
+    index: u16,
+    binding: &'static str,
+    url: &'a str,
+}
+
+impl<'a> Service<'a> {
+    fn parse(entry: &'a str) -> Option<Self> {
+        let mut words = entry.split_whitespace();
+        let (index, name, url) = (words.next()?.parse().ok()?, words.next()?, words.next()?);
+        let (_, binding) = BINDINGS.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(name))?;
+        Some(Self { index, binding, url })
+    }
+}
+
+/// Returns the attribute for services whose default comes first; `None` if Keycloak's attributes say the same.
+pub(crate) fn to_attribute(services: &[Endpoint]) -> Option<String> {
+    if matches!(services, [only] if only.binding == uri::BINDING_POST) {
+        return None;
+    }
+    let entry = |service: &Endpoint| {
+        let (name, _) = BINDINGS.into_iter().find(|(_, binding)| *binding == service.binding)?;
+        Some(format!("{} {name} {}", service.index?, service.location))
+    };
+    let entries: Vec<_> = services.iter().filter_map(entry).collect();
+    (!entries.is_empty()).then(|| entries.join(SEPARATOR))
+}
+
+/// Fills in the URL and the binding that a request leaves to the metadata (SAML Core, section 3.4.1).
+///
+/// They are then checked as if the request had named them, so the list gets around no redirect URI or client policy.
+pub(crate) fn complete(client: &Client, request: &AuthnRequest) -> AuthnRequest {
+    let stored = client.attribute(saml_attribute::CONSUMER_SERVICES).unwrap_or_default();
+    let services = || stored.split(SEPARATOR).take(MAX_SERVICES).filter_map(Service::parse);
+    let mut request = request.clone();
+    if request.consumer_url.is_none()
+        && let Some(service) = services().find(|service| Some(service.index) == request.consumer_index)
+    {
+        request.consumer_url = Some(service.url.to_owned());
+        request.protocol_binding = Some(service.binding.to_owned());
+    } else if request.protocol_binding.is_none() {
+        let url = request.consumer_url.as_deref();
+        let service = services().find(|service| url.is_none_or(|url| url == service.url));
+        request.protocol_binding = service.map(|service| service.binding.to_owned());
+    }
+    request
+}
