@@ -10,7 +10,6 @@ mod lookup;
 mod mapper;
 mod members;
 mod origins;
-mod referrals;
 mod tree;
 
 use std::sync::Arc;
@@ -107,9 +106,6 @@ impl Core {
                     }
                 }
             }
-        }
-        if mappers.iter().any(Mapper::is_partial) {
-            Box::pin(self.keep_unseen_memberships(realm, provider, &mappers, entries, &mut all)).await?;
         }
         Ok(all)
     }

@@ -236,6 +236,8 @@ mod tests {
             ("(sn=Ng) (cn=Bo)", "(&(sn=Ng)(cn=Bo))"),
             ("(ou=Sales (EU))", r"(ou=Sales \28EU\29)"),
             ("((a=b))", "(a=b)"),
+            (r"(memberOf=cn=\#Staff,dc=a)", r"(memberOf=cn=\5c#Staff,dc=a)"),
+            (r"(memberOf=cn=a\,b\=c,dc=a)", r"(memberOf=cn=a\5c,b\5c=c,dc=a)"),
             ("(|((a=b)(c=d)))", "(|(a=b)(c=d))"),
             (r"(a=\*\(\\*)", r"(a=\2a\28\5c*)"),
             (r"(cn=Doe\, Jo)", "(cn=Doe, Jo)"),

@@ -153,7 +153,9 @@ pub(super) async fn authenticate(
             verify_by_secret(&client.client, assertion)?
         }
         _ => {
-            return Err(ClientAuthError::Unusable("the client's authenticator takes no assertion of its own"));
+            return Err(ClientAuthError::Unusable(
+                "the client's authenticator takes no assertion of its own",
+            ));
         }
     };
     let now = oidc.core.sessions.view().await?.now().secs();

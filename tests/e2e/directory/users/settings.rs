@@ -72,13 +72,12 @@ async fn directory_referral_is_not_followed_and_deletes_nothing_that_it_may_hide
     assert_eq!(admin(&realm, Method::POST, &sync, Value::Null).await?.status, 200);
 
     assert_eq!(path("ada").await?, ada);
-    let groups = read(&realm, &format!("{ada}/groups")).await?;
-    assert_eq!(json!([groups[0]["name"], groups[1]]), json!(["moved", null]));
+    assert_eq!(read(&realm, &format!("{ada}/groups")).await?, json!([]), "no privilege outlasts its group");
+    assert_eq!(read(&realm, "/group-by-path/moved").await?["name"], "moved");
     assert_eq!(read(&realm, &bob).await?["enabled"], false);
     assert!(other.accept().is_err(), "the other server was contacted");
 
     configure(&realm, &link, "referral", "ignore").await?;
-    assert_eq!(read(&realm, &format!("{ada}/groups")).await?, json!([]));
     assert_eq!(admin(&realm, Method::GET, &bob, Value::Null).await?.status, 404);
     Ok(())
 }

@@ -229,11 +229,6 @@ impl Mapper {
         self.is_partial.load(Ordering::Relaxed)
     }
 
-    /// Returns a mapper that searches only one entry.
-    pub(super) fn only(&self, base: Dn) -> Self {
-        Self { base, scope: Scope::Base, is_partial: Arc::default(), ..self.clone() }
-    }
-
     /// Passes each of the mapper's groups that matches `condition` to `visit`, page by page.
     ///
     /// It succeeds only if the server's own result is complete. An entry whose name cannot be stored is logged and left out.

@@ -1,5 +1,7 @@
 //! Imports the members of a group or role when an administrator lists them.
 
+use std::time::{Duration, Instant};
+
 use futures::future::BoxFuture;
 use keyraft_model::{ComponentId, GroupId, RoleId};
 
@@ -15,6 +17,10 @@ use crate::{
 
 /// The most members that one list reads through one mapper.
 const MAX_MEMBERS: usize = 1_000;
+/// The members that are imported together. Each may cost a search for their groups.
+const BATCH: usize = 50;
+/// The time after which one list starts no further batch for a provider.
+const IMPORT_TIME: Duration = Duration::from_secs(10);
 
 /// A local group or role that a directory's group may stand for.
 #[derive(Clone, Copy, Debug)]
@@ -24,7 +30,7 @@ pub(crate) enum Mapped<'a> {
 }
 
 impl Mapped<'_> {
-    pub(super) fn is_held_by(self, user: &UserRecord) -> bool {
+    fn is_held_by(self, user: &UserRecord) -> bool {
         match self {
             Self::Group(id) => user.groups.contains(id),
             Self::Role(id) => user.roles.contains(id),
@@ -62,20 +68,25 @@ impl Core {
         of: Mapped<'_>,
     ) -> Result<(), Error> {
         let Some(provider) = self.ldap_provider(realm, id)? else { return Ok(()) };
+        let began = Instant::now();
         for mapper in Mapper::all(&provider)? {
             let Some(name) = self.mapped_name(realm, &mapper, of).await? else { continue };
             let mut entries = within_patience(mapper.members(&provider.users, name, MAX_MEMBERS)).await?;
             let known = self.imported_users(realm, &provider, &entries).await?;
             entries.retain(|entry| known.get(&entry.id).is_none_or(|user| !of.is_held_by(user)));
-            if !entries.is_empty() {
-                self.import_found(realm, &provider, &entries).await?;
+            for batch in entries.chunks(BATCH) {
+                if began.elapsed() > IMPORT_TIME {
+                    tracing::warn!(realm = realm.name, provider = %id, "LDAP member import timed out; run a full sync");
+                    return Ok(());
+                }
+                self.import_found(realm, &provider, batch).await?;
             }
         }
         Ok(())
     }
 
     /// The name of a group or role, if the directory decides its members through this mapper.
-    pub(super) async fn mapped_name<'a>(
+    async fn mapped_name<'a>(
         &self,
         realm: &'a RealmView,
         mapper: &Mapper,

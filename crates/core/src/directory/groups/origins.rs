@@ -53,7 +53,7 @@ impl<T: Ord> Origin<T> {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Decided<T> {
     /// Those that the user has as long as the directory says so.
-    pub(super) granted: BTreeSet<T>,
+    granted: BTreeSet<T>,
     /// Those that a new user gets for good.
     imported: BTreeSet<T>,
     /// Those that only the directory can give.

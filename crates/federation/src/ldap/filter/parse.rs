@@ -114,11 +114,11 @@ fn extensible(left: &str, value: Vec<u8>) -> Option<Node> {
     is_valid.then_some(Node::Extensible { attribute, rule, in_dn, value })
 }
 
-/// Decodes a value. A DN that was pasted into a filter keeps its own escapes if it is no DN without them.
+/// Decodes a value. A DN that was pasted into a filter keeps its own escapes.
 fn decode(text: &str) -> Option<Vec<u8>> {
-    let is_dn = |value: &[u8]| str::from_utf8(value).is_ok_and(|value| Dn::parse(value).is_ok());
-    let (plain, pasted) = (unescape(text, "")?, unescape(text, ",+;\"<>#= ")?);
-    Some(if is_dn(&pasted) && !is_dn(&plain) { pasted } else { plain })
+    let pasted = unescape(text, ",+;\"<>#= ")?;
+    let is_dn = str::from_utf8(&pasted).is_ok_and(|value| Dn::parse(value).is_ok());
+    if is_dn { Some(pasted) } else { unescape(text, "") }
 }
 
 /// Reads `\XX` as a byte, and `\*` and the like as their second character (RFC 1960). The backslash stays before `kept`.
