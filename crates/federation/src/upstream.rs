@@ -35,7 +35,7 @@ pub use self::{
     client_auth::is_apple_key,
     diagnose::{Finding, Outcome, Step},
     endpoints::has_issuer,
-    entra::{GROUPS_LINK, has_group_overage},
+    entra::{GROUPS_LINK, has_group_overage, leaves_email_open},
     external::{ExternalToken, accepts_external_tokens},
     kinds::{default_display_name, signs_in},
     logout::{LogoutRequest, logout_url},

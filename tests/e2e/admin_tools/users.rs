@@ -85,6 +85,9 @@ async fn declared_ldap_id_is_read_only_and_a_null_attribute_is_not_imported() ->
     assert_eq!(ann["attributes"], json!({"LDAP_ID": ["1"]}));
 
     write(&realm, Method::PUT, "/users/ann", ann.clone()).await?;
+    ann["attributes"] = json!({});
+    write(&realm, Method::PUT, "/users/ann", ann.clone()).await?;
+    assert_eq!(read(&realm, "/users/ann").await?["attributes"], json!({"LDAP_ID": ["1"]}));
     ann["attributes"]["LDAP_ID"] = json!(["2"]);
     let refused = send(&realm, Method::PUT, "/users/ann", &ann).await?;
     assert_eq!(refused.body["errorMessage"], "updateReadOnlyAttributesRejectedMessage");

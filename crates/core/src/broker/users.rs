@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use keyraft_federation::identity::BrokeredIdentity;
+use keyraft_federation::{identity::BrokeredIdentity, upstream::leaves_email_open};
 use keyraft_model::{
     Conflict, EntityKind, FederatedIdentity, GroupId, IdentityProvider, RoleId, User, UserId, text,
 };
@@ -301,7 +301,8 @@ fn update_profile(
     user.email = user.email.take().map(|email| text::lower(email.trim())).filter(|email| !email.is_empty());
     let is_stated =
         provider.trust_email == Some(true) && identity.email.is_some() && identity.email_verified.is_some();
-    if user.email != before || (is_forced && is_stated) {
+    // A lack of proof must not undo the user's own verification at every login.
+    if user.email != before || (is_forced && is_stated && !leaves_email_open(&identity.claims)) {
         user.email_verified = is_vouched_for(provider, identity, user.email.as_deref());
     }
 }

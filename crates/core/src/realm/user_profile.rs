@@ -293,7 +293,9 @@ impl UserProfile {
             let stored = change.stored.and_then(|stored| stored.get(name));
             let value = submitted.get(name).cloned().or_else(|| self.default_value(name, change));
             // Losing a persistent name loses the user's account at a service provider, so only an empty value removes it.
-            let is_left_out = is_persistent_name(name) && !change.submitted.contains_key(name);
+            // A declared attribute of a directory cannot be removed at all.
+            let stays = is_persistent_name(name) || (is_of_directory(name) && self.attribute(name).is_some());
+            let is_left_out = stays && !change.submitted.contains_key(name);
             let value = stored.filter(|_| is_left_out).cloned().or(value);
             let is_selected = self
                 .attribute(name)

@@ -73,6 +73,13 @@ pub fn has_group_overage(claims: &Claims) -> bool {
     in_tokens || claims.saml.iter().flat_map(|saml| &saml.attributes).any(|one| one.name == GROUPS_LINK)
 }
 
+/// Whether the claims are Entra's and make no statement about the email address, which is then at most unproven.
+pub fn leaves_email_open(claims: &Claims) -> bool {
+    claims.id_token.contains_key("tid")
+        && !claims.id_token.contains_key("email_verified")
+        && !claims.user_info.contains_key("email_verified")
+}
+
 impl Endpoints {
     /// Returns the tenants that can sign in: those of the issuers, or else that of the token URL. Only Entra has any.
     fn tenants(&self) -> Vec<&str> {

@@ -28,6 +28,9 @@ use crate::{
 /// limit a response's headers to 4 KiB.
 const MAX_TARGET: usize = 2_048;
 
+/// The maximum length of a requested URL in a cookie. Any site can start sign-ins, and proxies limit `Cookie`.
+const MAX_NEXT: usize = 400;
+
 impl Visit<'_> {
     /// Returns as much of a requested path and query as the browser may return to.
     pub(super) fn destination(&self, requested: &str) -> Destination {
@@ -63,7 +66,10 @@ impl Visit<'_> {
 
     /// Redirects to the authorization endpoint.
     pub(super) fn start_sign_in(&mut self, destination: &Destination) -> Result<Response, Refusal> {
-        let next = self.home().or_else(|_| self.url_of(destination))?;
+        let mut next = self.home().or_else(|_| self.url_of(destination))?;
+        if next.len() > MAX_NEXT && !destination.target.is_empty() {
+            next = format!("{}/", self.original.origin);
+        }
         let pending = Pending { verifier: random::base64url(32), next };
         let state = self.cookies.add_pending(destination, &pending);
         self.redirect(&format!(
