@@ -130,15 +130,11 @@ impl<'a> Template<'a> {
                     continue;
                 }
                 let (lie, inner) = (format!("{}:{value}", json!(name)), &claims[1..claims.len() - 1]);
-                // A claim may be repeated with its real value.
-                if serde_json::from_str::<serde_json::Value>(&claims)?[name] == value {
-                    continue;
-                }
                 let claims = if first { format!("{{{lie},{inner}}}") } else { format!("{{{inner},{lie}}}") };
                 made.push((format!("{name} twice"), self.sign(&header, &claims)?));
             }
         }
-        let doubled = format!(r#"{{"alg":"none",{}"#, &header[1..]);
+        let doubled = format!(r#"{{"alg":{},{}"#, self.header["alg"], &header[1..]);
         made.push(("alg twice".to_owned(), self.sign(&doubled, &(self.claims)()?)?));
         Ok(made)
     }

@@ -1,4 +1,4 @@
-//! Parses JSON objects and rejects ambiguous fields.
+//! Parses JSON objects and rejects duplicate fields.
 
 use std::fmt;
 
@@ -6,31 +6,35 @@ use serde::Deserialize;
 use serde::de::{self, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Number, Value};
 
-/// Parses a JSON object and rejects a field that is repeated with another value, at any depth.
-///
-/// Otherwise two parsers could read different values from the same token (RFC 7515 §4, RFC 7519 §4).
+/// Parses a JSON object and rejects duplicate fields at any depth. Otherwise two parsers could read different values
+/// from the same token (RFC 7515 §4, RFC 7519 §4).
 pub fn parse_object(json: &[u8]) -> Option<Map<String, Value>> {
-    match serde_json::from_slice::<Strict>(json) {
+    parse::<false>(json)
+}
+
+/// With `LENIENT`, a field may be repeated with the same value.
+pub(super) fn parse<const LENIENT: bool>(json: &[u8]) -> Option<Map<String, Value>> {
+    match serde_json::from_slice::<Strict<LENIENT>>(json) {
         Ok(Strict(Value::Object(object))) => Some(object),
         _ => None,
     }
 }
 
-struct Strict(Value);
+struct Strict<const LENIENT: bool>(Value);
 
-impl<'de> Deserialize<'de> for Strict {
+impl<'de, const LENIENT: bool> Deserialize<'de> for Strict<LENIENT> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(StrictVisitor).map(Self)
+        deserializer.deserialize_any(StrictVisitor::<LENIENT>).map(Self)
     }
 }
 
-struct StrictVisitor;
+struct StrictVisitor<const LENIENT: bool>;
 
-impl<'de> Visitor<'de> for StrictVisitor {
+impl<'de, const LENIENT: bool> Visitor<'de> for StrictVisitor<LENIENT> {
     type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("JSON without ambiguous members")
+        f.write_str("JSON without duplicate members")
     }
 
     fn visit_unit<E>(self) -> Result<Value, E> {
@@ -63,7 +67,7 @@ impl<'de> Visitor<'de> for StrictVisitor {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Value, A::Error> {
         let mut array = Vec::new();
-        while let Some(Strict(item)) = items.next_element()? {
+        while let Some(Strict(item)) = items.next_element::<Strict<LENIENT>>()? {
             array.push(item);
         }
         Ok(Value::Array(array))
@@ -71,9 +75,9 @@ impl<'de> Visitor<'de> for StrictVisitor {
 
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Value, A::Error> {
         let mut object = Map::new();
-        while let Some((name, Strict(value))) = members.next_entry::<String, Strict>()? {
-            if object.get(&name).is_some_and(|earlier| *earlier != value) {
-                return Err(de::Error::custom("member with two values"));
+        while let Some((name, Strict(value))) = members.next_entry::<String, Strict<LENIENT>>()? {
+            if object.get(&name).is_some_and(|earlier| !LENIENT || *earlier != value) {
+                return Err(de::Error::custom("duplicate member"));
             }
             object.insert(name, value);
         }

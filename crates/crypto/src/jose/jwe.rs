@@ -1,6 +1,6 @@
 //! Compact encrypted tokens (JWE, RFC 7516) for the holder of an RSA or elliptic-curve key.
 //!
-//! These are rejected: `RSA1_5` and every other algorithm outside [`KeyManagement`], `zip`, `crit`, ambiguous header
+//! These are rejected: `RSA1_5` and every other algorithm outside [`KeyManagement`], `zip`, `crit`, duplicate header
 //! fields, and tokens above 64 KiB. Decryption has one result for every failure, so that it is no oracle.
 
 mod agreement;

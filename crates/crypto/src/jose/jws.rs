@@ -162,6 +162,10 @@ impl fmt::Debug for Verified {
 /// # Errors
 /// `TokenTooLarge`; `TokenMalformed`.
 pub fn decode_unverified(token: &str) -> Result<Unverified<'_>, Error> {
+    decode::<false>(token)
+}
+
+pub(super) fn decode<const LENIENT: bool>(token: &str) -> Result<Unverified<'_>, Error> {
     if token.len() > MAX_TOKEN_BYTES {
         return Err(Error::TokenTooLarge { size: token.len(), limit: MAX_TOKEN_BYTES });
     }
@@ -172,9 +176,9 @@ pub fn decode_unverified(token: &str) -> Result<Unverified<'_>, Error> {
     let claims = decode(claims, "claims are not base64url")?;
     let signature = decode(signature, "signature is not base64url")?;
     let header =
-        json::parse_object(&header).ok_or(Error::TokenMalformed("header is no plain JSON object"))?;
+        json::parse::<LENIENT>(&header).ok_or(Error::TokenMalformed("header is no plain JSON object"))?;
     let claims =
-        json::parse_object(&claims).ok_or(Error::TokenMalformed("claims are no plain JSON object"))?;
+        json::parse::<LENIENT>(&claims).ok_or(Error::TokenMalformed("claims are no plain JSON object"))?;
     Ok(Unverified { header: Header(header), claims, signed, signature })
 }
 
@@ -191,7 +195,7 @@ pub fn verify<'k>(
     allowed: &[Algorithm],
     token: &str,
 ) -> Result<Verified, Error> {
-    verify_with(keys, allowed, token, VerifyingKey::verifies)
+    verify_with(keys, allowed, decode_unverified(token)?, VerifyingKey::verifies)
 }
 
 /// Verifies a JWT that another party signed, such as a client assertion, a request object or a `DPoP` proof.
@@ -205,16 +209,16 @@ pub fn verify_inbound<'k>(
     allowed: &[Algorithm],
     token: &str,
 ) -> Result<Verified, Error> {
-    verify_with(keys, allowed, token, inbound::verifies)
+    verify_with(keys, allowed, decode_unverified(token)?, inbound::verifies)
 }
 
-fn verify_with<'k>(
+pub(super) fn verify_with<'k>(
     keys: impl IntoIterator<Item = &'k VerifyingKey>,
     allowed: &[Algorithm],
-    token: &str,
+    token: Unverified<'_>,
     verifies: fn(&VerifyingKey, Algorithm, &[u8], &[u8]) -> bool,
 ) -> Result<Verified, Error> {
-    let Unverified { header, claims, signed, signature } = decode_unverified(token)?;
+    let Unverified { header, claims, signed, signature } = token;
     let algorithm = allowed
         .iter()
         .copied()

@@ -1,7 +1,7 @@
 //! Compact signed tokens (JWS, RFC 7515) over JSON claims (JWT, RFC 7519), JWK Sets, and encrypted tokens ([`jwe`]).
 //!
 //! A token is verified with the caller's keys and algorithms; nothing in the token chooses either. These are rejected:
-//! `none`, algorithms outside the caller's list, `crit`, JSON fields with two values, non-canonical base64url, and tokens
+//! `none`, algorithms outside the caller's list, `crit`, duplicate JSON fields, non-canonical base64url, and tokens
 //! above 64 KiB. `jwk`, `jku`, `x5c` and `x5u` in a header are never used as keys.
 
 mod half_hash;
@@ -10,6 +10,7 @@ mod json;
 pub mod jwe;
 mod jwks;
 mod jws;
+pub mod lenient;
 mod numeric_date;
 #[cfg(test)]
 mod tests;

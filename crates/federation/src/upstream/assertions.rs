@@ -47,7 +47,7 @@ impl<'a> Upstream<'a> {
             None => Keys::from(stored_keys(self.settings)?),
         };
         let keys = keys_of_tenant(&keys, token);
-        let verified = jose::verify_inbound(keys.iter(), &Algorithm::ASYMMETRIC, token);
+        let verified = jose::lenient::verify_inbound(keys.iter(), &Algorithm::ASYMMETRIC, token);
         verified.map(drop).map_err(|error| invalid(format!("the assertion: {error}")))
     }
 

@@ -27,7 +27,7 @@ impl Upstream<'_> {
         &self,
         mut response: HttpResponse,
     ) -> Result<HttpResponse, UpstreamError> {
-        let mut members = jose::parse_object(response.body()).unwrap_or_default();
+        let mut members = jose::lenient::parse_object(response.body()).unwrap_or_default();
         let token = members.get("id_token").and_then(Value::as_str).filter(|_| self.kind.is_openid);
         if let Some(signed) = self.decrypted(token.unwrap_or_default(), "the ID token")? {
             members.insert("id_token".to_owned(), Value::String(signed));

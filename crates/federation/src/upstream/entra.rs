@@ -57,7 +57,7 @@ pub(super) fn is_issuer(accepted: &str, issuer: &str, tenant: Option<&str>) -> b
 ///
 /// It compares tenants and not whole issuers, because one key signs for the issuers of both token versions.
 pub(super) fn keys_of_tenant(keys: &[VerifyingKey], token: &str) -> Arc<[VerifyingKey]> {
-    let claims = jose::decode_unverified(token).map(|token| token.claims).unwrap_or_default();
+    let claims = jose::lenient::decode_unverified(token).map(|token| token.claims).unwrap_or_default();
     let tenant = issuer(&claims).and_then(tenant_in).unwrap_or_default();
     let may_sign = |key: &&VerifyingKey| {
         key.issuer().and_then(tenant_in).is_none_or(|own| own.eq_ignore_ascii_case(tenant))
@@ -101,7 +101,7 @@ impl Endpoints {
     ///
     /// Microsoft Graph and the keys serve every tenant, so only the token says which one its user is from.
     pub(super) fn check_tenant(&self, token: &str, what: &str) -> Result<(), UpstreamError> {
-        let own = jose::decode_unverified(token).ok().and_then(|token| text(&token.claims, "tid"));
+        let own = jose::lenient::decode_unverified(token).ok().and_then(|token| text(&token.claims, "tid"));
         let admits = |tenant: &&str| match (tenant.to_ascii_lowercase().as_str(), own.as_deref()) {
             ("common", _) => true,
             (_, None) => false,

@@ -58,7 +58,7 @@ pub(super) fn stored_keys(settings: Settings<'_>) -> Result<Vec<VerifyingKey>, U
 /// Whether fetching the keys again could not help to verify `token`.
 pub(super) fn suffice(keys: &[VerifyingKey], token: &str) -> bool {
     !matches!(
-        jose::verify(keys, &Algorithm::ASYMMETRIC, token),
+        jose::lenient::verify_inbound(keys, &Algorithm::ASYMMETRIC, token),
         Err(Error::NoKeyFits | Error::SignatureInvalid)
     )
 }
@@ -107,7 +107,7 @@ impl Upstream<'_> {
         what: &str,
     ) -> Result<(), UpstreamError> {
         let keys = self.keys_for(endpoints, token).await?;
-        let verified = jose::verify_inbound(keys.iter(), &Algorithm::ASYMMETRIC, token);
+        let verified = jose::lenient::verify_inbound(keys.iter(), &Algorithm::ASYMMETRIC, token);
         verified.map(drop).map_err(|error| invalid(format!("{what}: {error}")))
     }
 
@@ -129,7 +129,7 @@ impl Upstream<'_> {
 
 /// Reads a JWK Set. As in Keycloak, its numbers may be padded or in standard base64.
 pub(super) fn parse_key_set(json: &[u8]) -> Option<Vec<VerifyingKey>> {
-    let mut set = jose::parse_object(json)?;
+    let mut set = jose::lenient::parse_object(json)?;
     for key in set.get_mut("keys")?.as_array_mut()? {
         for name in ["n", "e", "x", "y"] {
             if let Some(Value::String(number)) = key.get_mut(name) {
@@ -145,7 +145,7 @@ pub(super) fn decode<'t>(token: &'t str, what: &str) -> Result<Unverified<'t>, U
     if token.split('.').count() == 5 {
         return Err(misconfigured(format!("{what} is encrypted (JWE), which is not supported")));
     }
-    jose::decode_unverified(token).map_err(|error| invalid(format!("{what}: {error}")))
+    jose::lenient::decode_unverified(token).map_err(|error| invalid(format!("{what}: {error}")))
 }
 
 /// A provider's keys as the one key that `openidconnect` looks for.
@@ -209,7 +209,7 @@ impl JsonWebKey for ProviderKey {
         _: &[u8],
         _: &[u8],
     ) -> Result<(), SignatureVerificationError> {
-        let verified = jose::verify_inbound(self.keys.iter(), &Algorithm::ASYMMETRIC, &self.token);
+        let verified = jose::lenient::verify_inbound(self.keys.iter(), &Algorithm::ASYMMETRIC, &self.token);
         verified.map(drop).map_err(|error| SignatureVerificationError::CryptoError(error.to_string()))
     }
 

@@ -142,7 +142,8 @@ impl Upstream<'_> {
         let token = String::from_utf8_lossy(response.body());
         let decrypted = self.decrypted(token.trim(), WHAT)?;
         // A response may be encrypted without being signed (OpenID Connect Core section 5.3.2).
-        let unsigned = decrypted.as_deref().and_then(|content| jose::parse_object(content.as_bytes()));
+        let unsigned =
+            decrypted.as_deref().and_then(|content| jose::lenient::parse_object(content.as_bytes()));
         let claims = match unsigned {
             Some(claims) => claims,
             None => {

@@ -150,7 +150,7 @@ pub(super) fn stackoverflow(user: &JsonObject, _: &Upstream<'_>) -> Profile {
 /// The name passes the browser or app unsigned, so nothing next to it is read: the email address is the ID token's.
 pub(super) fn add_apple_name(profile: &mut Profile, user: Option<&str>) -> JsonObject {
     let user = user.filter(|user| user.len() <= MAX_APPLE_USER);
-    if let Some(user) = user.and_then(|user| jose::parse_object(user.as_bytes())) {
+    if let Some(user) = user.and_then(|user| jose::lenient::parse_object(user.as_bytes())) {
         (profile.first_name, profile.last_name) =
             (text(&user, "name.firstName"), text(&user, "name.lastName"));
     }

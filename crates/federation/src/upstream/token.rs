@@ -194,7 +194,7 @@ impl<'c> AsyncHttpClient<'c> for Transport<'_> {
 pub(super) fn normalize(response: &HttpResponse) -> Result<HttpResponse, UpstreamError> {
     let (status, body) = (response.status(), response.body().trim_ascii());
     let mut members = if body.starts_with(b"{") {
-        jose::parse_object(body).unwrap_or_default()
+        jose::lenient::parse_object(body).unwrap_or_default()
     } else {
         url::form_urlencoded::parse(body)
             .map(|(name, value)| (name.into(), value.into()))

@@ -93,7 +93,7 @@ impl Upstream<'_> {
 }
 
 pub(super) fn object(body: &[u8], what: &str) -> Result<JsonObject, UpstreamError> {
-    jose::parse_object(body).ok_or_else(|| invalid(format!("{what} did not send a JSON object")))
+    jose::lenient::parse_object(body).ok_or_else(|| invalid(format!("{what} did not send a JSON object")))
 }
 
 /// Builds the value of an `Authorization` header.
