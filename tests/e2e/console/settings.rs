@@ -263,7 +263,8 @@ async fn smtp_port_is_checked_alike_by_the_api_and_the_console() -> Result<()> {
     for port in ["0", "65536"] {
         let page = console.try_submit("settings/email", &[("smtpServer/port", port)]).await?;
         assert!(page.text().contains("Write a whole number from 1 to 65535"), "{}", page.text());
-        let answer = keyraft.admin(reqwest::Method::PUT, &realm.path(""), Some(server(port))).await?;
+        let update = keyraft.http().put(format!("{}{}", keyraft.url(), realm.path(""))).json(&server(port));
+        let answer = update.bearer_auth(keyraft.token().await?).send().await?;
         assert_eq!(answer.status(), 400);
         assert!(answer.text().await?.contains("from 1 to 65535"));
     }

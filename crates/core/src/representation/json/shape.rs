@@ -57,7 +57,7 @@ pub fn classes() -> impl Iterator<Item = (&'static &'static str, &'static Member
 }
 
 /// Returns the fields of a class.
-pub(super) fn fields(class: &str) -> Option<&'static Members> {
+pub(crate) fn fields(class: &str) -> Option<&'static Members> {
     CLASSES.get(class)
 }
 

@@ -1,15 +1,13 @@
 //! Reports fields that Keyraft does not know, and only stores and exports.
 
 use crate::{
-    authorization::resource_servers::settings,
-    realm::settings::{Settings, realm::FIELDS},
-    transfer::realm_data::RealmData,
+    authorization::resource_servers::settings, representation::json::shape, transfer::realm_data::RealmData,
 };
 
 /// Adds the JSON path of each such field.
 pub(super) fn unread(data: &RealmData, kept: &mut Vec<String>) {
     for name in data.parts.realm.extra.keys() {
-        if Settings::find(FIELDS, name).is_none() {
+        if shape::fields("RealmRepresentation").is_none_or(|known| !known.contains_key(name.as_str())) {
             kept.push(format!("$.{name}"));
         }
     }
