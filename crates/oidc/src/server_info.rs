@@ -200,6 +200,7 @@ mod tests {
             [
                 "CLIENT_SECRET_ROTATION",
                 "DOCKER",
+                "INSTAGRAM_BROKER",
                 "PASSKEYS_CONDITIONAL_UI_AUTHENTICATOR",
                 "SCRIPTS",
                 "TWITTER_BROKER"

@@ -45,7 +45,10 @@ impl Administration<'_> {
         if let Some(name) = named.iter().find(|name| stored::is_global_profile(name)) {
             return refuse(format!("Proposed profile name '{name}' is duplicated as a global profile"));
         }
-        let before = realm.settings.client_profiles().unwrap_or_default();
+        let mut before = realm.settings.client_profiles().unwrap_or_default();
+        // A wrong configuration can be corrected, unlike an executor that is not built.
+        let is_built = |id: &str| crate::realm::client_policies::executor_ids().any(|built| built == id);
+        before.retain(|stored| stored.executors.iter().flatten().any(|executor| !is_built(&executor.id)));
         let profiles = proposed
             .iter()
             .map(|input| profile(input).or_else(|error| repeated(input, &before).ok_or(error)))

@@ -63,7 +63,7 @@ impl Document for Realm {
             if let Some(config) = &mut mapper.config {
                 in_config(&owner, broker_mapper_config::ALL, config, &mut |site, name| match site.kind {
                     Kind::Group if of_organization => {
-                        visit(Site { kind: Kind::OrganizationGroup, ..site }, name)
+                        visit(Site { kind: Kind::OrganizationGroup, ..site }, name);
                     }
                     _ => visit(site, name),
                 });

@@ -122,7 +122,7 @@ impl Administration<'_> {
     ) -> Result<ClientKeys, Error> {
         actor.require(realm, Permission::ViewClients, Resource::Client(&client.id))?;
         let may_read_secrets = self.has_all_permissions_of_client(realm, client, actor).await?;
-        let part = |suffix: &str| client.attribute(&format!("{prefix}.{suffix}")).map(str::to_owned);
+        let part = |suffix: &str| client.attribute(format!("{prefix}.{suffix}")).map(str::to_owned);
         Ok(ClientKeys {
             private_key: part(PRIVATE_KEY).map(|key| if may_read_secrets { key } else { MASKED.to_owned() }),
             public_key: part(PUBLIC_KEY),
@@ -188,7 +188,7 @@ impl Administration<'_> {
     ) -> Result<Vec<u8>, Error> {
         self.require_manage_client(actor, realm, &client.id).await?;
         let part =
-            |suffix: &str| client.attribute(&format!("{prefix}.{suffix}")).and_then(encoding::from_base64);
+            |suffix: &str| client.attribute(format!("{prefix}.{suffix}")).and_then(encoding::from_base64);
         let certificate = part(CERTIFICATE).ok_or(Error::NotFound(EntityKind::KeyPair))?;
         let pkcs1 = part(PRIVATE_KEY).map(Zeroizing::new);
         if pkcs1.is_some() {

@@ -124,7 +124,7 @@ pub(super) fn rate(realm: &Realm, limit: Limit, ip: IpAddr) -> Option<Rate> {
 }
 
 fn attribute<'a>(realm: &'a Realm, name: &str) -> Option<&'a str> {
-    realm.attribute(&format!("{PREFIX}{name}")).map(str::trim)
+    realm.attribute(format!("{PREFIX}{name}")).map(str::trim)
 }
 
 /// Parses `none`, or comma-separated addresses and CIDR ranges.

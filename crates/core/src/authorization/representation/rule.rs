@@ -87,7 +87,7 @@ pub fn typed_policy(input: &PolicyInput) -> Result<Cow<'_, PolicyInput>, Error> 
         return Ok(Cow::Borrowed(input));
     };
     let mut typed = input.clone();
-    let flag = |key: &str| filled(config.get(key)).map(|value| is_true(value));
+    let flag = |key: &str| filled(config.get(key)).map(is_true);
     typed.policies = typed.policies.or(json(&config, "applyPolicies")?);
     typed.resources = typed.resources.or(json(&config, "resources")?);
     typed.scopes = typed.scopes.or(json(&config, "scopes")?);

@@ -1,13 +1,18 @@
 //! Reports fields that Keyraft does not know, and only stores and exports.
 
 use crate::{
-    authorization::resource_servers::settings, representation::json::shape, transfer::realm_data::RealmData,
+    authorization::resource_servers::settings,
+    realm::settings::{Settings, realm::FIELDS},
+    representation::json::shape,
+    transfer::realm_data::RealmData,
 };
 
 /// Adds the JSON path of each such field.
 pub(super) fn unread(data: &RealmData, kept: &mut Vec<String>) {
     for name in data.parts.realm.extra.keys() {
-        if shape::fields("RealmRepresentation").is_none_or(|known| !known.contains_key(name.as_str())) {
+        let is_in_class =
+            shape::fields("RealmRepresentation").is_some_and(|known| known.contains_key(name.as_str()));
+        if !is_in_class && Settings::find(FIELDS, name).is_none() {
             kept.push(format!("$.{name}"));
         }
     }
