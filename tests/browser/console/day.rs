@@ -91,7 +91,7 @@ async fn dependent_fields_are_shown_only_while_they_apply() -> Result<()> {
     let hidden = |name: &str| format!(".setting[hidden]:has([name='smtpServer/{name}'])");
 
     browser.find(&hidden("password")).await?;
-    browser.tick("[name='smtpServer/auth']").await?;
+    set(&browser, "smtpServer/auth", "true").await?;
     see(&browser, ".setting:not([hidden]):has([name='smtpServer/password'])", "SMTP password").await?;
     browser.find(&hidden("authTokenUrl")).await?;
     Ok(())
