@@ -17,6 +17,7 @@ use des::{
     TdesEde3,
     cipher::{BlockCipherDecrypt as _, KeyInit as _},
 };
+pub use keyraft_oaep::Hash as MaskHash;
 use zeroize::Zeroizing;
 
 use crate::{Error, digest::DigestAlgorithm, keys::PublicKey, random};
@@ -33,7 +34,7 @@ pub fn generate_key(n_bytes: usize) -> Zeroizing<Vec<u8>> {
     key
 }
 
-/// Encrypts a key with RSA-OAEP. `hash` serves as the digest and in MGF1; the library offers no mixed pairs.
+/// Encrypts a key with RSA-OAEP. `hash` serves as the digest and in MGF1.
 ///
 /// # Errors
 /// `KeyUnusable` unless the recipient has an RSA key of 2048 to 8192 bits.
@@ -49,11 +50,15 @@ pub fn oaep_encrypt(recipient: &PublicKey, hash: DigestAlgorithm, key: &[u8]) ->
 }
 
 /// An RSA private key, parsed for RSA-OAEP by [`crate::keys::KeyMaterial::oaep_key`].
-pub struct OaepKey(OaepPrivateDecryptingKey);
+pub struct OaepKey {
+    parsed: OaepPrivateDecryptingKey,
+    pkcs8: Zeroizing<Vec<u8>>,
+}
 
 impl OaepKey {
     pub(crate) fn from_pkcs8(pkcs8: &[u8]) -> Option<Self> {
-        OaepPrivateDecryptingKey::new(PrivateDecryptingKey::from_pkcs8(pkcs8).ok()?).ok().map(Self)
+        let parsed = OaepPrivateDecryptingKey::new(PrivateDecryptingKey::from_pkcs8(pkcs8).ok()?).ok()?;
+        Some(Self { parsed, pkcs8: Zeroizing::new(pkcs8.to_vec()) })
     }
 
     /// Decrypts a key. The label is usually empty.
@@ -63,11 +68,36 @@ impl OaepKey {
         label: &[u8],
         ciphertext: &[u8],
     ) -> Option<Zeroizing<Vec<u8>>> {
-        let mut key = Zeroizing::new(vec![0; self.0.min_output_size()]);
+        let mut key = Zeroizing::new(vec![0; self.parsed.min_output_size()]);
         let label = Some(label).filter(|label| !label.is_empty());
-        let length = self.0.decrypt(oaep(hash), ciphertext, &mut key, label).ok()?.len();
+        let length = self.parsed.decrypt(oaep(hash), ciphertext, &mut key, label).ok()?.len();
         key.truncate(length);
         Some(key)
+    }
+
+    /// Like [`Self::decrypt`], with a hash for MGF1 that may differ from the digest's.
+    pub fn decrypt_with_mask(
+        &self,
+        hash: DigestAlgorithm,
+        mask: MaskHash,
+        label: &[u8],
+        ciphertext: &[u8],
+    ) -> Option<Zeroizing<Vec<u8>>> {
+        if mask == hash.into() {
+            return self.decrypt(hash, label, ciphertext);
+        }
+        keyraft_oaep::decrypt(&self.pkcs8, hash.into(), mask, label, ciphertext)
+    }
+}
+
+impl From<DigestAlgorithm> for MaskHash {
+    fn from(hash: DigestAlgorithm) -> Self {
+        match hash {
+            DigestAlgorithm::Sha1 => Self::Sha1,
+            DigestAlgorithm::Sha256 => Self::Sha256,
+            DigestAlgorithm::Sha384 => Self::Sha384,
+            DigestAlgorithm::Sha512 => Self::Sha512,
+        }
     }
 }
 

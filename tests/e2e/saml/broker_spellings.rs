@@ -51,11 +51,11 @@ async fn saml_session_index_of_1024_bytes_signs_in_and_out() -> Result<()> {
 }
 
 #[tokio::test]
-async fn oaep_with_mixed_hashes_is_reported_as_a_fault_of_encryption() -> Result<()> {
+async fn saml_key_transport_by_rsa_1_5_is_reported_as_a_fault_of_encryption() -> Result<()> {
     let keyraft = keyraft().await?;
     let kind = "IDENTITY_PROVIDER_RESPONSE_ERROR";
     let realm =
-        keyraft.realm("saml-oaep", json!({ "eventsEnabled": true, "enabledEventTypes": [kind] })).await?;
+        keyraft.realm("saml-rsa15", json!({ "eventsEnabled": true, "enabledEventTypes": [kind] })).await?;
     let broker = Broker::open(&realm, json!({}), json!({})).await?;
     let (mut agent, request) = broker.request(&[]).await?;
     let (xenc, data) =
@@ -63,9 +63,7 @@ async fn oaep_with_mixed_hashes_is_reported_as_a_fault_of_encryption() -> Result
     let encrypted = format!(
         r#"<saml:EncryptedAssertion xmlns="{xenc}">
 <EncryptedData><EncryptionMethod Algorithm="{xenc}aes128-cbc"/>{data}</EncryptedData>
-<EncryptedKey><EncryptionMethod Algorithm="{xenc}rsa-oaep-mgf1p">
-<DigestMethod xmlns="http://www.w3.org/2000/09/xmldsig#" Algorithm="{xenc}sha256"/>
-</EncryptionMethod>{data}</EncryptedKey></saml:EncryptedAssertion>"#
+<EncryptedKey><EncryptionMethod Algorithm="{xenc}rsa-1_5"/>{data}</EncryptedKey></saml:EncryptedAssertion>"#
     );
 
     let response = broker.idp.response(Some(&request.id()), &encrypted);
@@ -74,6 +72,6 @@ async fn oaep_with_mixed_hashes_is_reported_as_a_fault_of_encryption() -> Result
     let event = event_where(&realm, kind, |_| true).await?;
     let reason = event["details"]["reason"].as_str().unwrap_or_default();
     assert_eq!(event["error"], "invalid_saml_response");
-    assert!(reason.contains("different hashes") && reason.contains("SHA-1 for rsa-oaep-mgf1p"), "{reason}");
+    assert!(reason.contains("rsa-1_5") && reason.contains("AES and RSA-OAEP"), "{reason}");
     Ok(())
 }

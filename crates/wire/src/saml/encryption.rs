@@ -28,7 +28,7 @@ pub struct Encryption {
 impl Encryption {
     /// Reads Keycloak's four settings, which are URIs. Absent or empty ones take Keycloak's defaults.
     ///
-    /// As in Keycloak, `digest` and `mask` count only if `key_transport` is set. AWS-LC's OAEP takes one hash for both.
+    /// As in Keycloak, `digest` and `mask` count only if `key_transport` is set. Encryption uses one hash for both.
     /// If they differ, the mask's is used and declared, because `rsa-oaep-mgf1p` leaves no choice of mask.
     ///
     /// # Errors

@@ -17,10 +17,7 @@ pub enum Error {
     #[error("{0} is not supported")]
     Unsupported(String),
     /// An incoming element is encrypted with an algorithm that is not implemented.
-    #[error(
-        "{0} is not supported for decryption; set the sender to AES, and to RSA-OAEP with one hash \
-         for digest and mask (SHA-1 for rsa-oaep-mgf1p)"
-    )]
+    #[error("{0} is not supported for decryption; set the sender to AES and RSA-OAEP")]
     UnsupportedEncryption(String),
     /// A required signature is missing.
     #[error("the {0} is not signed")]

@@ -2,9 +2,9 @@
 //!
 //! Errors of reading depend only on the message and may say why. Once a private key is involved, there is one error.
 
-use keyraft_crypto::{digest::DigestAlgorithm, encoding::from_base64, keys::KeyMaterial};
+use keyraft_crypto::{cipher::MaskHash, digest::DigestAlgorithm, encoding::from_base64, keys::KeyMaterial};
 
-use super::algorithm::{Cipher, KeyTransport, Mode, XENC11, mask_from_uri};
+use super::algorithm::{Cipher, KeyTransport, MGF1_SHA224, Mode, XENC11, mask_from_uri};
 use crate::saml::{
     Error,
     signature::digest_from_uri,
@@ -24,6 +24,7 @@ pub(in crate::saml) struct Encrypted {
 
 struct EncryptedKey {
     hash: DigestAlgorithm,
+    mask: MaskHash,
     label: Vec<u8>,
     value: Vec<u8>,
 }
@@ -70,7 +71,9 @@ impl Encrypted {
             .filter_map(|private| private.oaep_key().ok())
             .take(MAX_ATTEMPTS / self.keys.len())
             .find_map(|private| {
-                self.keys.iter().find_map(|key| private.decrypt(key.hash, &key.label, &key.value))
+                self.keys
+                    .iter()
+                    .find_map(|key| private.decrypt_with_mask(key.hash, key.mask, &key.label, &key.value))
             })
             .and_then(|key| self.cipher.decrypt(&key, &self.content))
             .ok_or(Error::Decryption)
@@ -81,16 +84,14 @@ impl EncryptedKey {
     fn read(element: &Element) -> Result<Self, Error> {
         let method = element.required(XENC, "EncryptionMethod")?;
         let mask = match (KeyTransport::from_uri(algorithm(method))?, method.optional(XENC11, "MGF")?) {
-            (KeyTransport::Oaep, Some(mask)) => mask_from_uri(algorithm(mask))?,
-            (KeyTransport::Oaep, None) | (KeyTransport::OaepMgf1Sha1, _) => DigestAlgorithm::Sha1,
+            (KeyTransport::Oaep, Some(mask)) if algorithm(mask) == MGF1_SHA224 => MaskHash::Sha224,
+            (KeyTransport::Oaep, Some(mask)) => mask_from_uri(algorithm(mask))?.into(),
+            (KeyTransport::Oaep, None) | (KeyTransport::OaepMgf1Sha1, _) => MaskHash::Sha1,
         };
         let digest = method.optional(DSIG, "DigestMethod")?.map(algorithm);
         let hash = digest.map_or(Ok(DigestAlgorithm::Sha1), digest_from_uri)?;
-        if hash != mask {
-            return Err(Error::Unsupported("RSA-OAEP with different hashes for digest and mask".to_owned()));
-        }
         let label = method.optional(XENC, "OAEPparams")?.map(binary).transpose()?.unwrap_or_default();
-        Ok(Self { hash, label, value: cipher_value(element)? })
+        Ok(Self { hash, mask, label, value: cipher_value(element)? })
     }
 }
 

@@ -13,6 +13,7 @@ fn responses_of_keycloak_and_xmlsec_are_verified_and_decrypted() {
         "keycloak-pss-sha256-comments.xml",
         "keycloak-encrypted.xml",
         "keycloak-encrypted-cbc.xml",
+        "keycloak-encrypted-mixed-hashes.xml",
         "xmlsec-prefix-lists.xml",
         "xmlsec-cbc-signed-assertion.xml",
         "xmlsec-gcm-signed-response.xml"
@@ -72,11 +73,6 @@ fn inclusive_signed_info_of_keycloak_verifies_only_where_it_was_signed() {
         // Keycloak signs the assertion before it moves it into the response, which adds a namespace.
         assert_refused(login(xml), "does not verify");
     }
-}
-
-#[test]
-fn oaep_with_mixed_hashes_is_refused_by_name() {
-    assert_refused(login(include_str!("fixtures/keycloak-encrypted-mixed-hashes.xml")), "different hashes");
 }
 
 #[test]
