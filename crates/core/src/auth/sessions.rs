@@ -1,23 +1,23 @@
 //! Starts, reads and ends sessions. This module is the only writer of sessions.
 //!
-//! Each function is one Raft command, so that a protocol step is atomic on every node. Reads also apply the realm's
-//! *current* limits; the earlier end wins.
+//! Each write is one Raft command, so that a protocol step is atomic on every node.
+
+mod end;
+mod read;
 
 use std::sync::Arc;
 
 use keyraft_cluster::{
-    Cluster, Presented, View,
-    backing::SessionOwner,
+    Cluster, View,
     command::{
-        AttachClient, Command, EndAndNotify, EndUser, FenceScope, Hash, LogoutNotification, MoveForward,
-        NewNotification, NotificationTargets, OfflineGrant, OnceKey, Outcome, PushRequest, RedeemCode,
-        Redemption, RevokeGrant, RotateRefresh, Rotation, SessionStep, Settled, SignIn, StartSession, Touch,
-        Used,
+        AttachClient, Command, OfflineGrant, OnceKey, Outcome, PushRequest, RedeemCode, Redemption,
+        RevokeGrant, RotateRefresh, Rotation, SessionStep, SignIn, StartSession, Touch,
     },
     session::{Kind, Limits, UserSession},
 };
-use keyraft_model::{Client, ClientUuid, DurationMs, RealmId, UnixMs, UserId};
+use keyraft_model::{Client, ClientUuid, DurationMs, RealmId, UnixMs};
 
+pub use self::read::find_in;
 use super::{
     admission::{Admitted, SecondFactor},
     second_factor,
@@ -27,9 +27,6 @@ use crate::{
     auth::{attempts::SuccessfulAttempt, timing_equalization::TimingEqualizer},
     realm::limits,
 };
-
-/// The most logout notifications in one log entry.
-const NOTIFICATIONS_PER_ENTRY: usize = 100;
 
 /// The interface to the replicated session maps.
 #[derive(Clone, Debug)]
@@ -61,85 +58,6 @@ impl Sessions {
     /// Wraps the cluster's maps.
     pub fn new(cluster: Cluster) -> Self {
         Self { cluster, timing: Arc::default() }
-    }
-
-    /// Returns a view of the maps that includes every write acknowledged before this call.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`] if the current state cannot be determined.
-    pub async fn view(&self) -> Result<View, Error> {
-        Ok(self.cluster.view().await?)
-    }
-
-    /// As [`Sessions::view`], after loading that session from the database if necessary. If the view lacks it, it does
-    /// not exist.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`] if that cannot be determined, for example because the database is unavailable.
-    pub async fn view_of(&self, sid: &str, kind: Kind) -> Result<View, Error> {
-        Ok(self.cluster.view_of(sid, kind).await?)
-    }
-
-    /// As [`Sessions::view`], once the sessions of that user are in memory.
-    ///
-    /// # Errors
-    /// As [`Sessions::view_of`].
-    pub async fn view_of_user(&self, realm: &RealmId, user: &UserId, kind: Kind) -> Result<View, Error> {
-        Ok(self.cluster.view_of_user(realm, user, kind).await?)
-    }
-
-    /// Returns a user's sessions by kind, including those that are only in the database.
-    ///
-    /// # Errors
-    /// As [`Sessions::view_of`].
-    pub async fn of_user(
-        &self,
-        realm: &RealmId,
-        user: &UserId,
-        kinds: &[Kind],
-    ) -> Result<Vec<Arc<UserSession>>, Error> {
-        let mut all = Vec::new();
-        for kind in kinds {
-            all.extend(self.view_of_user(realm, user, *kind).await?.sessions_of_user(realm, user, *kind));
-        }
-        // An offline session without client sessions has ended.
-        all.retain(|session| session.kind == Kind::Online || !session.clients.is_empty());
-        Ok(all)
-    }
-
-    /// Returns a page of the sessions of a realm or a client: first those in memory, then those that are only in the
-    /// database.
-    ///
-    /// # Errors
-    /// As [`Sessions::view_of`].
-    pub async fn page(
-        &self,
-        whose: &SessionOwner,
-        kind: Kind,
-        (first, max): (usize, usize),
-    ) -> Result<Vec<Arc<UserSession>>, Error> {
-        Ok(self.cluster.page(whose, kind, (first, max)).await?)
-    }
-
-    /// Counts a client's sessions, including those that are only in the database.
-    ///
-    /// # Errors
-    /// As [`Sessions::view_of`].
-    pub async fn count_of_client(
-        &self,
-        realm: &RealmId,
-        client: &ClientUuid,
-        kind: Kind,
-    ) -> Result<u64, Error> {
-        Ok(self.cluster.count_of_client(realm, client, kind).await?)
-    }
-
-    /// Returns the numbers of online and offline sessions of each client of a realm that has any.
-    ///
-    /// # Errors
-    /// As [`Sessions::view_of`].
-    pub async fn client_session_stats(&self, realm: &RealmId) -> Result<Vec<(ClientUuid, u64, u64)>, Error> {
-        Ok(self.cluster.client_session_stats(realm).await?)
     }
 
     /// Starts a user session, optionally with its first client session and authorization code.
@@ -211,14 +129,6 @@ impl Sessions {
             *right = SuccessfulAttempt::default();
         }
         Ok(started)
-    }
-
-    /// Looks up an authorization code by its session and SHA-256 hash, without consuming it.
-    ///
-    /// # Errors
-    /// As [`Sessions::view_of`].
-    pub async fn presented(&self, sid: &str, hash: &Hash) -> Result<Presented, Error> {
-        Ok(self.cluster.presented(sid, hash).await?)
     }
 
     /// Redeems an authorization code, at most once in the cluster (RFC 6749 section 4.1.2). With `offline`, the same
@@ -316,167 +226,6 @@ impl Sessions {
         self.write(Command::SetNotes { sid: session.sid.clone(), kind: session.kind, notes: Vec::new() })
             .await
             .map(drop)
-    }
-
-    /// Returns the session with that `sid` if it is active in this realm under the current limits.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`] if that cannot be determined. It is never reported as a missing session.
-    pub async fn find(
-        &self,
-        realm: &RealmView,
-        sid: &str,
-        kind: Kind,
-    ) -> Result<Option<Arc<UserSession>>, Error> {
-        let (view, found) = self.cluster.find(sid, kind, None).await?;
-        Ok(found.filter(|session| is_active(&view, realm, session)))
-    }
-
-    /// As [`Sessions::find`], for a verified refresh token that was issued to `client` at `at`.
-    ///
-    /// The token proves that the session was in use then, even if all disks were lost since and the database row
-    /// records an earlier use.
-    ///
-    /// # Errors
-    /// As [`Sessions::find`].
-    pub async fn find_used(
-        &self,
-        realm: &RealmView,
-        sid: &str,
-        kind: Kind,
-        used: Used,
-    ) -> Result<Option<Arc<UserSession>>, Error> {
-        let (view, found) = self.cluster.find(sid, kind, Some(&used)).await?;
-        let is_of_before = predates_epoch(&view, used.at);
-        if is_of_before && found.as_ref().is_some_and(|session| session.last_use < used.at) {
-            let forward = MoveForward { sid: sid.to_owned(), kind, used, chain: None };
-            self.write(Command::MoveForward(forward)).await?;
-            return self.find(realm, sid, kind).await;
-        }
-        Ok(found.filter(|session| is_active(&view, realm, session)))
-    }
-
-    /// Ends a user session with all its client sessions, and returns what was ended for logout notifications.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn end(&self, sid: &str, kind: Kind) -> Result<Vec<UserSession>, Error> {
-        ended(self.write(Command::EndSession { sid: sid.to_owned(), kind }).await?)
-    }
-
-    /// Ends one client session. With `or_session`, the user session ends too if that was its only client.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn end_client(
-        &self,
-        sid: &str,
-        kind: Kind,
-        client: &ClientUuid,
-        or_session: bool,
-    ) -> Result<Vec<UserSession>, Error> {
-        let command =
-            Command::EndClientSession { sid: sid.to_owned(), kind, client: client.clone(), or_session };
-        ended(self.write(command).await?)
-    }
-
-    /// Ends a user session or client session. The same command queues the logout notifications, so that none is lost if
-    /// this node fails.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn end_and_notify(&self, end: EndAndNotify) -> Result<Vec<UserSession>, Error> {
-        ended(self.write(Command::EndAndNotify(end)).await?)
-    }
-
-    /// Ends sessions that are in memory, 100 per command, and queues their logout notifications.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn end_several(
-        &self,
-        which: &[(String, Kind)],
-        notify: NotificationTargets,
-    ) -> Result<Vec<UserSession>, Error> {
-        let mut notifications = Vec::new();
-        for some in which.chunks(NOTIFICATIONS_PER_ENTRY) {
-            let command = Command::EndSessions { sessions: some.to_vec(), notify: notify.clone() };
-            notifications.extend(ended(self.write(command).await?)?);
-        }
-        Ok(notifications)
-    }
-
-    /// Queues logout notifications for sessions that were ended together.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn notify(&self, notifications: Vec<NewNotification>) -> Result<(), Error> {
-        let mut notifications = notifications;
-        while !notifications.is_empty() {
-            let rest = notifications.split_off(notifications.len().min(NOTIFICATIONS_PER_ENTRY));
-            self.write(Command::Notify { notifications }).await?;
-            notifications = rest;
-        }
-        Ok(())
-    }
-
-    /// Claims due logout notifications, so that no other node delivers them for `lifespan`.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn claim_notifications(
-        &self,
-        max: u32,
-        lifespan: DurationMs,
-    ) -> Result<Vec<LogoutNotification>, Error> {
-        if self.view().await?.notifications_due(1).is_empty() {
-            return Ok(Vec::new());
-        }
-        match self.write(Command::TakeNotifications { max, lifespan }).await? {
-            Outcome::Notifications(notifications) => Ok(notifications),
-            other => Err(unexpected(&other)),
-        }
-    }
-
-    /// Records the results of deliveries.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`]; notifications without a recorded result are delivered again.
-    pub async fn settle_notifications(&self, settled: Vec<(u64, Settled)>) -> Result<(), Error> {
-        self.write(Command::SettleNotifications { settled }).await.map(|_| ())
-    }
-
-    /// Ends every session of a scope that started before now. It writes one fence, however many sessions there are.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn end_before(&self, scope: FenceScope, kinds: &[Kind]) -> Result<(), Error> {
-        self.write(Command::EndBefore { scope, kinds: kinds.to_vec() }).await.map(|_| ())
-    }
-
-    /// Ends all online sessions of a user without notifying clients.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn end_online(&self, realm: &RealmId, user: &UserId) -> Result<(), Error> {
-        self.end_before(FenceScope::User(realm.clone(), user.clone()), &[Kind::Online]).await
-    }
-
-    /// Ends all online sessions of a user and queues their logout notifications in the same command. If there are too
-    /// many for one command, the notifications follow separately.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn end_user_and_notify(
-        &self,
-        end: EndUser,
-        notifications: Vec<NewNotification>,
-    ) -> Result<(), Error> {
-        if notifications.len() <= NOTIFICATIONS_PER_ENTRY {
-            return self.write(Command::EndUser(end)).await.map(|_| ());
-        }
-        self.end_before(FenceScope::User(end.realm, end.user), &[Kind::Online]).await?;
-        self.notify(notifications).await
     }
 
     /// Consumes a single-use value. Returns `true` if this is its first use.
@@ -585,23 +334,9 @@ impl Sessions {
     }
 }
 
-/// Returns the session with that `sid` from a view if it is active under the realm's current limits.
-pub fn find_in(view: &View, realm: &RealmView, sid: &str, kind: Kind) -> Option<Arc<UserSession>> {
-    view.session(sid, kind).filter(|session| is_active(view, realm, session))
-}
-
 /// Whether the single-use markers of that time were lost with the Raft log. Never true in a cluster's first epoch.
 pub(crate) fn predates_epoch(view: &View, time: UnixMs) -> bool {
     view.epoch_began().is_some_and(|began| time <= began)
-}
-
-/// Whether a session belongs to this realm and is active under its current limits.
-fn is_active(view: &View, realm: &RealmView, session: &UserSession) -> bool {
-    let is_of_realm = session.realm == realm.id;
-    // As in Keycloak, turning remember-me off ends the remembered sessions.
-    let is_allowed = !session.remember_me || realm.remember_me;
-    let is_alive = view.now() < limits::session_end(&realm.settings, session);
-    is_of_realm && is_allowed && is_alive
 }
 
 /// Returns the limits for a new session.
@@ -615,14 +350,6 @@ pub(crate) fn started(outcome: Outcome) -> Result<Started, Error> {
         Outcome::NoSession => Ok(Started::NoSession),
         Outcome::LoginTaken => Ok(Started::LoginTaken),
         Outcome::OtherUser => Ok(Started::OtherUser),
-        other => Err(unexpected(&other)),
-    }
-}
-
-fn ended(outcome: Outcome) -> Result<Vec<UserSession>, Error> {
-    match outcome {
-        Outcome::Ended { sessions, .. } => Ok(sessions),
-        Outcome::NoSession => Ok(Vec::new()),
         other => Err(unexpected(&other)),
     }
 }

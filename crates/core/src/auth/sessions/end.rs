@@ -1,0 +1,149 @@
+//! Ends sessions, and queues their logout notifications.
+
+use keyraft_cluster::{
+    command::{
+        Command, EndAndNotify, EndUser, FenceScope, LogoutNotification, NewNotification, NotificationTargets,
+        Outcome, Settled,
+    },
+    session::{Kind, UserSession},
+};
+use keyraft_model::{ClientUuid, DurationMs, RealmId, UserId};
+
+use super::{Sessions, unexpected};
+use crate::Error;
+
+/// The most logout notifications in one log entry.
+const NOTIFICATIONS_PER_ENTRY: usize = 100;
+
+impl Sessions {
+    /// Ends a user session with all its client sessions, and returns what was ended for logout notifications.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn end(&self, sid: &str, kind: Kind) -> Result<Vec<UserSession>, Error> {
+        ended(self.write(Command::EndSession { sid: sid.to_owned(), kind }).await?)
+    }
+
+    /// Ends one client session. With `or_session`, the user session ends too if that was its only client.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn end_client(
+        &self,
+        sid: &str,
+        kind: Kind,
+        client: &ClientUuid,
+        or_session: bool,
+    ) -> Result<Vec<UserSession>, Error> {
+        let command =
+            Command::EndClientSession { sid: sid.to_owned(), kind, client: client.clone(), or_session };
+        ended(self.write(command).await?)
+    }
+
+    /// Ends a user session or client session. The same command queues the logout notifications, so that none is lost if
+    /// this node fails.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn end_and_notify(&self, end: EndAndNotify) -> Result<Vec<UserSession>, Error> {
+        ended(self.write(Command::EndAndNotify(end)).await?)
+    }
+
+    /// Ends sessions that are in memory, 100 per command, and queues their logout notifications.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn end_several(
+        &self,
+        which: &[(String, Kind)],
+        notify: NotificationTargets,
+    ) -> Result<Vec<UserSession>, Error> {
+        let mut notifications = Vec::new();
+        for some in which.chunks(NOTIFICATIONS_PER_ENTRY) {
+            let command = Command::EndSessions { sessions: some.to_vec(), notify: notify.clone() };
+            notifications.extend(ended(self.write(command).await?)?);
+        }
+        Ok(notifications)
+    }
+
+    /// Queues logout notifications for sessions that were ended together.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn notify(&self, notifications: Vec<NewNotification>) -> Result<(), Error> {
+        let mut notifications = notifications;
+        while !notifications.is_empty() {
+            let rest = notifications.split_off(notifications.len().min(NOTIFICATIONS_PER_ENTRY));
+            self.write(Command::Notify { notifications }).await?;
+            notifications = rest;
+        }
+        Ok(())
+    }
+
+    /// Claims due logout notifications, so that no other node delivers them for `lifespan`.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn claim_notifications(
+        &self,
+        max: u32,
+        lifespan: DurationMs,
+    ) -> Result<Vec<LogoutNotification>, Error> {
+        if self.view().await?.notifications_due(1).is_empty() {
+            return Ok(Vec::new());
+        }
+        match self.write(Command::TakeNotifications { max, lifespan }).await? {
+            Outcome::Notifications(notifications) => Ok(notifications),
+            other => Err(unexpected(&other)),
+        }
+    }
+
+    /// Records the results of deliveries.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`]; notifications without a recorded result are delivered again.
+    pub async fn settle_notifications(&self, settled: Vec<(u64, Settled)>) -> Result<(), Error> {
+        self.write(Command::SettleNotifications { settled }).await.map(|_| ())
+    }
+
+    /// Ends every session of a scope that started before now. It writes one fence, however many sessions there are.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn end_before(&self, scope: FenceScope, kinds: &[Kind]) -> Result<(), Error> {
+        self.write(Command::EndBefore { scope, kinds: kinds.to_vec() }).await.map(|_| ())
+    }
+
+    /// Ends all online sessions of a user without notifying clients.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn end_online(&self, realm: &RealmId, user: &UserId) -> Result<(), Error> {
+        self.end_before(FenceScope::User(realm.clone(), user.clone()), &[Kind::Online]).await
+    }
+
+    /// Ends all online sessions of a user and queues their logout notifications in the same command. If there are too
+    /// many for one command, the notifications follow separately.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn end_user_and_notify(
+        &self,
+        end: EndUser,
+        notifications: Vec<NewNotification>,
+    ) -> Result<(), Error> {
+        if notifications.len() <= NOTIFICATIONS_PER_ENTRY {
+            return self.write(Command::EndUser(end)).await.map(|_| ());
+        }
+        self.end_before(FenceScope::User(end.realm, end.user), &[Kind::Online]).await?;
+        self.notify(notifications).await
+    }
+}
+
+fn ended(outcome: Outcome) -> Result<Vec<UserSession>, Error> {
+    match outcome {
+        Outcome::Ended { sessions, .. } => Ok(sessions),
+        Outcome::NoSession => Ok(Vec::new()),
+        other => Err(unexpected(&other)),
+    }
+}

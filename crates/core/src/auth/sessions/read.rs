@@ -1,0 +1,155 @@
+//! Reads sessions. A lookup also applies the realm's *current* limits; the earlier end wins.
+
+use std::sync::Arc;
+
+use keyraft_cluster::{
+    Presented, View,
+    backing::SessionOwner,
+    command::{Command, Hash, MoveForward, Used},
+    session::{Kind, UserSession},
+};
+use keyraft_model::{ClientUuid, RealmId, UserId};
+
+use super::{Sessions, predates_epoch};
+use crate::{Error, RealmView, realm::limits};
+
+impl Sessions {
+    /// Returns a view of the maps that includes every write acknowledged before this call.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`] if the current state cannot be determined.
+    pub async fn view(&self) -> Result<View, Error> {
+        Ok(self.cluster.view().await?)
+    }
+
+    /// As [`Sessions::view`], after loading that session from the database if necessary. If the view lacks it, it does
+    /// not exist.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`] if that cannot be determined, for example because the database is unavailable.
+    pub async fn view_of(&self, sid: &str, kind: Kind) -> Result<View, Error> {
+        Ok(self.cluster.view_of(sid, kind).await?)
+    }
+
+    /// As [`Sessions::view`], once the sessions of that user are in memory.
+    ///
+    /// # Errors
+    /// As [`Sessions::view_of`].
+    pub async fn view_of_user(&self, realm: &RealmId, user: &UserId, kind: Kind) -> Result<View, Error> {
+        Ok(self.cluster.view_of_user(realm, user, kind).await?)
+    }
+
+    /// Returns a user's sessions by kind, including those that are only in the database.
+    ///
+    /// # Errors
+    /// As [`Sessions::view_of`].
+    pub async fn of_user(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+        kinds: &[Kind],
+    ) -> Result<Vec<Arc<UserSession>>, Error> {
+        let mut all = Vec::new();
+        for kind in kinds {
+            all.extend(self.view_of_user(realm, user, *kind).await?.sessions_of_user(realm, user, *kind));
+        }
+        // An offline session without client sessions has ended.
+        all.retain(|session| session.kind == Kind::Online || !session.clients.is_empty());
+        Ok(all)
+    }
+
+    /// Returns a page of the sessions of a realm or a client: first those in memory, then those that are only in the
+    /// database.
+    ///
+    /// # Errors
+    /// As [`Sessions::view_of`].
+    pub async fn page(
+        &self,
+        whose: &SessionOwner,
+        kind: Kind,
+        (first, max): (usize, usize),
+    ) -> Result<Vec<Arc<UserSession>>, Error> {
+        Ok(self.cluster.page(whose, kind, (first, max)).await?)
+    }
+
+    /// Counts a client's sessions, including those that are only in the database.
+    ///
+    /// # Errors
+    /// As [`Sessions::view_of`].
+    pub async fn count_of_client(
+        &self,
+        realm: &RealmId,
+        client: &ClientUuid,
+        kind: Kind,
+    ) -> Result<u64, Error> {
+        Ok(self.cluster.count_of_client(realm, client, kind).await?)
+    }
+
+    /// Returns the numbers of online and offline sessions of each client of a realm that has any.
+    ///
+    /// # Errors
+    /// As [`Sessions::view_of`].
+    pub async fn client_session_stats(&self, realm: &RealmId) -> Result<Vec<(ClientUuid, u64, u64)>, Error> {
+        Ok(self.cluster.client_session_stats(realm).await?)
+    }
+
+    /// Looks up an authorization code by its session and SHA-256 hash, without consuming it.
+    ///
+    /// # Errors
+    /// As [`Sessions::view_of`].
+    pub async fn presented(&self, sid: &str, hash: &Hash) -> Result<Presented, Error> {
+        Ok(self.cluster.presented(sid, hash).await?)
+    }
+
+    /// Returns the session with that `sid` if it is active in this realm under the current limits.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`] if that cannot be determined. It is never reported as a missing session.
+    pub async fn find(
+        &self,
+        realm: &RealmView,
+        sid: &str,
+        kind: Kind,
+    ) -> Result<Option<Arc<UserSession>>, Error> {
+        let (view, found) = self.cluster.find(sid, kind, None).await?;
+        Ok(found.filter(|session| is_active(&view, realm, session)))
+    }
+
+    /// As [`Sessions::find`], for a verified refresh token that was issued to `client` at `at`.
+    ///
+    /// The token proves that the session was in use then, even if all disks were lost since and the database row
+    /// records an earlier use.
+    ///
+    /// # Errors
+    /// As [`Sessions::find`].
+    pub async fn find_used(
+        &self,
+        realm: &RealmView,
+        sid: &str,
+        kind: Kind,
+        used: Used,
+    ) -> Result<Option<Arc<UserSession>>, Error> {
+        let (view, found) = self.cluster.find(sid, kind, Some(&used)).await?;
+        let is_of_before = predates_epoch(&view, used.at);
+        if is_of_before && found.as_ref().is_some_and(|session| session.last_use < used.at) {
+            let forward = MoveForward { sid: sid.to_owned(), kind, used, chain: None };
+            self.write(Command::MoveForward(forward)).await?;
+            return self.find(realm, sid, kind).await;
+        }
+        Ok(found.filter(|session| is_active(&view, realm, session)))
+    }
+}
+
+/// Returns the session with that `sid` from a view if it is active under the realm's current limits.
+pub fn find_in(view: &View, realm: &RealmView, sid: &str, kind: Kind) -> Option<Arc<UserSession>> {
+    view.session(sid, kind).filter(|session| is_active(view, realm, session))
+}
+
+/// Whether a session belongs to this realm and is active under its current limits.
+fn is_active(view: &View, realm: &RealmView, session: &UserSession) -> bool {
+    let is_of_realm = session.realm == realm.id;
+    // As in Keycloak, turning remember-me off ends the remembered sessions.
+    let is_allowed = !session.remember_me || realm.remember_me;
+    let is_alive = view.now() < limits::session_end(&realm.settings, session);
+    is_of_realm && is_allowed && is_alive
+}
