@@ -22,7 +22,8 @@ pub(crate) async fn generate(cx: Context) -> Result<Reply, Error> {
 /// `POST …/upload` and `…/upload-certificate`: stores a certificate or key for client authentication.
 pub(crate) async fn upload(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let keys = key_files::uploaded(&cx)?.into_client_keys();
+    let no_entry = "Certificate or key with given alias not found in the keystore";
+    let keys = key_files::uploaded(&cx, no_entry).await?.into_client_keys();
     cx.core.admin().upload_client_keys(&cx.actor, &cx.realm, &view, cx.parameter("attr"), &keys).await?;
     Ok(Reply::Json(keys.to_object().into()))
 }

@@ -1,31 +1,46 @@
 //! Reads uploaded key files.
 
 use http::StatusCode;
-use keyraft_oidc::key_files::{self, KeyFile, KeyFileError};
+use keyraft_crypto::{Secret, keystore::KeystoreError};
+use keyraft_oidc::key_files::{self, Entry, KeyFile, KeyFileError};
 
 use crate::{context::Context, error::Error, form::Form};
 
-/// Parses the file in a form with `keystoreFormat` and `file`.
+const UNREADABLE: &str = "error loading keystore";
+
+/// Parses the file in a form with `keystoreFormat` and `file`, and for a keystore `keyAlias`, `storePassword` and
+/// `keyPassword`. `no_entry` is the operation's message for an unknown alias.
 ///
 /// # Errors
-/// Keycloak's errors; 501 for keystores, which cannot be read.
-pub(crate) fn uploaded(cx: &Context) -> Result<KeyFile, Error> {
+/// Keycloak's errors; 501 for BCFKS.
+pub(crate) async fn uploaded(cx: &Context, no_entry: &str) -> Result<KeyFile, Error> {
     let form = Form::of(cx);
     let field = |name: &str| form.as_ref().and_then(|form| form.get(name));
     let format = form.as_ref().and_then(|form| form.text("keystoreFormat"));
     let format = format.ok_or_else(|| Error::plain("keystoreFormat cannot be null"))?;
-    let file = field("file").ok_or_else(|| Error::plain("file cannot be empty"))?;
-    key_files::parse(format, file).map_err(|error| match error {
+    let file = field("file").filter(|file| !file.is_empty());
+    let file = file.ok_or_else(|| Error::plain("file cannot be empty"))?;
+    let text = |name: &str| field(name).map(|value| String::from_utf8_lossy(value).into_owned());
+    let entry = Entry {
+        alias: text("keyAlias").unwrap_or_default(),
+        store_password: text("storePassword").map(Secret::new),
+        key_password: text("keyPassword").map(Secret::new),
+    };
+    let not_found =
+        |what: &str| Error::Described(StatusCode::BAD_REQUEST, "certificate-not-found", what.to_owned());
+    key_files::parse(format, file, entry).await.map_err(|error| match error {
         KeyFileError::Malformed => Error::malformed(),
-        KeyFileError::NoKey => {
-            let what = "Certificate or key error loding from uploaded file".to_owned();
-            Error::Described(StatusCode::BAD_REQUEST, "certificate-not-found", what)
+        KeyFileError::NoKey => not_found("Certificate or key error loding from uploaded file"),
+        KeyFileError::NoEntry => not_found(no_entry),
+        KeyFileError::Keystore(KeystoreError::WrongPassword) if format == "JKS" => {
+            Error::plain("Password verification failed")
         }
-        KeyFileError::Keystore => {
-            let what = format!(
-                "Reading {format} keystores is not part of this release: send the certificate as PEM"
-            );
-            Error::Described(StatusCode::NOT_IMPLEMENTED, "Not implemented", what)
+        KeyFileError::Keystore(cause) => {
+            Error::Described(StatusCode::BAD_REQUEST, UNREADABLE, cause.to_string())
+        }
+        KeyFileError::Bcfks => {
+            let what = "Reading BCFKS keystores is not part of this release: send PKCS12, JKS or PEM";
+            Error::Described(StatusCode::NOT_IMPLEMENTED, "Not implemented", what.to_owned())
         }
     })
 }

@@ -38,7 +38,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
         "cryptoInfo".to_owned(),
         json!({
             "cryptoProvider": "aws-lc-rs",
-            "supportedKeystoreTypes": [],
+            "supportedKeystoreTypes": keyraft_oidc::key_files::KEYSTORE_FORMATS,
             "clientSignatureSymmetricAlgorithms": sorted(&Algorithm::SYMMETRIC),
             "clientSignatureAsymmetricAlgorithms": sorted(&Algorithm::ASYMMETRIC),
         }),

@@ -45,5 +45,6 @@ fn import_error(error: CoreError) -> Error {
 
 /// `POST upload-certificate`: returns the contents of a key file.
 pub(crate) async fn upload_certificate(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(key_files::uploaded(&cx)?.into_representation().into()))
+    let file = key_files::uploaded(&cx, "Invalid certificate/key in file").await?;
+    Ok(Reply::Json(file.into_representation().into()))
 }

@@ -30,7 +30,7 @@ impl KeyMaterial {
             }
         }
         if let Some(text) = get("eddsaPrivateKey") {
-            return Self::ed25519(&private(text)?).map(Some);
+            return Ok(Some(Self { certificate, ..Self::ed25519(&private(text)?)? }));
         }
         get("secret").map(|secret| Self::from_secret(secret, kid)).transpose()
     }

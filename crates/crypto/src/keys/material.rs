@@ -277,7 +277,8 @@ impl KeyMaterial {
         OaepKey::from_pkcs8(pkcs8.as_ref()).ok_or(NOT_RSA)
     }
 
-    pub(crate) fn is_rsa(&self) -> bool {
+    /// Whether this is an RSA key.
+    pub fn is_rsa(&self) -> bool {
         matches!(self.kind, Kind::Rsa(_))
     }
 

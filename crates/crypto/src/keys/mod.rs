@@ -10,6 +10,7 @@
 mod algorithm;
 mod certificate;
 mod component;
+mod entry;
 mod jwk;
 mod material;
 mod public;

@@ -289,6 +289,10 @@ fn as_update(prefix: &str, keys: &ClientKeys) -> ClientInput {
             (client_attribute::USE_JWKS_URL.key, "false"),
         ];
         attributes.0.extend(settings.map(|(name, value)| (name.to_owned(), Some(value.to_owned()))));
+    } else {
+        // A stored JWK Set would take precedence, and the replaced keys would stay valid.
+        let names = [client_attribute::JWKS_STRING.key, client_attribute::USE_JWKS_STRING.key];
+        attributes.0.extend(names.map(|name| (name.to_owned(), None)));
     }
     ClientInput { attributes: Some(attributes), ..ClientInput::default() }
 }

@@ -1,9 +1,9 @@
 //! The Keys tab: the public keys of a client, and keystores with its private key.
 
 use keyraft_core::admin::clients::ClientKeys;
-use keyraft_crypto::{digest, encoding};
+use keyraft_crypto::{Secret, digest, encoding, keystore::KeystoreError};
 use keyraft_model::{Client, EntityKind, HasSettings as _, JsonObject, client_attribute as names};
-use keyraft_oidc::key_files;
+use keyraft_oidc::key_files::{self, Entry, KEYSTORE_FORMATS, KeyFileError};
 
 use super::{CLIENT, below, client_path, frame, is_management, operation, saml, settings, subpage, title};
 use crate::admin::prelude::*;
@@ -17,7 +17,8 @@ const SAML: &[(&str, &str)] = &[("saml.signing", "Signing key"), ("saml.encrypti
 /// The ends of the names of those attributes.
 const PARTS: [&str; 4] = ["private.key", "public.key", "certificate", "kid"];
 
-const REPLACES: &str = "A stored key is replaced, and signatures made with it are no longer accepted.";
+const REPLACES: &str =
+    "A stored key or JWK Set is replaced, and signatures made with it are no longer accepted.";
 
 pub(super) fn routes() -> Vec<Route> {
     use Permission::{ConfigureClients, ManageClients};
@@ -172,25 +173,48 @@ async fn generate_stored(cx: Context) -> Result<Reply, Error> {
 async fn upload(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let (client, prefix) = (&view.client, prefix(&cx, &view.client)?);
-    let page = subpage(&cx, client, "Upload key", format!("Upload the public key of {}.", title(client)));
+    let page = subpage(&cx, client, "Upload key", format!("Upload the key of {}.", title(client)));
     let api = client_path(client, &format!("/certificates/{prefix}/upload-certificate"));
     let form = Form::action("Upload key")
         .consequence(REPLACES)
         .field(
-            Field::radios(FORMAT_FIELD, "Format", key_files::FORMATS)
+            Field::radios(FORMAT_FIELD, "Format", key_files::FORMATS.into_iter().chain(KEYSTORE_FORMATS))
                 .default(key_files::FORMATS[0])
                 .required(),
         )
         .field(Field::file("file", "File").required())
+        .field(Field::text("keyAlias", "Key alias").hint("For JKS and PKCS12: the entry to read."))
+        .field(Field::text("storePassword", "Keystore password").secret())
+        .field(
+            Field::text("keyPassword", "Key password")
+                .hint("An RSA private key is stored too if this opens it or, in PKCS12, the keystore password does.")
+                .secret(),
+        )
         .api_calls(|body| {
             let format = body[FORMAT_FIELD].as_str().unwrap_or_default();
-            vec![ApiCall::new("POST", &api).part(format!("keystoreFormat={format}")).part("file=@key-file")]
+            let mut call = ApiCall::new("POST", &api).part(format!("keystoreFormat={format}"));
+            if KEYSTORE_FORMATS.contains(&format) {
+                call = call.part("keyAlias=ALIAS").part("storePassword=PASSWORD").part("keyPassword=PASSWORD");
+            }
+            vec![call.part("file=@key-file")]
         })
         .cancel(back(&cx, client));
     form.serve(&cx, page, async |submission| {
         let file = submission.file("file").cloned().unwrap_or_default();
-        let keys = key_files::parse(submission.text(FORMAT_FIELD), &file)
-            .map_err(|error| invalid("file", format!("The file cannot be used: {error}.")))?;
+        let password = |name: &str| Some(Secret::new(submission.text(name))).filter(|text| !text.is_empty());
+        let entry = Entry {
+            alias: submission.text("keyAlias").to_owned(),
+            store_password: password("storePassword"),
+            key_password: password("keyPassword"),
+        };
+        let keys = key_files::parse(submission.text(FORMAT_FIELD), &file, entry).await.map_err(|error| {
+            let field = match error {
+                KeyFileError::NoEntry => "keyAlias",
+                KeyFileError::Keystore(KeystoreError::WrongPassword) => "storePassword",
+                _ => "file",
+            };
+            invalid(field, format!("The file cannot be used: {error}."))
+        })?;
         cx.core
             .admin()
             .upload_client_keys(&cx.actor, &cx.realm, &view, prefix, &keys.into_client_keys())
