@@ -9,6 +9,8 @@ use crate::Core;
 pub struct OperatorSettings {
     /// The only folder from which keytabs are read; `None` allows any file.
     pub keytab_folder: Option<PathBuf>,
+    /// The folder that holds each realm's folder of keystores; `None` allows no file.
+    pub keystores_folder: Option<PathBuf>,
     /// Whether any caller in a private network may send the header with a client certificate.
     pub trusts_any_certificate_header: bool,
 }

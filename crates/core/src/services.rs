@@ -6,6 +6,7 @@ pub(crate) mod fallback_keys;
 mod intents;
 pub mod jobs;
 pub(crate) mod key_rotation;
+pub mod keystores;
 pub mod mail;
 pub mod outbound;
 pub(crate) mod webhooks;

@@ -255,6 +255,9 @@ impl Administration<'_> {
             KEY_PROVIDER => {
                 key_providers::check(component)?;
                 let now = self.sessions.view().await?.now();
+                if key_providers::java_keystore::provides(component) {
+                    return self.keystores().prepare(component, was, &realm.name, now).await;
+                }
                 key_providers::prepare(component, was, &realm.name, now).await
             }
             USER_PROFILE => check_profile(realm, component),

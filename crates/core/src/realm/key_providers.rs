@@ -1,11 +1,14 @@
 //! Validates key provider components and generates their keys.
 
+pub(crate) mod java_keystore;
+
 use keyraft_crypto::keys::{Curve, KeyMaterial, RsaBits};
 use keyraft_model::{
     Component, ComponentId, HasSettings as _, UnixMs, component::KEY_PROVIDER, setting::key_config,
 };
 use tokio::task::spawn_blocking;
 
+use super::keys::JAVA_KEYSTORE;
 use crate::{Error, representation::merge::invalid};
 
 /// The configuration keys that hold key material. They are removed when a new key is generated.
@@ -70,10 +73,7 @@ pub(crate) fn check(component: &Component) -> Result<(), Error> {
         ("eddsa-generated", _) if component.config(key_config::EDDSA_ELLIPTIC_CURVE_KEY) == Some("Ed448") => {
             return unsupported("eddsaEllipticCurveKey", "keys on Ed448");
         }
-        ("java-keystore", _) if component.config(key_config::KEYSTORE).is_none() => {
-            return Err(invalid("keystore", "'Keystore' is required"));
-        }
-        ("java-keystore", _) => return unsupported("keystore", "keystores of Java"),
+        (JAVA_KEYSTORE, _) => return java_keystore::check(component),
         ("ecdsa-generated" | "ecdh-generated", _)
             if component.setting(key_config::EC_GENERATE_CERTIFICATE) =>
         {

@@ -8,6 +8,9 @@ use keyraft_crypto::keys::{Algorithm, Jwk, KeyMaterial, SigningKey, VerifyingKey
 use keyraft_model::{Component, HasSettings as _, component::KEY_PROVIDER, setting::key_config};
 use serde::Serialize;
 
+/// The provider whose key comes from a keystore file.
+pub const JAVA_KEYSTORE: &str = "java-keystore";
+
 /// One key of a realm, usable or not.
 #[derive(Debug)]
 pub struct RealmKey {
@@ -123,6 +126,10 @@ impl RealmKey {
         };
 
         let provider = component.provider_id.as_str();
+        let material = match component.config(key_config::KID) {
+            Some(kid) if provider == JAVA_KEYSTORE => material.with_kid(kid),
+            _ => material,
+        };
         let named = if provider == "ecdh-generated" { "ecdhAlgorithm" } else { "algorithm" };
         let algorithm = match (material.natural_algorithm(), component.config(named)) {
             (Some(natural), _) => natural.as_str().to_owned(),
@@ -148,10 +155,14 @@ impl RealmKey {
     }
 
     fn jwk(&self) -> Option<Jwk> {
-        match &self.signing {
+        let mut jwk = match &self.signing {
             Some(key) => key.jwk(),
             None => self.material.encryption_jwk(&self.algorithm).ok().flatten(),
+        }?;
+        if self.component.provider_id == JAVA_KEYSTORE && jwk.x5c.is_some() {
+            jwk.x5c = self.component.config.get(key_config::CERTIFICATE.key).cloned();
         }
+        Some(jwk)
     }
 }
 

@@ -320,10 +320,13 @@ async fn import_report_separates_refusing_from_ignored_settings() {
         lines.len() == parts.len() && lines.iter().zip(parts).all(|(line, part)| line.contains(part))
     };
     assert!(
-        says(&report.unbuilt, &["linked", "acme-proof", "foo(3)", "passwordBlacklist(x.txt)"]),
+        says(
+            &report.unbuilt,
+            &["linked", "acme-proof", "foo(3)", "passwordBlacklist(x.txt)", "java-keystore"]
+        ),
         "{report}"
     );
-    assert!(says(&report.ignored, &["java-keystore", "kafka", "script-x.js"]), "{report}");
+    assert!(says(&report.ignored, &["kafka", "script-x.js"]), "{report}");
     assert!(plain.unbuilt.is_empty() && plain.ignored.is_empty(), "{plain}");
 }
 

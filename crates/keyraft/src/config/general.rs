@@ -33,6 +33,16 @@ section! {
         /// `KEYRAFT_IMPORT_DIR`.
         import_dir: Option<PathBuf> = "IMPORT_DIR", "";
 
+        /// Folder with the files of `java-keystore` key providers, in a subfolder named after each realm.
+        ///
+        /// A realm reads no file outside its subfolder. Without a folder, such providers are refused.
+        ///
+        /// Default: `data` in `keycloak_home`. Env `KEYRAFT_KEYSTORES_PATH`, Keycloak's
+        /// `KC_SPI_KEYS__JAVA_KEYSTORE__KEYSTORES_PATH` and `KC_SPI_KEYS_JAVA_KEYSTORE_KEYSTORES_PATH`.
+        keystores_path: Option<PathBuf> = "KEYSTORES_PATH"
+            / "KC_SPI_KEYS__JAVA_KEYSTORE__KEYSTORES_PATH"
+            / "KC_SPI_KEYS_JAVA_KEYSTORE_KEYSTORES_PATH", "";
+
         /// Key that protects private keys and secrets in the database: 32 random bytes in base64 or hex.
         ///
         /// To rotate it, list several keys separated by commas or newlines: the first encrypts, all decrypt.
@@ -71,6 +81,11 @@ impl General {
     /// Returns the folder with the realm files for `--import-realm`.
     pub(crate) fn import_folder(&self) -> PathBuf {
         self.import_dir.clone().unwrap_or_else(|| self.input_folder("import"))
+    }
+
+    /// Returns the folder that holds each realm's folder of keystores.
+    pub(crate) fn keystores_folder(&self) -> Option<PathBuf> {
+        self.keystores_path.clone().or_else(|| Some(self.keycloak_home.as_ref()?.join("data")))
     }
 
     /// Returns a folder of operator-supplied files: the one in the data folder, unless only Keycloak's exists.

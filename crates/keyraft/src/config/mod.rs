@@ -178,6 +178,7 @@ impl Config {
     pub(crate) fn operator_settings(&self) -> OperatorSettings {
         OperatorSettings {
             keytab_folder: self.kerberos.keytab_dir.clone(),
+            keystores_folder: self.general.keystores_folder(),
             trusts_any_certificate_header: self.mtls.reads_header()
                 && self.proxy.trusted_addresses.is_empty(),
         }

@@ -36,13 +36,20 @@ declare!(
         .initial("Ed25519");
     pub const ALGORITHM: Setting =
         Setting::choice("algorithm", "Algorithm").options(&["HS256", "HS384", "HS512"]).initial("HS512");
-    pub const KEYSTORE: Setting = Setting::text("keystore", "Keystore");
+    pub const KEYSTORE: Setting = Setting::text("keystore", "Keystore")
+        .help("A file in the subfolder of the server's keystore folder that is named after this realm.");
     pub const KEYSTORE_PASSWORD: Setting = Setting::text("keystorePassword", "Keystore Password").secret();
     pub const KEYSTORE_TYPE: Setting =
         Setting::choice("keystoreType", "Keystore Type").options(&["JKS", "PKCS12", "BCFKS"]).initial("JKS");
     pub const KEY_ALIAS: Setting = Setting::text("keyAlias", "Key Alias");
-    pub const KEY_PASSWORD: Setting = Setting::text("keyPassword", "Key Password").secret();
-    pub const KEY_USE: Setting = Setting::choice("keyUse", "Key use").options(&["sig", "enc"]).initial("sig");
+    pub const KEY_PASSWORD: Setting = Setting::text("keyPassword", "Key Password")
+        .help("In a PKCS #12 file, it usually equals the keystore password.")
+        .secret();
+    pub const KEY_USE: Setting = Setting::choice("keyUse", "Key use")
+        .help("Choose enc for AES, RSA1_5, RSA-OAEP and ECDH-ES.")
+        .options(&["sig", "enc"])
+        .initial("sig");
+    pub const KID: Setting = Setting::text("kid", "Key ID");
     pub const PRIVATE_KEY: Setting = Setting::text("privateKey", "Private RSA Key")
         .help("Paste the key in PEM format.")
         .kind(Kind::File)

@@ -3,7 +3,7 @@
 pub(super) mod components;
 mod rotation;
 
-use keyraft_core::realm::keys::RealmKey;
+use keyraft_core::realm::keys::{JAVA_KEYSTORE, RealmKey};
 use keyraft_model::{Component, EntityKind, Setting, UnixMs, component::KEY_PROVIDER, setting::key_config};
 
 use self::components::Kind;
@@ -25,11 +25,34 @@ pub(super) fn routes() -> Vec<Route> {
     let mut routes = vec![
         Route::page("settings/keys", Permission::ViewRealm, list).api(["GET keys", "GET components"]),
         Route::page("settings/keys/providers/{id}/key", Permission::ViewRealm, public_parts),
-        Route::action("settings/keys/providers/{id}/rotate", Permission::ManageRealm, rotation::rotate)
-            .fresh(),
+        Route::action("settings/keys/providers/{id}/rotate", Permission::ManageRealm, rotate).fresh(),
     ];
     routes.extend(components::routes(&PROVIDERS));
     routes
+}
+
+/// Replaces a key with a generated one, or with the one that is now in its keystore.
+async fn rotate(cx: Context) -> Result<Reply, Error> {
+    if PROVIDERS.find(&cx)?.provider_id == JAVA_KEYSTORE {
+        reload(cx).await
+    } else {
+        rotation::rotate(cx).await
+    }
+}
+
+async fn reload(cx: Context) -> Result<Reply, Error> {
+    let component = PROVIDERS.find(&cx)?;
+    let name = components::name(component);
+    let page = PROVIDERS.page(&cx, name, format!("Read the keystore of {name} again?"));
+    let form = Form::action("Reload key")
+        .consequence("Every node then uses the key and the certificates that are now in the file.")
+        .consequence("If it is another key, the tokens that the old one signed are refused.")
+        .cancel(cx.link("Cancel", PROVIDERS.list));
+    form.serve(&cx, page, async |submission| {
+        cx.core.admin().update_component(&cx.actor, &cx.realm, &component.id, &submission.input()?).await?;
+        Ok(cx.done(PROVIDERS.list, format!("The key of {name} is reloaded.")))
+    })
+    .await
 }
 
 fn key_of<'a>(cx: &'a Context, component: &Component) -> Option<&'a RealmKey> {
@@ -71,8 +94,9 @@ fn expiry(cx: &Context, key: &RealmKey) -> Option<Text> {
 }
 
 fn refine(cx: &Context, stored: Option<&Component>, setting: &Setting) -> Option<Field> {
-    // Keyraft does not generate these.
-    let options = setting.options.iter().copied().filter(|option| !["1024", "Ed448"].contains(option));
+    // Keyraft does not support these.
+    let options =
+        setting.options.iter().copied().filter(|option| !["1024", "Ed448", "BCFKS"].contains(option));
     let (name, field) = (setting.key, provider::field("config", *setting).choices(options));
     if name == key_config::EC_GENERATE_CERTIFICATE.key {
         return stored?.config(name).map(|_| field);
@@ -97,7 +121,11 @@ fn refine(cx: &Context, stored: Option<&Component>, setting: &Setting) -> Option
 fn on_delete(cx: &Context, component: &Component) -> Vec<String> {
     let Some(key) = key_of(cx, component) else { return vec!["It has no usable key.".to_owned()] };
     let others = active(cx, &key.algorithm).filter(|other| other.component.id != component.id).count();
-    let mut consequences = vec![format!("The key {} is destroyed and cannot be restored.", key.kid)];
+    let fate = match component.provider_id.as_str() {
+        JAVA_KEYSTORE => "is removed from the realm and stays in its file",
+        _ => "is destroyed and cannot be restored",
+    };
+    let mut consequences = vec![format!("The key {} {fate}.", key.kid)];
     if key.enabled && key.signing.is_some() {
         consequences.push("Every token that it signed is refused from now on.".to_owned());
     }
@@ -112,8 +140,16 @@ fn on_delete(cx: &Context, component: &Component) -> Vec<String> {
 fn row(cx: &Context, component: &Component) -> Row {
     let (path, name) = (PROVIDERS.path(component), components::name(component));
     let row = Row::new(Text::from(cx.link(name, &path)) + Text::meta(&component.provider_id));
+    let reload = cx.link("Reload…", &format!("{path}/rotate")).about(name);
+    let reload = reload.only_if(component.provider_id == JAVA_KEYSTORE);
     let Some(key) = key_of(cx, component) else {
-        return row.cell("").cell(Text::state(State::Failed, "No usable key")).cell("").cell("").cell("");
+        return row
+            .cell("")
+            .cell(Text::state(State::Failed, "No usable key"))
+            .cell("")
+            .cell("")
+            .cell("")
+            .action(reload);
     };
     let is_public = key.material.secret().is_none();
     row.cell(
@@ -125,6 +161,7 @@ fn row(cx: &Context, component: &Component) -> Row {
     .cell(expiry(cx, key))
     .action(cx.link("Public key", &format!("{path}/key")).about(name).only_if(is_public))
     .action(cx.link("Rotate…", &format!("{path}/rotate")).about(name).only_if(rotation::is_possible(key)))
+    .action(reload)
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {

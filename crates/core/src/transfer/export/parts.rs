@@ -10,6 +10,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{Labels, Options, Secrets, object};
+use crate::realm::key_providers::java_keystore;
 use crate::{Error, admin::identity_providers, transfer::realm_data::RealmData};
 
 /// The configuration keys that are derived from a generated key.
@@ -281,6 +282,9 @@ fn subcomponents(
 
 fn shown(component: &Component, secrets: Secrets) -> Component {
     let mut component = component.clone();
+    if java_keystore::provides(&component) {
+        java_keystore::remove_copy(&mut component);
+    }
     if secrets == Secrets::Masked {
         let is_key = component.provider_type == KEY_PROVIDER;
         component.config.retain(|name, _| {

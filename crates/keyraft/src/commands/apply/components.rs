@@ -9,7 +9,7 @@ use keyraft_core::{
 };
 use keyraft_model::{
     component::{KEY_PROVIDER, USER_PROFILE_PROVIDER},
-    setting::key_config::PRIVATE_KEY,
+    setting::key_config::{KEYSTORE_PASSWORD, PRIVATE_KEY},
 };
 use serde_json::{Value, json};
 
@@ -131,6 +131,12 @@ async fn create(
         && wanted.config[PRIVATE_KEY.key].is_null()
     {
         pass.skip(&title, "the file does not have its private key");
+        return Ok(None);
+    }
+    if provider(KEY_PROVIDER, id).is_some_and(|key| key.has(KEYSTORE_PASSWORD.key))
+        && wanted.config[KEYSTORE_PASSWORD.key].is_null()
+    {
+        pass.skip(&title, "the file does not have its keystore password");
         return Ok(None);
     }
     let mut body = without(&wanted.json, &["id", "subComponents"]);

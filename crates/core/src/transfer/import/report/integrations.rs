@@ -122,6 +122,10 @@ pub(super) fn linked_users(
 
 pub(super) fn keys_and_listeners(data: &RealmData, ignored: &mut Vec<String>) {
     for key in data.parts.components.iter().filter(|component| component.provider_type == KEY_PROVIDER) {
+        // These are reported when their files are read.
+        if key.provider_id == crate::realm::keys::JAVA_KEYSTORE {
+            continue;
+        }
         let cause = match KeyMaterial::from_component(|name| key.config(name)) {
             Ok(Some(_)) => continue,
             Ok(None) => "this kind of key is not supported".to_owned(),

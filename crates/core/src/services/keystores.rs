@@ -1,0 +1,182 @@
+//! Reads the files of `java-keystore` key providers when one is saved or imported.
+
+use std::{
+    fs::File,
+    io::{self, Read as _},
+    path::{self, Path, PathBuf},
+};
+
+use keyraft_crypto::keystore::{Format, KeystoreError, KeystoreFile};
+use keyraft_model::{Component, Setting, UnixMs, setting::key_config as config};
+use tokio::task::spawn_blocking;
+
+use crate::{
+    Core, Error,
+    realm::{
+        key_providers::{
+            self,
+            java_keystore::{self, refused},
+        },
+        vault::Vault,
+    },
+    representation::merge::{fits, invalid},
+};
+
+const MAX_FILE_BYTES: u64 = 1 << 20;
+const MAX_PATH_LENGTH: usize = 1_024;
+
+/// The sources of the realms' keystores and of their passwords.
+#[derive(Clone, Debug)]
+pub struct Keystores {
+    /// The folder with a subfolder for each realm. Without it, no file is read.
+    pub folder: Option<PathBuf>,
+    /// Resolves the passwords.
+    pub vault: Vault,
+}
+
+impl Core {
+    /// Returns this node's access to keystores.
+    pub fn keystores(&self) -> Keystores {
+        Keystores { folder: self.operator_settings().keystores_folder, vault: self.vault.clone() }
+    }
+}
+
+impl Keystores {
+    /// Loads the key of a provider that an administrator saves.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] with the setting that is wrong.
+    pub(crate) async fn prepare(
+        &self,
+        component: &mut Component,
+        was: Option<&Component>,
+        realm: &str,
+        now: UnixMs,
+    ) -> Result<(), Error> {
+        if was.is_some_and(|was| java_keystore::changes_only_state(component, was)) {
+            return Ok(());
+        }
+        self.load(component, realm).await?;
+        if java_keystore::is_active_but_expired(component, now) {
+            let rule = "Certificate error on server. It has expired: renew it, or make the key passive.";
+            return Err(invalid(config::KEY_ALIAS.key, rule));
+        }
+        Ok(())
+    }
+
+    async fn load(&self, component: &mut Component, realm: &str) -> Result<(), Error> {
+        let folder = self.folder.clone().ok_or_else(|| {
+            refused(config::KEYSTORE, "The server has no folder for keystores; set KEYRAFT_KEYSTORES_PATH.")
+        })?;
+        let password = |setting: Setting| {
+            let stored = component.config(setting).unwrap_or_default();
+            self.vault.resolve(realm, stored).map_err(|error| refused(setting, error))
+        };
+        let (of_file, of_key) = (password(config::KEYSTORE_PASSWORD)?, password(config::KEY_PASSWORD)?);
+        let (mut loaded, realm) = (component.clone(), realm.to_owned());
+        let task = spawn_blocking(move || {
+            let bytes = read(&folder, &realm, loaded.config(config::KEYSTORE).unwrap_or_default())?;
+            let file = KeystoreFile::open(&bytes, Some(&of_file)).map_err(|error| match error {
+                KeystoreError::WrongPassword => refused(
+                    config::KEYSTORE_PASSWORD,
+                    "The keystore password is wrong, or the file is damaged.",
+                ),
+                other => refused(config::KEYSTORE, other),
+            })?;
+            java_keystore::copy_key(&mut loaded, &file, &of_key).map(|()| loaded)
+        });
+        *component =
+            task.await.map_err(|error| Error::Internal(format!("failed to read a keystore: {error}")))??;
+        Ok(())
+    }
+}
+
+/// Loads the keys of a realm that is being imported, and returns the report's lines about those that will not sign.
+/// Without `keystores`, only the settings are checked.
+pub(crate) async fn load_imported(
+    keystores: Option<&Keystores>,
+    components: &mut [Component],
+    realm: &str,
+    now: UnixMs,
+) -> Result<Vec<String>, Error> {
+    let mut lines = Vec::new();
+    for component in components {
+        if !java_keystore::provides(component) {
+            continue;
+        }
+        java_keystore::remove_copy(component);
+        let loaded = match (key_providers::check(component), keystores) {
+            (Ok(()), Some(keystores)) => keystores.load(component, realm).await,
+            (checked, _) => checked,
+        };
+        let problem = match loaded {
+            Ok(()) if java_keystore::is_active_but_expired(component, now) => {
+                component.config.insert(config::ACTIVE.key.to_owned(), vec![false.to_string()]);
+                "its certificate has expired, so the key is passive, as in Keycloak".to_owned()
+            }
+            Ok(()) => continue,
+            Err(Error::Invalid { rule, .. }) => format!(
+                "{}; until that is fixed and the provider is reloaded, its tokens are refused and other keys sign",
+                rule.trim_end_matches('.').replace(char::is_control, " ")
+            ),
+            Err(error) => return Err(error),
+        };
+        let name = component.name.as_deref().unwrap_or_default();
+        lines.push(format!("key provider {name:?} ({}): {problem}", component.provider_id));
+    }
+    Ok(lines)
+}
+
+/// Reads a keystore whose path is relative to the realm's folder, or absolute and inside it.
+fn read(folder: &Path, realm: &str, configured: &str) -> Result<Vec<u8>, Error> {
+    fits(config::KEYSTORE.key, configured, MAX_PATH_LENGTH)?;
+    // Prevents path traversal by the realm's name. In a Kubernetes volume, `..data` holds the folders of all realms.
+    if realm.starts_with('.') || Path::new(realm).file_name().is_none_or(|name| name != realm) {
+        return Err(refused(config::KEYSTORE, "The realm's name cannot be used as the name of a folder."));
+    }
+    let own = normalized(&path::absolute(folder).unwrap_or_else(|_| folder.to_owned())).join(realm);
+    let path = normalized(&own.join(configured));
+    let shown = path.display();
+    // Prevents probing for files (CVE-2026-9083, CVE-2026-19729): this is decided without the file system, and all
+    // later failures share one message.
+    let inside = path.strip_prefix(&own).map_err(|_| {
+        let rule = format!("Keystore file '{shown}' is not under the realm directory '{}'", own.display());
+        invalid(config::KEYSTORE.key, rule)
+    })?;
+    read_confined(folder, realm, inside).map_err(|error| {
+        tracing::warn!(%error, realm, path = %shown, "failed to read a keystore");
+        let cause = format!("File not found on server. '{shown}' is not a readable PKCS #12 or JKS file.");
+        refused(config::KEYSTORE, cause)
+    })
+}
+
+/// Resolves `.` and `..` in an absolute path, without the file system.
+fn normalized(path: &Path) -> PathBuf {
+    let mut result = PathBuf::new();
+    for part in path.components() {
+        if part == path::Component::ParentDir {
+            result.pop();
+        } else {
+            result.push(part);
+        }
+    }
+    result
+}
+
+fn read_confined(folder: &Path, realm: &str, inside: &Path) -> io::Result<Vec<u8>> {
+    let folder = folder.canonicalize()?;
+    let own = folder.join(realm).canonicalize()?;
+    let path = own.join(inside).canonicalize()?;
+    // Prevents an escape by symbolic link. Those of Kubernetes keep the name and stay in their volume.
+    if !(own.starts_with(&folder) && own != folder && own.ends_with(realm) && path.starts_with(&own)) {
+        return Err(io::Error::other("a symbolic link leaves the realm's folder"));
+    }
+    // Checked before opening, which would block on a named pipe.
+    let metadata = path.metadata()?;
+    if !metadata.is_file() || metadata.len() > MAX_FILE_BYTES {
+        return Err(io::Error::other("not a regular file of at most 1 MiB"));
+    }
+    let mut bytes = Vec::new();
+    File::open(&path)?.take(MAX_FILE_BYTES).read_to_end(&mut bytes)?;
+    Format::of(&bytes).map(|_| bytes).ok_or_else(|| io::Error::other("neither PKCS #12 nor JKS"))
+}
