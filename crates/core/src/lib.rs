@@ -63,6 +63,8 @@ pub struct Parts {
     pub outbound: Outbound,
     /// The SMTP client.
     pub mail: Mailer,
+    /// The secrets that realms name as `${vault.key}`.
+    pub vault: realm::vault::Vault,
     /// The in-memory caches.
     pub caches: Arc<Caches>,
     /// The LDAP providers with their connections.
@@ -142,6 +144,7 @@ impl Core {
             mail: Mailer::new(&outbound),
             outbound,
             caches,
+            vault: realm::vault::Vault::default(),
             directories: directory::Directories::default(),
             policy_sets: authorization::resource_servers::PolicySets::new(),
             images: storage::images::ImageCache::new(),

@@ -97,6 +97,9 @@ pub(crate) async fn open(
     spawn_task(&loops, "primary", &core, follow_primary);
     spawn_task(&loops, "disk cache", &core, keyraft_core::storage::disk_cache::fill::run);
     spawn_task(&loops, "events", &core, keyraft_core::services::events::write_behind);
+    if core.vault.is_configured() {
+        spawn_task(&loops, "vault", &core, keyraft_core::realm::vault::follow);
+    }
     if config.cluster.is_on() {
         spawn_task(&loops, "jobs", &core, |core, pulse| {
             keyraft_core::services::jobs::run(core.clone(), jobs(&core), pulse)
@@ -265,7 +268,7 @@ pub(crate) fn store_settings(config: &Config) -> Result<keyraft_store::Settings,
 /// Creates the core from an open store and an open cluster.
 ///
 /// # Errors
-/// Fails if threads cannot be spawned or TLS cannot be initialized.
+/// Fails if threads cannot be spawned, TLS cannot be initialized or the vault cannot be read.
 pub(crate) fn build_core(
     config: &Config,
     store: Db,
@@ -279,6 +282,7 @@ pub(crate) fn build_core(
             .with_ciba_channel(config.outbound.ciba_channel_uri.clone());
     let copies = DiskCache::open(&config.general.data_dir.join("copies"), &keys);
     let core = Core::with_disk_cache(store, cluster, hasher, keys, outbound, copies);
+    config.vault.open(&core.vault)?;
     core.set_features(config.features);
     core.set_operator_settings(config.operator_settings());
     core.admin().set_document_limits(config.cimd.limits());

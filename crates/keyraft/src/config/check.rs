@@ -20,6 +20,7 @@ pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut
     check_proxy(config, problems, warnings);
     check_tls(config, problems);
     mtls::check(config, problems, warnings);
+    config.vault.check(problems, warnings);
 }
 
 fn check_proxy(config: &Config, problems: &mut Vec<Problem>, warnings: &mut Vec<String>) {

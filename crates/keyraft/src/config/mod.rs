@@ -31,6 +31,7 @@ mod themes;
 pub(crate) mod traces;
 mod truststore;
 mod unknown;
+mod vault;
 
 use std::sync::Arc;
 
@@ -60,6 +61,7 @@ pub(crate) use self::{
     themes::Themes,
     traces::{Telemetry, Tracing},
     truststore::Truststore,
+    vault::Vault,
 };
 use self::{section::Section, sources::Values};
 use crate::{dev::TemporaryFolder, features::Feature};
@@ -98,6 +100,8 @@ pub(crate) struct Config {
     pub password_policy: PasswordPolicy,
     /// Limits for Kerberos providers.
     pub kerberos: Kerberos,
+    /// The secrets that realms keep outside the database.
+    pub vault: Vault,
     /// Client ID metadata documents.
     pub cimd: Cimd,
     /// The theme folders.
@@ -142,7 +146,7 @@ pub(crate) struct Loaded {
 }
 
 /// Returns the table of settings, in the order of the reference.
-pub(crate) fn sections() -> [&'static Section; 19] {
+pub(crate) fn sections() -> [&'static Section; 20] {
     [
         General::SECTION,
         Hostname::SECTION,
@@ -154,6 +158,7 @@ pub(crate) fn sections() -> [&'static Section; 19] {
         Truststore::SECTION,
         PasswordPolicy::SECTION,
         Kerberos::SECTION,
+        Vault::SECTION,
         Cimd::SECTION,
         Themes::SECTION,
         Management::SECTION,
@@ -209,6 +214,7 @@ impl Config {
             truststore: Truststore::read(v, mode, p),
             password_policy: PasswordPolicy::read(v, mode, p),
             kerberos: Kerberos::read(v, mode, p),
+            vault: Vault::read(v, mode, p),
             cimd: Cimd::read(v, mode, p),
             themes: Themes::read(v, mode, p),
             management: Management::read(v, mode, p),

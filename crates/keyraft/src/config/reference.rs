@@ -68,7 +68,7 @@ fn row(field: &Field) -> String {
 pub(crate) fn show(loaded: &Loaded) -> String {
     let config = &loaded.config;
     let values = &loaded.values;
-    let sections: [Vec<EffectiveSetting>; 19] = [
+    let sections: [Vec<EffectiveSetting>; 20] = [
         config.general.show(values),
         config.hostname.show(values),
         config.http.show(values),
@@ -79,6 +79,7 @@ pub(crate) fn show(loaded: &Loaded) -> String {
         config.truststore.show(values),
         config.password_policy.show(values),
         config.kerberos.show(values),
+        config.vault.show(values),
         config.cimd.show(values),
         config.themes.show(values),
         config.management.show(values),

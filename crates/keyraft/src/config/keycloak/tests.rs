@@ -23,8 +23,7 @@ const SPI: [&str; 5] = [
 ];
 
 /// The options that stop the start whatever their value.
-const REFUSED: [&str; 4] =
-    ["config-keystore", "https-key-store-file", "https-management-key-store-file", "vault"];
+const REFUSED: [&str; 3] = ["config-keystore", "https-key-store-file", "https-management-key-store-file"];
 
 fn read(sources: &Sources) -> Loaded {
     Config::read(Mode::Dev, sources)
@@ -100,7 +99,7 @@ fn options_without_a_setting_stop_the_start_only_for_security() {
         ("--feature-fips=disabled", false),
         ("--features-disabled=token-exchange-standard", false),
         ("--features-disabled=ciba", false),
-        ("--vault=file", true),
+        ("--vault=file", false),
     ] {
         let problems = read(&command_line(&[flag])).problems;
         let says_why =

@@ -43,11 +43,6 @@ pub(crate) fn problems(config: &Config, options: &[Ignored]) -> Vec<Problem> {
             "the options in the keystore would not apply",
             "Set them as variables, secrets with the suffix _FILE, and remove the option.",
         ),
-        (
-            set("KC_VAULT"),
-            "a reference such as ${vault.name} would itself become the secret",
-            "Put the secrets into the realms, where Keyraft encrypts them, and remove the option.",
-        ),
     ];
     let problem = |(option, risk, remedy): (Option<&Ignored>, &str, &str)| {
         let message = format!("is not supported, and ignoring it would weaken security: {risk}");
