@@ -16,7 +16,7 @@ use crate::{
     representation::merge::invalid,
     services::{
         mail,
-        mail::{MailError, Message, Smtp},
+        mail::{MailError, Message},
     },
 };
 
@@ -177,7 +177,7 @@ impl Administration<'_> {
         actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
         let send = async {
             let address = address_of(recipient).ok_or(MailError::Recipient)?;
-            let smtp = Smtp::of(&unmasked(settings, &realm.smtp_server))?;
+            let smtp = self.smtp_of(realm, unmasked(settings, &realm.smtp_server))?;
             let message = context.render(address, recipient, EmailContent::Test);
             self.mail.send(&realm.id, context.base_url(), &smtp, &message).await
         };

@@ -14,7 +14,9 @@ mod saml;
 use keyraft_crypto::random;
 use keyraft_model::{
     Attributes, Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, JsonObject, Operation,
-    OrganizationId, Realm, ResourceType, secrets::MASKED, setting::broker_config,
+    OrganizationId, Realm, ResourceType,
+    secrets::{MASKED, mask, names_vault},
+    setting::broker_config,
 };
 use serde_json::{Value, json};
 
@@ -119,7 +121,7 @@ pub fn shown(idp: &IdentityProvider, brief: bool) -> JsonObject {
         for (_, value) in
             config.iter_mut().filter(|(key, _)| IdentityProvider::SECRETS.contains(&key.as_str()))
         {
-            MASKED.clone_into(value);
+            mask(value);
         }
         if let Some(issuer) = check::default_issuer(kind)
             && (kind == "google" || idp.config(broker_config::ISSUER).is_none_or(str::is_empty))
@@ -216,15 +218,40 @@ pub(super) fn without_appearance(idp: &IdentityProvider) -> IdentityProvider {
     }
 }
 
+fn has_same_destination(input: &IdentityProviderInput, was: &IdentityProvider) -> bool {
+    input.provider_id.as_deref().unwrap_or_default() == was.provider_id
+        && SECRET_DESTINATIONS
+            .iter()
+            .all(|key| input.config(key).unwrap_or_default() == was.config(key).unwrap_or_default())
+}
+
+/// Prevents privilege escalation: whoever chooses a vault entry or its destination can have any of the realm's secrets
+/// sent to their own server.
+fn require_vault_access(
+    actor: &Actor,
+    input: &IdentityProviderInput,
+    was: Option<&IdentityProvider>,
+) -> Result<(), Error> {
+    let secret = input.config(IdentityProvider::CLIENT_SECRET);
+    let is_kept = was.is_some_and(|was| {
+        was.config(IdentityProvider::CLIENT_SECRET) == secret && has_same_destination(input, was)
+    });
+    if secret.is_some_and(names_vault) && !is_kept && !actor.has(Permission::ManageRealm) {
+        return Err(Error::Denied(
+            "only a caller who manages the realm can choose where a vault entry is sent",
+        ));
+    }
+    Ok(())
+}
+
 /// Refuses to keep the stored client secret if the URLs that it is sent to change. Otherwise an administrator could
 /// have a secret that they cannot read sent to their own server.
 fn check_secret_destination(input: &IdentityProviderInput, was: &IdentityProvider) -> Result<(), Error> {
-    let is_same = input.provider_id.as_deref().unwrap_or_default() == was.provider_id
-        && SECRET_DESTINATIONS
-            .iter()
-            .all(|key| input.config(key).unwrap_or_default() == was.config(key).unwrap_or_default());
     let secret = IdentityProvider::CLIENT_SECRET;
-    if input.config(secret) == Some(MASKED) && was.config(secret).is_some() && !is_same {
+    if input.config(secret) == Some(MASKED)
+        && was.config(secret).is_some()
+        && !has_same_destination(input, was)
+    {
         let rule = "The client secret must be given again when the URLs that it is sent to change";
         return Err(invalid(secret, rule));
     }
@@ -298,6 +325,7 @@ impl Administration<'_> {
         let idp = stored(input, None);
         check::all(view, input, &idp)?;
         let alias = input.alias.as_deref().ok_or_else(|| invalid("alias", "path is null"))?;
+        require_vault_access(actor, input, None)?;
         Box::pin(self.require_control_of_provider(actor, view, None, &idp)).await?;
         let audit = actor.audit(view, Operation::Create, ResourceType::IdentityProvider, PATH);
         self.change_realm(&audit.created(alias).input(input), view, |realm| {
@@ -340,6 +368,7 @@ impl Administration<'_> {
         self.change_realm(&audit(actor, view, Operation::Update, alias).input(input), view, |realm| {
             let was = find(realm, alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
             check_secret_destination(input, &was)?;
+            require_vault_access(actor, input, Some(&was))?;
             realm.identity_providers_mut().replace(|idp| idp.alias == alias, &stored(input, Some(&was)));
             Ok(())
         })

@@ -119,6 +119,12 @@ impl Administration<'_> {
                 return Err(invalid("realm", "Can't rename master realm"));
             }
             validate_name(name)?;
+            // Vault entries belong to a name, so a realm's administrator could take those of a deleted or future realm.
+            if self.vault.is_configured() && !actor.may_create_realms() {
+                return Err(Error::Denied(
+                    "with a vault, only a caller who may create realms can rename one",
+                ));
+            }
             if self.realm(name).await?.is_some() {
                 return Err(Error::Conflict { what: Conflict::Realm, name: name.to_owned() });
             }

@@ -1,6 +1,6 @@
 //! Calls upstream identity providers through the outbound guard.
 
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
 use futures::future::BoxFuture;
 use keyraft_crypto::jose::jwe::Encrypted;
@@ -40,7 +40,8 @@ impl Default for ProviderStates {
 pub(crate) struct Connection<'a> {
     core: &'a Core,
     realm: &'a RealmView,
-    provider: &'a IdentityProvider,
+    /// The provider, with the vault's secret in place of an expression.
+    provider: Cow<'a, IdentityProvider>,
     state: Arc<ProviderState>,
 }
 
@@ -48,15 +49,23 @@ impl<'a> Connection<'a> {
     pub(crate) fn new(core: &'a Core, realm: &'a RealmView, provider: &'a IdentityProvider) -> Self {
         let key = (realm.id.clone(), core.caches.generation(&realm.id), provider.alias.clone());
         let state = core.upstreams.0.get_or_insert_with(&key, || Ok::<_, ()>(Arc::default()));
+        let (mut provider, name) = (Cow::Borrowed(provider), IdentityProvider::CLIENT_SECRET);
+        if let Some(secret) = core.vault.entry(&realm.name, provider.config(name)) {
+            provider
+                .to_mut()
+                .config
+                .get_or_insert_default()
+                .insert(name.to_owned(), secret.expose().to_owned());
+        }
         Self { core, realm, provider, state: state.unwrap_or_default() }
     }
 
     pub(crate) fn client(&self) -> Result<Upstream<'_>, UpstreamError> {
-        Upstream::new(self.provider, &self.state, self)
+        Upstream::new(&self.provider, &self.state, self)
     }
 
     pub(crate) fn assertions(&self) -> Upstream<'_> {
-        Upstream::for_assertions(self.provider, &self.state, self)
+        Upstream::for_assertions(&self.provider, &self.state, self)
     }
 }
 

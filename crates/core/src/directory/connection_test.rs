@@ -93,7 +93,7 @@ impl Core {
         input: &ConnectionTestInput,
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
-        let provider = input.provider(&realm.components);
+        let provider = self.with_bind_credential(realm, &input.provider(&realm.components));
         let depth = match input.action.as_deref() {
             Some("testConnection") => Depth::Connection,
             Some("testAuthentication") => Depth::Bind,
@@ -128,7 +128,8 @@ impl Core {
         if input.action.as_deref() != Some("queryServerCapabilities") {
             return Ok(Vec::new());
         }
-        ldap::capabilities(&input.provider(&realm.components), self.directory_network()).await.map_err(|error| {
+        let provider = self.with_bind_credential(realm, &input.provider(&realm.components));
+        ldap::capabilities(&provider, self.directory_network()).await.map_err(|error| {
             tracing::info!(realm = %realm.name, %error, "failed to read the capabilities of an LDAP server");
             invalid("connectionUrl", "ldapServerCapabilities error")
         })
@@ -150,7 +151,8 @@ impl Core {
         let found = found.ok_or(Error::NotFound(EntityKind::LdapProvider))?;
         let mut steps = Vec::new();
         if is_ldap(found) {
-            steps = ldap::diagnose(found, self.directory_network(), Depth::Users).await;
+            let resolved = self.with_bind_credential(realm, found);
+            steps = ldap::diagnose(&resolved, self.directory_network(), Depth::Users).await;
         }
         if takes_tickets(found) {
             steps.extend(self.diagnose_kerberos(realm, found).await?);

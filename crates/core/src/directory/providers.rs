@@ -2,8 +2,11 @@
 
 use std::{borrow::Cow, sync::Arc};
 
+use keyraft_crypto::Secret;
 use keyraft_federation::ldap::{Directory, LdapError, users::Users};
-use keyraft_model::{Component, ComponentId, RealmId, User, UserId};
+use keyraft_model::{
+    Component, ComponentId, RealmId, User, UserId, setting::directory_config::BIND_CREDENTIAL,
+};
 use quick_cache::sync::Cache;
 
 use super::{freshness::Check, groups};
@@ -30,6 +33,8 @@ pub struct LdapProvider {
     pub mappers: Vec<Component>,
     /// Its users.
     pub users: Users,
+    /// The bind credential of its connections, if that is from the vault.
+    vault_entry: Option<Secret>,
 }
 
 /// A node's LDAP providers, and the times at which it last asked them about users.
@@ -96,18 +101,32 @@ impl Core {
             return Ok(None);
         };
         let mappers: Vec<_> = federation::mappers(realm, id.as_str()).collect();
-        let known = self.directories.providers.get(&key);
+        let vault_entry = self.vault.entry(&realm.name, component.config(BIND_CREDENTIAL.key));
+        let known = self.directories.providers.get(&key).filter(|known| {
+            known.vault_entry.as_ref().map(Secret::expose) == vault_entry.as_ref().map(Secret::expose)
+        });
         if let Some(known) = known.filter(|known| known.has_settings(&component, &mappers)) {
             return Ok(Some(known));
         }
         self.forget_ldap_provider(realm, id);
         let mappers: Vec<_> = mappers.into_iter().map(Cow::into_owned).collect();
-        let directory = Directory::new(&component, self.directory_network())?;
+        let directory =
+            Directory::new(&self.with_bind_credential(realm, &component), self.directory_network())?;
         let extra = groups::user_attributes(&mappers);
         let users = Users::new(directory, &component, &mappers.iter().collect::<Vec<_>>(), extra)?;
-        let provider = Arc::new(LdapProvider { component: component.into_owned(), mappers, users });
+        let provider =
+            Arc::new(LdapProvider { component: component.into_owned(), mappers, users, vault_entry });
         self.directories.providers.insert(key, Arc::clone(&provider));
         Ok(Some(provider))
+    }
+
+    /// Returns a copy of a provider to connect with, which has the vault's secret in place of an expression.
+    pub(super) fn with_bind_credential(&self, realm: &RealmView, provider: &Component) -> Component {
+        let mut provider = provider.clone();
+        if let Some(secret) = self.vault.entry(&realm.name, provider.config(BIND_CREDENTIAL.key)) {
+            provider.config.insert(BIND_CREDENTIAL.key.to_owned(), vec![secret.expose().to_owned()]);
+        }
+        provider
     }
 
     /// Drops this node's connections to a provider.

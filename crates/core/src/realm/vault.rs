@@ -26,7 +26,7 @@ const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 /// The most unresolved expressions whose last warning is remembered.
 const MAX_WARNINGS: usize = 1_000;
 /// The longest key, in bytes.
-const MAX_KEY: usize = 255;
+pub(super) const MAX_KEY: usize = 255;
 
 /// The operator's settings of the vault.
 #[derive(Clone, Debug)]

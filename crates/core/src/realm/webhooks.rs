@@ -7,11 +7,13 @@ pub mod attributes;
 
 use keyraft_crypto::{encoding, random};
 use keyraft_model::{
-    Attributes, Component, Event, EventType, Operation, ResourceType, UnixMs, secrets::MASKED,
+    Attributes, Component, Event, EventType, Operation, ResourceType, UnixMs,
+    secrets::{mask, vault_key},
 };
 use serde_json::{Value, json};
 use url::Url;
 
+use super::vault::MAX_KEY;
 use crate::{
     Error,
     representation::merge::{fits, invalid},
@@ -26,6 +28,8 @@ const MAX_URL: usize = 2_000;
 /// The maximum number of types, and of clients, in a filter.
 const MAX_FILTER: usize = 200;
 const SECRET_PREFIX: &str = "whsec_";
+/// The form of a secret, in words.
+pub(crate) const SECRET_FORMAT: &str = "whsec_ followed by 24 to 64 bytes in base64";
 /// The separator of lists in stored settings, as in Keycloak's attributes.
 const SEPARATOR: &str = "##";
 
@@ -134,6 +138,8 @@ impl Webhook {
 
     /// Its representation in the admin API, with the secret masked.
     pub fn representation(&self) -> Value {
+        let mut secret = self.secret.clone();
+        mask(&mut secret);
         let mut shown = json!({
             "id": self.id,
             "name": self.name,
@@ -142,7 +148,7 @@ impl Webhook {
             "types": self.types,
             "clientIds": self.client_ids,
             "includeRepresentation": self.include_representation,
-            "secret": MASKED,
+            "secret": secret,
         });
         if let Some((_, until)) = &self.previous_secret {
             shown["previousSecretExpires"] = until.0.into();
@@ -164,8 +170,14 @@ impl Webhook {
         check_url(&self.url)?;
         self.check_filter()?;
         let previous = self.previous_secret.iter().map(|(secret, _)| secret);
-        if previous.chain([&self.secret]).any(|secret| key_of(secret).is_none()) {
-            return Err(invalid("secret", "secret must be whsec_ followed by 24 to 64 bytes in base64"));
+        // A space separates the two secrets in the stored form.
+        let is_expression =
+            |secret: &str| vault_key(secret).is_some_and(|key| key.len() <= MAX_KEY && !key.contains(' '));
+        if previous.chain([&self.secret]).any(|secret| key_of(secret).is_none() && !is_expression(secret)) {
+            return Err(invalid(
+                "secret",
+                format!("secret must be {SECRET_FORMAT}, or a vault expression without spaces"),
+            ));
         }
         Ok(())
     }

@@ -15,8 +15,8 @@ use futures::future::BoxFuture;
 use keyraft_model::{
     Attributes, HasSettings as _, RealmId, Setting,
     setting::smtp_config::{
-        AUTH_TOKEN_CLIENT_SECRET, AUTH_TOKEN_URL, AUTH_TYPE, HOST, PASSWORD, PORT, SSL, STARTTLS, TIMEOUT,
-        USER,
+        AUTH, AUTH_TOKEN_CLIENT_SECRET, AUTH_TOKEN_URL, AUTH_TYPE, HOST, PASSWORD, PORT, SSL, STARTTLS,
+        TIMEOUT, USER,
     },
     settings,
 };
@@ -36,6 +36,7 @@ use self::{
 use crate::{
     Core, RealmView,
     error::chain,
+    realm::vault::VaultError,
     services::outbound::{Outbound, tls::TlsRefusal},
 };
 
@@ -97,6 +98,9 @@ pub enum MailError {
     /// A setting is invalid.
     #[error("The setting '{0}' of the email realm configuration is not valid.")]
     Setting(&'static str),
+    /// The password or client secret is a vault expression that yields no secret.
+    #[error("{0}.")]
+    Vault(VaultError),
     /// Too many messages are in flight.
     #[error("Too many messages are on their way.")]
     Busy,
@@ -194,6 +198,18 @@ impl Mailer {
 }
 
 impl Core {
+    /// Reads `smtpServer` settings to send with, taking their secret from the vault if they name an entry.
+    pub(crate) fn smtp_of(&self, realm: &RealmView, mut settings: Attributes) -> Result<Smtp, MailError> {
+        let name = secret_in_use(&settings);
+        if settings.setting(AUTH)
+            && let Some(stored) = settings.get_mut(name)
+        {
+            let secret = self.vault.resolve(&realm.name, stored).map_err(MailError::Vault)?;
+            secret.expose().clone_into(stored);
+        }
+        Smtp::of(&settings)
+    }
+
     /// Sends a message through the realm's server.
     ///
     /// # Errors
@@ -204,7 +220,7 @@ impl Core {
         public_url: &str,
         message: &Message,
     ) -> Result<(), MailError> {
-        let smtp = Smtp::of(&realm.smtp_server)?;
+        let smtp = self.smtp_of(realm, realm.smtp_server.clone())?;
         self.mail.send(&realm.id, public_url, &smtp, message).await
     }
 }

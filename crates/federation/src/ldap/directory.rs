@@ -12,7 +12,7 @@ use super::{
     Dn, Entry, LdapError, Pages, Search,
     message::Request,
     pool::Pool,
-    settings::{Settings, expects_referrals, positive, service_bind},
+    settings::{Settings, bind_defect, expects_referrals, positive, service_bind},
 };
 use crate::network::Network;
 
@@ -58,7 +58,7 @@ impl Directory {
 
     /// Returns each reason for which [`Directory::new`] fails.
     pub fn defects(provider: &Component) -> Vec<LdapError> {
-        let errors = [Settings::of(provider).err(), service_bind(provider).err(), page_size(provider).err()];
+        let errors = [Settings::of(provider).err(), bind_defect(provider), page_size(provider).err()];
         errors.into_iter().flatten().collect()
     }
 

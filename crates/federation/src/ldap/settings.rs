@@ -131,12 +131,22 @@ pub(super) fn service_bind(provider: &Component) -> Result<Option<Request>, Ldap
     }
     let Some(name) = setting(provider, directory_config::BIND_DN.key) else { return Ok(None) };
     let password = provider.config(directory_config::BIND_CREDENTIAL.key).unwrap_or_default();
-    if password.starts_with("${vault.") {
-        return Err(misconfigured("bindCredential refers to a vault, which is not supported"));
+    if keyraft_model::secrets::names_vault(password) {
+        return Err(misconfigured(UNRESOLVED));
     }
     Request::bind(name, &Secret::from(password))
         .map(Some)
         .ok_or_else(|| misconfigured("bindCredential is empty"))
+}
+
+/// The fault of a vault expression that the caller has not replaced with its secret.
+const UNRESOLVED: &str = "bindCredential cannot be resolved in the vault; the server log says why";
+
+/// The fault of a stored provider's service account. Whether an expression resolves is for the vault to say.
+pub(super) fn bind_defect(provider: &Component) -> Option<LdapError> {
+    service_bind(provider)
+        .err()
+        .filter(|error| !matches!(error, LdapError::Misconfigured(why) if why == UNRESOLVED))
 }
 
 /// A setting that is not blank.

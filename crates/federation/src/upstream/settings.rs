@@ -49,9 +49,7 @@ impl<'a> Settings<'a> {
 
     pub(super) fn secret(self) -> Result<Option<&'a str>, UpstreamError> {
         match self.0.config(IdentityProvider::CLIENT_SECRET).filter(|secret| !secret.is_empty()) {
-            Some(secret) if secret.starts_with("${vault.") => {
-                Err(misconfigured("clientSecret refers to a vault, which is not supported"))
-            }
+            Some(secret) if keyraft_model::secrets::names_vault(secret) => Err(misconfigured(UNRESOLVED)),
             secret => Ok(secret),
         }
     }
@@ -82,6 +80,9 @@ impl<'a> Settings<'a> {
     }
 }
 
+/// The fault of a vault expression that the caller has not replaced with its secret.
+const UNRESOLVED: &str = "clientSecret cannot be resolved in the vault; the server log says why";
+
 /// Parses an HTTP or HTTPS URL. `name` is what an error calls it.
 pub(super) fn http_url(text: &str, name: &str) -> Result<Url, UpstreamError> {
     let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
@@ -97,7 +98,12 @@ pub fn check_settings(provider: &IdentityProvider) -> Result<(), UpstreamError> 
     settings.client_id()?;
     settings.pkce()?;
     settings.essential_claim()?;
-    Method::of(kind, settings)?;
+    // Stored settings have the expression. Whether it resolves is for the vault to say.
+    if let Err(error) = Method::of(kind, settings)
+        && !matches!(&error, UpstreamError::Misconfigured(why) if why == UNRESOLVED)
+    {
+        return Err(error);
+    }
     if matches!(kind.endpoints, Source::OpenShift) {
         return http_url(settings.required(broker_config::BASE_URL.key)?, "baseUrl").map(drop);
     }

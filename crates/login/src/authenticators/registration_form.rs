@@ -66,7 +66,7 @@ impl Form for RegistrationForm {
         let token = form.get("g-recaptcha-response").unwrap_or_default();
         for recaptcha in &parts.recaptchas {
             let message = match recaptcha {
-                Some(recaptcha) if recaptcha.accepts(&core.outbound, token, &ip).await => continue,
+                Some(recaptcha) if recaptcha.accepts(&core, &realm, token, &ip).await => continue,
                 Some(_) => "recaptchaFailed",
                 None => "recaptchaNotConfigured",
             };

@@ -6,7 +6,11 @@ use keyraft_federation::{
     saml::{Principal, Settings},
     upstream::{SPIFFE, is_apple_key, trust_domain},
 };
-use keyraft_model::{HasSettings as _, IdentityProvider, secrets::MASKED, setting::broker_config};
+use keyraft_model::{
+    HasSettings as _, IdentityProvider,
+    secrets::{MASKED, vault_key},
+    setting::broker_config,
+};
 use keyraft_wire::saml::uri::NAME_ID_TRANSIENT;
 use url::{Host, Url};
 
@@ -124,7 +128,7 @@ fn protocol(kind: &str, input: &IdentityProviderInput, idp: &IdentityProvider) -
         }
     }
     let secret = input.config(IdentityProvider::CLIENT_SECRET).filter(|text| !["", MASKED].contains(text));
-    if kind == "apple" && secret.is_some_and(|text| !is_apple_key(text)) {
+    if kind == "apple" && secret.is_some_and(|text| !is_apple_key(text) && vault_key(text).is_none()) {
         return Err(invalid(
             IdentityProvider::CLIENT_SECRET,
             "The private key is not the contents of a .p8 file",

@@ -183,7 +183,7 @@ impl Administration<'_> {
         let data = json!({"id": event, "time": now, "realmId": realm.id});
         let of = (&realm.id, realm.name.as_str());
         let mut message = webhooks::message(of, webhook, (event.as_str(), now), "webhook.test", &data);
-        let outcome = request::send(self, webhook, &message, now).await;
+        let outcome = request::send(self, realm, webhook, &message, now).await;
         request::settle(&mut message, outcome, false);
         let audit = audit(actor, realm, Operation::Action, &format!("{id}/test"));
         let logged = std::slice::from_ref(&message);

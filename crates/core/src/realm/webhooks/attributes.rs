@@ -3,7 +3,10 @@
 //! Keycloak imports and keeps unknown attributes. Keyraft never stores these, because they hold secrets.
 
 use indexmap::IndexMap;
-use keyraft_model::{Attributes, Component, secrets::MASKED};
+use keyraft_model::{
+    Attributes, Component,
+    secrets::{MASKED, mask},
+};
 
 use super::{MAX_ENDPOINTS, Webhook, new_secret};
 use crate::{Error, representation::merge::invalid};
@@ -24,7 +27,8 @@ pub(crate) fn export(components: &[Component], is_masked: bool) -> Attributes {
     let mut attributes = Attributes::default();
     for mut webhook in components.iter().filter_map(Webhook::from_component) {
         if is_masked {
-            (webhook.secret, webhook.previous_secret) = (MASKED.to_owned(), None);
+            mask(&mut webhook.secret);
+            webhook.previous_secret = None;
         }
         for (name, value) in webhook.to_settings() {
             attributes.insert(format!("{PREFIX}{}.{name}", webhook.id), value);

@@ -163,7 +163,8 @@ async fn drain(round: Arc<Round>, queue: Queue, mut cursor: Cursor) -> Result<()
         drop(connection);
         let Some(oldest) = due.first().and_then(|message| message.due) else { break };
         cursor = cursor.at(oldest);
-        let requests: Vec<_> = due.iter().map(|message| request::send(core, webhook, message, now)).collect();
+        let requests: Vec<_> =
+            due.iter().map(|message| request::send(core, &realm, webhook, message, now)).collect();
         let outcomes = join_all(requests).await;
         if let Some(until) = outcomes.iter().filter_map(Outcome::pauses_until).max() {
             round.memory().pauses.insert(queue.clone(), (webhook.url.clone(), until));

@@ -4,13 +4,13 @@ use std::time::{Duration, Instant};
 
 use http::{Request, header};
 use jiff::fmt::rfc2822::DateTimeParser;
-use keyraft_crypto::{digest, encoding, random};
+use keyraft_crypto::{Secret, digest, encoding, random};
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_store::webhook_messages::{Attempt, Message, State};
 
 use crate::{
-    Core,
-    realm::webhooks::{Webhook, key_of},
+    Core, RealmView,
+    realm::webhooks::{SECRET_FORMAT, Webhook, key_of},
     services::outbound::{OutboundError, UrlSource},
 };
 
@@ -70,16 +70,44 @@ fn signature(secrets: &[&str], id: &str, timestamp: i64, payload: &str) -> Strin
     keys.map(sign).collect::<Vec<_>>().join(" ")
 }
 
+/// Returns the secrets that sign at `now`. Only the current one has to resolve: the previous one may have left the vault.
+fn signing_secrets(
+    core: &Core,
+    realm: &RealmView,
+    webhook: &Webhook,
+    now: UnixMs,
+) -> Result<Vec<Secret>, String> {
+    let mut resolved = webhook.secrets(now).into_iter().map(|stored| {
+        let secret = core.vault.resolve(&realm.name, stored).map_err(|error| error.to_string())?;
+        key_of(secret.expose())
+            .map(|_| secret)
+            .ok_or_else(|| format!("the vault entry must be {SECRET_FORMAT}, without a line break"))
+    });
+    let current = resolved.next().transpose()?;
+    Ok(current.into_iter().chain(resolved.flatten()).collect())
+}
+
 /// Posts a message through the outbound guard. The response's body is never kept.
-pub(crate) async fn send(core: &Core, webhook: &Webhook, message: &Message, now: UnixMs) -> Outcome {
+pub(crate) async fn send(
+    core: &Core,
+    realm: &RealmView,
+    webhook: &Webhook,
+    message: &Message,
+    now: UnixMs,
+) -> Outcome {
+    let secrets = match signing_secrets(core, realm, webhook, now) {
+        Ok(secrets) => secrets,
+        Err(cause) => {
+            let attempt = Attempt { time: now, duration_ms: 0, status: None, error: Some(cause) };
+            return Outcome { attempt, retry_after: 0 };
+        }
+    };
+    let secrets: Vec<_> = secrets.iter().map(Secret::expose).collect();
     let request = Request::post(webhook.url.as_str())
         .header(header::CONTENT_TYPE, "application/json")
         .header("webhook-id", message.id.as_str())
         .header("webhook-timestamp", now.secs())
-        .header(
-            "webhook-signature",
-            signature(&webhook.secrets(now), &message.id, now.secs(), &message.payload),
-        )
+        .header("webhook-signature", signature(&secrets, &message.id, now.secs(), &message.payload))
         .body(message.payload.clone().into_bytes());
     let start = Instant::now();
     let response = match request {

@@ -3,6 +3,7 @@
 //! A missing configuration, an invalid token and an outage of the service all refuse the registration.
 
 use keyraft_core::{
+    Core, RealmView,
     realm::flows::providers::Config,
     services::outbound::{Outbound, OutboundError, UrlSource},
 };
@@ -81,18 +82,26 @@ impl<'a> Recaptcha<'a> {
     }
 
     /// Whether the service accepts the token that the form carries.
-    pub(super) async fn accepts(&self, outbound: &Outbound, token: &str, ip: &str) -> bool {
+    pub(super) async fn accepts(&self, core: &Core, realm: &RealmView, token: &str, ip: &str) -> bool {
         if token.trim().is_empty() || token.len() > MAX_TOKEN_BYTES {
             return false;
         }
-        let verdict = self.ask(outbound, token, ip).await;
+        let (Api::Classic { secret: stored } | Api::Enterprise { key: stored, .. }) = self.api;
+        let Ok(secret) = core.vault.resolve(&realm.name, stored) else { return false };
+        let verdict = self.ask(&core.outbound, secret.expose(), token, ip).await;
         verdict.inspect_err(|error| tracing::warn!(%error, "reCAPTCHA verification failed")).unwrap_or(false)
     }
 
-    async fn ask(&self, outbound: &Outbound, token: &str, ip: &str) -> Result<bool, OutboundError> {
+    async fn ask(
+        &self,
+        outbound: &Outbound,
+        secret: &str,
+        token: &str,
+        ip: &str,
+    ) -> Result<bool, OutboundError> {
         let urls = outbound.recaptcha();
         match self.api {
-            Api::Classic { secret } => {
+            Api::Classic { .. } => {
                 let url =
                     format!("{}/recaptcha/api/siteverify", urls.verify.as_deref().unwrap_or(self.origin));
                 let form = [("secret", secret), ("response", token), ("remoteip", ip)];
@@ -100,12 +109,12 @@ impl<'a> Recaptcha<'a> {
                     outbound.post_form_for_json(&url, UrlSource::Operator, &form).await?;
                 Ok(answer.success)
             }
-            Api::Enterprise { project, key, threshold } => {
+            Api::Enterprise { project, threshold, .. } => {
                 let base = urls.enterprise.as_deref().unwrap_or("https://recaptchaenterprise.googleapis.com");
                 let url = format!(
                     "{base}/v1/projects/{}/assessments?key={}",
                     query_value(project),
-                    query_value(key)
+                    query_value(secret)
                 );
                 let request = AssessmentRequest {
                     event: Event { token, site_key: self.site_key, expected_action: self.action },
