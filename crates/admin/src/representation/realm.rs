@@ -2,11 +2,13 @@
 
 use keyraft_core::{
     RealmView,
-    admin::{groups::visible_defaults, lists::RealmSummary, realms::MASKED},
+    admin::{groups::visible_defaults, lists::RealmSummary},
     identity::actor::Actor,
     realm::admin_roles::Permission,
 };
-use keyraft_model::{IdentityProvider, IdentityProviderMapper, Realm, Secrets as _, WebAuthnPolicy};
+use keyraft_model::{
+    IdentityProvider, IdentityProviderMapper, Realm, Secrets as _, WebAuthnPolicy, secrets::mask,
+};
 use serde_json::{Value, json};
 
 use super::{JsonFields, plain, put, put_some, role};
@@ -17,7 +19,7 @@ pub(crate) fn realm(view: &RealmView, viewer: Option<&Actor>) -> Value {
     // Permission to view the settings must not reveal credentials for other systems, or data that needs another
     // permission.
     realm.extra.retain(|name, _| !OMITTED_FIELDS.contains(&name.as_str()));
-    realm.visit_secrets(&mut |_, text| MASKED.clone_into(text));
+    realm.visit_secrets(&mut |_, text| mask(text));
     let mut output = plain(&realm);
     let is_hidden = |name: &str, value: &Value| {
         name == Realm::LOCALIZATION_TEXTS && value.as_object().is_some_and(JsonFields::is_empty)

@@ -8,7 +8,9 @@ mod providers;
 
 use keyraft_model::{
     Component, ComponentId, Conflict, EntityKind, JsonObject, MultiAttributes, Operation, ResourceType,
-    component::KEY_PROVIDER, secrets::MASKED, setting::registration_config,
+    component::KEY_PROVIDER,
+    secrets::{MASKED, mask},
+    setting::registration_config,
 };
 use keyraft_store::components;
 pub use providers::{AdaptedProvider, AdaptedSetting, of_type, provider, takes, types};
@@ -82,7 +84,8 @@ pub fn masked(component: &Component) -> Component {
     }
     for (name, values) in &mut component.config {
         if Component::is_secret_key(name) || provider.is_some_and(|provider| provider.is_secret(name)) {
-            *values = vec![MASKED.to_owned()];
+            values.resize(1, String::new());
+            values.iter_mut().for_each(mask);
         }
     }
     component

@@ -13,8 +13,8 @@ mod sessions;
 mod texts;
 mod tokens;
 
-use keyraft_core::admin::realms::{MASKED, RealmPatch};
-use keyraft_model::{Realm, Secrets as _};
+use keyraft_core::admin::realms::RealmPatch;
+use keyraft_model::{Realm, Secrets as _, secrets::mask};
 
 use crate::admin::{history, prelude::*};
 
@@ -102,7 +102,7 @@ pub(super) fn frame(cx: &Context, lede: impl Into<String>) -> Page {
 fn stored(cx: &Context) -> Value {
     let mut realm = Realm::clone(&cx.realm.settings);
     realm.extra.shift_remove(Realm::LOCALIZATION_TEXTS);
-    realm.visit_secrets(&mut |_, secret| MASKED.clone_into(secret));
+    realm.visit_secrets(&mut |_, secret| mask(secret));
     json!(realm)
 }
 

@@ -1,6 +1,6 @@
 //! Creates, replaces, deletes and masks authenticator configurations.
 
-use keyraft_model::{AuthenticatorConfig, FlowId, Operation, ResourceType};
+use keyraft_model::{AuthenticatorConfig, FlowId, Operation, ResourceType, secrets::mask};
 
 use super::{ConfigInput, FlowError, authorize, validate_alias};
 use crate::{
@@ -89,7 +89,7 @@ impl RealmView {
     pub fn masked_config(&self, id: &str) -> Option<AuthenticatorConfig> {
         let mut config = self.configs.iter().find(|config| config.id.as_str() == id)?.clone();
         for (_, value) in config.config.iter_mut().filter(|(name, _)| !catalog::is_public(name)) {
-            MASKED.clone_into(value);
+            mask(value);
         }
         Some(config)
     }

@@ -7,7 +7,7 @@ use keyraft_model::{JsonObject, Operation, Realm, ResourceType, WebAuthnPolicy, 
 use serde_json::{Value, json};
 
 use super::{
-    MASKED, RealmInput, RealmPatch,
+    RealmInput, RealmPatch,
     settings::{UNMERGED_FIELDS, changed},
 };
 use crate::{
@@ -74,8 +74,10 @@ fn as_update(stored: &Realm, patch: &JsonObject) -> Result<JsonObject, Error> {
     let mut before = fields(stored)?;
     // Masked, so that a patch cannot redirect the stored secrets to another mail server.
     for secret in Realm::SMTP_SECRETS {
-        if let Some(value) = before.get_mut("smtpServer").and_then(|server| server.get_mut(secret)) {
-            *value = MASKED.into();
+        if let Some(Value::String(value)) =
+            before.get_mut("smtpServer").and_then(|server| server.get_mut(secret))
+        {
+            keyraft_model::secrets::mask(value);
         }
     }
     let mut wanted = before.clone();

@@ -1,6 +1,9 @@
 //! Prepares the `representation` of an admin event: fields in class order, defaults added, secrets masked.
 
-use keyraft_model::{Client, Component, secrets::MASKED};
+use keyraft_model::{
+    Client, Component,
+    secrets::{MASKED, vault_key},
+};
 use serde_json::{Map, Value, json};
 
 use crate::representation::json::ordered;
@@ -15,16 +18,26 @@ pub(super) fn sanitize(body: &Value, class: &str) -> Value {
     })
 }
 
+/// Whether a value is a vault expression, or a list of one. The event shows which entry was named.
+fn is_expression(value: &Value) -> bool {
+    match value {
+        Value::Array(values) => matches!(values.as_slice(), [one] if is_expression(one)),
+        other => other.as_str().and_then(vault_key).is_some(),
+    }
+}
+
 /// Masks or removes secrets.
 fn mask_secrets(class: &str, fields: &mut Map<String, Value>) {
     let mask = |fields: &mut Map<String, Value>, name: &str| {
-        if let Some(value) = fields.get_mut(name).filter(|value| !value.is_null()) {
+        if let Some(value) = fields.get_mut(name).filter(|value| !value.is_null() && !is_expression(value)) {
             *value = MASKED.into();
         }
     };
     let config = |fields: &mut Map<String, Value>, is_secret: &dyn Fn(&str) -> bool| {
         let config = fields.get_mut("config").and_then(Value::as_object_mut);
-        for (_, value) in config.into_iter().flatten().filter(|(name, _)| is_secret(name)) {
+        for (_, value) in
+            config.into_iter().flatten().filter(|(name, value)| is_secret(name) && !is_expression(value))
+        {
             *value = if value.is_array() { json!([MASKED]) } else { MASKED.into() };
         }
     };
@@ -34,8 +47,10 @@ fn mask_secrets(class: &str, fields: &mut Map<String, Value>) {
             mask(fields, "registrationAccessToken");
             // Events are not sealed, and are read by administrators who may not view clients.
             let attributes = fields.get_mut("attributes").and_then(Value::as_object_mut);
-            for (_, value) in
-                attributes.into_iter().flatten().filter(|(name, _)| Client::is_secret_attribute(name))
+            for (_, value) in attributes
+                .into_iter()
+                .flatten()
+                .filter(|(name, value)| Client::is_secret_attribute(name) && !is_expression(value))
             {
                 *value = MASKED.into();
             }
@@ -61,7 +76,10 @@ fn mask_secrets(class: &str, fields: &mut Map<String, Value>) {
         "CertificateRepresentation" => mask(fields, "privateKey"),
         "CredentialRepresentation" => {
             for name in ["value", "secretData"] {
-                mask(fields, name);
+                // A user's password is literal, whatever it looks like.
+                if let Some(value) = fields.get_mut(name).filter(|value| !value.is_null()) {
+                    *value = MASKED.into();
+                }
             }
         }
         _ => {}

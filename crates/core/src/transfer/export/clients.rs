@@ -1,10 +1,10 @@
 //! Exports clients and scope mappings.
 
-use keyraft_model::{JsonObject, RoleId, Secrets as _};
+use keyraft_model::{JsonObject, RoleId, Secrets as _, secrets::mask};
 use serde_json::{Value, json};
 
 use super::{Labels, Secrets, object};
-use crate::{Error, admin::realms::MASKED, realm::view::ClientData, transfer::realm_data::RealmData};
+use crate::{Error, realm::view::ClientData, transfer::realm_data::RealmData};
 
 pub(super) fn clients(data: &RealmData, labels: &Labels<'_>, secrets: Secrets) -> Result<Value, Error> {
     data.clients
@@ -17,7 +17,7 @@ pub(super) fn clients(data: &RealmData, labels: &Labels<'_>, secrets: Secrets) -
 fn client(entry: &ClientData, labels: &Labels<'_>, secrets: Secrets) -> Result<Value, Error> {
     let mut client = entry.client.clone();
     if secrets == Secrets::Masked {
-        client.visit_secrets(&mut |_, text| MASKED.clone_into(text));
+        client.visit_secrets(&mut |_, text| mask(text));
     }
     let mut fields = object(&client)?;
     for (name, list) in [

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use keyraft_model::{
     Component, GroupId, JsonObject, OrganizationId, Role, RoleId, Secrets as _, User,
-    component::KEY_PROVIDER, secrets::MASKED,
+    component::KEY_PROVIDER, secrets::mask,
 };
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -28,7 +28,7 @@ pub(super) fn settings(data: &RealmData, options: Options) -> Result<JsonObject,
     let is_masked = options.secrets == Secrets::Masked;
     realm.attributes.extend(crate::realm::webhooks::attributes::export(&data.parts.components, is_masked));
     if is_masked {
-        realm.visit_secrets(&mut |_, text| MASKED.clone_into(text));
+        realm.visit_secrets(&mut |_, text| mask(text));
     }
     realm.identity_providers_mut().edit(|idp| {
         // An export lists the link under the organization.
@@ -219,13 +219,13 @@ pub(super) fn flows(data: &RealmData, labels: &Labels<'_>, secrets: Secrets) -> 
     }
     if secrets == Secrets::Masked {
         for config in &mut configs {
-            config.visit_secrets(&mut |_, text| MASKED.clone_into(text));
+            config.visit_secrets(&mut |_, text| mask(text));
         }
         // A configuration without an execution has no provider that says which values are secrets, so mask all of them.
         let steps = data.parts.flows.iter().flat_map(|flow| &flow.executions);
         let known: HashSet<_> = steps.filter_map(|step| step.config.as_ref()).collect();
         let unknown = configs.iter_mut().filter(|config| !known.contains(&config.id));
-        unknown.flat_map(|config| config.config.values_mut()).for_each(|value| MASKED.clone_into(value));
+        unknown.flat_map(|config| config.config.values_mut()).for_each(mask);
     }
     members.insert("authenticatorConfig".into(), values(&configs)?);
     Ok(members)
@@ -290,7 +290,7 @@ fn shown(component: &Component, secrets: Secrets) -> Component {
         component.config.retain(|name, _| {
             !(is_key && (Component::is_secret_key(name) || KEY_DERIVED.contains(&name.as_str())))
         });
-        component.visit_secrets(&mut |_, text| MASKED.clone_into(text));
+        component.visit_secrets(&mut |_, text| mask(text));
     }
     component
 }

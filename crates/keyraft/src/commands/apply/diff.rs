@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use keyraft_core::admin::realms::MASKED;
 use keyraft_model::client_attribute;
+use keyraft_model::secrets::vault_key;
 use serde_json::{Map, Value};
 
 /// Fields that hold no secret despite their names.
@@ -37,8 +38,8 @@ pub(super) fn satisfies(wanted: &Value, has: &Value) -> bool {
         // Servers omit some fields while they have their zero value.
         (Value::Null, _) | (Value::Bool(false), Value::Null) => true,
         (Value::Number(number), Value::Null) => number.as_i64() == Some(0),
-        (_, Value::String(text)) if text == MASKED => !is_unset(wanted),
-        (Value::Array(_), Value::Array(has)) if has == &[MASKED] => !is_unset(wanted),
+        (_, Value::String(text)) if text == MASKED => may_be_masked(wanted),
+        (Value::Array(_), Value::Array(has)) if has == &[MASKED] => may_be_masked(wanted),
         (Value::Object(wanted), Value::Object(_) | Value::Null) => {
             wanted.iter().all(|(name, wanted)| satisfies(wanted, &has[name]))
         }
@@ -60,6 +61,11 @@ pub(super) fn satisfies(wanted: &Value, has: &Value) -> bool {
         }
         (wanted, has) => wanted == has,
     }
+}
+
+/// Whether a mask can stand for a value. Servers show a vault expression as it is.
+fn may_be_masked(wanted: &Value) -> bool {
+    !is_unset(wanted) && wanted.get(0).unwrap_or(wanted).as_str().and_then(vault_key).is_none()
 }
 
 fn set(strings: &[Value]) -> BTreeSet<&str> {
@@ -139,6 +145,13 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn vault_expression_replaces_a_masked_secret() {
+        assert!(!satisfies(&json!("${vault.a}"), &json!(MASKED)));
+        assert!(!satisfies(&json!(["${vault.a}"]), &json!([MASKED])));
+        assert!(satisfies(&json!(["${vault.a}"]), &json!(["${vault.a}"])));
+    }
 
     #[test]
     fn only_mentioned_fields_are_compared() {

@@ -2,7 +2,7 @@
 
 use anyhow::Context as _;
 use keyraft_core::realm::webhooks::attributes;
-use keyraft_model::Attributes;
+use keyraft_model::{Attributes, secrets::MASKED};
 use serde_json::Value;
 
 use super::{
@@ -36,7 +36,10 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
             pass.create(&title, "webhooks", &wanted).await?;
             continue;
         };
-        // The secret is masked in both, so a rotation on the server is not undone.
+        // Only a vault expression replaces the secret, so a rotation on the server is not undone.
+        if wanted["secret"] == MASKED {
+            wanted = without(&wanted, &["secret"]);
+        }
         if let Some(body) = pass.changed(&title, &wanted, &has.json) {
             pass.put(&format!("webhooks/{}", webhook.id), "WebhookRepresentation", body).await?;
         }

@@ -10,12 +10,17 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use keyraft_model::{AuthenticatorConfig, Client, Component, client_attribute};
+use keyraft_model::{
+    AuthenticatorConfig, Client, Component, client_attribute,
+    secrets::{takes_vault, vault_key},
+};
 
 use crate::representation::json::file::{Step, placeholder_len};
 
 /// The remedy for text that only looks like a placeholder.
 const LITERALLY: &str = "--import-literally=true turns substitution off";
+
+const VAULT_RULE: &str = "a vault expression must be the whole value of a field that is read from the vault";
 
 /// The variables that configure the server, each standing for all names that continue it after a `_`.
 const SERVER_VARIABLES: &str = "KEYRAFT KCRAW KEYCLOAK_ADMIN_PASSWORD KEYCLOAK_PASSWORD \
@@ -136,7 +141,16 @@ impl Placeholders {
             let (full, default) =
                 inside.split_once(':').map_or((inside, None), |(name, rest)| (name, Some(rest)));
             let name = full.strip_prefix("env.").unwrap_or(full);
-            if !is_name(name) || is_reserved(full, is_label) && !self.listed.contains(name) {
+            if default.is_none() && vault_key(written).is_some() {
+                let is_resolved =
+                    out.is_empty() && text.is_empty() && fields(path).next().is_some_and(takes_vault);
+                if is_secret(path) && !is_resolved {
+                    return Err(format!(
+                        "{written} would itself become the secret: {VAULT_RULE}; {LITERALLY}"
+                    ));
+                }
+                out.push_str(written);
+            } else if !is_name(name) || is_reserved(full, is_label) && !self.listed.contains(name) {
                 out.push_str(written);
             } else if let Some(value) = self.values.get(name) {
                 out.push_str(value);
@@ -241,6 +255,8 @@ mod tests {
             ("rootUrl", "https://${HOST}/${env.HOST}", "https://x${A}/x${A}"),
             ("secret", "${KC_REALM} ${KC_HOSTNAME}", "x${A} x${A}"),
             ("rootUrl", "${client_account}", "x${A}"),
+            ("config.clientSecret", "${vault.x}", "${vault.x}"),
+            ("secret", "${UNSET:${vault.x}}", "${vault.x}"),
             ("name", "${client_account} ${role_x:y} ${HOST}", "${client_account} ${role_x:y} x${A}"),
             (
                 "rootUrl",
@@ -260,7 +276,8 @@ mod tests {
             ("clients.secret", "${CLIENT_SECRET}", "CLIENT_SECRET is not set"),
             ("smtpServer.password", "x${env.mail-pass}", "mail-pass is not set"),
             ("credentials.value", "${PW}", "PW is not set"),
-            ("config.clientSecret", "${vault.x}", "vault.x is not set"),
+            ("config.clientSecret", "a${vault.x}", "whole value"),
+            ("credentials.value", "${vault.x}", "whole value"),
             ("clients.secret", "${KC_DB_PASSWORD}", "KEYRAFT_IMPORT_VARIABLES"),
             ("displayName", "${KC_DB_PASSWORD:x}", "KEYRAFT_IMPORT_VARIABLES"),
         ] {
