@@ -8,6 +8,7 @@ mod entry;
 mod filter;
 mod message;
 mod pool;
+mod referral;
 mod search;
 mod settings;
 #[cfg(test)]
@@ -21,7 +22,7 @@ pub use self::{
     entry::Entry,
     filter::Filter,
     search::{Pages, Scope, Search},
-    settings::{configured_dn, expects_referrals},
+    settings::{configured_dn, expects_referrals, referral_urls},
 };
 
 /// The reason why a directory operation failed. The texts contain no password.

@@ -2,7 +2,10 @@
 
 use anyhow::{Context as _, Result};
 use http::Method;
-use keyraft_harness::{Agent, Keyraft, ldap::Samba};
+use keyraft_harness::{
+    Agent, Keyraft,
+    ldap::{Samba, mapper},
+};
 use serde_json::json;
 
 use crate::{
@@ -105,5 +108,53 @@ async fn active_directory_account_is_never_enabled_without_a_password() -> Resul
     assert!(refused.status == 400 && refused.body.to_string().contains("needs TLS"), "{refused:?}");
     assert_eq!(state("kim")?, (546, true));
     assert!(keyraft.whole_log().contains("account stays disabled"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn active_directory_runs_keycloaks_settings_and_notices_expired_and_deleted_accounts() -> Result<()> {
+    const LONG: &str = "maximiliane.mustermann.of.the.corp@ad.example.test";
+    let Some(samba) = Samba::start().await? else { return Ok(()) };
+    let (ada, bob, _) = (samba.person("ada")?, samba.person("bob")?, samba.person("eve")?);
+    let staff = format!("CN=Staff\\, (EU),{}", Samba::PEOPLE);
+    samba.apply(&format!("dn: {staff}\nobjectClass: group\nmember: {ada}\nmember: {bob}\n"))?;
+    samba.replace(&ada, "userPrincipalName", &["ada@ad.example.test"])?;
+    samba.replace(&bob, "userPrincipalName", &[LONG])?;
+    let authority = samba.authority();
+    let settings = [("KC_TRUSTSTORE_PATHS", authority.to_str().context("a path")?)];
+    let keyraft = Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &settings).await?;
+    let form = |name| [("grant_type", "password"), ("username", name), ("password", Samba::PASSWORD)];
+
+    let realm = keyraft.realm("domain-root", json!({})).await?;
+    let settings = json!({
+        "connectionUrl": "ldaps://127.0.0.1/DC=example%2CDC=test", "usersDn": "DC=ad", "referral": "follow",
+        "customUserSearchFilter": format!("(sn=Last)(memberOf={staff})"), "cachePolicy": "NO_CACHE",
+    });
+    let link = realm.create("/components", samba.provider(&settings)).await?;
+    let groups = json!({ "groups.dn": "OU=People,DC=ad", "mode": "READ_ONLY" });
+    realm.create("/components", mapper(&link, "groups", "group-ldap-mapper", &groups)).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let tokens = shop.token(&form("ada")).await?;
+    assert_eq!(shop.token(&form("eve")).await?.status, 400);
+    let groups = keyraft.read(&realm.path("/groups")).await?;
+    let members = format!("/groups/{}/members", groups[0]["id"].as_str().context("no group")?);
+    assert_eq!(keyraft.read(&realm.path(&members)).await?[1]["username"], "bob");
+    let refresh = [("grant_type", "refresh_token"), ("refresh_token", tokens.text("refresh_token")?)];
+    // Never, in 2104, and in 2012.
+    for (expires, status) in [("0", 200), ("159000000000000000", 200), ("130000000000000000", 400)] {
+        samba.replace(&ada, "accountExpires", &[expires])?;
+        assert_eq!(shop.token(&refresh).await?.status, status, "{expires}");
+    }
+
+    // The built-in accounts have no principal name.
+    let realm = keyraft.realm("principals", json!({})).await?;
+    let settings = json!({ "usernameLDAPAttribute": "userPrincipalName", "importEnabled": "false" });
+    let link = realm.create("/components", samba.provider(&settings)).await?;
+    assert_eq!(Shop::open(&realm, "shop").await?.token(&form(LONG)).await?.status, 200);
+    samba.delete(&bob)?;
+    assert_eq!(
+        admin(&realm, Method::GET, &format!("/users/f:{link}:{LONG}"), json!(null)).await?.status,
+        404
+    );
     Ok(())
 }

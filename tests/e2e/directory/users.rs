@@ -4,6 +4,7 @@ mod edit_modes;
 mod outages;
 mod passkeys;
 mod realm_files;
+mod referrals;
 mod settings;
 mod sign_in;
 

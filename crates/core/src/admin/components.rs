@@ -42,7 +42,8 @@ const PROFILE: &str = "kc.user.profile.config";
 
 /// The LDAP bind password, and the configuration keys that determine where and how it is sent.
 const BIND_SECRET: &str = "bindCredential";
-const SECRET_DESTINATIONS: [&str; 4] = ["connectionUrl", "bindDn", "startTls", "useTruststoreSpi"];
+const SECRET_DESTINATIONS: [&str; 5] =
+    ["connectionUrl", "referralUrls", "bindDn", "startTls", "useTruststoreSpi"];
 
 /// Returns Keycloak's error for an unknown provider type or id.
 fn unknown() -> Error {

@@ -2,7 +2,7 @@
 
 use keyraft_crypto::{digest, encoding};
 use keyraft_federation::ldap::{
-    Dn,
+    Dn, referral_urls,
     users::{Read, UserEntry},
 };
 use keyraft_model::{
@@ -127,7 +127,9 @@ impl LdapProvider {
     }
 
     fn search_digest(&self) -> String {
-        let settings = SEARCH_SETTINGS.map(|name| self.component.config(name).unwrap_or_default());
+        let mut settings =
+            SEARCH_SETTINGS.map(|name| self.component.config(name).unwrap_or_default()).to_vec();
+        settings.extend(referral_urls(&self.component));
         encoding::base64url(&digest::sha256(settings.join("\n").as_bytes())[..9])
     }
 }

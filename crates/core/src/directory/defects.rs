@@ -2,7 +2,7 @@
 
 use keyraft_federation::{
     kerberos::{KerberosError, Service},
-    ldap::{Directory, LdapError, expects_referrals, users::Users},
+    ldap::{Directory, LdapError, expects_referrals, referral_urls, users::Users},
 };
 use keyraft_model::Component;
 
@@ -15,8 +15,8 @@ use crate::{
     },
 };
 
-const REFERRALS: &str = "signs in nobody behind a referral: referral is follow, but referrals are not followed, and \
-    users and groups that a search with a referral misses are kept; add a provider for each other server, and set \
+const REFERRALS: &str = "signs in nobody behind a referral: referral is follow, but referralUrls is empty, and \
+    users and groups that a search with a referral misses are kept; list the other servers in referralUrls, or set \
     referral to ignore";
 
 /// Returns what a provider cannot do and why, each as the rest of a sentence that starts with its name.
@@ -34,7 +34,8 @@ pub fn defects(provider: &Component, components: &[Component], groups: &Groups) 
         found.extend(
             errors.map(cause).chain(of_memberships).map(|why| format!("cannot sign its users in: {why}")),
         );
-        found.extend(expects_referrals(provider).then(|| REFERRALS.to_owned()));
+        let lists_none = expects_referrals(provider) && referral_urls(provider).is_none();
+        found.extend(lists_none.then(|| REFERRALS.to_owned()));
     }
     if takes_tickets(provider)
         && let Err(KerberosError::Misconfigured(why)) = Service::settings(provider)

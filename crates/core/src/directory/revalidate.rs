@@ -168,13 +168,13 @@ impl Core {
         user: &User,
     ) -> Result<(), Error> {
         // An empty replica, a wrong filter or a lost read permission hides every entry without an error.
-        if provider.users.find(None, 1).await?.is_empty() {
+        if !provider.users.shows_any().await? {
             return Err(LdapError::Misconfigured("the directory shows no user at all".into()).into());
         }
         if provider.component.setting(directory_config::REMOVE_INVALID_USERS_ENABLED)
             && provider.would_find(user)
         {
-            if !provider.users.may_be_elsewhere(user.attribute(LDAP_ID), &user.username).await? {
+            if !provider.users.may_be_elsewhere(user).await? {
                 return self.remove_user_of_entry(realm, user).await;
             }
             tracing::warn!(realm = realm.name, user = %user.id, "kept a user whose LDAP entry may be behind a referral");

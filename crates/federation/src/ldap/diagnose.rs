@@ -166,8 +166,12 @@ impl Test<'_> {
         let base = setting(&provider, directory_config::USERS_DN.key).unwrap_or_default();
         let users = open_users(&provider, Arc::clone(self.network)).await;
         let users = self.record(Step::UsersDn, base, users.map_err(|error| Failure::of_ldap(&error)))?;
-        let entry = match users.directory().search(&users.search(None), 1).await.map(|mut found| found.pop())
-        {
+        let mut found = users.directory().search(&users.search_named(), 1).await;
+        if found.as_ref().is_ok_and(Vec::is_empty) {
+            // An entry without a username shows that the attribute is wrong.
+            found = users.directory().search(&users.search(None), 1).await;
+        }
+        let entry = match found.map(|mut found| found.pop()) {
             Ok(Some(entry)) => entry,
             Ok(None) => {
                 let reason = "no entry matches the object classes, the filter and the search scope";

@@ -9,9 +9,10 @@ use ldap3_proto::proto::{
 };
 
 use super::{
-    Dn, Entry, LdapError, Pages, Search,
+    Dn, Entry, LdapError, Pages, Scope, Search,
     message::Request,
     pool::Pool,
+    referral::Route,
     settings::{Settings, bind_defect, expects_referrals, positive, service_bind},
 };
 use crate::network::Network;
@@ -24,6 +25,8 @@ const MAX_PAGE_SIZE: usize = 5_000;
 #[derive(Clone, Debug)]
 pub struct Directory {
     pub(super) pool: Arc<Pool>,
+    /// A pool for each server in `referralUrls`.
+    referred: Arc<[Pool]>,
     pub(super) is_paged: bool,
     pub(super) page_size: usize,
     pub(super) expects_referrals: bool,
@@ -48,8 +51,14 @@ impl Directory {
     /// # Errors
     /// [`LdapError::Misconfigured`].
     pub fn new(provider: &Component, network: Arc<dyn Network>) -> Result<Self, LdapError> {
+        let (settings, bind) = (Settings::of(provider)?, service_bind(provider)?);
+        let referred = settings.referred.iter().map(|server| {
+            let alone = Settings { servers: vec![server.clone()], referred: Vec::new(), ..settings };
+            Pool::new(alone, bind.clone(), Arc::clone(&network))
+        });
         Ok(Self {
-            pool: Arc::new(Pool::new(Settings::of(provider)?, service_bind(provider)?, network)),
+            referred: referred.collect(),
+            pool: Arc::new(Pool::new(settings, bind, network)),
             is_paged: provider.setting(directory_config::PAGINATION),
             page_size: page_size(provider)?,
             expects_referrals: expects_referrals(provider),
@@ -62,7 +71,8 @@ impl Directory {
         errors.into_iter().flatten().collect()
     }
 
-    /// Returns the first `max` entries that match. A base that does not exist is an error.
+    /// Returns the first `max` entries that match. A base that does not exist is an error. A failure behind a referral
+    /// is one only if nothing is found.
     ///
     /// # Errors
     /// [`LdapError`].
@@ -85,7 +95,7 @@ impl Directory {
     pub async fn add(&self, dn: &Dn, attributes: Vec<(String, Vec<Vec<u8>>)>) -> Result<(), LdapError> {
         let attributes = attributes.into_iter().map(|(atype, vals)| LdapPartialAttribute { atype, vals });
         let add = LdapAddRequest { dn: dn.to_string(), attributes: attributes.collect() };
-        self.write(Request::new(LdapOp::AddRequest(add))).await
+        self.write(dn, Request::new(LdapOp::AddRequest(add))).await
     }
 
     /// Changes an entry.
@@ -93,7 +103,7 @@ impl Directory {
     /// # Errors
     /// [`LdapError`].
     pub async fn modify(&self, dn: &Dn, changes: Vec<Change>) -> Result<(), LdapError> {
-        if changes.is_empty() { Ok(()) } else { self.write(modification(dn, changes)).await }
+        if changes.is_empty() { Ok(()) } else { self.write(dn, modification(dn, changes)).await }
     }
 
     /// Gives an entry the first RDN of `to`. Its parent stays.
@@ -101,9 +111,10 @@ impl Directory {
     /// # Errors
     /// [`LdapError`].
     pub async fn rename(&self, dn: &Dn, to: &Dn) -> Result<(), LdapError> {
-        let (dn, newrdn) = (dn.to_string(), to.first_rdn());
-        let rename = LdapModifyDNRequest { dn, newrdn, deleteoldrdn: true, new_superior: None };
-        self.write(Request::new(LdapOp::ModifyDNRequest(rename))).await
+        let newrdn = to.first_rdn();
+        let rename =
+            LdapModifyDNRequest { dn: dn.to_string(), newrdn, deleteoldrdn: true, new_superior: None };
+        self.write(dn, Request::new(LdapOp::ModifyDNRequest(rename))).await
     }
 
     /// Deletes an entry that has no children.
@@ -111,12 +122,27 @@ impl Directory {
     /// # Errors
     /// [`LdapError`].
     pub async fn delete(&self, dn: &Dn) -> Result<(), LdapError> {
-        self.write(Request::new(LdapOp::DelRequest(dn.to_string()))).await
+        self.write(dn, Request::new(LdapOp::DelRequest(dn.to_string()))).await
     }
 
-    /// Boxes the future, which would otherwise enlarge that of every caller.
-    pub(super) async fn write(&self, request: Request) -> Result<(), LdapError> {
-        Box::pin(self.pool.write(&request)).await
+    /// Sends a request that changes the entry `dn`, and follows referrals that keep its name.
+    pub(super) async fn write(&self, dn: &Dn, request: Request) -> Result<(), LdapError> {
+        let mut route = Route::new(dn.clone(), Scope::Base);
+        loop {
+            let pool = self.pool_of(&route.current().base)?;
+            // Unboxed, the future would enlarge that of every caller.
+            let response = Box::pin(pool.write(&request)).await?;
+            route.add(&self.pool.settings, &response.referral, Scope::Base);
+            if !route.advance() || route.current().base != *dn {
+                return response.check();
+            }
+        }
+    }
+
+    /// The connections to the server that holds an entry.
+    pub(super) fn pool_of(&self, dn: &Dn) -> Result<&Pool, LdapError> {
+        let pool = dn.server.map_or(Some(&*self.pool), |server| self.referred.get(server));
+        pool.ok_or_else(|| LdapError::Invalid(format!("{dn} was read from another directory")))
     }
 }
 

@@ -13,8 +13,15 @@ use super::{LdapError, entry::is_attribute_type};
 const MAX_LENGTH: usize = 8 * 1024;
 
 /// A parsed distinguished name. Equality and hashing ignore letter case and the spelling of escapes.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Dn(Vec<Rdn>);
+///
+/// The name of an entry behind a referral remembers its server, so that binds and writes reach that entry and never a
+/// namesake on another server. Equality ignores the server too.
+#[derive(Clone, Debug, Default)]
+pub struct Dn {
+    rdns: Vec<Rdn>,
+    /// The server's position in `referralUrls`; `None` for the provider's own servers.
+    pub(super) server: Option<usize>,
+}
 
 /// A relative distinguished name.
 #[derive(Clone, Debug)]
@@ -42,51 +49,53 @@ impl Dn {
         if text.len() > MAX_LENGTH {
             return Err(LdapError::Invalid(format!("a DN is longer than {MAX_LENGTH} bytes")));
         }
-        rdns(text).map(Self).ok_or_else(|| LdapError::Invalid(format!("{text:?} is not a DN")))
+        rdns(text)
+            .map(|rdns| Self { rdns, server: None })
+            .ok_or_else(|| LdapError::Invalid(format!("{text:?} is not a DN")))
     }
 
     /// Returns the name of a child. `value` is text, never syntax.
     #[must_use]
     pub fn child(&self, attribute: &str, value: &str) -> Self {
-        Self(std::iter::once(Rdn::new(vec![Part::new(attribute, value)])).chain(self.0.clone()).collect())
+        Self { rdns: vec![Rdn::new(vec![Part::new(attribute, value)])], server: None }.below(self)
     }
 
     /// The name of the parent.
     pub fn parent(&self) -> Option<Self> {
-        self.0.split_first().map(|(_, rest)| Self(rest.to_vec()))
+        self.rdns.split_first().map(|(_, rest)| Self { rdns: rest.to_vec(), server: self.server })
     }
 
     /// The unescaped value of `attribute` in the first RDN.
     pub fn first_value(&self, attribute: &str) -> Option<&str> {
         let part =
-            self.0.first()?.parts.iter().find(|part| part.attribute.eq_ignore_ascii_case(attribute))?;
+            self.rdns.first()?.parts.iter().find(|part| part.attribute.eq_ignore_ascii_case(attribute))?;
         Some(&part.value)
     }
 
     /// The first attribute of the first RDN, with its unescaped value.
     pub fn first_part(&self) -> Option<(&str, &str)> {
-        self.0.first()?.parts.first().map(|part| (part.attribute.as_str(), part.value.as_str()))
+        self.rdns.first()?.parts.first().map(|part| (part.attribute.as_str(), part.value.as_str()))
     }
 
     /// Whether this name is `base` or lies below it.
     pub fn is_within(&self, base: &Self) -> bool {
-        self.0.ends_with(&base.0)
+        self.rdns.ends_with(&base.rdns)
     }
 
     /// Whether this is the empty name of the root DSE.
     pub fn is_root(&self) -> bool {
-        self.0.is_empty()
+        self.rdns.is_empty()
     }
 
     /// Returns this relative name below `base`.
     pub(super) fn below(&self, base: &Self) -> Self {
-        Self([self.0.as_slice(), &base.0].concat())
+        Self { rdns: [self.rdns.as_slice(), &base.rdns].concat(), server: base.server }
     }
 
     /// Returns this name with another value for `attribute` in the first RDN.
     pub(super) fn with_first_value(&self, attribute: &str, value: &str) -> Self {
         let mut renamed = self.clone();
-        if let Some(first) = renamed.0.first_mut() {
+        if let Some(first) = renamed.rdns.first_mut() {
             let replace = |part: &Part| {
                 if part.attribute.eq_ignore_ascii_case(attribute) {
                     Part::new(&part.attribute, value)
@@ -101,13 +110,27 @@ impl Dn {
 
     /// The first RDN as a string.
     pub(super) fn first_rdn(&self) -> String {
-        self.0.first().map(Rdn::to_string).unwrap_or_default()
+        self.rdns.first().map(Rdn::to_string).unwrap_or_default()
+    }
+}
+
+impl PartialEq for Dn {
+    fn eq(&self, other: &Self) -> bool {
+        self.rdns == other.rdns
+    }
+}
+
+impl Eq for Dn {}
+
+impl Hash for Dn {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.rdns.hash(state);
     }
 }
 
 impl fmt::Display for Dn {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0.iter().map(Rdn::to_string).collect::<Vec<_>>().join(","))
+        f.write_str(&self.rdns.iter().map(Rdn::to_string).collect::<Vec<_>>().join(","))
     }
 }
 

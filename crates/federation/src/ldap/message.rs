@@ -30,6 +30,8 @@ const MAX_DIAGNOSTIC: usize = 300;
 const PASSWORD_POLICY: &[u8] = b"1.3.6.1.4.1.42.2.27.8.5.1";
 /// The error `changeAfterReset` of the password policy control.
 const CHANGE_AFTER_RESET: u8 = 2;
+/// The result code `referral`.
+const REFERRAL: u8 = 10;
 
 /// An operation with its controls. It has no `Debug`, because it may hold a password.
 #[derive(Clone)]
@@ -48,6 +50,8 @@ pub(super) struct Response {
     pub(super) size: usize,
     /// Whether the password policy control says that the password must be changed.
     pub(super) must_change_password: bool,
+    /// The alternative URLs of a result with the code `referral`.
+    pub(super) referral: Vec<String>,
 }
 
 impl Request {
@@ -91,9 +95,15 @@ impl Response {
         let (_, tag) = Parser::new(MAX_DEPTH).parse(bytes).map_err(|_| invalid("a response is not BER"))?;
         // The codec drops the value of this control.
         let must_change_password = children(&tag).get(2).map_or(&[][..], children).iter().any(demands_change);
+        let referral = children(&tag).get(1).map(referral).unwrap_or_default();
         let message =
             LdapMsg::try_from(tag).map_err(|error| invalid(&format!("a response is not LDAP: {error}")))?;
-        Ok(Self { message, size: bytes.len() + elements * size_of::<Vec<u8>>(), must_change_password })
+        Ok(Self {
+            message,
+            size: bytes.len() + elements * size_of::<Vec<u8>>(),
+            must_change_password,
+            referral,
+        })
     }
 
     /// Returns the result of an operation as an error unless it is success.
@@ -151,6 +161,15 @@ fn count_elements(mut bytes: &[u8]) -> Option<usize> {
         count += 1;
     }
     Some(count)
+}
+
+/// Reads the URLs of a referral result, which the codec drops.
+fn referral(result: &StructureTag) -> Vec<String> {
+    let [code, _, _, urls, ..] = children(result) else { return Vec::new() };
+    if *code != primitive(TagClass::Universal, Types::Enumerated as u64, &[REFERRAL]) {
+        return Vec::new();
+    }
+    children(urls).iter().filter_map(|url| String::from_utf8(url.clone().expect_primitive()?).ok()).collect()
 }
 
 fn demands_change(control: &StructureTag) -> bool {

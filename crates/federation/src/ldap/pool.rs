@@ -111,11 +111,11 @@ impl Pool {
 
     /// Sends a request that must not be repeated, on a connection that has just answered.
     #[tracing::instrument(name = "ldap.write", level = "debug", skip_all)]
-    pub(super) async fn write(&self, request: &Request) -> Result<(), LdapError> {
+    pub(super) async fn write(&self, request: &Request) -> Result<Response, LdapError> {
         let (mut lease, _) = self.read(Lane::Short, &search::ping()).await?;
         let response = lease.connection.exchange(request).await.map_err(|error| failure(&error))?;
         self.release(lease);
-        response.check()
+        Ok(response)
     }
 
     /// Binds as a user on a connection that is closed afterwards.

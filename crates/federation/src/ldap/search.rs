@@ -14,6 +14,7 @@ use super::{
     connection::failure,
     message::{Request, Response},
     pool::{Lane, Lease},
+    referral::Route,
 };
 
 /// The bytes after which a page ends early, and a search that is not read in pages fails.
@@ -24,6 +25,8 @@ const READ_TIMEOUTS: u32 = 6;
 const UNPAGED: usize = 200;
 /// The position of the filter in a `SearchRequest`.
 const FILTER_FIELD: usize = 6;
+/// The characters of a URL that are logged.
+const MAX_LOGGED: usize = 300;
 
 /// The depth of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,11 +56,22 @@ pub struct Search {
 #[derive(Debug)]
 pub struct Pages {
     directory: Directory,
+    /// The search at the route's current target.
     search: Search,
+    pub(super) route: Route,
+    /// The first failure behind a referral. It is reported after the entries of the other servers.
+    failure: Option<LdapError>,
     /// The number of entries after which the search ends. A search with a limit is read as one page.
     limit: Option<usize>,
     state: State,
     is_partial: bool,
+}
+
+/// The entries that one call has read, and the size of their responses.
+#[derive(Default)]
+struct Page {
+    entries: Vec<Entry>,
+    bytes: usize,
 }
 
 #[derive(Debug)]
@@ -114,11 +128,12 @@ pub(super) fn ping() -> Request {
 
 impl Pages {
     pub(super) fn new(directory: Directory, search: Search, limit: Option<usize>) -> Self {
-        Self { directory, search, limit, state: State::New, is_partial: false }
+        let route = Route::new(search.base.clone(), search.scope);
+        Self { directory, search, route, failure: None, limit, state: State::New, is_partial: false }
     }
 
-    /// Whether the result so far held a reference that the provider is set to follow. The absence of an entry then proves
-    /// nothing.
+    /// Whether the result so far held a reference that was not followed although the provider is set to follow them.
+    /// The absence of an entry then proves nothing.
     pub fn is_partial(&self) -> bool {
         self.is_partial
     }
@@ -132,7 +147,7 @@ impl Pages {
         let limit = self.directory.pool.settings.read_timeout.max(Duration::from_secs(10)) * READ_TIMEOUTS;
         let state = std::mem::replace(&mut self.state, State::Broken);
         let page = async {
-            let (mut entries, state) = self.read(state).await?;
+            let (mut entries, state) = self.follow(state).await?;
             let mut budget = MAX_BYTES;
             for entry in &mut entries {
                 self.complete_ranges(entry, &mut budget).await?;
@@ -145,18 +160,43 @@ impl Pages {
         Ok(Some(entries).filter(|entries| !entries.is_empty()))
     }
 
-    /// Reads entries until the page is full or the search has ended.
-    async fn read(&mut self, mut state: State) -> Result<(Vec<Entry>, State), LdapError> {
-        let pool = &self.directory.pool;
+    /// Reads a page from as many of the route's targets as it takes.
+    async fn follow(&mut self, mut state: State) -> Result<(Vec<Entry>, State), LdapError> {
+        let mut page = Page::default();
+        loop {
+            let is_referred = self.route.current().hops > 0 && !matches!(state, State::Broken);
+            match self.read(state, &mut page).await {
+                Ok(State::Done) => {}
+                Ok(state) => return Ok((page.entries, state)),
+                Err(error) if is_referred && page.bytes <= MAX_BYTES => {
+                    let base = &self.search.base;
+                    tracing::warn!(%base, %error, "search behind an LDAP referral failed");
+                    // A caller must not take its result code for that of the whole search.
+                    let error = LdapError::Unreachable(format!("the referral to {base} failed: {error}"));
+                    self.failure.get_or_insert(error);
+                }
+                Err(error) => return Err(error),
+            }
+            if self.limit == Some(page.entries.len()) || !self.route.advance() {
+                let failure = self.failure.take_if(|_| page.entries.is_empty());
+                return failure.map_or(Ok((page.entries, State::Done)), Err);
+            }
+            let next = self.route.current();
+            (self.search.base, self.search.scope, state) = (next.base.clone(), next.scope, State::New);
+        }
+    }
+
+    /// Reads entries until the page is full or the search of the current target has ended.
+    async fn read(&mut self, mut state: State, page: &mut Page) -> Result<State, LdapError> {
         let wanted = self.limit.unwrap_or(self.directory.page_size);
-        let (mut entries, mut bytes) = (Vec::new(), 0);
+        let entries = &mut page.entries;
         loop {
             let (lease, response) = match state {
-                State::Done => return Ok((entries, state)),
+                State::Done => return Ok(state),
                 State::Broken => return Err(LdapError::Unreachable("the search was interrupted".to_owned())),
                 State::New => {
                     let lane = if self.limit.is_some() { Lane::Short } else { Lane::Scan };
-                    pool.read(lane, &self.request(Vec::new())).await?
+                    self.directory.pool_of(&self.search.base)?.read(lane, &self.request(Vec::new())).await?
                 }
                 State::Reading(mut lease) => {
                     let response = lease.connection.receive().await.map_err(|error| failure(&error))?;
@@ -167,31 +207,43 @@ impl Pages {
                     (lease, response.map_err(|error| failure(&error))?)
                 }
             };
-            bytes += response.size;
+            page.bytes += response.size;
             state = match response.message.op {
                 // Dropping the connection stops a server that sends more than the limit.
                 LdapOp::SearchResultEntry(_) if self.limit == Some(entries.len()) => State::Done,
                 LdapOp::SearchResultEntry(entry) => {
-                    entries.push(convert(entry)?);
+                    entries.push(convert(entry, self.search.base.server)?);
                     State::Reading(lease)
                 }
-                // Referrals are never followed: that would send the service account's password to another host.
-                LdapOp::SearchResultReference(_) => {
-                    self.is_partial = self.directory.expects_referrals;
+                LdapOp::SearchResultReference(reference) => {
+                    self.refer(&reference.uris);
                     State::Reading(lease)
                 }
                 _ => self.end_of_page(lease, &response, entries.len())?,
             };
-            if self.limit.is_some() && bytes > MAX_BYTES {
+            if self.limit.is_some() && page.bytes > MAX_BYTES {
                 return Err(LdapError::Invalid(format!("a search result is longer than {MAX_BYTES} bytes")));
             }
-            if self.limit.is_none() && !entries.is_empty() && (entries.len() >= wanted || bytes > MAX_BYTES) {
-                return Ok((entries, state));
+            if self.limit.is_none()
+                && !entries.is_empty()
+                && (entries.len() >= wanted || page.bytes > MAX_BYTES)
+            {
+                return Ok(state);
             }
         }
     }
 
-    fn end_of_page(&self, lease: Lease, response: &Response, count: usize) -> Result<State, LdapError> {
+    fn refer(&mut self, urls: &[String]) {
+        // In a search of one level, the reference stands for one child.
+        let scope = if self.search.scope == Scope::Subtree { Scope::Subtree } else { Scope::Base };
+        if self.directory.expects_referrals && !self.route.add(&self.directory.pool.settings, urls, scope) {
+            let url: String = urls.iter().take(1).flat_map(|url| url.chars()).take(MAX_LOGGED).collect();
+            tracing::debug!(url, "LDAP referral was not followed; see referralUrls");
+            self.is_partial = true;
+        }
+    }
+
+    fn end_of_page(&mut self, lease: Lease, response: &Response, count: usize) -> Result<State, LdapError> {
         if !matches!(response.message.op, LdapOp::SearchResultDone(_)) {
             return Err(LdapError::Invalid("the response does not fit the search".to_owned()));
         }
@@ -200,7 +252,10 @@ impl Pages {
             // Closing the connection frees the server's state of an unfinished search.
             return Ok(if is_full { State::Done } else { State::Paused(lease, cookie) });
         }
-        self.directory.pool.release(lease);
+        self.directory.pool_of(&self.search.base)?.release(lease);
+        if self.route.add(&self.directory.pool.settings, &response.referral, self.search.scope) {
+            return Ok(State::Done);
+        }
         match result {
             Err(LdapError::Result { code: code::SIZE_LIMIT_EXCEEDED, .. }) if is_full => Ok(State::Done),
             result => result.map(|()| State::Done),
@@ -245,7 +300,7 @@ impl Pages {
         start: u32,
     ) -> Result<(Vec<Vec<u8>>, Option<u32>), LdapError> {
         let search = Search::entry(dn.clone(), vec![format!("{attribute};range={start}-*")]);
-        let (entries, _) = Self::new(self.directory.clone(), search, Some(1)).read(State::New).await?;
+        let (entries, _) = Self::new(self.directory.clone(), search, Some(1)).follow(State::New).await?;
         let found = entries.into_iter().flat_map(|entry| entry.attributes).find_map(|(name, values)| {
             let (_, first, next) = range(&name)?;
             (first == start && next.is_none_or(|next| next > start)).then_some((values, next))
@@ -265,7 +320,9 @@ fn range(name: &str) -> Option<(&str, u32, Option<u32>)> {
     Some((attribute, first.parse().ok()?, next))
 }
 
-fn convert(entry: LdapSearchResultEntry) -> Result<Entry, LdapError> {
+fn convert(entry: LdapSearchResultEntry, server: Option<usize>) -> Result<Entry, LdapError> {
     let attributes = entry.attributes.into_iter().map(|attribute| (attribute.atype, attribute.vals));
-    Ok(Entry::new(Dn::parse(&entry.dn)?, attributes.collect()))
+    let mut dn = Dn::parse(&entry.dn)?;
+    dn.server = server;
+    Ok(Entry::new(dn, attributes.collect()))
 }

@@ -10,7 +10,7 @@ use keyraft_model::{
 use percent_encoding::percent_decode_str;
 use url::{Host, Url};
 
-use super::{Dn, LdapError, entry::is_attribute, message::Request};
+use super::{Dn, LdapError, entry::is_attribute, message::Request, referral};
 
 const MAX_SERVERS: usize = 8;
 /// Keycloak's default.
@@ -23,6 +23,8 @@ const MAX_TIMEOUT: Duration = Duration::from_mins(10);
 #[derive(Clone, Debug)]
 pub(super) struct Settings {
     pub(super) servers: Vec<Server>,
+    /// The servers that referrals may lead to.
+    pub(super) referred: Vec<Server>,
     /// The time for the TCP connection, for TLS, and for the service account's bind, each.
     pub(super) connect_timeout: Duration,
     /// The time for each response.
@@ -38,7 +40,7 @@ pub(super) struct Server {
     /// The URL's path as it was written; empty without a base DN.
     path: String,
     /// The base DN in the path.
-    base: Dn,
+    pub(super) base: Dn,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,6 +69,7 @@ impl Settings {
             return Err(misconfigured("the URLs in connectionUrl have different base DNs"));
         }
         Ok(Self {
+            referred: referral::servers(provider, &servers)?,
             servers,
             connect_timeout: timeout(provider, directory_config::CONNECTION_TIMEOUT, CONNECT_TIMEOUT)?,
             read_timeout: timeout(provider, directory_config::READ_TIMEOUT, READ_TIMEOUT)?,
@@ -75,7 +78,7 @@ impl Settings {
 }
 
 impl Server {
-    fn parse(text: &str, start_tls: bool) -> Option<Self> {
+    pub(super) fn parse(text: &str, start_tls: bool) -> Option<Self> {
         let url = Url::parse(text).ok()?;
         let (security, port) = match url.scheme() {
             "ldaps" => (Security::Tls, 636),
@@ -116,9 +119,14 @@ pub fn configured_dn(provider: &Component, name: &str) -> Result<Dn, LdapError> 
     Ok(Dn::parse(name)?.below(&first.map(|server| server.base).unwrap_or_default()))
 }
 
-/// Whether a provider counts the entries behind referrals as its own. They are never read.
+/// Whether a provider counts the entries behind referrals as its own.
 pub fn expects_referrals(provider: &Component) -> bool {
     setting(provider, directory_config::REFERRAL.key) == Some("follow")
+}
+
+/// The URLs that a provider follows referrals to, separated by white space; `None` if it follows none.
+pub fn referral_urls(provider: &Component) -> Option<&str> {
+    setting(provider, directory_config::REFERRAL_URLS.key).filter(|_| expects_referrals(provider))
 }
 
 /// The bind of the service account; `None` for anonymous access. Its name need not be a DN: Active Directory also takes

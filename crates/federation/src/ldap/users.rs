@@ -14,7 +14,7 @@ use jiff::Timestamp;
 use keyraft_model::{Component, UnixMs, User, user_attribute::USERNAME};
 
 use self::{mappers::Mappers, schema::Schema};
-use super::{Directory, Entry, Filter, LdapError, Pages, Search};
+use super::{Directory, Dn, Entry, Filter, LdapError, Pages, Scope, Search};
 
 /// The maximum length of a username and of an id, in characters.
 const MAX_NAME: usize = 255;
@@ -130,18 +130,51 @@ impl Users {
         found.pop().map(|entry| self.parse(entry)).transpose()
     }
 
-    /// Whether a user who was not found could be behind a referral. `id` is that of their entry, if it is known.
+    /// Whether a user who was not found could be behind a referral.
     ///
     /// # Errors
     /// [`LdapError`].
-    pub async fn may_be_elsewhere(&self, id: Option<&str>, username: &str) -> Result<bool, LdapError> {
+    pub async fn may_be_elsewhere(&self, user: &User) -> Result<bool, LdapError> {
         if !self.directory.expects_referrals {
             return Ok(false);
         }
-        let filter =
-            id.map_or_else(|| Filter::equal(&self.schema.username, username), |id| self.schema.id.filter(id));
+        let filter = match user.attribute("LDAP_ID") {
+            Some(id) => self.schema.id.filter(id),
+            None => Filter::equal(&self.schema.username, &user.username),
+        };
         let mut pages = self.directory.pages(self.search(Some(filter)));
-        Ok(pages.next().await?.is_some() || pages.is_partial())
+        if pages.next().await?.is_some() || pages.is_partial() {
+            return Ok(true);
+        }
+        // A lost read permission on the user's server hides its entries without an error.
+        let dn = Dn::parse(user.attribute("LDAP_ENTRY_DN").unwrap_or_default()).unwrap_or_default();
+        for target in pages.route.targets {
+            if target.hops > 0
+                && dn.is_within(&target.base)
+                && !self.shows_any_at(target.base, target.scope).await?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Whether the directory shows at least one user.
+    ///
+    /// # Errors
+    /// [`LdapError`].
+    pub async fn shows_any(&self) -> Result<bool, LdapError> {
+        self.shows_any_at(self.schema.base.clone(), self.schema.scope).await
+    }
+
+    async fn shows_any_at(&self, base: Dn, scope: Scope) -> Result<bool, LdapError> {
+        let found = self.directory.search(&Search { base, scope, ..self.search_named() }, 1).await?;
+        Ok(found.into_iter().any(|entry| self.parse(entry).is_ok()))
+    }
+
+    /// The search for entries with a username. Active Directory's built-in accounts have no `userPrincipalName`.
+    pub(super) fn search_named(&self) -> Search {
+        self.search(Some(Filter::present(&self.schema.username)))
     }
 
     /// Returns the first `max` of the provider's users that match. Malformed entries are logged and left out.

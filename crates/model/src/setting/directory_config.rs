@@ -74,7 +74,7 @@ declare!(
         .help("The service account that searches and changes the directory.")
         .only_if(AUTH_TYPE, "simple");
     pub const BIND_CREDENTIAL: Setting = Setting::text("bindCredential", "Bind credential")
-        .help("Type it again when the URL, the DN or the encryption changes.")
+        .help("Type it again when a URL, the DN or the encryption changes.")
         .kind(Kind::Password)
         .secret()
         .only_if(AUTH_TYPE, "simple");
@@ -105,6 +105,9 @@ declare!(
         .help("Reads large results in pages.")
         .initial("true");
     pub const REFERRAL: Setting = Setting::text("referral", "");
+    pub const REFERRAL_URLS: Setting = Setting::text("referralUrls", "Referral URLs")
+        .help("The servers that referrals may lead to, separated by spaces. They receive the bind credential and their users' passwords.")
+        .only_if(REFERRAL, "follow");
     pub const ALLOW_KERBEROS_AUTHENTICATION: Setting<bool> =
         Setting::flag("allowKerberosAuthentication", "Allow Kerberos authentication")
             .trimmed()

@@ -126,3 +126,21 @@ fn directory_defects_are_in_the_first_section_of_the_import_report() -> Result<(
     assert!(!output.contains("flawless"), "{output}");
     Ok(())
 }
+
+#[tokio::test]
+async fn directory_whose_first_entry_has_no_username_still_shows_users() -> Result<()> {
+    let Some((keyraft, ldap)) = start(&["ada", "bob", "eve"]).await? else { return Ok(()) };
+    ldap.replace(&OpenLdap::person_dn("ada"), "mail", &[])?;
+    let realm = realm(&keyraft, "ldap-nameless", json!({})).await?;
+    let link = provider(&realm, &ldap, json!({ "usernameLDAPAttribute": "mail", "cachePolicy": "NO_CACHE" }))
+        .await?;
+    let id = subject(&Shop::open(&realm, "shop").await?, "bob@example.test").await?;
+
+    ldap.delete(&OpenLdap::person_dn("bob"))?;
+
+    assert_eq!(admin(&realm, Method::GET, &format!("/users/{id}"), Value::Null).await?.status, 404);
+    let tested =
+        Console::of(&realm).await?.submit(&format!("user-federation/{link}/test"), &[]).await?.text();
+    assert!(tested.contains("Every step succeeded"), "{tested}");
+    Ok(())
+}

@@ -60,7 +60,8 @@ impl From<&ProviderDescriptor> for AdaptedProvider {
 }
 
 /// The configuration keys that all providers of user storage share.
-const STORAGE_KEYS: [&str; 11] = [
+const STORAGE_KEYS: [&str; 12] = [
+    keyraft_model::setting::directory_config::REFERRAL_URLS.key,
     keyraft_model::setting::directory_config::TRUST_TRANSITED_REALMS.key,
     "enabled",
     "priority",

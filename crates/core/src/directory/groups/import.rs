@@ -102,7 +102,7 @@ impl Core {
         let (ids, added) = self.store_groups(&realm.id, settings, &nodes).await?;
         let kept: HashSet<&GroupId> = ids.iter().collect();
         if settings.drops && mapper.is_partial() {
-            tracing::warn!(realm = realm.name, "LDAP sync drops no groups: its search held a referral");
+            tracing::warn!(realm = realm.name, "LDAP sync drops no groups: a referral was not followed");
         }
         // A service account that may not read the groups also gets an empty result.
         let (removed, failed) = if settings.drops && !listed.is_empty() && !mapper.is_partial() {

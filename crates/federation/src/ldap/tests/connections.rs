@@ -165,3 +165,19 @@ async fn lookups_honor_base_scope_and_filter_and_take_input_as_text() -> Result<
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn referred_server_gets_no_password_without_a_trusted_certificate() -> Result<()> {
+    let (Some(near), Some(far)) = (OpenLdap::start().await?, OpenLdap::start().await?) else { return Ok(()) };
+    let (base, url) = (OpenLdap::PEOPLE, far.url());
+    near.apply(&format!(
+        "dn: ou=far,{base}\nobjectClass: referral\nobjectClass: extensibleObject\nref: {url}/{base}\n"
+    ))?;
+    let settings = json!({"startTls": "true", "referral": "follow", "referralUrls": url});
+
+    let error = users(&near, &settings, &[])?.find(None, 1).await.unwrap_err().to_string();
+
+    assert!(error.contains("the referral to") && error.contains("certificate"), "{error}");
+    assert!(!far.log().contains(&format!("BIND dn=\"{}", OpenLdap::BIND_DN)));
+    Ok(())
+}

@@ -31,7 +31,8 @@ impl Users {
         };
         let policy = LdapControl::PasswordPolicyRequest { criticality: false };
         let bind = bind.with(self.schema.reads_password_policy.then_some(policy));
-        let response = Box::pin(self.directory.pool.bind_user(&bind)).await?;
+        let pool = self.directory.pool_of(&entry.entry.dn)?;
+        let response = Box::pin(pool.bind_user(&bind)).await?;
         if !matches!(response.message.op, LdapOp::BindResponse(_)) {
             return Err(LdapError::Invalid("the response does not fit the bind".to_owned()));
         }
@@ -123,7 +124,7 @@ impl Users {
             }
             PasswordChange::UserPassword => replace("userPassword", password.into()),
         };
-        self.directory.write(request.with(control)).await.map_err(classify)?;
+        self.directory.write(dn, request.with(control)).await.map_err(classify)?;
         if self.mappers.account.is_some() {
             let change = AccountControl::password_set(&self.reload(dn).await?.entry);
             self.directory.modify(dn, Vec::from_iter(change)).await?;

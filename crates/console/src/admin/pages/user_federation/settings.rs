@@ -118,6 +118,10 @@ fn connection() -> Vec<Field> {
             .default("simple"),
         field(directory_config::BIND_DN),
         field(directory_config::BIND_CREDENTIAL),
+        Field::select("config/referral", "Referrals", [("ignore", "Ignore"), ("follow", "Follow")])
+            .default("ignore")
+            .hint("A referral points to entries on another server."),
+        field(directory_config::REFERRAL_URLS),
     ]
 }
 
