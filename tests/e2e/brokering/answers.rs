@@ -125,3 +125,29 @@ async fn broker_endpoint_reports_bad_tokens_and_changed_or_dead_providers() -> R
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn unproven_entra_address_keeps_the_users_own_verification() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("entra-email", json!({})).await?;
+    let broker = Broker::open(&realm, json!({})).await?;
+    let issuers = format!("{0},{0}/{{tenantid}}", broker.provider.issuer());
+    broker
+        .configure(json!({ "trustEmail": true, "config": { "syncMode": "FORCE", "issuer": issuers } }))
+        .await?;
+    let path = format!("/users/{}", broker.linked_person("alice").await?.id);
+
+    for (mut claims, stays_verified) in [
+        (json!({ "email": "own@example.com" }), true),
+        (json!({ "email": "own@example.com", "email_verified": false }), false),
+        (json!({ "email": "other@example.com" }), false),
+    ] {
+        crate::eligibility::put(&realm, &path, json!({ "email": "own@example.com", "emailVerified": true }))
+            .await?;
+        claims["sub"] = "alice-upstream".into();
+        broker.provider.sign_in_as(claims.clone());
+        let back = broker.sign_in(&mut broker.agent(), &[]).await?;
+        assert_eq!(broker.id_claims(&back).await?["email_verified"], stays_verified, "{claims}");
+    }
+    Ok(())
+}

@@ -302,7 +302,7 @@ fn update_profile(
     let is_stated =
         provider.trust_email == Some(true) && identity.email.is_some() && identity.email_verified.is_some();
     // A lack of proof must not undo the user's own verification at every login.
-    if user.email != before || (is_forced && is_stated && !leaves_email_open(&identity.claims)) {
+    if user.email != before || (is_forced && is_stated && !leaves_email_open(provider, &identity.claims)) {
         user.email_verified = is_vouched_for(provider, identity, user.email.as_deref());
     }
 }

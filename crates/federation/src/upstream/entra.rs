@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use keyraft_crypto::{jose, keys::VerifyingKey};
+use keyraft_model::IdentityProvider;
 
 use super::{
     UpstreamError,
     endpoints::Endpoints,
     invalid,
+    kinds::Kind,
     openid::issuer,
     profile::{Profile, text},
 };
@@ -73,9 +75,10 @@ pub fn has_group_overage(claims: &Claims) -> bool {
     in_tokens || claims.saml.iter().flat_map(|saml| &saml.attributes).any(|one| one.name == GROUPS_LINK)
 }
 
-/// Whether the claims are Entra's and make no statement about the email address, which is then at most unproven.
-pub fn leaves_email_open(claims: &Claims) -> bool {
-    claims.id_token.contains_key("tid")
+/// Whether a provider that can be Entra makes no statement about the email address, which is then at most unproven.
+pub fn leaves_email_open(provider: &IdentityProvider, claims: &Claims) -> bool {
+    // Other social providers make their statement elsewhere.
+    Kind::of(provider).is_ok_and(|kind| kind.id == "microsoft" || !kind.is_social())
         && !claims.id_token.contains_key("email_verified")
         && !claims.user_info.contains_key("email_verified")
 }

@@ -7,7 +7,7 @@ use keyraft_model::{IdentityProvider, JsonObject, setting::broker_config};
 use serde_json::Value;
 
 use super::{
-    Upstream, UpstreamError,
+    Exchange, Upstream, UpstreamError,
     endpoints::Endpoints,
     invalid,
     kinds::Kind,
@@ -29,6 +29,15 @@ pub enum ExternalToken<'a> {
     Jwt(&'a str),
     /// An ID token.
     Id(&'a str),
+    /// The authorization code that Apple gave a native app.
+    AppleCode {
+        /// The code.
+        code: &'a str,
+        /// The app's bundle ID, unless it is the provider's client ID.
+        app: Option<&'a str>,
+        /// The broker endpoint of the provider.
+        redirect_uri: &'a str,
+    },
 }
 
 /// Whether a provider's tokens can be exchanged.
@@ -48,15 +57,23 @@ impl Upstream<'_> {
         token: ExternalToken<'_>,
         apple_user: Option<&str>,
     ) -> Result<BrokeredIdentity, UpstreamError> {
-        let (ExternalToken::Access(encoded) | ExternalToken::Jwt(encoded) | ExternalToken::Id(encoded)) =
-            token;
+        let redeemed;
+        let encoded = match token {
+            ExternalToken::Access(encoded) | ExternalToken::Jwt(encoded) | ExternalToken::Id(encoded) => {
+                encoded
+            }
+            ExternalToken::AppleCode { code, app, redirect_uri } => {
+                redeemed = Box::pin(self.redeem_for_app(code, app, redirect_uri)).await?;
+                redeemed.get("id_token").ok_or_else(|| invalid("the response has no ID token"))?
+            }
+        };
         if encoded.is_empty() || !encoded.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Err(invalid(format!("{WHAT} is malformed")));
         }
         let is_jwt = !matches!(token, ExternalToken::Access(_));
         let is_apple = self.kind.id == "apple";
         if is_apple && !is_jwt {
-            return Err(invalid("only Apple's ID tokens can be exchanged; set subject_token_type"));
+            return Err(invalid("only Apple's ID tokens and authorization codes can be exchanged"));
         }
         if is_jwt && self.kind.is_social() && !is_apple {
             return Err(invalid("only the access tokens of a social provider can be exchanged"));
@@ -84,6 +101,35 @@ impl Upstream<'_> {
         profile.into_identity(self.settings, claims, tokens)
     }
 
+    /// Redeems a code at Apple, as the app that it was issued to.
+    async fn redeem_for_app(
+        &self,
+        code: &str,
+        app: Option<&str>,
+        redirect_uri: &str,
+    ) -> Result<Tokens, UpstreamError> {
+        let app = app.unwrap_or(self.settings.client_id()?);
+        self.check_app(app, "app_identifier")?;
+        let mut provider = self.settings.0.clone();
+        let config = provider.config.get_or_insert_default();
+        config.insert(broker_config::CLIENT_ID.key.to_owned(), app.to_owned());
+        // The app made the authorization request, so there is no verifier here.
+        config.shift_remove(broker_config::PKCE_ENABLED.key);
+        let client = Upstream::new(&provider, self.state, self.host)?;
+        let exchange = Exchange { redirect_uri, nonce: "", code_verifier: "" };
+        let endpoints = self.endpoints().await?;
+        Ok(client.exchange_code(&endpoints, code, exchange).await?.tokens)
+    }
+
+    /// Prevents token substitution: Apple signs the ID tokens of every developer's apps.
+    fn check_app(&self, app: &str, what: &str) -> Result<(), UpstreamError> {
+        let apps = broker_config::APP_IDS.key;
+        if self.settings.list(apps).chain([self.settings.client_id()?]).any(|own| own == app) {
+            return Ok(());
+        }
+        Err(invalid(format!("{what} is neither clientId nor in {apps}")))
+    }
+
     /// Checks that a token is meant to identify a user here, as far as the provider's tokens show that.
     fn check_purpose(&self, claims: &JsonObject) -> Result<(), UpstreamError> {
         // Prevents token confusion: a logout token names a user too, and a bound token needs its key.
@@ -91,12 +137,7 @@ impl Upstream<'_> {
             return Err(invalid(format!("{WHAT} is neither an ID token nor a bearer access token")));
         }
         if self.kind.id == "apple" {
-            // Prevents token substitution: Apple signs the ID tokens of every developer's apps.
-            let (apps, audience) = (broker_config::APP_IDS.key, text(claims, "aud"));
-            let mut own = self.settings.list(apps).chain([self.settings.client_id()?]);
-            if !own.any(|id| Some(id) == audience.as_deref()) {
-                return Err(invalid(format!("the audience of {WHAT} is neither clientId nor in {apps}")));
-            }
+            self.check_app(&text(claims, "aud").unwrap_or_default(), &format!("the audience of {WHAT}"))?;
         } else if !self.settings.is_on(broker_config::DISABLE_TYPE_CLAIM_CHECK)
             && !text(claims, "typ").is_some_and(|kind| TYPES.contains(&kind.as_str()))
         {

@@ -112,13 +112,15 @@ impl Upstream<'_> {
     }
 
     /// Returns the claims of a JWT that this server fetched from the provider, with its signature checked if the
-    /// settings require that.
+    /// settings require that. It may be encrypted.
     pub(super) async fn fetched_claims(
         &self,
         endpoints: &Endpoints,
         token: &str,
         what: &str,
     ) -> Result<JsonObject, UpstreamError> {
+        let decrypted = self.decrypted(token, what)?;
+        let token = decrypted.as_deref().unwrap_or(token);
         let claims = decode(token, what)?.claims;
         if self.validates_signatures() {
             self.check_signature(endpoints, token, what).await?;

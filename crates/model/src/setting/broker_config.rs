@@ -188,7 +188,7 @@ declare!(
         Setting::text("teamId", "Team ID").help("The id of the Apple developer account.");
     pub const KEY_ID: Setting = Setting::text("keyId", "Key ID").help("The id of the private key.");
     pub const APP_IDS: Setting = Setting::text("keyraft.appIds", "Bundle IDs of native apps")
-        .help("Token exchange accepts the ID tokens of these apps. Separate them with commas.");
+        .help("Token exchange accepts the ID tokens and codes of these apps. Separate them with commas.");
     pub const FETCHED_FIELDS: Setting = Setting::text("fetchedFields", "Additional user's profile fields");
     pub const BASE_URL: Setting = Setting::text("baseUrl", "Base URL");
     pub const API_URL: Setting = Setting::text("apiUrl", "API URL");

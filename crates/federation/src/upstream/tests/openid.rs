@@ -144,6 +144,16 @@ async fn encrypted_id_token_and_userinfo_are_decrypted_and_verified() {
         "Invalid",
         "no key fits",
     );
+
+    let mock = Mock::oidc(&json!({"isAccessTokenJWT": "true", "disableTypeClaimCheck": "true"}));
+    for (content, is_accepted) in
+        [(signed.clone(), true), (sign(&other_key(), &claims), false), (claims.to_string(), false)]
+    {
+        let token = encrypt(&content);
+        mock.json(TOKEN, &json!({"access_token": token, "id_token": signed}));
+        assert_eq!(mock.redeem().await.is_ok(), is_accepted);
+        assert_eq!(mock.client().identify(ExternalToken::Id(&token), None).await.is_ok(), is_accepted);
+    }
 }
 
 #[tokio::test]

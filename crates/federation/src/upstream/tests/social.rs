@@ -200,6 +200,9 @@ async fn microsoft_distrusts_the_mail_attribute_of_a_foreign_tenant() {
         )
         .await;
         assert_eq!(found, json!(["87d3", email, email, verified, null, "V"]));
+        let claims = mock.redeem().await.unwrap().claims;
+        assert!(leaves_email_open(&mock.provider, &claims));
+        assert!(!leaves_email_open(&Mock::of("github", &json!({})).provider, &claims));
     }
     for tenant in ["t/../common", ".."] {
         assert_refused(
@@ -428,4 +431,38 @@ async fn gitlab_is_asked_again_briefly_for_a_refused_profile() {
         mock.json(PROFILE, &json!({"id": 1}));
     });
     assert_eq!((user.unwrap().subject.as_str(), mock.requests(PROFILE).len()), ("1", 8));
+}
+
+#[tokio::test]
+async fn apple_code_is_redeemed_as_a_listed_app() {
+    let p8 = base64(KeyMaterial::generate_ec(Curve::P256).unwrap().private_der().unwrap());
+    let config = json!({
+        "clientSecret": p8, "teamId": "TEAM", "keyId": "K", "keyraft.appIds": "test.ios", "pkceEnabled": "true",
+    });
+    let mock = Mock::of("apple", &config);
+    let urls = ["https://appleid.apple.com/auth/token", "https://appleid.apple.com/auth/keys"];
+    let claims =
+        |audience: &str| json!({"iss": "https://appleid.apple.com", "aud": audience, "email": "r@relay"});
+    let exchange = async |app: Option<&str>| {
+        let code = ExternalToken::AppleCode { code: "c0de", app, redirect_uri: EXCHANGE.redirect_uri };
+        mock.client().identify(code, Some(r#"{"name": {"firstName": "Jo"}}"#)).await
+    };
+
+    assert_refused(exchange(Some("other.ios")).await, "Invalid", "keyraft.appIds");
+    assert!(mock.requests(urls[0]).is_empty());
+    for (app, client) in [(None, "shop"), (Some("test.ios"), "test.ios")] {
+        issue(&mock, urls, &KEY, &claims(client));
+        let user = exchange(app).await.unwrap();
+        assert_eq!(summary(&user), json!(["u-1", "r@relay", "r@relay", null, "Jo", null]));
+        let sent = form(mock.requests(urls[0]).pop().unwrap().body());
+        let secret = jose::decode_unverified(sent["client_secret"].as_str().unwrap()).unwrap().claims;
+        assert_eq!(
+            json!([sent["code"], sent["client_id"], secret["sub"], sent["code_verifier"]]),
+            json!(["c0de", client, client, null])
+        );
+    }
+    issue(&mock, urls, &other_key(), &claims("shop"));
+    assert_refused(exchange(None).await, "Invalid", "no key fits");
+    mock.status(urls[0], 400, &json!({"error": "invalid_grant"}));
+    assert_refused(exchange(None).await, "Invalid", "invalid_grant");
 }

@@ -14,6 +14,7 @@ use keyraft_core::{
 };
 use keyraft_crypto::jose;
 use keyraft_model::{EventType, IdentityProvider, UserId, text};
+use keyraft_web::extract::segment;
 
 use super::Refusal;
 use crate::{
@@ -28,6 +29,8 @@ use crate::{
 };
 
 const JWT: &str = "urn:ietf:params:oauth:token-type:jwt";
+/// The default `subject_token_type` of the Apple extension for Keycloak.
+const APPLE_CODE: &str = "apple-authz-code";
 
 /// A user, and the reason why the client may have tokens for them.
 pub(super) struct Subject {
@@ -174,7 +177,12 @@ async fn external(cx: &GrantContext<'_>, issuer: &str, token: &str) -> Result<Su
         return Err(Refusal::NotAllowed("client not allowed to exchange subject_issuer").into());
     }
     let kind = cx.params.get("subject_token_type");
+    let endpoint = format!("{}/broker/{}/endpoint", cx.req.issuer.as_str(), segment(&provider.alias));
     let token = match kind.map(Issued::named) {
+        _ if provider.provider_id == "apple" && matches!(kind, None | Some("" | APPLE_CODE)) => {
+            let app = cx.params.get("app_identifier").filter(|app| !app.trim().is_empty());
+            ExternalToken::AppleCode { code: token, app, redirect_uri: &endpoint }
+        }
         None | Some(Some(Issued::AccessToken)) => ExternalToken::Access(token),
         Some(Some(Issued::IdToken)) => ExternalToken::Id(token),
         Some(None) if kind == Some(JWT) => ExternalToken::Jwt(token),
