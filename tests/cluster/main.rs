@@ -30,6 +30,7 @@ mod faults;
 mod first_start;
 mod flows;
 mod forward_auth;
+mod keystore_keys;
 mod load;
 mod login;
 mod members;

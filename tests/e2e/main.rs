@@ -68,6 +68,7 @@ mod imported_hashes;
 mod invitations;
 mod jwt_grant;
 mod keys;
+mod keystore_keys;
 #[path = "../fixtures/leaves.rs"]
 mod leaves;
 mod legacy_exchange;
