@@ -243,7 +243,7 @@ extraEnv: []
 extraEnvFrom: []
 # -- Additional volumes of pods.
 extraVolumes: []
-# -- Additional volume mounts of the Keyraft container. Mount the files of `passwordBlacklist` policies at `/var/lib/keyraft/password-blacklists`.
+# -- Additional volume mounts of the Keyraft container. Mount the files of `passwordBlacklist` policies at `/var/lib/keyraft/password-blacklists`, and those of `java-keystore` key providers at `/opt/keycloak/data/REALM`.
 extraVolumeMounts: []
 # -- Init containers.
 initContainers: []
