@@ -91,6 +91,29 @@ async fn openid_client_signs_requests_and_verifies_responses() -> Result<()> {
 }
 
 #[tokio::test]
+async fn openid_client_uses_its_last_two_secrets_under_secret_rotation() -> Result<()> {
+    let Some(mut application) = program("openid_client_rotation.js")? else { return Ok(()) };
+    let keyraft = Keyraft::start(KEYRAFT).await?;
+    // Every update is within the renewal period.
+    let periods = json!({ "expiration-period": 900, "rotated-expiration-period": 600, "remaining-rotation-period": 900 });
+    let executors = json!([{ "executor": "secret-rotation", "configuration": periods }]);
+    let conditions = json!([{ "condition": "any-client", "configuration": {} }]);
+    let settings = json!({
+        "clientProfiles": { "profiles": [{ "name": "p", "executors": executors }] },
+        "clientPolicies": { "policies": [{ "name": "q", "enabled": true, "conditions": conditions, "profiles": ["p"] }] },
+    });
+    let realm = keyraft.realm("rotating", settings).await?;
+    let path = realm.path("/clients-initial-access");
+    let initial =
+        keyraft.admin(Method::POST, &path, Some(json!({ "count": 3 }))).await?.json::<Value>().await?;
+
+    application.say(&json!({ "issuer": realm.issuer(), "initial": initial["token"] }))?;
+
+    assert_eq!(application.hear()?, json!(vec![[false, true, true]; 3]));
+    Ok(())
+}
+
+#[tokio::test]
 async fn openid_client_registers_itself() -> Result<()> {
     let Some(mut application) = program("openid_client_registered.js")? else { return Ok(()) };
     let keyraft = Keyraft::start(KEYRAFT).await?;

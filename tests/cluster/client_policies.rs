@@ -47,3 +47,23 @@ async fn client_policy_level_and_pushed_request_hold_across_nodes() -> Result<()
     ensure!(tokens.claims()?["acr"] == "2", "{tokens:?}");
     Ok(())
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn secret_rotation_and_its_end_hold_on_every_node_at_once() -> Result<()> {
+    let Some(nodes) = three().await? else { return Ok(()) };
+    let server = nodes.server(0)?;
+    let realm = server.realm("rotation", json!({})).await?;
+    let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
+
+    for (method, rest, status) in [(Method::POST, "?gracePeriod=600", 200), (Method::DELETE, "/rotated", 401)]
+    {
+        server
+            .admin(method, &realm.path(&format!("/clients/{}/client-secret{rest}", shop.uuid)), None)
+            .await?;
+        for node in 0..3 {
+            let answer = shop.token(node, &[("grant_type", "client_credentials")]).await?;
+            ensure!(answer.status == status, "{node}: {answer:?}");
+        }
+    }
+    Ok(())
+}

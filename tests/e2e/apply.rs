@@ -95,6 +95,32 @@ async fn branding_images_in_a_file_are_applied_once() -> Result<()> {
 }
 
 #[tokio::test]
+async fn secret_rotation_in_a_file_settles_in_one_run() -> Result<()> {
+    let keyraft = crate::in_process(&[]).await?;
+    let expired = json!({ "client.secret.expiration.time": "1" });
+    let clients = json!([{ "clientId": "shop", "secret": "first", "attributes": expired }]);
+    let realm = keyraft.realm("applied-rotation", json!({ "clients": clients })).await?;
+    crate::client_policies::enforce(&realm, "secret-rotation", json!({})).await?;
+    let tool = Tool::start(keyraft.url()).await?;
+    let rotated = json!({
+        "client.secret.rotated": "first", "client.secret.rotated.creation.time": "1",
+        "client.secret.rotated.expiration.time": "4000000000",
+    });
+
+    for (secret, attributes) in
+        [("first", &json!({})), ("second", &rotated), ("third", &rotated), ("last", &json!({}))]
+    {
+        let client =
+            json!({ "clientId": "shop", "name": "Shop", "secret": secret, "attributes": attributes });
+        tool.settle(&json!({ "realm": realm.name(), "clients": [client] }), &[]).await?;
+        let stored = keyraft.read(&realm.path("/clients?clientId=shop")).await?;
+        assert_eq!(stored[0]["secret"], secret);
+        assert_eq!(stored[0]["attributes"]["client.secret.rotated"], attributes["client.secret.rotated"]);
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn webhooks_in_a_file_are_created_changed_and_pruned() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("applied-webhooks", json!({})).await?;

@@ -6,6 +6,7 @@ mod fapi_guide;
 mod jwt_grant;
 mod open_banking;
 mod registration;
+mod secret_rotation;
 mod tokens;
 mod unsupported;
 

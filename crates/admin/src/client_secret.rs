@@ -1,5 +1,6 @@
 //! A client's secret and its service account.
 
+use keyraft_core::realm::client_secrets;
 use serde_json::json;
 
 use crate::{context::Context, error::Error, reply::Reply, representation};
@@ -14,17 +15,23 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     }))
 }
 
-/// `POST …/client-secret`: generates a new secret.
+/// `POST …/client-secret`: generates a new secret. The replaced one stays valid for `gracePeriod` seconds.
 pub(crate) async fn regenerate(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
-    let secret = cx.core.admin().renew_client_secret(&cx.actor, &cx.realm, &view).await?;
+    let grace = cx.query.get("gracePeriod").map(str::parse).transpose();
+    let grace = grace.map_err(|_| Error::plain("gracePeriod must be a number of seconds"))?;
+    let secret = cx.core.admin().renew_client_secret(&cx.actor, &cx.realm, &view, grace).await?;
     Ok(Reply::Json(json!({"type": "secret", "value": secret})))
 }
 
-/// `GET …/client-secret/rotated`: always 404, because this release keeps no rotated secrets.
+/// `GET …/client-secret/rotated`: the previous secret during its grace period, masked like the current one.
 pub(crate) async fn rotated(cx: Context) -> Result<Reply, Error> {
-    cx.client().await?;
-    Err(Error::not_found("Client does not have a rotated secret"))
+    let view = cx.client().await?;
+    let client = cx.core.admin().visible_client(&cx.actor, &cx.realm, &view.client).await?.client;
+    let secret = client_secrets::rotated(&client)
+        .filter(|_| client_secrets::is_in_grace_period(&client, cx.origin.at))
+        .ok_or_else(|| Error::not_found("Client does not have a rotated secret"))?;
+    Ok(Reply::Json(json!({"type": "secret", "value": secret})))
 }
 
 /// `DELETE …/client-secret/rotated`.

@@ -5,6 +5,7 @@ pub mod authz;
 pub mod branding;
 pub mod ciba;
 pub mod client_policies;
+pub mod client_secrets;
 pub mod federation;
 pub mod flows;
 pub mod group_index;

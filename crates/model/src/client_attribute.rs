@@ -13,8 +13,6 @@ crate::names::attribute_keys! {
     LOGIN_THEME = "login_theme",
     LOGO_URI = "logoUri",
     SECRET_ROTATED = "client.secret.rotated",
-    SECRET_ROTATED_CREATION_TIME = "client.secret.rotated.creation.time",
-    SECRET_ROTATED_EXPIRATION_TIME = "client.secret.rotated.expiration.time",
     SECOND_FACTOR = "keyraft.second-factor.required",
     SECOND_FACTOR_CLIENT_ROLES = "keyraft.second-factor.client-roles",
     SECOND_FACTOR_GROUPS = "keyraft.second-factor.groups",
@@ -203,6 +201,10 @@ declare!(
         Setting::number("client.secret.creation.time", "Creation time of the secret");
     pub const SECRET_EXPIRATION_TIME: Number =
         Setting::number("client.secret.expiration.time", "Expiry of the secret");
+    pub const SECRET_ROTATED_CREATION_TIME: Number =
+        Setting::number("client.secret.rotated.creation.time", "Time of the last rotation");
+    pub const SECRET_ROTATED_EXPIRATION_TIME: Number =
+        Setting::number("client.secret.rotated.expiration.time", "Expiry of the rotated secret");
     pub const SESSION_IDLE_TIMEOUT: Number =
         Setting::seconds("client.session.idle.timeout", "Client session idle timeout")
             .help("If empty, the realm's setting applies.");

@@ -14,9 +14,9 @@ use std::sync::Arc;
 
 pub use assertion::AssertionError;
 use http::{StatusCode, header};
-use keyraft_core::ClientView;
+use keyraft_core::{ClientView, realm::client_secrets::Generation};
 use keyraft_crypto::jose;
-use keyraft_model::{EventType, UnixMs};
+use keyraft_model::EventType;
 use keyraft_wire::oauth::{ErrorCode, Params};
 
 use crate::{Oidc, error_response::ErrorResponse, events::ErrorEvent, realm_request::RealmRequest};
@@ -87,7 +87,12 @@ impl ClientAuthError {
 
     /// Returns the event's `reason`, if its `error` does not tell the cause.
     pub(crate) fn reason(&self) -> Option<String> {
-        matches!(self, Self::Unidentified(_) | Self::Unusable(_)).then(|| self.to_string())
+        match self {
+            Self::Unidentified(reason)
+            | Self::Unusable(reason)
+            | Self::Assertion(AssertionError::SecretSignature(Some(reason))) => Some((*reason).to_owned()),
+            _ => None,
+        }
     }
 
     /// Emits the error event of type `kind`.
@@ -160,7 +165,13 @@ pub fn claimed_client_id(req: &RealmRequest, params: &Params) -> Option<String> 
 /// See [`ClientAuthError`].
 pub async fn by_header(oidc: &Oidc, req: &RealmRequest) -> Result<Arc<ClientView>, ClientAuthError> {
     let params = &Params::default();
-    let client = authenticate(oidc, req, params).await;
+    let client = without_assertion(oidc, req, params).await.and_then(|(client, secret)| match secret {
+        // The settings contain the current secret, with which the holder of a leaked one would outlast the grace period.
+        Some(Generation::Rotated) => {
+            Err(ClientAuthError::Unusable("a rotated secret cannot read the current one"))
+        }
+        _ => Ok(client),
+    });
     client.inspect_err(|error| error.emit(oidc, req, params, EventType::ClientInfoError))
 }
 
@@ -185,6 +196,15 @@ pub async fn authenticate(
     {
         return Box::pin(federated::authenticate(oidc, req, params, assertion)).await;
     }
+    Ok(without_assertion(oidc, req, params).await?.0)
+}
+
+/// Authenticates a client that sends no assertion, and tells which secret it used, if any.
+async fn without_assertion(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    params: &Params,
+) -> Result<(Arc<ClientView>, Option<Generation>), ClientAuthError> {
     let basic = match req.header(header::AUTHORIZATION) {
         Ok(value) => value.and_then(secret::Basic::parse),
         Err(_) => return Err(ClientAuthError::Unidentified("the Authorization header cannot be read")),
@@ -205,19 +225,20 @@ pub async fn authenticate(
         },
     };
     let client = find(oidc, req, presented.client_id).await?;
-    if !client.client.public_client && client.client.client_authenticator_type == "client-x509" {
+    let used = if !client.client.public_client && client.client.client_authenticator_type == "client-x509" {
         // Boxed: keys may have to be fetched.
         Box::pin(certificate::verify(oidc, req, &client.client)).await?;
+        None
     } else {
-        let verified = verify(&client, &presented, req.origin.at);
+        let verified = verify(oidc, req, &client, &presented);
         if !client.client.public_client && presented.secret.is_some() {
             oidc.core
                 .count_client_secret(&req.realm, &client.client.id, req.origin.client_ip, verified.is_ok())
                 .await?;
         }
-        verified?;
-    }
-    if client.client.is_openid_connect() { Ok(client) } else { Err(ClientAuthError::WrongProtocol) }
+        verified?
+    };
+    if client.client.is_openid_connect() { Ok((client, used)) } else { Err(ClientAuthError::WrongProtocol) }
 }
 
 /// Returns the enabled client with this id, if the realm's flow allows its authenticator.
@@ -232,15 +253,18 @@ async fn find(oidc: &Oidc, req: &RealmRequest, client_id: &str) -> Result<Arc<Cl
 }
 
 /// Verifies the credentials with the authenticator in the client's settings.
-fn verify(client: &ClientView, presented: &Presented<'_>, now: UnixMs) -> Result<(), ClientAuthError> {
+fn verify(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    client: &ClientView,
+    presented: &Presented<'_>,
+) -> Result<Option<Generation>, ClientAuthError> {
     let client = &client.client;
-    if !client.public_client {
-        match client.client_authenticator_type.as_str() {
-            "client-secret" | "" => secret::verify(client, presented).and(secret::check_age(client, now))?,
-            "client-jwt" | "client-secret-jwt" => return Err(ClientAuthError::AssertionMissing),
-            // `federated-jwt` accepts no secret.
-            other => return Err(ClientAuthError::NotServed(other.to_owned())),
-        }
+    match client.client_authenticator_type.as_str() {
+        _ if client.public_client => Ok(None),
+        "client-secret" | "" => secret::verify(oidc, req, client, presented).map(Some),
+        "client-jwt" | "client-secret-jwt" => Err(ClientAuthError::AssertionMissing),
+        // `federated-jwt` accepts no secret.
+        other => Err(ClientAuthError::NotServed(other.to_owned())),
     }
-    Ok(())
 }

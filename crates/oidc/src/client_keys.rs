@@ -5,15 +5,19 @@
 
 use std::time::{Duration, Instant};
 
-use keyraft_core::{Core, services::outbound::UrlSource};
+use keyraft_core::{
+    Core,
+    realm::client_secrets::{self, Generation, SecretError},
+    services::outbound::UrlSource,
+};
 use keyraft_crypto::{
-    jose,
+    Secret, jose,
     keys::{Algorithm, VerifyingKey},
 };
-use keyraft_model::{Client, HasSettings as _, RealmId, client_attribute};
+use keyraft_model::{Client, HasSettings as _, JsonObject, RealmId, client_attribute};
 use quick_cache::sync::Cache;
 
-use crate::Oidc;
+use crate::{Oidc, realm_request::RealmRequest};
 
 /// Algorithms whose key is the client's secret.
 pub(crate) const SYMMETRIC: [Algorithm; 3] = [Algorithm::HS256, Algorithm::HS384, Algorithm::HS512];
@@ -48,15 +52,34 @@ pub(crate) async fn published(
     key.ok().map(|key| vec![key])
 }
 
-/// The secret of a confidential client as a key of each [`SYMMETRIC`] algorithm.
-pub(crate) fn by_secret(client: &Client) -> Vec<VerifyingKey> {
-    let secret = client.secret.as_deref().filter(|secret| !secret.is_empty() && client.is_confidential());
-    let keys = secret.into_iter().flat_map(|secret| {
-        SYMMETRIC
-            .into_iter()
-            .filter_map(|algorithm| VerifyingKey::hmac(secret.as_bytes(), None, algorithm).ok())
-    });
-    keys.collect()
+/// Finds the client's valid secret for which `verify` succeeds. Vault expressions are resolved.
+pub(crate) fn check_secret<T>(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    client: &Client,
+    verify: impl FnMut(&Secret) -> Option<T>,
+) -> Result<(T, Generation), SecretError> {
+    let read =
+        |stored: &str| oidc.core.vault.resolve(&req.realm.name, stored).map_err(|error| error.reason());
+    client_secrets::check(client, req.origin.at, read, verify)
+}
+
+/// Returns the claims of a JWS that a confidential client signed with a valid secret and this [`SYMMETRIC`] algorithm.
+pub(crate) fn verify_by_secret(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    client: &Client,
+    algorithm: Algorithm,
+    token: &str,
+) -> Result<JsonObject, SecretError> {
+    if !client.is_confidential() {
+        return Err(SecretError::Missing);
+    }
+    let (verified, _) = check_secret(oidc, req, client, |secret| {
+        let key = VerifyingKey::hmac(secret.expose().as_bytes(), None, algorithm).ok()?;
+        jose::verify_inbound([&key], &[algorithm], token).ok()
+    })?;
+    Ok(verified.claims)
 }
 
 /// The realm's cache generation, the URL and its source.

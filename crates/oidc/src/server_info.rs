@@ -198,7 +198,6 @@ mod tests {
         assert_eq!(
             unbuilt,
             [
-                "CLIENT_SECRET_ROTATION",
                 "DOCKER",
                 "INSTAGRAM_BROKER",
                 "PASSKEYS_CONDITIONAL_UI_AUTHENTICATOR",

@@ -208,6 +208,15 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
     restrictions.resource = restrictions.resource.take().or(resource);
     about.get_or_init(|| authorization.user.user.id.clone());
     policies::after_grant(&mut check, grant, &authorization.scope)?;
+    if let Some(rotation) = check.effects.secret_rotation {
+        Box::pin(oidc.core.admin().start_secret_lifespan(
+            &req.realm,
+            &client.client,
+            rotation,
+            req.origin.at,
+        ))
+        .await;
+    }
     let target = Arc::clone(authorization.target().unwrap_or(client));
     mtls::require(&target.client, &req.origin).map_err(GrantError::from)?;
     protection::check_mappers(&req.realm, &target, Some(&authorization.scope))?;

@@ -1,7 +1,7 @@
 //! Client metadata as defined by OpenID Connect Dynamic Client Registration 1.0 section 2 and RFC 7591 section 2.
 
 use http::{StatusCode, Uri};
-use keyraft_core::RealmView;
+use keyraft_core::{RealmView, realm::client_secrets};
 use keyraft_model::{
     Client, HasSettings as _, JsonObject, Setting, client_attribute, setting::mapper_config,
 };
@@ -148,7 +148,7 @@ pub(super) fn client(
         }),
     );
     put("client_id_issued_at", extras.issued_at.map(|secs| json!(secs)));
-    put("client_secret_expires_at", secret.map(|_| json!(0)));
+    put("client_secret_expires_at", secret.map(|_| json!(client_secrets::expiry(client).unwrap_or(0))));
     put("registration_client_uri", Some(json!(base_url)));
     put("registration_access_token", extras.token.map(|token| json!(token)));
     put("backchannel_logout_uri", text(client_attribute::BACKCHANNEL_LOGOUT_URL.key));

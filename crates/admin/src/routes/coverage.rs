@@ -30,8 +30,9 @@ const UNVERIFIABLE: [&str; 9] = [
     "POST ~/clients/{client-uuid}/authz/resource-server/permission",
     // No library can observe which keys a node has cached.
     "GET ~/identity-provider/instances/{alias}/reload-keys",
-    // These return no data, here and in Keycloak with its default features.
+    // Keycloak with its default features returns no data.
     "GET ~/clients/{client-uuid}/client-secret/rotated",
+    // These return no data, here and in Keycloak with its default features.
     "GET ~/identity-provider/instances/{alias}/export",
     "GET ~/users/{user-id}/configured-user-storage-credential-types",
     "PUT ~/users/{user-id}/disable-credential-types",

@@ -12,7 +12,8 @@ mod reserved;
 
 use std::sync::Arc;
 
-use keyraft_model::{Client, ClientUuid, EntityKind, EventType, setting::mapper_config};
+use keyraft_crypto::Secret;
+use keyraft_model::{Client, ClientUuid, EntityKind, EventType, UnixMs, setting::mapper_config};
 
 use self::access::{Step, classify, keep_restriction, require_access, require_role};
 pub use self::{
@@ -22,7 +23,12 @@ pub use self::{
 };
 use super::{
     Administration,
-    clients::{ClientInput, access::is_changed_by, masked},
+    clients::{
+        ClientInput,
+        access::is_changed_by,
+        masked,
+        secrets::{UpdateKind, ignore_rotation_attributes},
+    },
 };
 use crate::{
     ClientView, Error, RealmView,
@@ -31,7 +37,11 @@ use crate::{
         actor::{Actor, RegistrationCaller},
         audit::Audit,
     },
-    realm::client_policies::{Effects, Event, Violation, check_access},
+    realm::{
+        admin_roles::Permission,
+        client_policies::{Effects, Event, Violation, check_access},
+        client_secrets::{self, Generation, SecretError},
+    },
     services::outbound::UrlSource,
 };
 
@@ -94,7 +104,7 @@ impl Administration<'_> {
         if matches!(caller, RegistrationCaller::Bearer) {
             require_role(actor, Step::Create)?;
         }
-        let (input, _) = self.apply_registration_policies(actor, realm, None, registration).await?;
+        let (input, effects) = self.apply_registration_policies(actor, realm, None, registration).await?;
         if actor.has_grants() {
             let client = super::clients::preview(realm, None, &input)?;
             super::clients::service_accounts::require_may_add(actor, realm, &client)?;
@@ -107,8 +117,16 @@ impl Administration<'_> {
         // For every caller, the registration policies alone decide which mappers a new client may have.
         let registrant = Actor::registrant(&realm.id);
         let no_event = |_: &ClientUuid| Audit::default();
-        let created =
-            self.insert_client(&registrant, realm, &input, UrlSource::Registration, &no_event).await;
+        let created = self
+            .insert_client(
+                &registrant,
+                realm,
+                &input,
+                UrlSource::Registration,
+                effects.secret_rotation,
+                &no_event,
+            )
+            .await;
         if let (Err(_), RegistrationCaller::Initial { id, .. }) = (&created, caller) {
             self.restore_initial_access(realm, id).await?;
         }
@@ -158,7 +176,7 @@ impl Administration<'_> {
         // A client may not choose its secret (RFC 7592 section 2.2). A caller who may not read it is denied below.
         if let Some(secret) = metadata.and_then(|metadata| metadata.secret.as_ref())
             && self.has_all_permissions_of_client(realm, stored, actor).await?
-            && Some(secret) != stored.secret.as_ref()
+            && !is_own_secret(stored, secret, self.sessions.view().await?.now())
         {
             return Err(invalid_metadata("client_secret is not the client's current secret"));
         }
@@ -168,10 +186,11 @@ impl Administration<'_> {
         // As in Keycloak, these fields of an update neither create nor delete the client's resource server.
         input.authorization_services_enabled = None;
         input.extra.shift_remove(crate::authorization::resource_servers::settings::FIELD);
+        let kind = UpdateKind::Registration(effects.secret_rotation);
         if is_metadata {
-            self.replace_client_metadata(actor, realm, &view, &input).await?;
+            self.replace_client_metadata(actor, realm, &view, &input, kind).await?;
         } else {
-            self.merge_client(actor, realm, &view, &input, &Audit::default()).await?;
+            self.merge_client(actor, realm, &view, &input, kind, &Audit::default()).await?;
         }
         self.emit_registration(actor, realm, Step::Update, Some(stored), None);
         let token = match actor.registration_caller(realm)? {
@@ -275,6 +294,9 @@ impl Administration<'_> {
         let Registration { client: mut input, metadata } = registration;
         keep_restriction(actor, is_changed_by(stored, &input))?;
         reserved::check(actor, stored, &input)?;
+        if !actor.has(Permission::ManageClients) {
+            ignore_rotation_attributes(&mut input);
+        }
         let step = if stored.is_some() { Step::Update } else { Step::Create };
         let (introduced, source) = classify(actor.registration_caller(realm)?, step);
         let updater = self.client_updater(actor, realm, source).await?;
@@ -307,11 +329,11 @@ impl Administration<'_> {
                 metadata.delete_omitted(&mut input);
             }
         }
-        if let Err(violation) = updater.check_result(realm, stored, &input) {
+        let secret_rotation = updater.check_result(realm, stored, &input).map_err(|violation| {
             self.emit_registration(actor, realm, step, stored, Some(&violation));
-            return Err(Error::from(violation).into());
-        }
-        Ok((input, effects))
+            Error::from(violation)
+        })?;
+        Ok((input, Effects { secret_rotation, ..effects }))
     }
 
     /// Runs the client policies before a client is read or deleted.
@@ -364,6 +386,17 @@ impl Administration<'_> {
             ..keyraft_model::Event::default()
         });
     }
+}
+
+/// Whether an update repeats a secret as it was issued. An expired one counts, because the update replaces it.
+fn is_own_secret(client: &Client, sent: &str, now: UnixMs) -> bool {
+    let found = client_secrets::check(
+        client,
+        now,
+        |text| Ok(Secret::new(text)),
+        |secret| secret.matches(sent).then_some(()),
+    );
+    matches!(found, Ok(_) | Err(SecretError::Expired(Generation::Current)))
 }
 
 fn invalid_metadata(message: &str) -> RegistrationError {

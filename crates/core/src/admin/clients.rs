@@ -16,6 +16,7 @@ mod protocol_defaults;
 mod read;
 mod rules;
 pub(crate) mod saml;
+pub(crate) mod secrets;
 pub(crate) mod service_accounts;
 mod session_limits;
 pub(crate) mod updater;
@@ -23,9 +24,7 @@ pub(crate) mod updater;
 pub(crate) use build::requested_client;
 pub use input::{ClientInput, ClientPatch};
 use keyraft_crypto::random;
-use keyraft_model::{
-    Client, ClientUuid, Conflict, EntityKind, Operation, ResourceType, UnixMs, client_attribute,
-};
+use keyraft_model::{Client, ClientUuid, Conflict, EntityKind, Operation, ResourceType, UnixMs};
 use keyraft_store::{clients, dependents::Owner};
 pub use keys::{ClientKeys, KeystoreInput};
 pub use levels::browser_levels;
@@ -37,12 +36,12 @@ use serde_json::json;
 use self::{
     authorization::Switch,
     build::{changed_client, check_in_realm, default_client},
+    secrets::UpdateKind,
     updater::Source,
 };
 use super::{
     Administration,
     client_scopes::{ScopeList, assign},
-    realms::MASKED,
     roles::taken,
 };
 use crate::{
@@ -51,11 +50,11 @@ use crate::{
         actor::{Actor, Resource},
         audit::{Audit, IdPosition},
         fine_grained::{Deleted, schema},
-        new_client::SECRET_LENGTH,
     },
     realm::{
         admin_roles::{Permission, REALM_MANAGEMENT},
         client_policies::{Event, check_access},
+        client_secrets::Rotation,
     },
     references::{Names, Rename},
     representation::{input::Input, merge::invalid},
@@ -128,6 +127,7 @@ struct Change<'a> {
     apply: &'a (dyn Fn(&Client, UnixMs) -> Result<Client, Error> + Sync),
     /// Whether the update replaces the mappers, so that they must be checked.
     sets_mappers: bool,
+    kind: UpdateKind,
 }
 
 /// The admin event of an operation on a client. `suffix` follows the client's own path.
@@ -176,12 +176,12 @@ impl Administration<'_> {
         input: &ClientInput,
     ) -> Result<Client, Error> {
         actor.require(realm, Permission::ManageClients, Resource::AllClients)?;
-        let input = self.apply_client_policies(actor, realm, None, input).await?;
+        let (input, rotation) = self.apply_client_policies(actor, realm, None, input).await?;
         let audit = |id: &ClientUuid| {
             let audit = actor.audit(realm, Operation::Create, ResourceType::Client, "clients");
             audit.created(id).input_with_id(&input, id, IdPosition::First)
         };
-        self.insert_client(actor, realm, &input, UrlSource::Administrator, &audit).await
+        self.insert_client(actor, realm, &input, UrlSource::Administrator, rotation, &audit).await
     }
 
     /// Runs the client policies on an administrator's input, and returns it with what their executors configured.
@@ -191,12 +191,12 @@ impl Administration<'_> {
         realm: &RealmView,
         stored: Option<&Client>,
         input: &ClientInput,
-    ) -> Result<ClientInput, Error> {
+    ) -> Result<(ClientInput, Option<Rotation>), Error> {
         let updater = self.client_updater(actor, realm, Source::AdminApi).await?;
         let mut input = input.clone();
         updater.check_input(realm, stored, &mut input)?;
-        updater.check_result(realm, stored, &input)?;
-        Ok(input)
+        let rotation = updater.check_result(realm, stored, &input)?;
+        Ok((input, rotation))
     }
 
     /// Validates and stores a new client. The caller has checked the permission and the policies.
@@ -206,6 +206,7 @@ impl Administration<'_> {
         realm: &RealmView,
         representation: &ClientInput,
         source: UrlSource,
+        rotation: Option<Rotation>,
         audit: &(dyn Fn(&ClientUuid) -> Audit + Sync),
     ) -> Result<Client, Error> {
         let now = self.sessions.view().await?.now();
@@ -213,6 +214,7 @@ impl Administration<'_> {
         // Marks the client for `UrlSource::of_client` before any URL is fetched. No token has this id.
         client.registration_access_token = (source == UrlSource::Registration).then(random::uuid);
         protocol_defaults::apply(&mut client, representation);
+        secrets::start_lifespan(&mut client, rotation, now);
         check_in_realm(realm, &client)?;
         self.check_sector(&client, &client.protocol_mappers).await?;
         for mapper in &client.protocol_mappers {
@@ -261,9 +263,9 @@ impl Administration<'_> {
         input: &ClientInput,
     ) -> Result<(), Error> {
         self.require_configure_client(actor, realm, &view.client.id).await?;
-        let input = self.apply_client_policies(actor, realm, Some(&view.client), input).await?;
+        let (input, rotation) = self.apply_client_policies(actor, realm, Some(&view.client), input).await?;
         let audit = client_audit(actor, realm, Operation::Update, &view.client, "").input(&input);
-        self.merge_client(actor, realm, view, &input, &audit).await
+        self.merge_client(actor, realm, view, &input, UpdateKind::Admin(rotation), &audit).await
     }
 
     /// Validates and stores an update. The caller has checked the permission and the policies.
@@ -273,10 +275,11 @@ impl Administration<'_> {
         realm: &RealmView,
         view: &ClientView,
         input: &ClientInput,
+        kind: UpdateKind,
         audit: &Audit,
     ) -> Result<(), Error> {
         let apply = |stored: &Client, now: UnixMs| changed_client(realm, stored, input, now);
-        let change = Change { apply: &apply, sets_mappers: input.protocol_mappers.is_some() };
+        let change = Change { apply: &apply, sets_mappers: input.protocol_mappers.is_some(), kind };
         self.update_client_with(actor, realm, view, change, audit).await
     }
 
@@ -288,6 +291,7 @@ impl Administration<'_> {
         realm: &RealmView,
         view: &ClientView,
         input: &ClientInput,
+        kind: UpdateKind,
     ) -> Result<(), Error> {
         let apply = |stored: &Client, now: UnixMs| {
             let base = Client { name: None, base_url: None, ..stored.clone() };
@@ -301,7 +305,7 @@ impl Administration<'_> {
             }
             Ok(client)
         };
-        let change = Change { apply: &apply, sets_mappers: input.protocol_mappers.is_some() };
+        let change = Change { apply: &apply, sets_mappers: input.protocol_mappers.is_some(), kind };
         self.update_client_with(actor, realm, view, change, &Audit::default()).await
     }
 
@@ -314,7 +318,10 @@ impl Administration<'_> {
         change: Change<'_>,
         audit: &Audit,
     ) -> Result<(), Error> {
-        let (current, Change { apply: change, sets_mappers }) = (&view.client, change);
+        let (current, Change { apply, sets_mappers, kind }) = (&view.client, change);
+        let change = &|stored: &Client, now: UnixMs| {
+            apply(stored, now).map(|client| kind.maintain_secrets(stored, client, now))
+        };
         self.require_changeable(realm, &current.id).await?;
         self.may_change(realm, current, actor).await?;
         let now = self.sessions.view().await?.now();
@@ -455,53 +462,6 @@ impl Administration<'_> {
         self.remove_admin_permissions(realm, &deleted).await
     }
 
-    /// Generates a new client secret and returns it.
-    ///
-    /// # Errors
-    /// [`Error::ClientPolicy`]; [`Error::Denied`], also if its service account has permissions that the caller lacks.
-    pub async fn renew_client_secret(
-        &self,
-        actor: &Actor,
-        realm: &RealmView,
-        view: &ClientView,
-    ) -> Result<String, Error> {
-        self.require_configure_client(actor, realm, &view.client.id).await?;
-        self.client_updater(actor, realm, Source::AdminApi).await?.check_new_secret(realm, &view.client)?;
-        self.may_change(realm, &view.client, actor).await?;
-        let (secret, now) = (random::alphanumeric(SECRET_LENGTH), self.sessions.view().await?.now());
-        let audit = client_audit(actor, realm, Operation::Action, &view.client, "/client-secret");
-        self.change_client(&audit.verbatim(masked_secret), realm, &view.client.id, |client| {
-            client.secret = Some(secret.clone());
-            client
-                .attributes
-                .insert(client_attribute::SECRET_CREATION_TIME.key.to_owned(), now.secs().to_string());
-            client.attributes.retain(|name, _| name != client_attribute::SECRET_EXPIRATION_TIME.key);
-            remove_rotated_secret(client);
-            Ok(())
-        })
-        .await?;
-        Ok(secret)
-    }
-
-    /// Deletes a client's previous secret, which only an import can have stored and which is never accepted.
-    ///
-    /// # Errors
-    /// [`Error::Denied`], [`Error::NotFound`].
-    pub async fn drop_rotated_secret(
-        &self,
-        actor: &Actor,
-        realm: &RealmView,
-        view: &ClientView,
-    ) -> Result<(), Error> {
-        self.require_configure_client(actor, realm, &view.client.id).await?;
-        let audit = client_audit(actor, realm, Operation::Delete, &view.client, "/client-secret/rotated");
-        self.change_client(&audit.verbatim(masked_secret), realm, &view.client.id, |client| {
-            remove_rotated_secret(client);
-            Ok(())
-        })
-        .await
-    }
-
     /// Whether the actor has every permission of a client's service account, and so may see and renew its credentials.
     pub(crate) async fn has_all_permissions_of_client(
         &self,
@@ -530,26 +490,6 @@ impl Administration<'_> {
         } else {
             Err(Error::Denied("the client's service account has more authority than the caller"))
         }
-    }
-}
-
-/// The representation in the admin events of a client's secret.
-fn masked_secret() -> serde_json::Value {
-    json!({"type": "secret", "value": MASKED})
-}
-
-/// The attributes with the rotated (previous) secret and its creation and expiry times.
-const ROTATED_SECRET: [&str; 3] = [
-    client_attribute::SECRET_ROTATED,
-    client_attribute::SECRET_ROTATED_CREATION_TIME,
-    client_attribute::SECRET_ROTATED_EXPIRATION_TIME,
-];
-
-/// Removes the rotated secret if it is present together with its creation time.
-fn remove_rotated_secret(client: &mut Client) {
-    let [secret, made, _] = ROTATED_SECRET;
-    if client.attributes.contains_key(secret) && client.attributes.contains_key(made) {
-        client.attributes.retain(|name, _| !ROTATED_SECRET.contains(&&**name));
     }
 }
 

@@ -253,9 +253,8 @@ async fn settings_that_do_not_run_are_reported_with_their_effect() {
 
     let report = Fixture::open().await.import(realm).await;
 
-    let refused = ["client.secret.rotated", "acme-policy", "acme-iban"];
+    let refused = ["acme-policy", "acme-iban"];
     let ignored = [
-        "logoUri of \"c\": pages show no client logo",
         "\"acme-on\" is not built; it is never triggered",
         "(acme-mapper) is not built; tokens lack its claims",
         "setting loginTheme: pages",

@@ -4,7 +4,10 @@
 //! The object's claims override the parameters around it, except that the client and the response type may not differ.
 //! If the client must send signed objects, most outer parameters are ignored (RFC 9101 section 6.3).
 
-use keyraft_core::services::outbound::{OutboundError, UrlSource};
+use keyraft_core::{
+    realm::client_secrets::SecretError,
+    services::outbound::{OutboundError, UrlSource},
+};
 use keyraft_crypto::{
     jose::{self, jwe},
     keys::Algorithm,
@@ -53,6 +56,9 @@ pub enum RequestObjectError {
     /// The object is not a JWT, or the client did not sign it.
     #[error("Failed to verify signature on 'request' object")]
     Signature,
+    /// The client signed it with a secret that is no longer valid.
+    #[error("The request object is signed with a client secret that has expired")]
+    ExpiredSecret,
     /// The object has expired or is not valid yet (RFC 7519 sections 4.1.4 and 4.1.5).
     #[error("The request object is not active")]
     NotActive,
@@ -281,11 +287,16 @@ async fn verify(
         return Ok((unverified.claims, false));
     }
     let algorithm: Algorithm = named.parse().map_err(|_| RequestObjectError::Signature)?;
-    let keys = if SYMMETRIC.contains(&algorithm) {
-        client_keys::by_secret(client)
-    } else {
-        client_keys::published(oidc, &req.realm.id, client, unverified.header.kid()).await.unwrap_or_default()
-    };
+    if SYMMETRIC.contains(&algorithm) {
+        return match client_keys::verify_by_secret(oidc, req, client, algorithm, object) {
+            Ok(claims) => Ok((claims, true)),
+            Err(SecretError::Expired(_)) => Err(RequestObjectError::ExpiredSecret),
+            Err(_) => Err(RequestObjectError::Signature),
+        };
+    }
+    let keys = client_keys::published(oidc, &req.realm.id, client, unverified.header.kid())
+        .await
+        .unwrap_or_default();
     let verified =
         jose::verify_inbound(&keys, &[algorithm], object).map_err(|_| RequestObjectError::Signature)?;
     Ok((verified.claims, true))

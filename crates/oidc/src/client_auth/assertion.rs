@@ -7,7 +7,10 @@
 use std::sync::Arc;
 
 use keyraft_cluster::command::{OnceKey, OnceKind};
-use keyraft_core::ClientView;
+use keyraft_core::{
+    ClientView,
+    realm::client_secrets::{Generation, SecretError},
+};
 use keyraft_crypto::{
     digest, jose,
     keys::{Algorithm, VerifyingKey},
@@ -16,7 +19,7 @@ use keyraft_model::{Client, DurationMs, HasSettings as _, UnixMs, client_attribu
 use keyraft_wire::oauth::{ErrorCode, Params};
 use serde_json::{Map, Value};
 
-use super::{ClientAuthError, federated, find, secret};
+use super::{ClientAuthError, federated, find};
 use crate::{
     Oidc,
     client_keys::{self, SYMMETRIC},
@@ -58,7 +61,7 @@ pub enum AssertionError {
     #[error(
         "Client authentication with client secret signed JWT failed: Signature on JWT token by client secret  failed validation"
     )]
-    SecretSignature,
+    SecretSignature(Option<&'static str>),
     #[error(
         "Client authentication with client secret signed JWT failed: Signature on JWT token by client secret failed validation"
     )]
@@ -91,7 +94,7 @@ impl AssertionError {
     /// Returns the OAuth error code.
     pub const fn code(self) -> ErrorCode {
         match self {
-            Self::SecretSignature | Self::SecretAlgorithm => ErrorCode::UnauthorizedClient,
+            Self::SecretSignature(_) | Self::SecretAlgorithm => ErrorCode::UnauthorizedClient,
             Self::Algorithm
             | Self::NoKey
             | Self::Signature
@@ -149,8 +152,7 @@ pub(super) async fn authenticate(
             verify(&keys, &allowed(&client.client, &ASYMMETRIC), assertion)?
         }
         "client-secret-jwt" if client.client.is_confidential() => {
-            secret::check_age(&client.client, req.origin.at)?;
-            verify_by_secret(&client.client, assertion)?
+            verify_by_secret(oidc, req, &client.client, unverified.header.alg(), assertion)?
         }
         _ => {
             return Err(ClientAuthError::Unusable(
@@ -214,17 +216,19 @@ fn verify(
     }
 }
 
-fn verify_by_secret(client: &Client, assertion: &str) -> Result<Map<String, Value>, ClientAuthError> {
-    use keyraft_crypto::Error;
-    let keys = client_keys::by_secret(client);
-    if keys.is_empty() {
-        return Err(ClientAuthError::WrongCredentials);
-    }
-    match jose::verify_inbound(&keys, &allowed(client, &SYMMETRIC), assertion) {
-        Ok(verified) => Ok(verified.claims),
-        Err(Error::AlgorithmNotAllowed(_)) => Err(AssertionError::SecretAlgorithm.into()),
-        Err(_) => Err(AssertionError::SecretSignature.into()),
-    }
+fn verify_by_secret(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    client: &Client,
+    named: &str,
+    assertion: &str,
+) -> Result<Map<String, Value>, ClientAuthError> {
+    let algorithm = allowed(client, &SYMMETRIC).into_iter().find(|algorithm| algorithm.as_str() == named);
+    let algorithm = algorithm.ok_or(AssertionError::SecretAlgorithm)?;
+    client_keys::verify_by_secret(oidc, req, client, algorithm, assertion).map_err(|error| match error {
+        SecretError::Missing | SecretError::Expired(Generation::Current) => error.into(),
+        _ => AssertionError::SecretSignature(error.reason()).into(),
+    })
 }
 
 /// Like [`check_audience`], but a list may name this server in several ways, as FAPI 1.0 clients do.

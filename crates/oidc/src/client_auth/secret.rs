@@ -1,9 +1,11 @@
 //! A shared secret, by HTTP Basic or in the body (RFC 6749 section 2.3.1).
 
+use keyraft_core::realm::client_secrets::{Generation, SecretError};
 use keyraft_crypto::{Secret, encoding};
-use keyraft_model::{Client, HasSettings as _, UnixMs, client_attribute};
+use keyraft_model::{Client, client_attribute};
 
 use super::{ClientAuthError, Presented};
+use crate::{Oidc, client_keys, realm_request::RealmRequest};
 
 /// The maximum length of the header's credentials.
 const MAX_BASIC: usize = 8 * 1024;
@@ -38,34 +40,37 @@ fn decode(text: &str) -> Option<String> {
     percent_encoding::percent_decode_str(&spaced).decode_utf8().ok().map(std::borrow::Cow::into_owned)
 }
 
-/// Rejects an expired secret like a wrong one.
-pub(super) fn check_age(client: &Client, now: UnixMs) -> Result<(), ClientAuthError> {
-    match client.setting(client_attribute::SECRET_EXPIRATION_TIME) {
-        Some(end) if end > 0 && end < now.secs() => {
-            Err(ClientAuthError::Unusable("the client secret has expired"))
-        }
-        Some(_) | None => Ok(()),
+impl From<SecretError> for ClientAuthError {
+    fn from(error: SecretError) -> Self {
+        error.reason().map_or(Self::WrongCredentials, Self::Unusable)
     }
 }
 
 /// Compares the secret in constant time, to prevent timing attacks.
-pub(super) fn verify(client: &Client, presented: &Presented<'_>) -> Result<(), ClientAuthError> {
+pub(super) fn verify(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    client: &Client,
+    presented: &Presented<'_>,
+) -> Result<Generation, ClientAuthError> {
+    check_method(client, presented.method)?;
+    let ((), generation) = client_keys::check_secret(oidc, req, client, |secret| {
+        let mut spellings = presented.secret.into_iter().chain(presented.verbatim_secret);
+        spellings.any(|sent| secret.matches(sent)).then_some(())
+    })?;
+    Ok(generation)
+}
+
+fn check_method(client: &Client, method: &str) -> Result<(), ClientAuthError> {
     let allowed = match client.attribute(client_attribute::SECRET_AUTHENTICATION_ALLOWED_METHOD) {
         Some("client_secret_basic") => Some("client_secret_basic"),
         Some("client_secret_post") => Some("client_secret_post"),
         _ => None,
     };
-    if let Some(allowed) = allowed.filter(|allowed| *allowed != presented.method) {
+    if let Some(allowed) = allowed.filter(|allowed| *allowed != method) {
         return Err(ClientAuthError::WrongMethod(allowed));
     }
-    let stored = client.secret.as_deref().filter(|secret| !secret.is_empty());
-    let stored = Secret::new(stored.ok_or(ClientAuthError::WrongCredentials)?);
-    let mut candidates = presented.secret.into_iter().chain(presented.verbatim_secret);
-    if candidates.any(|secret| stored.matches(secret)) {
-        Ok(())
-    } else {
-        Err(ClientAuthError::WrongCredentials)
-    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -88,32 +93,15 @@ mod tests {
 
     #[test]
     fn client_restricted_to_one_secret_method_rejects_the_other() {
-        let mut client = Client { secret: Some("s".into()), ..Client::default() };
-        let presented =
-            |secret, method| Presented { client_id: "web", secret, verbatim_secret: None, method };
-        assert!(verify(&client, &presented(Some("s"), "client_secret_post")).is_ok());
-        for wrong in [None, Some(""), Some("S")] {
-            assert!(verify(&client, &presented(wrong, "client_secret_post")).is_err());
-        }
+        let mut client = Client::default();
+        assert!(check_method(&client, "client_secret_post").is_ok());
 
         client
             .attributes
             .insert("client.secret.authentication.allowed.method".into(), "client_secret_basic".into());
 
-        let refused = verify(&client, &presented(Some("s"), "client_secret_post"));
+        let refused = check_method(&client, "client_secret_post");
         assert!(matches!(refused, Err(ClientAuthError::WrongMethod("client_secret_basic"))));
-        assert!(verify(&client, &presented(Some("s"), "client_secret_basic")).is_ok());
-    }
-
-    #[test]
-    fn client_without_a_secret_cannot_authenticate() {
-        let client = Client { secret: Some(String::new()), ..Client::default() };
-        let presented = Presented {
-            client_id: "web",
-            secret: Some(""),
-            verbatim_secret: None,
-            method: "client_secret_post",
-        };
-        assert!(verify(&client, &presented).is_err());
+        assert!(check_method(&client, "client_secret_basic").is_ok());
     }
 }

@@ -218,7 +218,7 @@ impl Administration<'_> {
         }
         updater.check_result(realm, stored, &input)?;
         if let Some(view) = view {
-            self.replace_client_metadata(actor, realm, view, &input).await?;
+            self.replace_client_metadata(actor, realm, view, &input, super::UpdateKind::Other).await?;
             self.emit_registration(actor, realm, Step::Update, stored, None);
             return Ok(());
         }
@@ -232,7 +232,8 @@ impl Administration<'_> {
             )));
         }
         let no_event = |_: &ClientUuid| Audit::default();
-        let client = self.insert_client(actor, realm, &input, UrlSource::Registration, &no_event).await?;
+        let client =
+            self.insert_client(actor, realm, &input, UrlSource::Registration, None, &no_event).await?;
         self.emit_registration(actor, realm, Step::Create, Some(&client), None);
         Ok(())
     }

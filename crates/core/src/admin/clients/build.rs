@@ -158,7 +158,6 @@ pub(super) fn changed_client(
     if !client.public_client && !stays_bearer_only && client.secret.is_none() {
         generate_secret(&mut client, now);
     }
-    client.attributes.retain(|name, _| name != client_attribute::SECRET_EXPIRATION_TIME.key);
     if client.service_accounts_enabled && !current.service_accounts_enabled {
         add_service_scope(realm, &mut client);
     }

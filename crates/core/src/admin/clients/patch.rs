@@ -4,7 +4,8 @@ use keyraft_model::{Client, JsonObject, Operation, UnixMs};
 use serde_json::json;
 
 use super::{
-    Change, ClientInput, ClientPatch, changed_client, client_audit, default_client, updater::Source,
+    Change, ClientInput, ClientPatch, UpdateKind, changed_client, client_audit, default_client,
+    updater::Source,
 };
 use crate::{
     ClientView, Error, RealmView,
@@ -48,16 +49,17 @@ impl Administration<'_> {
         self.require_configure_client(actor, realm, &view.client.id).await?;
         let (patch, updater) = (&patch.0, self.client_updater(actor, realm, Source::AdminApi).await?);
         require_kept(patch, "clientId")?;
-        as_update(realm, &view.client, patch, &updater)?;
+        let (_, _, kind) = as_update(realm, &view.client, patch, &updater)?;
         let apply = |stored: &Client, now: UnixMs| {
             // The policies run again, because the client may have changed since they passed.
-            let (base, update) = as_update(realm, stored, patch, &updater).map_err(|error| match error {
-                Error::ClientPolicy(violation) => invalid("client", violation.description),
-                other => other,
-            })?;
+            let (base, update, _) =
+                as_update(realm, stored, patch, &updater).map_err(|error| match error {
+                    Error::ClientPolicy(violation) => invalid("client", violation.description),
+                    other => other,
+                })?;
             changed_client(realm, &base, &update, now)
         };
-        let change = Change { apply: &apply, sets_mappers: patch.contains_key("protocolMappers") };
+        let change = Change { apply: &apply, sets_mappers: patch.contains_key("protocolMappers"), kind };
         let audit = client_audit(actor, realm, Operation::Update, &view.client, "");
         self.update_client_with(actor, realm, view, change, &audit.patch(ClientInput::CLASS, patch)).await
     }
@@ -69,7 +71,7 @@ fn as_update(
     stored: &Client,
     patch: &JsonObject,
     updater: &Updater,
-) -> Result<(Client, ClientInput), Error> {
+) -> Result<(Client, ClientInput, UpdateKind), Error> {
     let gone: Vec<&str> = removed(patch).filter(|name| OPTIONAL.contains(name)).collect();
     let base = without(stored, &gone)?;
     let before = fields(&base)?;
@@ -85,6 +87,6 @@ fn as_update(
     // Otherwise an update of the redirect URIs would derive web origins from them.
     update.entry("webOrigins").or_insert_with(|| json!(base.web_origins));
     let update = ClientInput::from_object(update)?;
-    updater.check_result(realm, Some(&base), &update)?;
-    Ok((base, update))
+    let rotation = updater.check_result(realm, Some(&base), &update)?;
+    Ok((base, update, UpdateKind::Admin(rotation)))
 }

@@ -126,6 +126,7 @@ pub(crate) fn masked(client: &Client, may_read_secrets: bool) -> Client {
     let mut client = Client { registration_access_token: None, ..client.clone() };
     if client.public_client {
         client.secret = None;
+        client.attributes.shift_remove(keyraft_model::client_attribute::SECRET_ROTATED);
     }
     if !may_read_secrets {
         let attributes = client.attributes.iter_mut().filter(|(name, _)| Client::is_secret_attribute(name));

@@ -13,6 +13,7 @@ use crate::{
         admin_roles::MASTER,
         authz,
         client_policies::{Context, Effects, Event, Violation, conditions::Condition, updater::Updater},
+        client_secrets::Rotation,
     },
     representation::input::Input,
     services::outbound::source_hosts,
@@ -108,7 +109,8 @@ impl Updater {
         Ok(effects)
     }
 
-    /// Runs the policies on the client that storing exactly this representation would produce.
+    /// Runs the policies on the client that storing exactly this representation would produce, and returns the
+    /// rotation that they ask of its secret.
     ///
     /// # Errors
     /// The first [`Violation`].
@@ -117,13 +119,15 @@ impl Updater {
         realm: &RealmView,
         stored: Option<&Client>,
         representation: &ClientInput,
-    ) -> Result<(), Violation> {
+    ) -> Result<Option<Rotation>, Violation> {
         if realm.client_policies().is_empty() {
-            return Ok(());
+            return Ok(None);
         }
         // A representation without a preview is rejected when it is stored, with a more useful error.
-        let Ok(client) = clients::preview(realm, stored, representation) else { return Ok(()) };
+        let Ok(client) = clients::preview(realm, stored, representation) else { return Ok(None) };
         let event = if stored.is_some() { Event::Updated(self) } else { Event::Registered(self) };
-        realm.client_policies().run(&Context::new(realm, event, Some(&client)), &mut Effects::default())
+        let mut effects = Effects::default();
+        realm.client_policies().run(&Context::new(realm, event, Some(&client)), &mut effects)?;
+        Ok(effects.secret_rotation)
     }
 }

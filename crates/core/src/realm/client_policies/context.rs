@@ -256,6 +256,8 @@ pub struct Effects {
     pub revocation_needs_dpop: bool,
     /// Keep the registration access token valid instead of replacing it.
     pub keep_registration_token: bool,
+    /// The periods by which the client's secret expires and is rotated.
+    pub secret_rotation: Option<crate::realm::client_secrets::Rotation>,
     /// The only client scopes that the tokens may have.
     pub allowed_scopes: Option<Vec<String>>,
 

@@ -20,6 +20,7 @@ mod reject;
 mod request_object;
 mod response_type;
 mod saml;
+mod secret_rotation;
 mod secure_logout;
 mod secure_session;
 mod signature_algorithm;
@@ -46,7 +47,7 @@ const FAPI_ALGORITHMS: [&str; 6] = ["PS256", "PS384", "PS512", "ES256", "ES384",
 
 pub(super) type Row = Provider<dyn Executor>;
 
-pub(super) static REGISTRY: [Row; 36] = [
+pub(super) static REGISTRY: [Row; 37] = [
     auth_flow::PROVIDER,
     ciba::SESSION,
     ciba::SIGNED_REQUEST,
@@ -74,6 +75,7 @@ pub(super) static REGISTRY: [Row; 36] = [
     saml::AVOID_REDIRECT,
     saml::SECURE_URIS,
     saml::SIGNATURES,
+    secret_rotation::PROVIDER,
     secure_logout::PROVIDER,
     secure_session::PROVIDER,
     signature_algorithm::TOKENS,

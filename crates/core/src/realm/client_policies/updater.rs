@@ -69,10 +69,15 @@ impl Updater {
     ///
     /// # Errors
     /// The first [`Violation`].
-    pub(crate) fn check_new_secret(&self, realm: &RealmView, client: &Client) -> Result<(), Violation> {
+    pub(crate) fn check_new_secret(&self, realm: &RealmView, client: &Client) -> Result<Effects, Violation> {
         let Ok(Value::Object(mut representation)) = serde_json::to_value(client) else {
             return Err(Violation::new("server_error", "The client cannot be serialized"));
         };
-        self.check_proposal(realm, Some(client), &mut representation).map(drop)
+        self.check_proposal(realm, Some(client), &mut representation)?;
+        let updated = Context::new(realm, Event::Updated(self), Some(client));
+        realm
+            .client_policies()
+            .effects(&updated)
+            .ok_or_else(|| Violation::request("Client policies cannot be run"))
     }
 }

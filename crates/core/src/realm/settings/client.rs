@@ -1,9 +1,6 @@
 //! The attributes that Keycloak reads from an OpenID Connect client.
 
-use keyraft_model::client_attribute;
-
 use super::{
-    IF_SET,
     Reported::{IfTrue, Never},
     Settings,
 };
@@ -16,12 +13,6 @@ pub const ATTRIBUTES: &[Settings] = &[
         &["allow.oidc.params.in.redirect.uris"],
         IfTrue,
         "redirect URIs that contain response parameters are refused",
-    ),
-    Settings::refuses(&[client_attribute::SECRET_ROTATED], IF_SET, "its previous secret is refused"),
-    Settings::harmless(
-        &[client_attribute::SECRET_ROTATED_CREATION_TIME, client_attribute::SECRET_ROTATED_EXPIRATION_TIME],
-        Never,
-        "applies only to the previous secret, which is refused",
     ),
     Settings::harmless(
         &["client.secret.rotation.enabled", "client.secret.remaining.expiration.time"],
@@ -42,11 +33,6 @@ pub const ATTRIBUTES: &[Settings] = &[
         &["jwt.credential.kid"],
         Never,
         "signatures are verified with the client's only key, whatever its id",
-    ),
-    Settings::harmless(
-        &[client_attribute::LOGO_URI],
-        IF_SET,
-        "pages show no client logo from a URL; upload one to its branding",
     ),
     Settings::harmless(
         &["security.admin.console"],

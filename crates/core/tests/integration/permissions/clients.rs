@@ -81,7 +81,7 @@ async fn client_operations_deny_unprivileged_actors() {
         write update_client(realm, view, &ClientInput::default());
         write patch_client(realm, view, &ClientPatch::default());
         write delete_client(realm, view);
-        write renew_client_secret(realm, view);
+        write renew_client_secret(realm, view, None);
         write drop_rotated_secret(realm, view);
         write renew_registration_token(realm, shop);
         write generate_client_keys(realm, view, "jwt.credential");
@@ -117,7 +117,7 @@ async fn management_client_is_read_only_even_for_the_system() {
 
     for error in [
         core.admin().update_client(actor, realm, view, &ClientInput::default()).await.err(),
-        core.admin().renew_client_secret(actor, realm, view).await.err(),
+        core.admin().renew_client_secret(actor, realm, view, None).await.err(),
         core.admin().drop_rotated_secret(actor, realm, view).await.err(),
         core.admin().renew_registration_token(actor, realm, &view.client).await.err(),
         core.admin().add_client_node(actor, realm, &view.client, "node").await.err(),
@@ -141,7 +141,7 @@ async fn client_policies_run_in_core_operations() {
         core.admin().view_client(actor, realm, &view.client).await.err(),
         core.admin().update_client(actor, realm, view, &ClientInput::default()).await.err(),
         core.admin().patch_client(actor, realm, view, &ClientPatch::default()).await.err(),
-        core.admin().renew_client_secret(actor, realm, view).await.err(),
+        core.admin().renew_client_secret(actor, realm, view, None).await.err(),
         core.admin().delete_client(actor, realm, view).await.err(),
     ] {
         assert!(matches!(error, Some(Error::ClientPolicy(_))), "{error:?}");

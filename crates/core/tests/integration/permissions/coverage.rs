@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 /// The public operations of `core::admin` that take no actor. None of them changes anything for an administrator.
-const WITHOUT_ACTOR: [&str; 14] = [
+const WITHOUT_ACTOR: [&str; 15] = [
     // Builds an actor.
     "read_registration_token",
     // Lookups that login, the account pages or representations need.
@@ -18,6 +18,7 @@ const WITHOUT_ACTOR: [&str; 14] = [
     "may_delete_own_account",
     // Completes what a stored setting of the realm asks for.
     "load_client_document",
+    "start_secret_lifespan",
     "with_admin_permissions_client",
     // Steps of a login, which the authentication flow authorizes.
     "accept_invitation",

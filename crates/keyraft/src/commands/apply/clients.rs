@@ -108,6 +108,10 @@ async fn update_one(pass: &mut Pass<'_>, client: &Node<'_, Client>, has: Client)
     mappers::reconcile(pass, &title, &path, &mappers, &file.protocol_mappers, &has.protocol_mappers).await?;
     // The server assigns the scope `service_account` together with the account.
     let current = if lines.is_empty() || !pass.writes() { has } else { pass.read(&path).await? };
+    // An update rotates an expired secret, and a new secret ends the rotated one. The file has the last word.
+    if !lines.is_empty() && pass.writes() && secrets_differ(&wanted, &current.json) {
+        put(pass, &current, &wanted).await?;
+    }
     let [default, optional] = SCOPE_LISTS.map(|(kind, list)| {
         let (mut wanted, has) = (list(full).to_vec(), list(&current).to_vec());
         if current.service_accounts_enabled == Some(true) {
@@ -120,11 +124,21 @@ async fn update_one(pass: &mut Pass<'_>, client: &Node<'_, Client>, has: Client)
         .await
 }
 
+fn secrets_differ(wanted: &Value, has: &Value) -> bool {
+    let rotated = client_attribute::SECRET_ROTATED;
+    [(&wanted["secret"], &has["secret"]), (&wanted["attributes"][rotated], &has["attributes"][rotated])]
+        .into_iter()
+        .any(|(wanted, has)| wanted.is_string() && !diff::satisfies(wanted, has))
+}
+
 /// Returns the file's fields that the server returns as they were written.
 fn comparable(client: &Node<'_, Client>, has: &Client) -> anyhow::Result<Value> {
     let mut wanted = without(&client.wanted(&SEPARATE), &NOT_COMPARED);
     retain(wanted.get_mut("attributes"), |name| !SERVER_ATTRIBUTES.contains(&name));
     let after: Client = from_value(diff::merged(&has.json, &wanted))?;
+    retain(wanted.get_mut("attributes"), |name| {
+        !after.public_client || !name.starts_with(client_attribute::SECRET_ROTATED)
+    });
     let hides_secret = after.public_client || after.bearer_only && has.secret.is_none();
     // Authorization settings imply a service account.
     let is_resource_server = client.full.authorization_settings.is_some();

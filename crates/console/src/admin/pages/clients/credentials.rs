@@ -1,6 +1,9 @@
 //! The Credentials tab: client authentication, the secret and the registration access token.
 
-use keyraft_model::{Client, HasSettings as _, JsonObject, Setting, UnixMs, client_attribute as names};
+use keyraft_core::realm::client_secrets;
+use keyraft_model::{
+    Client, HasSettings as _, JsonObject, Setting, UnixMs, client_attribute as names, secrets::vault_key,
+};
 
 use super::{
     below, client_path, frame, is_management, operation,
@@ -18,6 +21,9 @@ const AUTHENTICATORS: [(&str, &str); 5] = [
     ("federated-jwt", "JWT of an identity provider, Kubernetes or SPIFFE"),
 ];
 
+/// The grace period that the form proposes, in seconds.
+const GRACE_PERIOD: i64 = 86_400;
+
 pub(super) fn routes() -> Vec<Route> {
     use Permission::{ConfigureClients, ManageClients, ViewClients};
     vec![
@@ -25,6 +31,9 @@ pub(super) fn routes() -> Vec<Route> {
         Route::page(below("credentials/secret"), ViewClients, show_secret)
             .fresh()
             .api([operation("GET", "client-secret")]),
+        Route::action(below("credentials/rotate"), ConfigureClients, rotate)
+            .fresh()
+            .api([operation("POST", "client-secret")]),
         Route::action(below("credentials/regenerate"), ConfigureClients, regenerate)
             .fresh()
             .api([operation("POST", "client-secret")]),
@@ -77,13 +86,19 @@ async fn credentials(cx: Context) -> Result<Reply, Error> {
     let change = |text: &str, rest: &str| link(text, rest).dialog().only_if(is_changeable);
     let mut rows = Rows::default();
     if !client.public_client {
-        let buttons = [link("Show secret", "secret"), change("Regenerate…", "regenerate")];
-        rows = rows.with(Text::strong("Client secret") + " " + secret_dates(client), buttons);
+        let buttons =
+            [link("Show secret", "secret"), change("Rotate…", "rotate"), change("Regenerate…", "regenerate")];
+        rows = rows.with(Text::strong("Client secret") + " " + secret_state(&cx, client), buttons);
     }
-    if client.attribute(names::SECRET_ROTATED).is_some() {
-        let text =
-            Text::strong("Rotated secret") + " " + Text::meta("It was imported. Keyraft does not accept it.");
-        rows = rows.with(text, [change("Delete…", "delete-rotated").about("the rotated secret")]);
+    if client_secrets::rotated(client).is_some() {
+        let (state, button) = if client_secrets::is_in_grace_period(client, cx.now()) {
+            let until = date(client, "works until ", names::SECRET_ROTATED_EXPIRATION_TIME);
+            (until.unwrap_or_else(|| "still works".into()), "End now…")
+        } else {
+            (Text::meta("It no longer works."), "Delete…")
+        };
+        let text = Text::strong("Rotated secret") + " " + state;
+        rows = rows.with(text, [change(button, "delete-rotated").about("the rotated secret")]);
     }
     let purpose = Text::meta("It lets the client change its own registration (RFC 7592).");
     let rows = rows.with(
@@ -103,14 +118,21 @@ async fn credentials(cx: Context) -> Result<Reply, Error> {
     settings::serve(&cx, &view, page, form).await
 }
 
-fn secret_dates(client: &Client) -> Text {
-    let date = |words: &str, name: Setting<Option<i64>>| {
-        let secs = client.setting(name).filter(|secs| (1..=i64::from(u32::MAX)).contains(secs))?;
-        Some(Text::from(words) + Text::time(UnixMs::from_secs(secs)))
+fn date(client: &Client, words: &str, name: Setting<Option<i64>>) -> Option<Text> {
+    let secs = client.setting(name).filter(|secs| (1..=i64::from(u32::MAX)).contains(secs))?;
+    Some(Text::from(words) + Text::time(UnixMs::from_secs(secs)))
+}
+
+fn secret_state(cx: &Context, client: &Client) -> Text {
+    let origin = match client.secret.as_deref().filter(|secret| vault_key(secret).is_some()) {
+        Some(expression) => Some(match cx.core.vault.resolve(&cx.realm.name, expression) {
+            Ok(_) => Text::from("read from the vault"),
+            Err(error) => Text::from("cannot be read: ") + error.reason(),
+        }),
+        None => date(client, "created ", names::SECRET_CREATION_TIME),
     };
-    let dates =
-        [date("created ", names::SECRET_CREATION_TIME), date("expires ", names::SECRET_EXPIRATION_TIME)];
-    Text::join(dates.into_iter().flatten(), ", ")
+    let tense = if client_secrets::is_expired(client, cx.now()) { "expired " } else { "expires " };
+    Text::join(origin.into_iter().chain(date(client, tense, names::SECRET_EXPIRATION_TIME)), ", ")
 }
 
 /// Returns the client's secret, unless it has none or the administrator may not read it.
@@ -138,16 +160,52 @@ async fn show_secret(cx: Context) -> Result<Page, Error> {
     })
 }
 
+fn renewal_call(client: &Client, grace: i64) -> Vec<ApiCall> {
+    vec![ApiCall::new("POST", client_path(client, &format!("/client-secret?gracePeriod={grace}")))]
+}
+
+async fn rotate(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let client = &view.client;
+    let page = subpage(
+        &cx,
+        client,
+        "Rotate secret",
+        format!("Give {} a new secret without an outage.", title(client)),
+    );
+    let grace = |body: &Value| body["gracePeriod"].as_i64().unwrap_or_default();
+    let field = Field::duration("gracePeriod", "Keep the current secret for")
+        .hint("Until then, both secrets work. Give the application the new one in that time.")
+        .required();
+    let mut form = Form::action("Rotate secret")
+        .initial(json!({"gracePeriod": GRACE_PERIOD}))
+        .field(field)
+        .api_calls(|body| renewal_call(client, grace(body)))
+        .cancel(cx.link("Cancel", &client_path(client, "/credentials")));
+    if client_secrets::is_in_grace_period(client, cx.now()) {
+        form = form.consequence("The secret that was rotated earlier stops working at once.");
+    }
+    form.serve(&cx, page, async |submission| {
+        cx.core
+            .admin()
+            .renew_client_secret(&cx.actor, &cx.realm, &view, Some(grace(&submission.body)))
+            .await?;
+        Ok(cx.done(&client_path(client, "/credentials/secret"), "The secret is rotated."))
+    })
+    .await
+}
+
 async fn regenerate(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let client = &view.client;
     let page = subpage(&cx, client, "Regenerate secret", format!("Replace the secret of {}?", title(client)));
     let form = Form::destructive("Regenerate secret")
-        .consequence("The current secret stops working at once.")
+        .api_calls(|_| renewal_call(client, 0))
+        .consequence("The current secret stops working at once, and so does a rotated one.")
         .consequence("The application cannot get or refresh tokens until it has the new one.")
         .cancel(cx.link("Keep it", &client_path(client, "/credentials")));
     form.serve(&cx, page, async |_| {
-        cx.core.admin().renew_client_secret(&cx.actor, &cx.realm, &view).await?;
+        cx.core.admin().renew_client_secret(&cx.actor, &cx.realm, &view, Some(0)).await?;
         Ok(cx.done(&client_path(client, "/credentials/secret"), "The secret is replaced."))
     })
     .await
@@ -159,6 +217,7 @@ async fn delete_rotated(cx: Context) -> Result<Reply, Error> {
     let page =
         subpage(&cx, client, "Rotated secret", format!("Delete the rotated secret of {}?", title(client)));
     let form = Form::destructive("Delete rotated secret")
+        .consequence("An application that still uses it cannot get or refresh tokens.")
         .consequence("The current secret keeps working.")
         .cancel(cx.link("Keep it", &back));
     form.serve(&cx, page, async |_| {
