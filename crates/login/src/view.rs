@@ -6,8 +6,8 @@ mod steps;
 
 use axum::response::{IntoResponse as _, Response};
 use keyraft_core::{UserRecord, auth::consent_screen::ConsentItem, realm::user_profile::Fault};
-use keyraft_model::{MultiAttributes, client_attribute, user_attribute};
-use keyraft_web::{Frame, Messages, Page, layout, messages::RealmLocales};
+use keyraft_model::{MultiAttributes, branding::Branding, client_attribute, user_attribute};
+use keyraft_web::{Frame, Messages, Page, headers::ContentPolicy, layout, messages::RealmLocales};
 
 use crate::{
     auth_context::AuthContext,
@@ -134,6 +134,15 @@ fn client_link<'a>(cx: &'a AuthContext, name: &str) -> Option<&'a str> {
     cx.browser.client.client.attribute(name).filter(is_web)
 }
 
+/// Returns the client's `logoUri` with the policy that allows it, unless the layout shows its uploaded logo.
+fn client_logo(cx: &AuthContext) -> Option<(&str, ContentPolicy)> {
+    let client = &cx.browser.client.client;
+    let url = client
+        .attribute(client_attribute::LOGO_URI)
+        .filter(|_| Branding::read(&client.attributes).logo.light.is_none())?;
+    Some((url, ContentPolicy::for_image(url)?))
+}
+
 /// Renders the consent page.
 pub(crate) fn consent(cx: &AuthContext, user: &UserRecord, scopes: Vec<ConsentItem<'_>>) -> Response {
     let t = texts(cx);
@@ -149,6 +158,7 @@ pub(crate) fn consent(cx: &AuthContext, user: &UserRecord, scopes: Vec<ConsentIt
     let host = cx.browser.client.client.redirect_uris.first().and_then(|uri| url::Url::parse(uri).ok());
     let host = host.as_ref().and_then(|url| url.host_str()).map(str::to_owned);
     let from_elsewhere = cx.request.demands_consent;
+    let (logo, content_policy) = client_logo(cx).unzip();
     let page = ConsentPage {
         t: &t,
         frame: &frame,
@@ -159,8 +169,9 @@ pub(crate) fn consent(cx: &AuthContext, user: &UserRecord, scopes: Vec<ConsentIt
         username: &user.user.username,
         client_host: host.as_deref(),
         scopes: &scopes,
+        logo,
         policy: client_link(cx, client_attribute::POLICY_URI.key),
         terms: client_link(cx, client_attribute::TOS_URI.key),
     };
-    cx.with_cookies(Page::new(&page, &t).into_response())
+    cx.with_cookies(Page::new(&page, &t).policy(content_policy.unwrap_or_default()).into_response())
 }

@@ -23,10 +23,28 @@ pub enum ContentPolicy {
     Console,
     /// A page that loads frames of these origins, such as front-channel logout.
     Frames(Vec<String>),
+    /// A page with an image from this origin: the consent page with a client's logo.
+    Image(String),
     /// A page with a reCAPTCHA from this origin. Only the paths that Google documents are allowed.
     Recaptcha(&'static str),
     /// A page that any site may frame, with our files and inline script: the session iframe.
     SessionFrame,
+}
+
+impl ContentPolicy {
+    /// Returns the policy of a page that shows this image; `None` unless it is an https or `data:image/` URL.
+    pub fn for_image(url: &str) -> Option<Self> {
+        if url.starts_with("data:image/") {
+            return Some(Self::Page);
+        }
+        let parsed = url::Url::parse(url).ok().filter(|_| url.starts_with("https://"))?;
+        let host = parsed.host_str()?;
+        // Prevents policy injection: a URL's host may contain `*`, `;` and `,`.
+        let is_plain = host.len() <= 253
+            && host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
+        (is_plain && parsed.username().is_empty() && parsed.password().is_none())
+            .then(|| Self::Image(parsed.origin().ascii_serialization()))
+    }
 }
 
 /// A response extension that marks a page whose theme has fonts, which its policy then allows.
@@ -121,7 +139,7 @@ impl BrowserHeaders {
 
     /// Returns the policy of one of our pages. It forbids inline scripts and styles, so injected markup has no effect.
     fn page_policy(&self, policy: &ContentPolicy, has_fonts: bool) -> HeaderValue {
-        let mut scripts = String::new();
+        let (mut scripts, mut images) = (String::new(), String::new());
         let extra = match policy {
             ContentPolicy::Recaptcha(origin) => {
                 scripts = format!(
@@ -131,6 +149,10 @@ impl BrowserHeaders {
                     " frame-src {origin}/recaptcha/ https://recaptcha.google.com/recaptcha/; connect-src {origin}/recaptcha/;"
                 )
             }
+            ContentPolicy::Image(origin) => {
+                images = format!(" {origin}");
+                String::new()
+            }
             ContentPolicy::SameOriginForms => " form-action 'self';".to_owned(),
             ContentPolicy::Console => " connect-src 'self'; form-action 'self';".to_owned(),
             ContentPolicy::Frames(origins) => format!(" frame-src 'self' {};", origins.join(" ")),
@@ -139,7 +161,7 @@ impl BrowserHeaders {
         let fonts = if has_fonts { " font-src 'self';" } else { "" };
         let ancestors = &self.frame_ancestors;
         let text = format!(
-            "default-src 'none'; style-src 'self'; script-src 'self'{scripts}; img-src 'self' data:; \
+            "default-src 'none'; style-src 'self'; script-src 'self'{scripts}; img-src 'self' data:{images}; \
              base-uri 'none';{fonts}{extra}{ancestors}"
         );
         HeaderValue::try_from(text).unwrap_or(STRICTEST)
@@ -232,6 +254,25 @@ mod tests {
         let request = [(header::CONTENT_TYPE, HeaderValue::from_static(request))].into_iter().collect();
         BrowserHeaders::default().apply(BodyKind::of(&request), &mut response);
         std::mem::take(response.headers_mut())
+    }
+
+    #[test]
+    fn an_image_widens_the_policy_by_one_plain_https_origin() {
+        let origin = ContentPolicy::Image("https://cdn.example:8443".to_owned());
+        assert_eq!(ContentPolicy::for_image("https://CDN.example:8443/a;b.png?c"), Some(origin));
+        assert_eq!(ContentPolicy::for_image("data:image/png;base64,AA=="), Some(ContentPolicy::Page));
+        for url in [
+            "http://cdn.example/",
+            "https://*.example/",
+            "https://a.example;sandbox/",
+            "https://a,b.example/",
+            "https://u:p@cdn.example/",
+            "https:logo.png",
+            "/logo.png",
+            "data:text/html,a",
+        ] {
+            assert_eq!(ContentPolicy::for_image(url), None, "{url}");
+        }
     }
 
     #[test]

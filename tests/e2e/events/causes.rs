@@ -97,6 +97,37 @@ async fn authorization_pages_name_the_cause_and_link_the_clients_terms() -> Resu
 }
 
 #[tokio::test]
+async fn only_the_consent_page_loads_the_clients_logo_and_only_by_https() -> Result<()> {
+    let keyraft = keyraft().await?;
+    if keyraft.skip_unless_own() {
+        return Ok(());
+    }
+    let realm = keyraft.realm("page-logo", json!({})).await?;
+    let alice = realm.person("alice").await?;
+
+    for (scheme, images) in [("https", "data: https://cdn.example;"), ("http", "data:;")] {
+        let logo = format!("{scheme}://cdn.example/logo.png");
+        let settings = json!({ "consentRequired": true, "attributes": { "logoUri": logo } });
+        let url = Shop::open_with(&realm, scheme, settings).await?.authorize(&[])?;
+        let mut browser = Agent::new(&keyraft);
+        let consent = browser.sign_in_to(&url, &alice).await?;
+        let cookies: Vec<_> =
+            browser.cookies().iter().map(|(name, value)| format!("{name}={value}")).collect();
+        let again =
+            keyraft.http().get(consent.url.clone()).header("cookie", cookies.join("; ")).send().await?;
+        let login = keyraft.http().get(&url).send().await?;
+
+        let image = format!(r#"<img src="{logo}" alt="" referrerpolicy="no-referrer">"#);
+        assert_eq!(consent.body.contains(&image), scheme == "https", "{consent:?}");
+        for (page, images) in [(login, "data:;"), (again, images)] {
+            let policy = page.headers()["content-security-policy"].to_str()?;
+            assert!(policy.contains(&format!("img-src 'self' {images}")), "{policy}");
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn required_otp_that_cannot_be_set_up_is_reported_as_a_missing_credential() -> Result<()> {
     let keyraft = keyraft().await?;
     if keyraft.skip_unless_own() {

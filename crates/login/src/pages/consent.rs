@@ -32,6 +32,8 @@ pub struct ConsentPage<'a> {
     pub client_host: Option<&'a str>,
     /// The requested scopes.
     pub scopes: &'a [ConsentScope],
+    /// The URL of the client's logo, which the response's content policy must allow.
+    pub logo: Option<&'a str>,
     /// The URL of the client's privacy policy; http or https.
     pub policy: Option<&'a str>,
     /// The URL of the client's terms of service; http or https.

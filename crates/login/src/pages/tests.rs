@@ -144,6 +144,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         username: "alice",
         client_host: Some("shop.example.com"),
         scopes: &scopes,
+        logo: None,
         policy: Some("https://shop.example.com/privacy"),
         terms: None,
     };

@@ -189,6 +189,8 @@ fn consent() -> Vec<Field> {
             .hint("Usual for applications of third parties."),
         Field::attribute(names::DISPLAY_ON_CONSENT_SCREEN),
         Field::attribute(names::CONSENT_SCREEN_TEXT),
+        Field::attribute(Setting::text(names::LOGO_URI, "Logo URL"))
+            .hint("An https URL. The consent page loads it, unless the client has a logo under Branding."),
         Field::attribute(names::POLICY_URI),
         Field::attribute(names::TOS_URI),
     ]
