@@ -32,6 +32,23 @@ async fn single_sign_on_shows_no_login_page_for_a_second_application() -> Result
 }
 
 #[tokio::test]
+async fn login_page_whose_cookie_another_tab_replaced_accepts_the_first_password() -> Result<()> {
+    let keyraft = Keyraft::reuse(KEYRAFT).await?;
+    let realm = keyraft.realm("racing-tabs", json!({})).await?;
+    let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
+    let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
+    browser.go(&shop.sign_in()).await?;
+    browser.driver().delete_cookie(&format!("keyraft-browser.{}", realm.name)).await?;
+    browser.run("return fetch(location.href).then(response => response.status)").await?;
+
+    browser.run("dispatchEvent(new Event('focusin'))").await?;
+
+    eventually("the page loads again", async || Ok(browser.url().await?.contains("tab_id="))).await?;
+    browser.sign_in(&alice).await?;
+    browser.arrive(&shop.url).await
+}
+
+#[tokio::test]
 async fn signing_out_of_one_application_signs_out_of_all() -> Result<()> {
     let keyraft = Keyraft::reuse(KEYRAFT).await?;
     let realm = keyraft.realm("signout", json!({})).await?;

@@ -276,7 +276,8 @@ async fn cookies_over_https_are_bound_to_the_host_and_to_the_realm() -> Result<(
     assert!(!lines.is_empty());
     for line in &lines {
         assert!(line.contains("; Secure"), "{line}");
-        let is_keycloaks = ["KEYCLOAK_SESSION=", "KEYCLOAK_LOCALE=", "KEYCLOAK_REMEMBER_ME="];
+        let is_keycloaks =
+            ["KEYCLOAK_SESSION=", "KEYCLOAK_LOCALE=", "KEYCLOAK_REMEMBER_ME=", "KC_AUTH_SESSION_HASH="];
         if is_keycloaks.iter().any(|name| line.starts_with(name)) {
             continue;
         }

@@ -9,6 +9,19 @@
     history.replaceState(null, '', here)
   }
 
+  // Tabs that open at once each set the browser cookie, and the last one wins. The others load their step again.
+  const hash = document.currentScript.dataset.browser
+  const first = document.querySelector('form[action*="session_code="]')
+  const check = () => {
+    const cookie = /KC_AUTH_SESSION_HASH=([^;]+)/.exec(document.cookie)
+    if (!hash || !first || !cookie || cookie[1] === hash || here.searchParams.has('tab_id')) return
+    const step = new URL(first.getAttribute('action'), here)
+    for (const name of ['session_code', 'execution']) step.searchParams.delete(name)
+    location.replace(step)
+  }
+  setTimeout(check, 1000)
+  addEventListener('focusin', check)
+
   // "Show" is hidden until this script takes it. The field is hidden again before it is sent:
   // password managers save from password fields only.
   for (const button of document.querySelectorAll('[data-show]')) {

@@ -14,6 +14,10 @@ use crate::{
 pub(crate) const BROWSER: Cookie =
     Cookie { name: "keyraft-browser", scripts: false, same_site: SameSite::None, keycloak: false };
 
+/// A hash of [`BROWSER`], by which a page's script notices that another tab has replaced that cookie.
+pub(crate) const BROWSER_HASH: Cookie =
+    Cookie { name: "KC_AUTH_SESSION_HASH", scripts: true, same_site: SameSite::None, keycloak: true };
+
 /// The cookie of a tab's authentication session.
 pub(crate) const TAB: Cookie =
     Cookie { name: "keyraft-login", scripts: false, same_site: SameSite::None, keycloak: false };

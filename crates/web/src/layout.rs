@@ -180,12 +180,23 @@ pub struct Frame<'a> {
     pub policy: Option<&'a str>,
     /// The URL of the client's terms of service, for the footer.
     pub terms: Option<&'a str>,
+    /// The hash of the browser cookie that the page's forms are bound to.
+    pub browser_hash: Option<String>,
 }
 
 impl<'a> Frame<'a> {
     /// A frame without a client and without a choice of languages.
     pub fn new(t: &'a Messages, realm: &'a str, root: &'a str) -> Self {
-        Self { t, realm, client: None, root, languages: Vec::new(), policy: None, terms: None }
+        Self {
+            t,
+            realm,
+            client: None,
+            root,
+            languages: Vec::new(),
+            policy: None,
+            terms: None,
+            browser_hash: None,
+        }
     }
 
     /// Sets the client that the user is signing in to.

@@ -7,7 +7,7 @@ use keyraft_web::cookies::Lifetime;
 use super::AuthContext;
 use crate::{
     auth_session::{self, AuthSession},
-    login::{BROWSER, TAB},
+    login::{BROWSER, BROWSER_HASH, TAB},
 };
 
 /// The maximum number of tabs per browser whose progress is kept.
@@ -39,7 +39,14 @@ impl AuthContext {
     pub(crate) fn ensure_browser_cookie(&mut self) {
         if self.browser.cookies.get(BROWSER) != Some(self.browser_id.as_str()) {
             self.browser.cookies.set(BROWSER, &self.browser_id, Lifetime::Browser);
+            let hash = self.browser_hash();
+            self.browser.cookies.set(BROWSER_HASH, &hash, Lifetime::Browser);
         }
+    }
+
+    /// Returns the value of [`BROWSER_HASH`] for this login.
+    pub(crate) fn browser_hash(&self) -> String {
+        digest::sha256_base64url(self.browser_id.as_bytes()).chars().take(8).collect()
     }
 
     /// Writes the authentication session to its cookie, dropping the oldest tabs beyond five.
