@@ -39,6 +39,26 @@ async fn forward_auth_returns_every_restored_tab_to_its_page() -> Result<()> {
 }
 
 #[tokio::test]
+async fn forward_auth_drops_the_cookies_of_tabs_that_opened_at_once() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("forward-at-once", json!({})).await?;
+    protect(&realm, "wiki", json!({})).await?;
+    let mut browser = visitor(&keyraft, &realm);
+    let callback = browser.callback("/first", &realm.person("alice").await?).await?;
+    for tab in 0..30 {
+        let mut other = visitor(&keyraft, &realm);
+        other.navigate(&format!("/explore/{tab}")).await?;
+        browser.cookies.extend(other.cookies);
+    }
+
+    assert_eq!(browser.navigate(&callback).await?.header("location")?, format!("{WIKI}/first"));
+
+    assert!(browser.cookie_header().len() < 2_500);
+    assert_eq!(browser.status().await?, 200);
+    Ok(())
+}
+
+#[tokio::test]
 async fn forward_auth_with_default_offline_access_keeps_the_online_session() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("forward-offline", json!({})).await?;

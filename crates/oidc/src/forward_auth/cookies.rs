@@ -83,7 +83,11 @@ impl Cookies {
         self.open(SESSION, &self.part)
     }
 
+    /// Sets the session cookie, and drops sign-ins beyond the limit, which tabs that opened at once have left.
     pub(super) fn set_ticket(&mut self, ticket: &Ticket) {
+        for oldest in self.jar.parts(PENDING).iter().rev().skip(MAX_PENDING) {
+            self.jar.clear_part(PENDING, oldest);
+        }
         let sealed = self.seal(SESSION, &self.part, ticket);
         self.jar.set_part(SESSION, &self.part, &sealed, Lifetime::Browser);
     }
