@@ -23,6 +23,7 @@ pub mod settings;
 pub mod token_protection;
 pub mod user_profile;
 pub mod user_values;
+pub mod vault;
 pub mod view;
 pub mod webhooks;
 

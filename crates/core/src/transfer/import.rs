@@ -50,6 +50,7 @@ mod scopes;
 mod shape;
 mod stream;
 mod users;
+mod vault;
 
 pub use batch::{Batch, Imported};
 use files::Source;
@@ -81,20 +82,18 @@ pub async fn create_realm(
     representation: Representation,
     now: UnixMs,
 ) -> Result<(RealmId, Report), Error> {
-    create_realm_with(store, hasher, representation, MaskedSecrets::default(), now).await
+    create_realm_with(store, hasher, representation.into(), now).await
 }
 
-/// As [`create_realm`], with a choice about masked secrets. It logs the report.
+/// As [`create_realm`], with the choices of a [`Source`]. It logs the report.
 pub(crate) async fn create_realm_with(
     store: &Db,
     hasher: &Hasher,
-    representation: Representation,
-    masked_secrets: MaskedSecrets,
+    source: Source,
     now: UnixMs,
 ) -> Result<(RealmId, Report), Error> {
     let progress = Progress::default();
-    let prepared =
-        prepare(hasher, Source { masked_secrets, ..representation.into() }, now, &progress).await?;
+    let prepared = prepare(hasher, source, now, &progress).await?;
     let id = prepared.data.parts.realm.id.clone();
     let name = prepared.data.parts.realm.name.clone();
     purge_deleted_realm(store, &prepared).await?;

@@ -5,7 +5,7 @@ use keyraft_store::{RolesOf, realms, role_lists};
 
 use super::{
     Transfer, import,
-    import::{Report, preview::Preview},
+    import::{Report, files::Source, preview::Preview},
 };
 use crate::{
     Error, Field,
@@ -73,9 +73,10 @@ impl Transfer<'_> {
             return Err(Error::Conflict { what: Conflict::Client, name: management_client_id });
         }
         let now = self.sessions.view().await?.now();
-        let created =
-            import::create_realm_with(&self.store, &self.hasher, representation, self.masked_secrets(), now)
-                .await;
+        let mut source = Source::from(representation);
+        source.masked_secrets = self.masked_secrets();
+        source.vault = Some(self.vault.clone());
+        let created = import::create_realm_with(&self.store, &self.hasher, source, now).await;
         if let Err(Error::Conflict { .. }) = created {
             // A concurrent request took the name, or another realm has the id.
             let is_name = realms::find_by_name(&self.store, &name).await?.is_some();

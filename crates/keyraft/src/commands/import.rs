@@ -8,6 +8,7 @@ pub(super) mod terminal;
 use anyhow::{Context as _, ensure};
 use keyraft_core::{
     Core,
+    realm::vault::Vault,
     transfer::{
         bootstrap,
         import::{
@@ -31,9 +32,17 @@ pub(super) fn run(options: Import) -> anyhow::Result<()> {
     let config = offline::load(settings)?;
     let if_exists = if overwrite { IfRealmExists::Replace } else { IfRealmExists::Skip };
     let first = assemble::first_admin(&config);
+    let vault = Vault::default();
+    // An import may run where the vault is not mounted.
+    if let Err(error) = config.vault.open(&vault) {
+        print_line(&error.to_string());
+    }
     let Imported { reports, has_first_admin } = terminal::with_progress(|progress| {
-        let sources = files::open(&path, placeholders(&config).as_ref(), progress)?;
+        let mut sources = files::open(&path, placeholders(&config).as_ref(), progress)?;
         ensure!(!sources.is_empty(), "there is no realm in {}", path.display());
+        for source in &mut sources {
+            source.vault = Some(vault.clone());
+        }
         super::runtime(&config)?.block_on(async {
             let (store, hasher) = offline::open(&config).await?;
             let now = offline::now();
@@ -74,6 +83,7 @@ pub(crate) async fn first_start(
     let mut sources = if import { sources_to_import(config)? } else { Vec::new() };
     for source in &mut sources {
         source.masked_secrets = core.transfer().masked_secrets();
+        source.vault = Some(core.vault.clone());
     }
     let (store, hasher, first) = (&core.store, &core.hasher, assemble::first_admin(config));
     if sources.is_empty() {

@@ -5,12 +5,12 @@
 
 use std::sync::Arc;
 
-use keyraft_model::{Client, JsonObject, ScopeId, UserId};
+use keyraft_model::{Client, JsonObject, ScopeId, UserId, secrets::mask};
 use serde_json::Value;
 
 use crate::{
     Error, RealmView, UserRecord,
-    admin::{Administration, realms::MASKED},
+    admin::Administration,
     identity::actor::{Actor, Resource},
     realm::{
         admin_roles::Permission,
@@ -131,7 +131,7 @@ pub(crate) fn masked(client: &Client, may_read_secrets: bool) -> Client {
     if !may_read_secrets {
         let attributes = client.attributes.iter_mut().filter(|(name, _)| Client::is_secret_attribute(name));
         for secret in attributes.map(|(_, value)| value).chain(&mut client.secret) {
-            MASKED.clone_into(secret);
+            mask(secret);
         }
     }
     client

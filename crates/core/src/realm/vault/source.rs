@@ -129,6 +129,7 @@ fn too_many() -> io::Error {
 }
 
 /// Reads at most one byte more than `limit`.
+#[expect(clippy::disallowed_methods, reason = "runs at the start and in `spawn_blocking`")]
 fn read_file(path: &Path, limit: usize) -> io::Result<Bytes> {
     let metadata = path.metadata()?;
     // Opening a named pipe would wait for a writer.

@@ -1,3 +1,5 @@
+#![expect(clippy::disallowed_methods, reason = "the tests serve no requests")]
+
 use std::{fs, os::unix::fs::symlink, path::PathBuf};
 
 use super::{

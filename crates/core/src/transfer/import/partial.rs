@@ -199,6 +199,13 @@ impl Transfer<'_> {
             self.publish_keys_for(view, &entry.client).await;
         }
         masked::log(&view.name, &masks);
+        for problem in super::vault::unresolved(&self.vault, &view.name, &input) {
+            tracing::warn!(
+                realm = view.name,
+                problem,
+                "a partial import names a secret that is not in the vault"
+            );
+        }
         for problem in problems {
             tracing::warn!(realm = view.name, problem, "authorization settings were not fully imported");
         }

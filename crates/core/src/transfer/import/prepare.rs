@@ -43,10 +43,12 @@ pub(super) async fn prepare(
     now: UnixMs,
     progress: &Progress,
 ) -> Result<Prepared, Error> {
-    let Source { mut representation, users: sections, members: unread, masked_secrets, .. } = source;
+    let Source { mut representation, users: sections, members: unread, masked_secrets, vault, .. } = source;
     json::strip_nulls(&mut representation);
     let is_export = representation.contains_key("keycloakVersion");
     let literals = literals::remaining(&representation, "$");
+    let name = representation.get("realm").and_then(serde_json::Value::as_str).unwrap_or_default();
+    let unresolved = vault.map(|vault| super::vault::unresolved(&vault, name, &representation));
     let masked = masked::in_realm(&mut representation, masked_secrets);
     if sections.iter().any(Section::has_uma_role) {
         realm_defaults::roles::add_mapped_uma_role(&mut representation);
@@ -87,6 +89,7 @@ pub(super) async fn prepare(
     findings.literals.extend(literals);
     let mut report = Report::of(&data, findings, completion);
     report.masked = masked;
+    report.add_unbuilt(unresolved.unwrap_or_default());
     if let Err(problem) = PasswordPolicy::of(policy.as_deref()).check_files().await {
         report
             .unbuilt

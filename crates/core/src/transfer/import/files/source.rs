@@ -38,6 +38,8 @@ pub struct Source {
     pub(in crate::transfer::import) members: Vec<(usize, Section)>,
     /// The treatment of secrets that are `**********`.
     pub masked_secrets: MaskedSecrets,
+    /// The vault against which the report checks expressions; `None` if the realm is for another server.
+    pub vault: Option<crate::realm::vault::Vault>,
 }
 
 impl From<Representation> for Source {
