@@ -3,6 +3,7 @@
 use askama::Template;
 use http::StatusCode;
 use keyraft_core::admin::revisions::{FieldChange, Revision};
+use keyraft_model::secrets::{takes_vault, vault_key};
 use keyraft_web::{csrf, time};
 
 use super::{
@@ -116,6 +117,32 @@ impl FormView {
 }
 
 impl FieldView {
+    /// Adds to a secret's hint which vault entry it names, or that it can name one.
+    fn with_vault_hint(mut self, cx: &Context, form: &Form<'_>) -> Self {
+        // A user's password, or that of a keystore to download, is in no `config` or `smtpServer`.
+        let is_setting = self.field.key.rsplit_once('/').is_some_and(|(_, name)| takes_vault(name));
+        if !self.field.is_secret || !is_setting {
+            return self;
+        }
+        let stored = value::get(&form.current, &self.field.key)
+            .and_then(|value| value.get(0).unwrap_or(value).as_str());
+        let note = match stored.filter(|text| vault_key(text).is_some()) {
+            Some(text) => match cx.core.vault.defect(&cx.realm.name, text) {
+                Some(error) => format!("{error}."),
+                None => format!("It is read from the vault as {text}."),
+            },
+            None if cx.core.vault.is_configured() => {
+                "To read it from the vault, type ${vault.key}.".to_owned()
+            }
+            None => return self,
+        };
+        if !self.field.hint.is_empty() {
+            self.field.hint.push(' ');
+        }
+        self.field.hint.push_str(&note);
+        self
+    }
+
     fn new(index: usize, entry: &Entry<'_>, error: Option<String>, is_read_only: bool) -> Self {
         let field = entry.field;
         let values = |text: &str| match field.control {
@@ -249,7 +276,9 @@ pub(super) fn render(
     last: &LastEdit,
 ) -> FormView {
     let is_read_only = form.is_read_only || !cx.may_submit();
-    let view = |(index, entry)| FieldView::new(index, entry, error_of(entry, outcome), is_read_only);
+    let view = |(index, entry)| {
+        FieldView::new(index, entry, error_of(entry, outcome), is_read_only).with_vault_hint(cx, form)
+    };
     let fields: Vec<_> = draft.entries.iter().enumerate().map(view).collect();
     let at_field = |view: &FieldView| {
         Some((Some(view.id.clone()), format!("{}: {}", view.field.label, view.error.as_ref()?)))

@@ -135,7 +135,11 @@ fn fields() -> [Field; 6] {
 
 /// The page that shows a new secret once.
 fn secret_page(cx: &Context, webhook: &Webhook, secret: &str) -> Reply {
-    below(cx, webhook, "Signing secret", "Copy the secret now. It is not shown again.")
+    let lead = match keyraft_model::secrets::vault_key(secret) {
+        Some(_) => "The secret is read from the vault.",
+        None => "Copy the secret now. It is not shown again.",
+    };
+    below(cx, webhook, "Signing secret", lead)
         .action(cx.link("Done", &page_of(webhook)).primary())
         .with(Code::new("the signing secret", secret))
         .with(Paragraph::new(
@@ -170,22 +174,22 @@ async fn rotate(cx: Context) -> Result<Reply, Error> {
     let grace = Field::duration("gracePeriod", "Keep the current secret for")
         .hint("Until then, requests have a signature of each secret. If empty, the current secret stops at once.")
         .when_empty(json!(0));
+    let secret = Field::text("secret", "New secret")
+        .hint("Leave it empty to generate one. To read it from the vault, type ${vault.key}.")
+        .secret();
     let form = Form::action("Rotate secret")
         .initial(json!({"gracePeriod": DEFAULT_GRACE_PERIOD}))
+        .field(secret)
         .field(grace)
         .cancel(cx.link("Cancel", &page_of(webhook)));
-    form.serve(
-        &cx,
-        below(&cx, webhook, "Rotate secret", "Generate a new signing secret."),
-        async |submission| {
-            let secret = cx
-                .core
-                .admin()
-                .rotate_webhook_secret(&cx.actor, &cx.realm, &webhook.id, &submission.input()?)
-                .await?;
-            Ok(secret_page(&cx, webhook, &secret))
-        },
-    )
+    form.serve(&cx, below(&cx, webhook, "Rotate secret", "Replace the signing secret."), async |submission| {
+        let secret = cx
+            .core
+            .admin()
+            .rotate_webhook_secret(&cx.actor, &cx.realm, &webhook.id, &submission.input()?)
+            .await?;
+        Ok(secret_page(&cx, webhook, &secret))
+    })
     .await
 }
 

@@ -39,6 +39,9 @@ async fn setup(cx: Context) -> Result<Page, Error> {
     }
     let (secret, notice) = match credentials::readable_secret(&cx, &view.client).await? {
         _ if client.public_client || client.secret.is_none() => (None, None),
+        Some(secret) if keyraft_model::secrets::vault_key(&secret).is_some() => {
+            (None, Some(Text::from(format!("Replace {SECRET} with the vault's entry for {secret}."))))
+        }
         Some(secret) if cx.session.is_fresh() => (Some(secret), None),
         Some(_) => {
             let link = Link::to("Sign in again", cx.fresh_sign_in_url(&cx.here_with(&[])));
