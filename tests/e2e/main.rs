@@ -125,6 +125,7 @@ mod traces;
 mod transfer;
 mod unauthorized;
 mod user_profile;
+mod vault;
 mod verifier;
 mod webhooks;
 mod x509;

@@ -9,7 +9,7 @@ use axum::{
     routing::post,
 };
 use http::{Method, StatusCode};
-use keyraft_harness::{Agent, Answer, Keyraft};
+use keyraft_harness::{Agent, Answer, Child, Keyraft};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
@@ -59,7 +59,13 @@ async fn recaptcha_lets_only_a_verified_token_register() -> Result<()> {
         .route("/recaptcha/api/siteverify", post(site_verify))
         .route("/v1/projects/{project}/assessments", post(assess));
     tokio::spawn(async move { axum::serve(listener, routes).await });
+    let vault = Child::folder("vault")?;
+    tokio::fs::write(vault.join("captcha"), "s3cret").await?;
+    let vault_dir = vault.display().to_string();
     let settings = [
+        ("KC_VAULT", "file"),
+        ("KC_VAULT_DIR", vault_dir.as_str()),
+        ("KC_SPI_VAULT__FILE__KEY_RESOLVERS", "KEY_ONLY"),
         ("KEYRAFT_OUTBOUND_RECAPTCHA_URL", google.as_str()),
         ("KEYRAFT_OUTBOUND_RECAPTCHA_ENTERPRISE_URL", &google),
     ];
@@ -69,6 +75,7 @@ async fn recaptcha_lets_only_a_verified_token_register() -> Result<()> {
     let cases = [
         (classic, "https://www.recaptcha.net/recaptcha/api.js?hl=en", true),
         (enterprise, "https://www.google.com/recaptcha/enterprise.js?hl=en", true),
+        ("registration-recaptcha-action(site.key=site;secret.key=${vault.captcha})", "api.js", true),
         ("registration-recaptcha-action(site.key=site)", "required, but not configured", false),
     ];
 
@@ -90,5 +97,5 @@ async fn recaptcha_lets_only_a_verified_token_register() -> Result<()> {
         assert!(!register(&keyraft, &shop, "forged").await?.body.contains("already exists"));
         keyraft.admin(Method::DELETE, &realm.path(""), None).await?;
     }
-    Ok(())
+    Ok(tokio::fs::remove_dir_all(vault).await?)
 }
