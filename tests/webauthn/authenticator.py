@@ -60,14 +60,14 @@ class Key:
 
 
 class Certificate:
-    """A certificate with its key. It is self-signed without an issuer."""
+    """A certificate with its key. It is self-signed without an issuer. `is_ca=None` omits the basic constraints."""
 
     def __init__(
         self,
         subject: str = SUBJECT,
         issuer: "Certificate | None" = None,
         *,
-        is_ca: bool = False,
+        is_ca: bool | None = False,
         last_year: int = 2050,
         extensions: Sequence[tuple[x509.ExtensionType, bool]] = (),
         algorithm: str = "ES256",
@@ -82,7 +82,8 @@ class Certificate:
             not_valid_before=datetime(2020, 1, 1, tzinfo=UTC),
             not_valid_after=datetime(last_year, 1, 1, tzinfo=UTC),
         )
-        for extension, critical in [(x509.BasicConstraints(is_ca, None), True), *extensions]:
+        constraints = [] if is_ca is None else [(x509.BasicConstraints(is_ca, None), True)]
+        for extension, critical in [*constraints, *extensions]:
             builder = builder.add_extension(extension, critical)
         self.der = builder.sign((issuer or self).key.private, hashes.SHA256()).public_bytes(Encoding.DER)
 

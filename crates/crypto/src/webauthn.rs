@@ -8,6 +8,7 @@
 //! - After an assertion, store the new counter.
 
 mod algorithm;
+mod android_key;
 mod attestation;
 mod authenticator_data;
 mod cbor;
@@ -15,9 +16,11 @@ mod certificate;
 mod client_data;
 mod cose;
 mod error;
+mod path;
 mod stored;
 #[cfg(test)]
 mod tests;
+mod tpm;
 
 pub use algorithm::Algorithm;
 pub use attestation::{Attestation, AttestationPolicy};

@@ -6,10 +6,11 @@ use rustls_pki_types::CertificateDer;
 use super::authenticator_data::{AttestedCredential, AuthenticatorData};
 use super::cbor::Map;
 use super::certificate::Chain;
-use super::{Algorithm, Error, MAX_OBJECT};
+use super::{Algorithm, Error, MAX_OBJECT, android_key, tpm};
 use crate::encoding;
 
 const BAD_SIGNATURE: Error = Error::AttestationInvalid("wrong signature");
+const WRONG_STRUCTURE: Error = Error::AttestationInvalid("wrong structure");
 
 /// The evidence of an authenticator's model that a realm requires. The default requires none.
 #[derive(Debug, Clone, Copy, Default)]
@@ -28,7 +29,7 @@ pub struct AttestationPolicy<'a> {
 /// The verified evidence of an authenticator's model.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Attestation {
-    /// No statement, a format that is not verified, or an untrusted certificate.
+    /// No statement, one that could not be verified, or an untrusted certificate.
     None,
     /// A signature by the credential's own key, which says nothing about the model.
     SelfSigned,
@@ -43,10 +44,11 @@ pub(super) struct AttestationObject {
     statement: Value,
 }
 
-/// The signer of a valid statement.
+/// The signer of a statement.
 enum Signer<'a> {
     Nobody,
-    UnsupportedFormat,
+    /// The statement proves nothing, for this reason.
+    Unverified(Error),
     Credential,
     Certificate(Chain<'a>),
 }
@@ -65,7 +67,8 @@ impl AttestationObject {
         })
     }
 
-    /// Verifies the statement. An invalid statement of a supported format is refused under every policy.
+    /// Verifies the statement. An invalid one is refused, except that `tpm` and `android-key` then count as no
+    /// attestation: working devices fail their checks, such as a phone without secure hardware.
     pub(super) fn verify(
         &self,
         policy: &AttestationPolicy<'_>,
@@ -74,14 +77,20 @@ impl AttestationObject {
         client_data_hash: &[u8; 32],
     ) -> Result<Attestation, Error> {
         let statement = self.statement.as_map().cloned().map(Map);
+        let message = [&self.authenticator_data, &client_data_hash[..]].concat();
         let signer = match (self.format.as_str(), &statement) {
             ("none", Some(statement)) if statement.0.is_empty() => Signer::Nobody,
-            ("packed", Some(statement)) => {
-                packed(statement, credential, &[&self.authenticator_data, &client_data_hash[..]].concat())?
+            ("packed", Some(statement)) => packed(statement, credential, &message)?,
+            ("tpm", Some(statement)) => tpm::verify(statement, credential, &message)
+                .map_or_else(Signer::Unverified, Signer::Certificate),
+            ("android-key", Some(statement)) => {
+                android_key::verify(statement, credential, &message, client_data_hash)
+                    .map_or_else(Signer::Unverified, Signer::Certificate)
             }
             ("fido-u2f", Some(statement)) => fido_u2f(statement, data, credential, client_data_hash)?,
-            ("none" | "packed" | "fido-u2f", _) => return Err(Error::AttestationInvalid("wrong structure")),
-            _ => Signer::UnsupportedFormat,
+            ("none" | "packed" | "fido-u2f", _) => return Err(WRONG_STRUCTURE),
+            ("tpm" | "android-key", None) => Signer::Unverified(WRONG_STRUCTURE),
+            _ => Signer::Unverified(Error::AttestationFormatUnsupported),
         };
         policy.assess(&signer, &credential.aaguid)
     }
@@ -104,10 +113,33 @@ impl AttestationPolicy<'_> {
             Signer::Credential if !restricts_models => Ok(Attestation::SelfSigned),
             _ if !is_required => Ok(Attestation::None),
             Signer::Nobody | Signer::Credential => Err(Error::AttestationRequired),
-            Signer::UnsupportedFormat => Err(Error::AttestationFormatUnsupported),
+            Signer::Unverified(reason) => Err(*reason),
             Signer::Certificate(_) => Err(Error::AttestationUntrusted),
         }
     }
+}
+
+/// Refuses a statement with `fault` unless a rule holds.
+pub(super) fn require(holds: bool, fault: &'static str) -> Result<(), Error> {
+    if holds { Ok(()) } else { Err(Error::AttestationInvalid(fault)) }
+}
+
+fn signature_of(statement: &Map) -> Result<(Algorithm, &[u8]), Error> {
+    let (Some(algorithm), Some(signature)) = (statement.integer("alg"), statement.bytes("sig")) else {
+        return Err(Error::AttestationInvalid("alg or sig is missing"));
+    };
+    Ok((Algorithm::from_cose_id(algorithm)?, signature))
+}
+
+/// Verifies `sig` over `message` with the first certificate of `x5c`. Returns `x5c` and `alg`.
+pub(super) fn signed_by_certificate<'a>(
+    statement: &'a Map,
+    message: &[u8],
+) -> Result<(Chain<'a>, Algorithm), Error> {
+    let (algorithm, signature) = signature_of(statement)?;
+    let chain = Chain::from_x5c(statement.get("x5c").ok_or(Error::AttestationInvalid("x5c is missing"))?)?;
+    algorithm.parse_key(&chain.public_key()?)?.verify_sig(message, signature).map_err(|_| BAD_SIGNATURE)?;
+    Ok((chain, algorithm))
 }
 
 /// Verifies a `packed` statement (§8.2).
@@ -116,18 +148,14 @@ fn packed<'a>(
     credential: &AttestedCredential<'_>,
     signed: &[u8],
 ) -> Result<Signer<'a>, Error> {
-    let (Some(algorithm), Some(signature)) = (statement.integer("alg"), statement.bytes("sig")) else {
-        return Err(Error::AttestationInvalid("alg or sig is missing"));
-    };
-    let algorithm = Algorithm::from_cose_id(algorithm)?;
-    let Some(x5c) = statement.get("x5c") else {
+    if statement.get("x5c").is_none() {
+        let (algorithm, signature) = signature_of(statement)?;
         if algorithm != credential.key.algorithm {
             return Err(Error::AttestationInvalid("alg is not that of the credential"));
         }
         return credential.key.verifies(signed, signature).then_some(Signer::Credential).ok_or(BAD_SIGNATURE);
-    };
-    let chain = Chain::from_x5c(x5c)?;
-    algorithm.parse_key(&chain.public_key()?)?.verify_sig(signed, signature).map_err(|_| BAD_SIGNATURE)?;
+    }
+    let (chain, _) = signed_by_certificate(statement, signed)?;
     chain.check_packed_requirements(&credential.aaguid)?;
     Ok(Signer::Certificate(chain))
 }

@@ -1,18 +1,20 @@
 //! Checks attestation certificates and their path to a trust anchor.
 
-use std::time::Duration;
-
 use ciborium::Value;
-use rustls_pki_types::{CertificateDer, UnixTime};
-use webpki::{EndEntityCert, KeyUsage};
+use rustls_pki_types::CertificateDer;
+use x509_parser::asn1_rs::Oid;
 use x509_parser::certificate::X509Certificate;
-use x509_parser::extensions::BasicConstraints;
-use x509_parser::oid_registry::OID_X509_EXT_BASIC_CONSTRAINTS;
+use x509_parser::extensions::{BasicConstraints, GeneralName, SubjectAlternativeName};
+use x509_parser::oid_registry::{
+    OID_X509_EXT_BASIC_CONSTRAINTS, OID_X509_EXT_EXTENDED_KEY_USAGE, OID_X509_EXT_SUBJECT_ALT_NAME,
+};
 use x509_parser::prelude::FromDer as _;
 use x509_parser::time::ASN1Time;
 use x509_parser::x509::X509Version;
 
 use super::Error;
+use super::attestation::require;
+use super::path::{self, ATTESTATION_USAGE};
 use crate::der;
 use crate::keys::PublicKey;
 
@@ -20,8 +22,8 @@ use crate::keys::PublicKey;
 const MAX_CERTIFICATES: usize = 6;
 /// `id-fido-gen-ce-aaguid`, 1.3.6.1.4.1.45724.1.1.4.
 const AAGUID_EXTENSION: &[u8] = &[0x2b, 0x06, 0x01, 0x04, 0x01, 0x82, 0xe5, 0x1c, 0x01, 0x01, 0x04];
-/// `tcg-kp-AIKCertificate`, 2.23.133.8.3: the only extended key usage that WebAuthn defines for attestation.
-const ATTESTATION_USAGE: &[u8] = &[0x67, 0x81, 0x05, 0x08, 0x03];
+/// The attributes for a TPM's manufacturer, model and version (TCG EK Credential Profile §3.2.9).
+const TPM_ATTRIBUTES: [&str; 3] = ["2.23.133.2.1", "2.23.133.2.2", "2.23.133.2.3"];
 
 /// An attestation certificate with the intermediates that the authenticator sent.
 pub(super) struct Chain<'a> {
@@ -55,10 +57,15 @@ impl<'a> Chain<'a> {
             .map_err(|_| Error::AttestationInvalid("certificate has an unsupported key"))
     }
 
+    /// Returns the value of an extension of the attestation certificate, unless it is repeated.
+    pub(super) fn extension(&self, oid: &[u8]) -> Option<&'a [u8]> {
+        let mut found = self.leaf.extensions().iter().filter(|it| it.oid.as_bytes() == oid);
+        let first = found.next()?;
+        found.next().is_none().then_some(first.value)
+    }
+
     /// Checks the requirements of WebAuthn §8.2.1.
     pub(super) fn check_packed_requirements(&self, aaguid: &[u8; 16]) -> Result<(), Error> {
-        let require = |holds: bool, rule| if holds { Ok(()) } else { Err(Error::AttestationInvalid(rule)) };
-        require(self.leaf.version() == X509Version::V3, "certificate is not of version 3")?;
         let subject = self.leaf.subject();
         require(
             subject.iter_country().next().is_some()
@@ -67,6 +74,32 @@ impl<'a> Chain<'a> {
                 && subject.iter_organizational_unit().any(|it| it.as_slice() == b"Authenticator Attestation"),
             "certificate has the wrong subject",
         )?;
+        self.check_common_requirements(aaguid)
+    }
+
+    /// Checks the requirements of WebAuthn §8.3.1.
+    pub(super) fn check_tpm_requirements(&self, aaguid: &[u8; 16]) -> Result<(), Error> {
+        self.check_common_requirements(aaguid)?;
+        require(self.leaf.subject().iter().next().is_none(), "certificate has a subject")?;
+        let names = self.extension(OID_X509_EXT_SUBJECT_ALT_NAME.as_bytes());
+        let names = names.and_then(|value| SubjectAlternativeName::from_der(value).ok());
+        require(
+            names.is_some_and(|(_, it)| it.general_names.iter().any(is_tpm)),
+            "certificate names no TPM",
+        )?;
+        require(self.is_for_attestation() == Some(true), "certificate is not for an attestation key")?;
+        let constraints = self.extension(OID_X509_EXT_BASIC_CONSTRAINTS.as_bytes());
+        require(constraints.is_some(), "certificate has no basic constraints")
+    }
+
+    /// Whether the extended key usages include attestation; `None` without the extension.
+    fn is_for_attestation(&self) -> Option<bool> {
+        let usages = Vec::<Oid<'_>>::from_der(self.extension(OID_X509_EXT_EXTENDED_KEY_USAGE.as_bytes())?);
+        Some(usages.is_ok_and(|(_, usages)| usages.iter().any(|it| it.as_bytes() == ATTESTATION_USAGE)))
+    }
+
+    fn check_common_requirements(&self, aaguid: &[u8; 16]) -> Result<(), Error> {
+        require(self.leaf.version() == X509Version::V3, "certificate is not of version 3")?;
         for extension in self.leaf.extensions() {
             if extension.oid == OID_X509_EXT_BASIC_CONSTRAINTS {
                 let constraints = BasicConstraints::from_der(extension.value);
@@ -80,28 +113,20 @@ impl<'a> Chain<'a> {
         Ok(())
     }
 
-    /// Whether the certificate is valid at `now` and is, or has a path to, one of `anchors`. Revocation is not checked.
+    /// Whether the certificate is valid at `now` and is in `anchors` or has a path to a CA there. Revocation is not checked.
     pub(super) fn is_trusted(&self, anchors: &[CertificateDer<'_>], now: i64) -> bool {
+        // The truststore also serves TLS. The certificates of servers and clients must not attest.
+        if self.is_for_attestation() == Some(false) {
+            return false;
+        }
         if anchors.iter().any(|anchor| anchor[..] == self.der[..]) {
             return ASN1Time::from_timestamp(now).is_ok_and(|now| self.leaf.validity().is_valid_at(now));
         }
-        let (Ok(leaf), Ok(now)) = (EndEntityCert::try_from(&self.der), u64::try_from(now)) else {
-            return false;
-        };
-        let anchors: Vec<_> =
-            anchors.iter().filter_map(|it| webpki::anchor_from_trusted_cert(it).ok()).collect();
-        // The truststore also holds CAs for TLS. Their server and client certificates must not attest.
-        let usage = KeyUsage::required_if_present(ATTESTATION_USAGE);
-        let now = UnixTime::since_unix_epoch(Duration::from_secs(now));
-        leaf.verify_for_usage(
-            webpki::ALL_VERIFICATION_ALGS,
-            &anchors,
-            &self.intermediates,
-            now,
-            usage,
-            None,
-            None,
-        )
-        .is_ok()
+        path::exists(&self.der, &self.intermediates, anchors, now)
     }
+}
+
+fn is_tpm(name: &GeneralName<'_>) -> bool {
+    let GeneralName::DirectoryName(name) = name else { return false };
+    TPM_ATTRIBUTES.iter().all(|oid| name.iter_attributes().any(|it| it.attr_type().to_id_string() == *oid))
 }

@@ -54,7 +54,7 @@ pub enum Error {
     #[error("attestation is required by the policy")]
     AttestationRequired,
     /// The policy requires attestation, and the statement has a format that is not verified.
-    #[error("attestation format is not supported; only packed and fido-u2f are")]
+    #[error("attestation format is not supported; only packed, tpm, android-key and fido-u2f are")]
     AttestationFormatUnsupported,
     /// The policy requires attestation, and the certificate has no valid path to a trust anchor.
     #[error("attestation certificate has no valid path to a CA in the truststore")]

@@ -1,6 +1,7 @@
 //! Tests the verifier with the vectors that the scripts in `tests/webauthn` write.
 
 mod malformed;
+mod platforms;
 
 use std::sync::LazyLock;
 
@@ -70,11 +71,11 @@ fn authenticate(expected: &Expected<'_>, stored: &StoredCredential, response: &V
     verify_assertion(expected, stored, &client, &data, &signature).map(|assertion| assertion.counter)
 }
 
-/// Compares an outcome with the one that the vector states, and with fido2's verdict.
-fn compare(vector: &Value, outcome: &Result<impl std::fmt::Debug, Error>) {
+/// Compares an outcome with the one that the vector states, and with the verdict of `library`.
+fn compare(vector: &Value, library: &str, outcome: &Result<impl std::fmt::Debug, Error>) {
     let described = outcome.as_ref().map_or_else(|error| format!("{error:?}"), |value| format!("{value:?}"));
     assert_eq!(described, text(&vector["keyraft"]), "{}", vector["name"]);
-    let agrees = outcome.is_ok() == (vector["fido2"] == "accepted");
+    let agrees = outcome.is_ok() == (vector[library] == "accepted");
     assert_eq!(agrees, vector["differs"].is_null(), "{}", vector["name"]);
 }
 
@@ -88,7 +89,7 @@ fn registrations_get_the_verdict_of_fido2() {
             expecting(AttestationPolicy { conveyance: text(&vector["conveyance"]), ..direct() });
         expected.algorithms = &algorithms;
         expected.ceremony.requires_user_verification = vector["requiresVerification"] == true;
-        compare(vector, &register(&expected, vector).map(|registration| registration.attestation));
+        compare(vector, "fido2", &register(&expected, vector).map(|registration| registration.attestation));
     }
 }
 
@@ -98,7 +99,7 @@ fn assertions_get_the_verdict_of_fido2() {
     for vector in vectors("assertions") {
         let expected =
             Expected { requires_user_verification: vector["requiresVerification"] == true, ..ceremony() };
-        compare(vector, &authenticate(&expected, &stored(vector, 0), vector));
+        compare(vector, "fido2", &authenticate(&expected, &stored(vector, 0), vector));
     }
 }
 

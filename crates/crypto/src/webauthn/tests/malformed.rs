@@ -74,7 +74,7 @@ fn invalid_public_keys_are_refused() {
 }
 
 /// Replaces, inserts or removes bytes, or truncates.
-fn mutated(mut bytes: Vec<u8>, edits: &[(u8, Index, u8)]) -> Vec<u8> {
+pub(super) fn mutated(mut bytes: Vec<u8>, edits: &[(u8, Index, u8)]) -> Vec<u8> {
     for (kind, index, byte) in edits {
         let at = index.index(bytes.len());
         match kind {
@@ -87,7 +87,7 @@ fn mutated(mut bytes: Vec<u8>, edits: &[(u8, Index, u8)]) -> Vec<u8> {
     bytes
 }
 
-fn edits() -> impl Strategy<Value = Vec<(u8, Index, u8)>> {
+pub(super) fn edits() -> impl Strategy<Value = Vec<(u8, Index, u8)>> {
     vec((0..7_u8, any::<Index>(), prop_oneof![any::<u8>(), select(HEADS)]), 1..4)
 }
 

@@ -94,7 +94,7 @@ fn registration_fields(kind: Kind) -> Vec<Field> {
         Field::toggle(key("AvoidSameAuthenticatorRegister"), "Avoid same authenticator registration")
             .hint("The browser refuses an authenticator that the user has already registered."),
         Field::select(key("AttestationConveyancePreference"), "Attestation conveyance preference", conveyances)
-            .hint("Indirect and Direct refuse keys without packed or fido-u2f attestation, such as most synced passkeys.")
+            .hint("Indirect and Direct refuse keys without packed, tpm, android-key or fido-u2f attestation, such as most synced passkeys.")
             .required(),
         Field::lines(key("AcceptableAaguids"), "Acceptable AAGUIDs").hint(
             "The only authenticator models allowed, one on each line. Their manufacturers' CAs must be in the \

@@ -1,0 +1,88 @@
+//! Validates the path of an attestation certificate with `webpki`.
+//!
+//! Windows Hello's certificates mark their policies as critical, which `webpki` refuses. Every policy is acceptable here,
+//! so the extension restricts nothing (RFC 5280 §6.1). `webpki` therefore reads a copy without the mark, and the issuer's
+//! signature is verified over the original.
+
+use std::time::Duration;
+
+use rustls_pki_types::{
+    AlgorithmIdentifier, CertificateDer, InvalidSignature, SignatureVerificationAlgorithm, UnixTime,
+};
+use webpki::{ALL_VERIFICATION_ALGS, EndEntityCert, KeyUsage};
+
+use crate::client_certificate::TrustStore;
+use crate::der;
+
+/// `tcg-kp-AIKCertificate`, 2.23.133.8.3: the only extended key usage that WebAuthn defines for attestation.
+pub(super) const ATTESTATION_USAGE: &[u8] = &[0x67, 0x81, 0x05, 0x08, 0x03];
+/// The identifier of `certificatePolicies` and `critical TRUE`, in DER.
+const CRITICAL_POLICIES: &[u8] = &[0x06, 0x03, 0x55, 0x1d, 0x20, 0x01, 0x01, 0xff];
+
+/// Whether `leaf` has a path to a CA in `truststore` that is valid at `now`, in Unix seconds.
+pub(super) fn exists(
+    leaf: &[u8],
+    intermediates: &[CertificateDer<'_>],
+    truststore: &[CertificateDer<'_>],
+    now: i64,
+) -> bool {
+    // Only CAs become anchors. Otherwise a listed server could issue certificates for any model.
+    let authorities =
+        TrustStore::new(truststore.iter().map(|it| it.clone().into_owned()).collect()).authorities();
+    let anchors: Vec<_> =
+        authorities.iter().filter_map(|it| webpki::anchor_from_trusted_cert(it).ok()).collect();
+
+    let unmarked = without_critical_policies(leaf);
+    let (Some(copy), Some(original)) = (signed_part(&unmarked), signed_part(leaf)) else { return false };
+    let verifiers: Vec<_> =
+        ALL_VERIFICATION_ALGS.iter().map(|&algorithm| OverOriginal { algorithm, copy, original }).collect();
+    let verifiers: Vec<_> = verifiers.iter().map(|it| it as &dyn SignatureVerificationAlgorithm).collect();
+
+    let (Ok(leaf), Ok(now)) = (EndEntityCert::try_from(&unmarked), u64::try_from(now)) else { return false };
+    let now = UnixTime::since_unix_epoch(Duration::from_secs(now));
+    let usage = KeyUsage::required_if_present(ATTESTATION_USAGE);
+    leaf.verify_for_usage(&verifiers, &anchors, intermediates, now, usage, None, None).is_ok()
+}
+
+fn without_critical_policies(certificate: &[u8]) -> CertificateDer<'static> {
+    let mut copy = certificate.to_vec();
+    if let Some(start) = copy.windows(CRITICAL_POLICIES.len()).position(|it| it == CRITICAL_POLICIES) {
+        copy[start + CRITICAL_POLICIES.len() - 1] = 0;
+    }
+    copy.into()
+}
+
+/// Returns the encoded `tbsCertificate`.
+fn signed_part(certificate: &[u8]) -> Option<&[u8]> {
+    let (_, fields, _) = der::split(certificate)?;
+    let (_, _, rest) = der::split(fields)?;
+    fields.strip_suffix(rest)
+}
+
+/// An algorithm that verifies `original` when it is asked about `copy`.
+#[derive(Debug)]
+struct OverOriginal<'a> {
+    algorithm: &'static dyn SignatureVerificationAlgorithm,
+    copy: &'a [u8],
+    original: &'a [u8],
+}
+
+impl SignatureVerificationAlgorithm for OverOriginal<'_> {
+    fn verify_signature(
+        &self,
+        public_key: &[u8],
+        message: &[u8],
+        signature: &[u8],
+    ) -> Result<(), InvalidSignature> {
+        let message = if message == self.copy { self.original } else { message };
+        self.algorithm.verify_signature(public_key, message, signature)
+    }
+
+    fn public_key_alg_id(&self) -> AlgorithmIdentifier {
+        self.algorithm.public_key_alg_id()
+    }
+
+    fn signature_alg_id(&self) -> AlgorithmIdentifier {
+        self.algorithm.signature_alg_id()
+    }
+}
