@@ -144,6 +144,30 @@ async fn webhooks_in_a_file_are_created_changed_and_pruned() -> Result<()> {
 }
 
 #[tokio::test]
+async fn vault_expressions_in_a_file_replace_stored_secrets_once() -> Result<()> {
+    let keyraft = crate::keyraft().await?;
+    let realm = keyraft.realm("applied-vault", json!({})).await?;
+    for secret in ["whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw", "${vault.key}"] {
+        let wanted = json!({
+            "realm": realm.name(), "clients": [{"clientId": "app", "secret": secret}],
+            "smtpServer": {"host": "mail.invalid", "from": "a@example.com", "auth": "true", "user": "u", "password": secret},
+            "identityProviders": [{"alias": "up", "providerId": "github", "config": {"clientId": "c", "clientSecret": secret}}],
+            "attributes": {
+                "keyraft.webhook.w.name": "w", "keyraft.webhook.w.url": "https://hook.invalid", "keyraft.webhook.w.types": "*",
+                "keyraft.webhook.w.enabled": "false", "keyraft.webhook.w.secret": secret,
+            },
+        });
+        for is_repeated in [false, true] {
+            let (said, good) = apply(&keyraft, &wanted, &[]).await?;
+            assert!(good && said.contains("Nothing to change.") == is_repeated, "{said}");
+        }
+    }
+    let export = keyraft.admin(Method::POST, &realm.path("/partial-export?exportClients=true"), None).await?;
+    assert_eq!(export.text().await?.matches("${vault.key}").count(), 4);
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_file_is_applied_once_and_then_changes_nothing() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm_to_be("wares");

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use crate::{
     brokering::{Broker, event_where},
-    console::{administrator, agent::Console},
+    console::{Console, administrator},
     flow_engine::has_code,
     forge::mac,
     in_process,
@@ -90,7 +90,10 @@ fn everywhere(secret: &str) -> Value {
     json!({
         "realm": "shop", "adminEventsEnabled": true, "adminEventsDetailsEnabled": true,
         "smtpServer": { "host": "mail.invalid", "from": "a@example.com", "auth": "true", "user": "u", "password": secret },
-        "clients": [{ "id": "app", "clientId": "app", "secret": secret, "attributes": { "client.secret.rotated": secret } }],
+        "clients": [{ "id": "app", "clientId": "app", "secret": secret, "attributes": {
+            "client.secret.rotated": secret, "client.secret.rotated.creation.time": "1",
+            "client.secret.rotated.expiration.time": "2000000000",
+        } }],
         "identityProviders": [{ "alias": "up", "providerId": "github", "config": { "clientId": "c", "clientSecret": secret } }],
         "components": { "org.keycloak.storage.UserStorageProvider": [{ "name": "ldap", "providerId": "ldap", "config": ldap }] },
         "attributes": {
@@ -118,11 +121,16 @@ async fn vault_client_secret_follows_its_file_and_stays_in_its_realm() -> Result
 }
 
 #[tokio::test]
-async fn vault_reads_a_keystore_of_keytool() -> Result<()> {
+async fn vault_entry_of_keytool_becomes_a_client_secret_in_the_console() -> Result<()> {
     let file = format!("--vault-file={}", keyraft_harness::folder().join("fixtures/vault.p12").display());
     let keyraft = in_process(&["--vault=keystore", &file, "--vault-pass=vault-password"]).await?;
     let realm = keyraft.realm("shop", json!({})).await?;
-    Shop::open_with(&realm, "app", json!({ "secret": "${vault.web_app}" })).await?;
+    let page = format!("clients/{}/credentials", Shop::open(&realm, "app").await?.uuid);
+    let mut console = Console::of(&realm).await?;
+    assert!(!console.open(&page).await?.0.body.contains(SECRET));
+
+    assert!(console.submit(&page, &[("secret", "web_app")]).await.is_err());
+    console.submit(&page, &[("secret", "${vault.web_app}")]).await?;
 
     assert_eq!(status(&realm, "from-keytool").await?, 200);
     Ok(())
@@ -178,9 +186,7 @@ async fn vault_expression_is_shown_and_exported_and_its_entry_never() -> Result<
     let export = post(&realm, "/partial-export?exportClients=true", json!({})).await?.body.to_string();
     assert_eq!((export.matches(NAMED).count(), export.contains(SECRET)), (7, false));
     let mut console = Console::of(&realm).await?;
-    for path in
-        ["/settings/email", "/identity-providers/up", "/clients/app/credentials", "/clients/app/setup"]
-    {
+    for path in ["settings/email", "identity-providers/up", "clients/app/setup"] {
         let text = console.open(path).await?.text();
         assert!(text.contains(NAMED) && !text.contains(SECRET), "{path}: {text}");
     }
@@ -265,7 +271,7 @@ async fn vault_entry_signs_webhooks_and_without_it_nothing_is_sent() -> Result<(
     post(&realm, "/webhooks/w/secret", json!({ "secret": MISSING })).await?;
     let failed = post(&realm, "/webhooks/w/test", Value::Null).await?.body;
     assert!(failed["attempts"][0]["error"].to_string().contains("shop_missing"), "{failed}");
-    Console::of(&realm).await?.submit("/webhooks/w/secret", &[("secret", NAMED)]).await?;
+    Console::of(&realm).await?.submit("webhooks/w/secret", &[("secret", NAMED)]).await?;
     let sent = post(&realm, "/webhooks/w/test", Value::Null).await?.body;
 
     assert_eq!(sent["state"], "delivered");

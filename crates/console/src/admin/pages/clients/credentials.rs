@@ -74,11 +74,29 @@ pub(super) fn fields() -> Vec<Field> {
     ]
 }
 
+/// The form of the tab. On a server with a vault, it can also name the entry that holds the secret.
+async fn form<'a>(cx: &Context, client: &Client) -> Result<Form<'a>, Error> {
+    let mut groups = vec![("Client authentication", fields())];
+    if client.public_client || !cx.core.vault.is_configured() {
+        return settings::form(cx, client, groups, JsonObject::new()).await;
+    }
+    let hint =
+        "Type ${vault.key} to replace the secret with that entry. To leave the vault, regenerate the secret.";
+    groups.push(("Vault", vec![Field::text("secret", "Secret from the vault").hint(hint)]));
+    let expression = client.secret.as_deref().filter(|secret| vault_key(secret).is_some());
+    let current = JsonObject::from_iter([("secret".to_owned(), expression.into())]);
+    Ok(settings::form(cx, client, groups, current).await?.map_body(|body| {
+        if body.get("secret").is_some_and(|secret| secret.as_str().and_then(vault_key).is_none()) {
+            return Err(invalid("secret", "Type an expression such as ${vault.key}."));
+        }
+        Ok(body)
+    }))
+}
+
 async fn credentials(cx: Context) -> Result<Reply, Error> {
     let view = cx.client().await?;
     let client = &view.client;
-    let groups = vec![("Client authentication", fields())];
-    let form = settings::form(&cx, client, groups, JsonObject::new()).await?;
+    let form = form(&cx, client).await?;
     let is_changeable = !is_management(&cx, client).await?;
     let link = |text: &str, rest: &str| {
         cx.link(text, &client_path(client, &format!("/credentials/{rest}"))).button()
