@@ -237,7 +237,8 @@ affinity: {}
 # -- Priority class of pods.
 priorityClassName: ""
 
-# -- Additional environment variables of the Keyraft container.
+# -- Additional environment variables of the Keyraft container. For example, `KEYRAFT_EVENTS_EMAIL_INCLUDE` and
+# `KEYRAFT_EVENTS_EMAIL_EXCLUDE` choose the types of event emails.
 extraEnv: []
 # -- ConfigMaps and secrets whose keys become variables.
 extraEnvFrom: []

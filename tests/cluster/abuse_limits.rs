@@ -1,11 +1,11 @@
-//! Abuse limits hold for the cluster as a whole. The scenario runs on the nodes of `races`.
+//! Abuse limits hold for the cluster as a whole. The scenario of failed logins runs on the nodes of `races`.
 
 use anyhow::{Result, ensure};
 use futures::future::try_join_all;
-use keyraft_harness::{Nodes, Person};
+use keyraft_harness::{Mailbox, Nodes, Person};
 use serde_json::json;
 
-use super::{retry, shop::Shop};
+use super::{retry, shop::Shop, three};
 
 const LIMIT: usize = 5;
 
@@ -41,5 +41,29 @@ pub(crate) async fn failed_logins_are_counted_across_nodes(nodes: &Nodes) -> Res
     for place in 0..3 {
         ensure!(status(place, &alice).await? == 429, "node {place} does not apply the limit");
     }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn event_mail_about_failed_logins_is_limited_across_nodes() -> Result<()> {
+    let Some(nodes) = three().await? else { return Ok(()) };
+    let (server, mailbox) = (nodes.server(0)?, Mailbox::start().await?);
+    let settings = json!({ "eventsListeners": ["email"], "smtpServer": mailbox.settings() });
+    let realm = server.realm("notices", settings).await?;
+    let (shop, alice) = (Shop::open(&nodes, &realm, "shop", json!({})).await?, realm.person("alice").await?);
+
+    // A node sends in order, so its email to the other user shows that it has decided about Alice's.
+    for place in 0..3 {
+        for person in [alice.clone(), realm.person(&format!("user{place}")).await?] {
+            shop.sign_in(place, &Person { password: "wrong".into(), ..person }, "openid").await?;
+        }
+        mailbox.get(place + 1).await?;
+    }
+
+    let recipients: Vec<_> = mailbox.all().into_iter().flat_map(|mail| mail.to).collect();
+    ensure!(
+        recipients == ["alice", "user0", "user1", "user2"].map(|name| format!("{name}@example.com")),
+        "{recipients:?}"
+    );
     Ok(())
 }

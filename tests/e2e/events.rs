@@ -1,6 +1,7 @@
 //! Login events, and the user that they name.
 
 mod causes;
+mod email;
 
 use anyhow::{Context as _, Result};
 use keyraft_harness::{Agent, Keyraft};

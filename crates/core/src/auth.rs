@@ -13,6 +13,7 @@ pub mod credential_check;
 pub(crate) mod devices;
 pub mod eligibility;
 pub mod email_challenge;
+pub mod event_mail;
 pub mod forward_auth;
 pub(crate) mod hotp_counters;
 pub mod logout;

@@ -97,6 +97,7 @@ pub(crate) async fn open(
     spawn_task(&loops, "primary", &core, follow_primary);
     spawn_task(&loops, "disk cache", &core, keyraft_core::storage::disk_cache::fill::run);
     spawn_task(&loops, "events", &core, keyraft_core::services::events::write_behind);
+    spawn_event_mail(&loops, config, &core);
     if core.vault.is_configured() {
         spawn_task(&loops, "vault", &core, keyraft_core::realm::vault::follow);
     }
@@ -124,6 +125,20 @@ fn spawn_task<Running>(
 {
     let core = core.clone();
     loops.start(name, move |pulse| work(core.clone(), pulse));
+}
+
+/// Starts the `email` event listener.
+fn spawn_event_mail(loops: &SupervisedTasks, config: &Config, core: &Core) {
+    core.events.set_mailed_types(config.events.mailed_types());
+    let (core, url) = (core.clone(), config.names().frontend.map(String::from).unwrap_or_default());
+    loops.start("event mail", move |pulse| {
+        keyraft_core::auth::event_mail::run(
+            core.clone(),
+            url.clone(),
+            keyraft_oidc::emails::about_event,
+            pulse,
+        )
+    });
 }
 
 /// Returns the jobs that run on one node for the whole cluster.
@@ -256,6 +271,7 @@ pub(crate) fn store_settings(config: &Config) -> Result<keyraft_store::Settings,
     };
     let mut settings = keyraft_store::Settings::new(url);
     settings.max_connections = config.database.pool_max_size;
+    settings.keystores = Some(Arc::new(config.database.keystores()));
     if config.database.tls_mode == Some(TlsMode::VerifyServer) && !config.roots.is_empty() {
         let encoded = config.roots.iter().map(|root| keyraft_crypto::encoding::base64(root));
         let blocks = encoded

@@ -1,12 +1,13 @@
-//! Renders the emails that an administrator triggers through the admin API or the admin console.
+//! Renders the emails that an administrator triggers through the admin API or the admin console, and those of the
+//! `email` event listener.
 
 use http::HeaderMap;
 use keyraft_core::{
     RealmView,
     admin::emails::{EmailContent, EmailContext, EmailLink},
-    services::mail::Message,
+    services::{events::notices::Notice, mail::Message},
 };
-use keyraft_model::{Client, User, user_attribute};
+use keyraft_model::{Client, UnixMs, User, user_attribute};
 use keyraft_web::{
     Fields, Locales, Messages, RequestOrigin,
     mail::{MailedLink, RenderedEmail},
@@ -52,4 +53,13 @@ impl EmailContext for EmailRequest<'_> {
         };
         Message { to: to.to_owned(), subject: rendered.subject, text: rendered.text, html: rendered.html }
     }
+}
+
+/// Renders the email about an event. The request's languages do not apply, because it may be a third party's.
+pub fn about_event(realm: &RealmView, recipient: &User, notice: &Notice, at: UnixMs) -> Option<Message> {
+    let user = recipient.attribute(user_attribute::LOCALE).map(str::to_owned);
+    let t = Messages::for_email(&realm.settings, &Locales { user, ..Locales::default() });
+    let RenderedEmail { subject, text, html } =
+        RenderedEmail::event(&t, notice.kind, &notice.credential, at, &notice.ip)?;
+    Some(Message { to: recipient.email.clone()?, subject, text, html })
 }

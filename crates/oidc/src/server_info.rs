@@ -139,7 +139,7 @@ pub fn providers() -> Vec<Spi> {
         Spi::of("client-registration-policy", registration_policies::POLICIES),
         Spi::running("clientSignature", signatures),
         Spi::running("contentencryption", ContentEncryption::ALL.map(ContentEncryption::as_str)),
-        Spi::running("eventsListener", LISTENERS.into_iter().filter(|id| *id != "email")),
+        Spi::running("eventsListener", LISTENERS),
         Spi::of("form-action", form_actions),
         Spi::of("form-authenticator", providers::FORMS),
         Spi::of("identity-provider-mapper", identity_providers::mapper_types()),

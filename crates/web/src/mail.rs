@@ -4,10 +4,12 @@
 //! resources. Sending is done elsewhere.
 
 mod custom;
+mod event;
 
 use askama::Template;
 use keyraft_model::DurationMs;
 
+pub use self::event::credential_type_key;
 use crate::layout::Link;
 use crate::messages::Messages;
 

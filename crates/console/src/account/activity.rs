@@ -3,8 +3,8 @@
 use askama::Template;
 use axum::response::Response;
 use keyraft_core::Error;
-use keyraft_model::{Event, EventType, credential_type};
-use keyraft_web::{Frame, Html, Messages, Notice, Page, time};
+use keyraft_model::{Event, EventType};
+use keyraft_web::{Frame, Html, Messages, Notice, Page, mail::credential_type_key, time};
 
 use super::{
     pages::NavBar,
@@ -86,22 +86,11 @@ async fn subject(signed_in: &SignedInUser<'_>, event: &Event) -> Result<String, 
         Some(EventType::UpdateTotp | EventType::RemoveTotp) => {
             return Ok(t.get("otp-display-name").into_owned());
         }
-        _ => return Ok(t.get(type_key(detail("credential_type").unwrap_or_default())).into_owned()),
+        _ => {
+            return Ok(t.get(credential_type_key(detail("credential_type").unwrap_or_default())).into_owned());
+        }
     };
     let client_id = client_id.unwrap_or_default();
     let client = account.core.client(&account.realm, client_id).await?;
     Ok(client.map_or_else(|| client_id.to_owned(), |client| display_name(t, &client.client)))
-}
-
-/// Returns the message key under which the security page lists a credential type.
-fn type_key(kind: &str) -> &'static str {
-    match kind {
-        credential_type::PASSWORD => "password",
-        credential_type::OTP => "otp-display-name",
-        credential_type::WEBAUTHN => "accountSecurityKeys",
-        credential_type::WEBAUTHN_PASSWORDLESS => "accountPasskeys",
-        credential_type::RECOVERY_CODES => "accountRecoveryCodes",
-        credential_type::TRUSTED_DEVICE => "accountTrustedDevices",
-        _ => "accountUnnamed",
-    }
 }

@@ -10,7 +10,7 @@ mod logins;
 mod network;
 mod settings;
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use keyraft_model::{Event, EventType, UserId};
 
@@ -18,7 +18,7 @@ pub(crate) use self::{
     client_secrets::ClientAddresses, counters::Counters, logins::RecentFailures, settings::check_settings,
 };
 use self::{counters::Counter, settings::Limit};
-use crate::{Core, Error, RealmView, error::RATE_LIMITED};
+use crate::{Core, Error, RealmView, error::RATE_LIMITED, services::events::notices};
 
 /// The action that is limited. Each action has counters of its own, so a flood of one does not block another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +29,8 @@ enum Action {
     ResetMail,
     VerificationMail,
     SignInMail,
+    /// An email of the event listener about this type of event.
+    EventMail(EventType),
 }
 
 impl Action {
@@ -40,12 +42,17 @@ impl Action {
             Self::Registration => EventType::RegisterError,
             Self::ResetMail => EventType::SendResetPasswordError,
             Self::VerificationMail | Self::SignInMail => EventType::SendVerifyEmailError,
+            Self::EventMail(kind) => kind.error(),
         }
     }
 
     /// The first part of its counters' names, which all nodes must agree on.
     fn counter_prefix(self) -> String {
-        if self == Self::SignInMail { "SIGN_IN_MAIL".to_owned() } else { self.event().to_string() }
+        match self {
+            Self::SignInMail => "SIGN_IN_MAIL".to_owned(),
+            Self::EventMail(kind) => format!("EVENT_MAIL_{kind}"),
+            _ => self.event().to_string(),
+        }
     }
 }
 
@@ -109,6 +116,28 @@ impl Core {
     ) -> Result<bool, Error> {
         let request = Request { action: Action::ResetMail, realm, ip, user: Some(user) };
         self.count_within(request, &[Limit::UserMailsFromAddress, Limit::UserMails]).await
+    }
+
+    /// Counts an email of the event listener, and returns whether it may be sent. A refusal emits no event, which could
+    /// cause another email.
+    pub(crate) async fn may_send_event_mail(
+        &self,
+        realm: &RealmView,
+        user: &UserId,
+        kind: EventType,
+    ) -> Result<bool, Error> {
+        // These limits apply on every network.
+        let ip = Ipv4Addr::UNSPECIFIED.into();
+        let request = Request { action: Action::EventMail(kind), realm, ip, user: Some(user) };
+        let limits: &[Limit] = if notices::is_failure(kind) {
+            &[Limit::UserFailureMails, Limit::RealmFailureMails]
+        } else {
+            &[Limit::UserChangeMails]
+        };
+        let counters: Vec<_> = limits.iter().filter_map(|limit| Counter::of(request, *limit)).collect();
+        let Some(limit) = Box::pin(self.count_all(&counters)).await? else { return Ok(true) };
+        note_refusal(limit);
+        Ok(false)
     }
 
     /// Counts a request against those of `limits` that apply to it. Returns `false`, with an event, if one is reached.

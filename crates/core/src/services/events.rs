@@ -1,9 +1,10 @@
-//! Logs and counts user events, stores those that their realm has enabled, and queues their webhook messages.
+//! Logs and counts user events, stores those that their realm has enabled, and queues their webhook messages and emails.
 //!
 //! Untrusted text (usernames, client ids) reaches the log only as a field, never as a message, and never as a metric
 //! label, where each value would be a series that stays in memory. Requests never wait for the database: events are
 //! queued and written in the background.
 
+pub mod notices;
 mod queue;
 pub mod storage;
 
@@ -32,6 +33,7 @@ pub fn represent(stored: &Stored) -> serde_json::Value {
 #[derive(Clone, Debug, Default)]
 pub struct Events {
     queue: std::sync::Arc<queue::Queue>,
+    pub(crate) notices: std::sync::Arc<notices::Notices>,
     caches: std::sync::Arc<std::sync::OnceLock<std::sync::Arc<Caches>>>,
 }
 
@@ -39,6 +41,11 @@ impl Events {
     /// Attaches the caches, from which the sink reads which realms store events.
     pub(crate) fn attach(&self, caches: std::sync::Arc<Caches>) {
         let _ = self.caches.set(caches);
+    }
+
+    /// Sets the types that the `email` listener reports, once, before requests are served.
+    pub fn set_mailed_types(&self, types: Vec<EventType>) {
+        let _ = self.notices.types.set(types);
     }
 
     /// Records an event: `warn` for a failure, `debug` otherwise, like Keycloak's `jboss-logging` listener. The counter
@@ -82,10 +89,13 @@ impl Events {
         known.is_none_or(|view| view.webhooks.iter().any(|webhook| webhook.wants_user_type(kind)))
     }
 
-    /// Queues an event for writing, unless its realm is known neither to store nor to send it.
+    /// Queues an event for writing and for email, unless its realm is known neither to store nor to send it.
     fn enqueue(&self, event: &Event) {
         let Some(caches) = self.caches.get() else { return };
         let known = caches.realm_by_id(&event.realm_id);
+        if known.as_ref().is_none_or(|view| notices::is_on(&view.settings)) {
+            self.notices.offer(event);
+        }
         if known.is_none_or(|view| storage::is_written(&view, event)) {
             self.queue.push(event.clone());
         }

@@ -331,6 +331,18 @@ async fn import_report_separates_refusing_from_ignored_settings() {
 }
 
 #[tokio::test]
+async fn import_report_names_event_mail_only_without_a_mail_server() {
+    let server = Fixture::open().await;
+    let smtp = json!({"host": "localhost", "from": "id@example.com"});
+
+    let with = server.import(json!({"realm": "a", "eventsListeners": ["email"], "smtpServer": smtp})).await;
+    let without = server.import(json!({"realm": "b", "eventsListeners": ["email"]})).await;
+
+    assert!(with.unbuilt.is_empty() && with.ignored.is_empty(), "{with}");
+    assert!(without.unbuilt[0].contains("smtpServer is not set"), "{without}");
+}
+
+#[tokio::test]
 async fn import_report_says_what_happens_to_each_flow_step() {
     let server = Fixture::open().await;
     let step = |id: &str, config: Option<&str>| json!({"authenticator": id, "requirement": "ALTERNATIVE", "authenticatorConfig": config});

@@ -10,6 +10,7 @@ mod check_cluster;
 mod cimd;
 mod cluster;
 mod database;
+mod events;
 mod general;
 mod hostname;
 mod http;
@@ -44,6 +45,7 @@ pub(crate) use self::{
     cimd::Cimd,
     cluster::Cluster,
     database::{ALLOW_PLAIN, Database, Kind as DatabaseKind, Target, TlsMode},
+    events::Events,
     general::General,
     hostname::{Hostname, PublicUrl},
     http::{Http, Https},
@@ -104,6 +106,8 @@ pub(crate) struct Config {
     pub vault: Vault,
     /// Client ID metadata documents.
     pub cimd: Cimd,
+    /// The event listeners.
+    pub events: Events,
     /// The theme folders.
     pub themes: Themes,
     /// The port for probes and metrics.
@@ -146,7 +150,7 @@ pub(crate) struct Loaded {
 }
 
 /// Returns the table of settings, in the order of the reference.
-pub(crate) fn sections() -> [&'static Section; 20] {
+pub(crate) fn sections() -> [&'static Section; 21] {
     [
         General::SECTION,
         Hostname::SECTION,
@@ -160,6 +164,7 @@ pub(crate) fn sections() -> [&'static Section; 20] {
         Kerberos::SECTION,
         Vault::SECTION,
         Cimd::SECTION,
+        Events::SECTION,
         Themes::SECTION,
         Management::SECTION,
         Database::SECTION,
@@ -174,7 +179,7 @@ pub(crate) fn sections() -> [&'static Section; 20] {
 impl Loaded {
     /// Returns the problems of Keycloak's options that cannot be ignored safely.
     pub(crate) fn unsupported_options(&self) -> Vec<Problem> {
-        keycloak::unsupported::problems(&self.config, &self.values.ignored)
+        keycloak::unsupported::problems(&self.values.ignored)
     }
 }
 
@@ -216,6 +221,7 @@ impl Config {
             kerberos: Kerberos::read(v, mode, p),
             vault: Vault::read(v, mode, p),
             cimd: Cimd::read(v, mode, p),
+            events: Events::read(v, mode, p),
             themes: Themes::read(v, mode, p),
             management: Management::read(v, mode, p),
             database: Database::read(v, mode, p),
@@ -240,6 +246,7 @@ impl Config {
         {
             config.management.metrics_enabled = false;
         }
+        values.ignored.extend(keycloak::home::use_default_keystore(&mut config));
         let home = config.general.keycloak_home.as_deref();
         let trusted = config.truststore.load(home);
         values.ignored.extend(home.into_iter().flat_map(keycloak::home::ignored).chain(trusted.ignored));
@@ -248,10 +255,11 @@ impl Config {
         problems.extend(of_clients.problems);
         config.client_trust = Arc::new(TrustStore::new(of_clients.roots));
         config.roots = trusted.roots;
-        problems.extend(keycloak::unsupported::problems(&config, &values.ignored));
+        problems.extend(keycloak::unsupported::problems(&values.ignored));
         problems.extend(trusted.problems);
         warnings.extend(keycloak::ignored::warning(&values.ignored));
         warnings.extend(keycloak::home::volume_warning(&config));
+        warnings.extend(config.events.warning());
         warnings.extend(values.ambiguous.iter().map(|label| {
             format!("{label} is taken literally, whereas Keycloak reads $$ and ${{…}} in it; a KCRAW_ variable is literal in both")
         }));

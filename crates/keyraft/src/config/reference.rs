@@ -6,6 +6,7 @@ use super::{
     Loaded,
     section::{EffectiveSetting, Field, joined},
     sections,
+    sources::Origin,
 };
 
 /// Width of the text in `keyraft config reference`.
@@ -81,6 +82,7 @@ pub(crate) fn show(loaded: &Loaded) -> String {
         config.kerberos.show(values),
         config.vault.show(values),
         config.cimd.show(values),
+        config.events.show(values),
         config.themes.show(values),
         config.management.show(values),
         config.database.show(values),
@@ -92,6 +94,7 @@ pub(crate) fn show(loaded: &Loaded) -> String {
     ];
     let mut out = String::new();
     for EffectiveSetting { field, text, origin } in sections.into_iter().flatten() {
+        let text = if matches!(origin, Origin::Keystore(_)) { "…".to_owned() } else { text };
         let text = if text.is_empty() { "–".to_owned() } else { text.escape_debug().to_string() };
         let _ = writeln!(out, "{:32} {text}   ({origin})", field.key());
     }

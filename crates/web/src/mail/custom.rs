@@ -18,7 +18,7 @@ impl RenderedEmail {
     ///
     /// A text body alone is also converted to HTML, so that mail programs do not show the built-in one instead.
     pub(super) fn with_custom_bodies(
-        mut self,
+        self,
         t: &Messages,
         subject_key: &str,
         about: &str,
@@ -44,8 +44,20 @@ impl RenderedEmail {
             "emailTestSubject" => ("emailTestBody", &[realm]),
             _ => return self,
         };
+        self.with_bodies(t, key, &format!("{key}Html"), arguments, href)
+    }
+
+    /// Applies the custom texts of `key` and `html_key`. `href` is the email's link, or empty.
+    pub(super) fn with_bodies(
+        mut self,
+        t: &Messages,
+        key: &str,
+        html_key: &str,
+        arguments: &[&str],
+        href: &str,
+    ) -> Self {
         let text = t.fill_custom(key, arguments, str::to_owned);
-        let html = t.fill_custom(&format!("{key}Html"), arguments, |text| Html::escaped(text).into_string());
+        let html = t.fill_custom(html_key, arguments, |text| Html::escaped(text).into_string());
         if let Some(body) = html.or_else(|| Some(paragraphs(text.as_deref()?, href))) {
             // An email is not served from our origin, and its author also chooses the mail server.
             let page = CustomBody { t, subject: &self.subject, body: Html::trusted(body) };

@@ -120,6 +120,8 @@ impl Counters {
                 Ok(true) => return Ok(true),
                 // Another node took the slot first.
                 Ok(false) => {}
+                // Prevents mail flooding by a caller who has filled the markers' capacity first.
+                Err(Error::Busy) if counter.limit.is_for_failure_mails() => return Ok(false),
                 Err(Error::Busy) => {
                     note_uncounted(counter.limit, "state_full");
                     return Ok(true);
@@ -212,6 +214,9 @@ mod tests {
         }
 
         assert!(!is_counted, "the capacity was never reached");
+        let (name, charged_to) = ("a failure email".to_owned(), MARKER_REALM.into());
+        let mails = Counter { limit: Limit::UserFailureMails, rate, name, charged_to };
+        assert!(!counters.count(&sessions, &view, &mails).await.expect("is answered"));
         let key =
             OnceKey { kind: OnceKind::OtpStep, realm: "shop".into(), owner: "alice".into(), id: [0; 32] };
         assert!(sessions.take_once(key, rate.window).await.expect("a realm still has room"));

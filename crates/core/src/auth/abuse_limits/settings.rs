@@ -33,10 +33,16 @@ pub(super) enum Limit {
     UserMailsFromAddress,
     /// Applies on exempt networks too: it is all that bounds the guesses at emailed codes.
     WrongEmailCodes,
+    /// The event listener's emails about failed logins and lockouts.
+    UserFailureMails,
+    /// The same for all users, so that password spraying cannot use up the mail server's quota.
+    RealmFailureMails,
+    /// The event listener's emails about changed credentials.
+    UserChangeMails,
 }
 
 impl Limit {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 10] = [
         Self::WrongClientSecrets,
         Self::FailedLogins,
         Self::Registrations,
@@ -44,6 +50,9 @@ impl Limit {
         Self::UserMails,
         Self::UserMailsFromAddress,
         Self::WrongEmailCodes,
+        Self::UserFailureMails,
+        Self::RealmFailureMails,
+        Self::UserChangeMails,
     ];
 
     /// Its name in attributes, events and metrics.
@@ -56,10 +65,13 @@ impl Limit {
             Self::UserMails => "mailsPerUser",
             Self::UserMailsFromAddress => "mailsPerUserAndAddress",
             Self::WrongEmailCodes => "wrongEmailCodesPerUser",
+            Self::UserFailureMails => "failureMailsPerUser",
+            Self::RealmFailureMails => "failureMailsPerRealm",
+            Self::UserChangeMails => "changeMailsPerUser",
         }
     }
 
-    /// The per-user windows equal the default lifespan of a link: a user who is refused has a valid link already.
+    /// The windows for requested emails equal the default lifespan of a link: a refused user has a valid link already.
     fn default_rate(self) -> Rate {
         let (count, minutes) = match self {
             Self::FailedLogins | Self::WrongClientSecrets => (200, 3),
@@ -67,19 +79,37 @@ impl Limit {
             Self::AddressMails => (100, 5),
             Self::UserMails => (10, 5),
             Self::UserMailsFromAddress => (5, 5),
-            Self::WrongEmailCodes => (10, 60),
+            Self::WrongEmailCodes | Self::UserChangeMails => (10, 60),
+            Self::UserFailureMails => (1, 60),
+            Self::RealmFailureMails => (200, 60),
         };
         Rate { count, window: DurationMs::from_secs(minutes * 60) }
     }
 
     /// Whether each client IP address has its own counter.
     pub(super) fn is_per_address(self) -> bool {
-        !matches!(self, Self::UserMails | Self::WrongEmailCodes)
+        self != Self::UserMails && !self.applies_on_every_network()
+    }
+
+    fn applies_on_every_network(self) -> bool {
+        matches!(self, Self::WrongEmailCodes | Self::UserChangeMails) || self.is_for_failure_mails()
+    }
+
+    /// Whether it counts emails that their recipient did not cause.
+    pub(super) fn is_for_failure_mails(self) -> bool {
+        matches!(self, Self::UserFailureMails | Self::RealmFailureMails)
     }
 
     /// Whether each recipient has its own counter.
     pub(super) fn is_per_user(self) -> bool {
-        matches!(self, Self::UserMails | Self::UserMailsFromAddress | Self::WrongEmailCodes)
+        matches!(
+            self,
+            Self::UserMails
+                | Self::UserMailsFromAddress
+                | Self::WrongEmailCodes
+                | Self::UserFailureMails
+                | Self::UserChangeMails
+        )
     }
 }
 
@@ -111,7 +141,7 @@ pub(super) fn rate(realm: &Realm, limit: Limit, ip: IpAddr) -> Option<Rate> {
         let networks = attribute(realm, name).and_then(parse_networks)?;
         Some(networks.iter().any(|network| network.contains(ip)))
     };
-    if limit != Limit::WrongEmailCodes && is_in(EXEMPT).unwrap_or_else(|| ip.is_loopback()) {
+    if !limit.applies_on_every_network() && is_in(EXEMPT).unwrap_or_else(|| ip.is_loopback()) {
         return None;
     }
     if limit.is_per_address() && is_in(SHARED).unwrap_or_else(|| network::is_private(ip)) {

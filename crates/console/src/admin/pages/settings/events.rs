@@ -26,8 +26,11 @@ pub(super) fn fields() -> Groups {
         Field::attribute(ADMIN_EVENTS_EXPIRATION).hint(forever),
     ];
     let log = Choice::new("jboss-logging", "Server log");
-    let listeners = Field::checkboxes("eventsListeners", "Event listeners", [log])
-        .hint("Keyraft runs only jboss-logging. Any other listener receives no events.");
+    let email = Choice::new("email", "Email to the user");
+    let listeners = Field::checkboxes("eventsListeners", "Event listeners", [log, email]).hint(
+        "Email tells users with a verified address about failed logins and changed credentials. \
+         It needs a mail server. Listeners other than these two receive no events.",
+    );
     let types = EventType::ALL.iter().map(|kind| kind.as_str());
     let types = Field::checkboxes("enabledEventTypes", "Stored types of user events", types)
         .hint("If none is selected, the default types are stored.");

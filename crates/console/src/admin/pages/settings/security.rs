@@ -48,8 +48,11 @@ fn abuse_limits() -> Vec<Field> {
         rate("mailsPerAddress", "Requested emails per IP address", "100/5m"),
         rate("mailsPerUser", "Requested emails per user", "10/5m"),
         rate("mailsPerUserAndAddress", "Requested emails per user and IP address", "5/5m"),
+        rate("failureMailsPerUser", "Emails about failed logins per user", "1/1h"),
+        rate("failureMailsPerRealm", "Emails about failed logins in the realm", "200/1h"),
+        rate("changeMailsPerUser", "Emails about changed credentials per user", "10/1h"),
         field("exemptNetworks", "Exempt networks").hint(
-            "No limit applies to them. Write CIDR ranges with commas between them, or none. \
+            "Their requests are not limited. Write CIDR ranges with commas between them, or none. \
              If it is empty, loopback is exempt.",
         ),
         field("sharedNetworks", "Shared networks").hint(

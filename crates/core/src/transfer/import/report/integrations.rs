@@ -11,6 +11,7 @@ use keyraft_model::{
 
 use super::users::{Sample, Samples};
 use crate::{
+    admin::events::settings::LISTENERS,
     broker::defects,
     directory,
     realm::{
@@ -29,9 +30,6 @@ const PROVIDER_OPTIONS: [(Setting<bool>, &str); 2] = [
     (broker_config::DO_NOT_STORE_USERS, "its users are stored"),
     (broker_config::STORE_TOKEN_IN_SESSION, "its tokens can be read only with storeToken"),
 ];
-
-/// The one listener that is built: it writes events to the log.
-const LISTENER: &str = "jboss-logging";
 
 pub(super) fn providers(data: &RealmData, unbuilt: &mut Vec<String>) {
     for idp in data.parts.realm.identity_providers() {
@@ -140,7 +138,9 @@ pub(super) fn keys_and_listeners(data: &RealmData, ignored: &mut Vec<String>) {
              pin this key must be updated"
         ));
     }
-    for listener in data.parts.realm.events_listeners.iter().filter(|name| *name != LISTENER) {
+    for listener in
+        data.parts.realm.events_listeners.iter().filter(|name| !LISTENERS.contains(&name.as_str()))
+    {
         ignored.push(format!("eventsListeners: {listener:?} is not built; it receives no events"));
     }
 }

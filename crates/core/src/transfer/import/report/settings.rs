@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::few;
 use crate::{
     realm::settings::{Settings, client, realm, realm::default_settings, saml_client},
-    services::mail::Smtp,
+    services::{events::notices, mail::Smtp},
     transfer::realm_data::RealmData,
 };
 
@@ -73,6 +73,9 @@ pub(super) fn realm(
     report("realm attribute", realm::ATTRIBUTES, attribute, unbuilt, ignored);
     if let Some(fault) = Smtp::of(&settings.smtp_server).err().filter(|_| !settings.smtp_server.is_empty()) {
         unbuilt.push(format!("realm setting smtpServer: no email is sent. {fault}"));
+    }
+    if notices::is_on(settings) && settings.smtp_server.is_empty() {
+        unbuilt.push("eventsListeners: \"email\" sends nothing, because smtpServer is not set".to_owned());
     }
     let is_translated = |tag: &&String| locale::built_in(tag).is_some();
     let untranslated: Vec<_> =

@@ -1,0 +1,88 @@
+//! The `email` event listener: tells users about failed logins and changed credentials, in the background.
+//!
+//! The node that recorded an event sends its email, at most once.
+
+use std::time::Duration;
+
+use futures::{StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
+use keyraft_model::{RealmId, UnixMs, User};
+
+use crate::{
+    Core, Error, RealmView,
+    runtime::supervised_tasks::TaskHeartbeat,
+    services::{
+        events::notices::{self, Notice},
+        mail::Message,
+    },
+};
+
+/// The interval of heartbeats while nothing happens.
+const IDLE: Duration = Duration::from_millis(500);
+
+/// Renders the email to a user about an event at that time.
+pub type Render = fn(&RealmView, &User, &Notice, UnixMs) -> Option<Message>;
+
+/// Sends queued notices until the store is closed. `public_url` is the server's configured URL, or empty.
+pub fn run(
+    core: Core,
+    public_url: String,
+    render: Render,
+    heartbeat: TaskHeartbeat,
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let (core, public_url) = (&core, public_url.as_str());
+        let (mut sending, mut busy) = (FuturesUnordered::new(), Vec::new());
+        while !core.store.is_closed() {
+            while let Some((lane, notice)) = core.events.notices.take(&busy) {
+                busy.push(lane.clone());
+                sending.push(async move {
+                    if let Err(error) = send(core, public_url, render, &lane.realm, &notice).await {
+                        note_failure(&lane.realm, &error);
+                    }
+                    lane
+                });
+            }
+            tokio::select! {
+                Some(done) = sending.next() => busy.retain(|lane| *lane != done),
+                () = core.events.notices.arrived.notified() => {}
+                () = tokio::time::sleep(IDLE) => {}
+            }
+            heartbeat.tick();
+        }
+    })
+}
+
+async fn send(
+    core: &Core,
+    public_url: &str,
+    render: Render,
+    realm: &RealmId,
+    notice: &Notice,
+) -> Result<(), Error> {
+    let Some(realm) = core.realm_by_id(realm).await?.filter(|view| notices::is_on(&view.settings)) else {
+        return Ok(());
+    };
+    let Some(record) = core.user(&realm, &notice.user).await? else { return Ok(()) };
+    // An unverified address may be a third party's.
+    if !record.user.email_verified || record.user.email.as_deref().is_none_or(str::is_empty) {
+        return Ok(());
+    }
+    if !core.may_send_event_mail(&realm, &notice.user, notice.kind).await? {
+        notices::count("limited");
+        return Ok(());
+    }
+    let now = core.sessions.view().await?.now();
+    let waited = i64::try_from(notice.queued.elapsed().as_millis()).unwrap_or(i64::MAX);
+    if let Some(message) = render(&realm, &record.user, notice, UnixMs(now.0.saturating_sub(waited))) {
+        match core.send_mail(&realm, realm.settings.frontend_url().unwrap_or(public_url), &message).await {
+            Ok(()) => notices::count("sent"),
+            Err(error) => note_failure(&realm.id, &error),
+        }
+    }
+    Ok(())
+}
+
+fn note_failure(realm: &RealmId, error: &dyn std::error::Error) {
+    tracing::warn!(%error, %realm, "failed to send the email about an event");
+    notices::count("failed");
+}

@@ -1,0 +1,68 @@
+//! Renders the emails of the `email` event listener. They have no link, and no text that the event's causer chose.
+
+use askama::Template;
+use keyraft_model::{EventType, UnixMs, credential_type};
+
+use super::RenderedEmail;
+use crate::{Messages, time};
+
+#[derive(Template)]
+#[template(path = "mail/event.html")]
+struct HtmlBody<'a> {
+    t: &'a Messages,
+    subject: &'a str,
+    lead: &'a str,
+    origin: &'a str,
+    advice: &'a str,
+}
+
+impl RenderedEmail {
+    /// Renders the email about an event that came from `ip`, or `None` if its type has none. `credential` is a type.
+    pub fn event(t: &Messages, kind: EventType, credential: &str, at: UnixMs, ip: &str) -> Option<Self> {
+        const SET: &str = "activityCredentialSet";
+        const REMOVED: &str = "activityCredentialRemoved";
+        const LOCKED: &str = "mailEventLocked";
+        let (realm, date) = (t.appearance().realm_title.as_str(), time::minute(at));
+        // The keys and positions of custom texts are those of Keycloak's templates.
+        let (key, sentence, arguments): (_, _, &[&str]) = match kind {
+            EventType::LoginError => ("eventLoginError", "activitySignInFailed", &[&date, ip]),
+            EventType::UpdatePassword => ("eventUpdatePassword", SET, &[&date, ip]),
+            EventType::UpdateTotp => ("eventUpdateTotp", SET, &[&date, ip]),
+            EventType::RemoveTotp => ("eventRemoveTotp", REMOVED, &[&date, ip]),
+            EventType::UpdateCredential => ("eventUpdateCredential", SET, &[credential, &date, ip]),
+            EventType::RemoveCredential => ("eventRemoveCredential", REMOVED, &[credential, &date, ip]),
+            EventType::UserDisabledByTemporaryLockout => {
+                ("eventUserDisabledByTemporaryLockout", LOCKED, &[&date])
+            }
+            EventType::UserDisabledByPermanentLockout => {
+                ("eventUserDisabledByPermanentLockout", LOCKED, &[&date])
+            }
+            _ => return None,
+        };
+        let subject = t
+            .fill_custom(&format!("{key}Subject"), &[realm], str::to_owned)
+            .unwrap_or_else(|| t.with("mailEventSubject", &[realm]).into_owned());
+        let lead = t.with(sentence, &[&t.get(credential_type_key(credential))]);
+        let origin = if ip.is_empty() { date.clone() } else { format!("{date}, IP {ip}") };
+        let is_permanent = kind == EventType::UserDisabledByPermanentLockout;
+        let advice = t.get(if is_permanent { "askAdministrator" } else { "mailEventAdvice" });
+        let html = HtmlBody { t, subject: &subject, lead: &lead, origin: &origin, advice: &advice }.render();
+        let email =
+            Self { subject, text: format!("{lead}\n\n{origin}\n\n{advice}"), html: html.unwrap_or_default() };
+        let html_key = if sentence == LOCKED { format!("{key}Html") } else { format!("{key}BodyHtml") };
+        Some(email.with_bodies(t, &format!("{key}Body"), &html_key, arguments, ""))
+    }
+}
+
+/// Returns the message key under which the account's security page lists a credential type.
+pub fn credential_type_key(kind: &str) -> &'static str {
+    match kind {
+        credential_type::PASSWORD => "password",
+        credential_type::OTP => "otp-display-name",
+        credential_type::WEBAUTHN => "accountSecurityKeys",
+        credential_type::WEBAUTHN_PASSWORDLESS => "accountPasskeys",
+        credential_type::RECOVERY_CODES => "accountRecoveryCodes",
+        credential_type::TRUSTED_DEVICE => "accountTrustedDevices",
+        _ => "accountUnnamed",
+    }
+}
