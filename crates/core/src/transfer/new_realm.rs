@@ -76,6 +76,7 @@ impl Transfer<'_> {
         let mut source = Source::from(representation);
         source.masked_secrets = self.masked_secrets();
         source.vault = Some(self.vault.clone());
+        source.keystores_folder = self.operator_settings().keystores_folder;
         let created = import::create_realm_with(&self.store, &self.hasher, source, now).await;
         if let Err(Error::Conflict { .. }) = created {
             // A concurrent request took the name, or another realm has the id.

@@ -42,6 +42,7 @@ pub(super) fn run(options: Import) -> anyhow::Result<()> {
         ensure!(!sources.is_empty(), "there is no realm in {}", path.display());
         for source in &mut sources {
             source.vault = Some(vault.clone());
+            source.keystores_folder = config.general.keystores_folder();
         }
         super::runtime(&config)?.block_on(async {
             let (store, hasher) = offline::open(&config).await?;
@@ -84,6 +85,7 @@ pub(crate) async fn first_start(
     for source in &mut sources {
         source.masked_secrets = core.transfer().masked_secrets();
         source.vault = Some(core.vault.clone());
+        source.keystores_folder = config.general.keystores_folder();
     }
     let (store, hasher, first) = (&core.store, &core.hasher, assemble::first_admin(config));
     if sources.is_empty() {

@@ -10,8 +10,9 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{Labels, Options, Secrets, object};
-use crate::realm::key_providers::java_keystore;
-use crate::{Error, admin::identity_providers, transfer::realm_data::RealmData};
+use crate::{
+    Error, admin::identity_providers, realm::key_providers::java_keystore, transfer::realm_data::RealmData,
+};
 
 /// The configuration keys that are derived from a generated key.
 const KEY_DERIVED: [&str; 3] = ["certificate", "kid", "keyUse"];
@@ -286,7 +287,7 @@ fn shown(component: &Component, secrets: Secrets) -> Component {
         java_keystore::remove_copy(&mut component);
     }
     if secrets == Secrets::Masked {
-        let is_key = component.provider_type == KEY_PROVIDER;
+        let is_key = component.provider_type == KEY_PROVIDER && !java_keystore::provides(&component);
         component.config.retain(|name, _| {
             !(is_key && (Component::is_secret_key(name) || KEY_DERIVED.contains(&name.as_str())))
         });

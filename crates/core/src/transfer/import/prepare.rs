@@ -18,6 +18,7 @@ use crate::{
     admin::realms::check::check_own_attributes,
     realm::{branding, key_providers, policies::password::PasswordPolicy},
     representation::json,
+    services::keystores::{Keystores, load_imported},
     transfer::{realm_data::RealmData, realm_defaults},
 };
 
@@ -44,6 +45,7 @@ pub(super) async fn prepare(
     progress: &Progress,
 ) -> Result<Prepared, Error> {
     let Source { mut representation, users: sections, members: unread, masked_secrets, vault, .. } = source;
+    let keystores = vault.clone().map(|vault| Keystores { folder: source.keystores_folder, vault });
     json::strip_nulls(&mut representation);
     let is_export = representation.contains_key("keycloakVersion");
     let literals = literals::remaining(&representation, "$");
@@ -80,6 +82,7 @@ pub(super) async fn prepare(
     }
     let name = data.parts.realm.name.clone();
     key_providers::fill(&mut data.parts.components, &name, now).await?;
+    let unusable_keys = load_imported(keystores.as_ref(), &mut data.parts.components, &name, now).await?;
     let clients = data.clients.as_slice();
     crate::services::fallback_keys::add_missing(&data.parts.realm, clients, &mut data.parts.components, now)
         .await?;
@@ -95,6 +98,7 @@ pub(super) async fn prepare(
             .unbuilt
             .push(format!("passwordPolicy: {problem}; no new password is accepted until that is fixed"));
     }
+    report.unbuilt.extend(unusable_keys);
     Ok(Prepared { data, report, stream: (stream.count() > 0).then(|| Arc::new(stream)), is_export })
 }
 

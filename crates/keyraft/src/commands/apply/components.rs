@@ -9,7 +9,8 @@ use keyraft_core::{
 };
 use keyraft_model::{
     component::{KEY_PROVIDER, USER_PROFILE_PROVIDER},
-    setting::key_config::{KEYSTORE_PASSWORD, PRIVATE_KEY},
+    secrets::MASKED,
+    setting::key_config::{KEY_PASSWORD, KEYSTORE_PASSWORD, PRIVATE_KEY},
 };
 use serde_json::{Value, json};
 
@@ -134,9 +135,11 @@ async fn create(
         return Ok(None);
     }
     if provider(KEY_PROVIDER, id).is_some_and(|key| key.has(KEYSTORE_PASSWORD.key))
-        && wanted.config[KEYSTORE_PASSWORD.key].is_null()
+        && [KEYSTORE_PASSWORD, KEY_PASSWORD]
+            .iter()
+            .any(|password| wanted.config[password.key][0].as_str().is_none_or(|text| text == MASKED))
     {
-        pass.skip(&title, "the file does not have its keystore password");
+        pass.skip(&title, "the file does not have the passwords of its keystore");
         return Ok(None);
     }
     let mut body = without(&wanted.json, &["id", "subComponents"]);

@@ -40,6 +40,8 @@ pub struct Source {
     pub masked_secrets: MaskedSecrets,
     /// The vault against which the report checks expressions; `None` if the realm is for another server.
     pub vault: Option<crate::realm::vault::Vault>,
+    /// The folder that holds each realm's folder of keystores. It is read only with a `vault`.
+    pub keystores_folder: Option<std::path::PathBuf>,
 }
 
 impl From<Representation> for Source {
