@@ -162,7 +162,8 @@ async fn vault_expressions_in_a_file_replace_stored_secrets_once() -> Result<()>
             assert!(good && said.contains("Nothing to change.") == is_repeated, "{said}");
         }
     }
-    let export = keyraft.admin(Method::POST, &realm.path("/partial-export?exportClients=true"), None).await?;
+    let export =
+        keyraft.admin(http::Method::POST, &realm.path("/partial-export?exportClients=true"), None).await?;
     assert_eq!(export.text().await?.matches("${vault.key}").count(), 4);
     Ok(())
 }
