@@ -129,3 +129,29 @@ async fn the_next_run_finishes_an_interrupted_flow_replacement() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn bound_sub_flow_is_rebound_and_neither_dropped_nor_pruned() -> Result<()> {
+    let keyraft = crate::keyraft().await?;
+    let flows = |is_new| file("", is_new)["authenticationFlows"].take();
+    let provider =
+        json!({ "alias": "hub", "providerId": "github", "postBrokerLoginFlowAlias": "main forms" });
+    let mut wanted = json!({ "authenticationFlows": flows(false), "identityProviders": [provider] });
+    let realm = keyraft.realm("bound-part", wanted).await?;
+    let tool = Tool::start(keyraft.url()).await?;
+
+    wanted = json!({ "realm": realm.name(), "authenticationFlows": flows(true) });
+    wanted["authenticationFlows"][0]["builtIn"] = json!(false);
+    tool.settle(&wanted, &[]).await?;
+    let provider = keyraft.read(&realm.path("/identity-provider/instances/hub")).await?;
+    assert_eq!(provider["postBrokerLoginFlowAlias"], "main forms");
+
+    wanted = serde_json::from_str(&wanted.to_string().replace("main forms", "other forms"))?;
+    let run = tool.apply(&wanted, &[]).await?;
+    assert!(run.writes.is_empty() && run.output.contains("a sub-flow that is bound"), "{}", run.output);
+
+    wanted["authenticationFlows"] = json!([]);
+    let run = tool.apply(&wanted, &["--prune"]).await?;
+    assert!(run.writes.is_empty() && run.output.contains("it is in use"), "{}", run.output);
+    Ok(())
+}

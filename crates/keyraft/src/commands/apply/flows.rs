@@ -195,7 +195,16 @@ async fn check(
                 other.alias
             );
         }
-        replace::rebind(pass, flow, flow).await?;
+        let (kept, dropped): (Vec<_>, Vec<_>) =
+            flow.flows().into_iter().map(|part| (part, part)).partition(|(part, _)| {
+                rebuilt.iter().flat_map(|top| top.flows()).any(|new| new.alias == part.alias)
+            });
+        replace::rebind(pass, &kept).await?;
+        ensure!(
+            dropped.is_empty() || !replace::rebind(pass, &dropped).await?,
+            "flow {} cannot be replaced: the file omits a sub-flow that is bound; bind another flow first",
+            flow.alias
+        );
     }
     let mut aliases = HashSet::new();
     for top in rebuilt {
@@ -294,11 +303,14 @@ pub(super) async fn prune(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Whether a flow is bound after the pass. A dry pass has not changed the bindings, so it consults the file.
+/// Whether a flow or one of its sub-flows is bound after the pass. A dry pass has not changed the bindings, so it consults the file.
 async fn is_bound(pass: &mut Pass<'_>, flow: &Flow) -> anyhow::Result<bool> {
     let (realm, settings, is_dry) = (pass.realm, settings::effective(pass).await?, !pass.writes());
-    let mut is_bound = BINDINGS.iter().any(|binding| settings.json[binding] == flow.alias);
-    let uses_flow = |client: &Client| fields(&client.overrides).any(|(_, id)| *id == flow.id);
+    let parts = flow.flows();
+    let is_part = |alias: &Value| parts.iter().any(|part| *alias == part.alias);
+    let mut is_bound = BINDINGS.iter().any(|binding| is_part(&settings.json[binding]));
+    let uses_flow =
+        |client: &Client| fields(&client.overrides).any(|(_, id)| parts.iter().any(|part| *id == part.id));
     for client in pass.list::<Client>("clients").await? {
         let is_reset = match find(&realm.full.clients, &client.client_id) {
             Some(wanted) => wanted.overrides.is_object() && !uses_flow(wanted),
@@ -312,7 +324,7 @@ async fn is_bound(pass: &mut Pass<'_>, flow: &Flow) -> anyhow::Result<bool> {
             None if is_dry && realm.file.identity_providers.is_present() => Value::Null,
             _ => provider.json,
         };
-        is_bound |= FLOW_FIELDS.iter().any(|field| after[field] == flow.alias);
+        is_bound |= FLOW_FIELDS.iter().any(|field| is_part(&after[field]));
     }
     Ok(is_bound)
 }

@@ -6,7 +6,7 @@
 //!
 //! A later run deletes any `~draft` flow and resumes at step 2 for any `~next` flow.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use anyhow::{Context as _, ensure};
 use http::{Method, StatusCode};
@@ -155,10 +155,8 @@ pub(super) async fn activate(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     for flow in &flows {
         if flow.alias.ends_with(DRAFT) {
             replaced.push(flow);
-        } else if let Some(next) =
-            flows.iter().find(|next| next.alias.strip_suffix(NEXT) == Some(&flow.alias))
-        {
-            rebind(pass, flow, next).await?;
+        } else if flows.iter().any(|next| next.alias.strip_suffix(NEXT) == Some(&flow.alias)) {
+            rebind(pass, &successors(flow, &flows)).await?;
             replaced.push(flow);
         }
     }
@@ -187,26 +185,41 @@ pub(super) async fn activate(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Rebinds everything that uses one flow to another.
-pub(super) async fn rebind(pass: &mut Pass<'_>, old: &Flow, new: &Flow) -> anyhow::Result<()> {
-    let moved = |bindings: &Value, old: &str, new: &str| -> Option<Value> {
-        let bound = fields(bindings).filter(|(_, flow)| *flow == old);
-        let changes: serde_json::Map<_, _> = bound.map(|(name, _)| (name.clone(), new.into())).collect();
+/// Pairs a flow and its sub-flows with their complete new versions.
+fn successors<'a>(top: &'a Flow, all: &'a [Flow]) -> Vec<(&'a Flow, &'a Flow)> {
+    let new: Vec<_> = all.iter().filter(|flow| flow.alias.ends_with(NEXT)).flat_map(Flow::flows).collect();
+    let pair = |old: &'a Flow| {
+        new.iter().find(|new| new.alias.trim_end_matches(NEXT) == old.alias).map(|new| (old, *new))
+    };
+    top.flows().into_iter().filter_map(pair).collect()
+}
+
+/// Rebinds everything that uses the first flow of a pair to the second. Returns whether anything did.
+pub(super) async fn rebind(pass: &mut Pass<'_>, pairs: &[(&Flow, &Flow)]) -> anyhow::Result<bool> {
+    let aliases: HashMap<_, _> =
+        pairs.iter().map(|(old, new)| (old.alias.as_str(), new.alias.as_str())).collect();
+    let ids: HashMap<_, _> = pairs.iter().map(|(old, new)| (old.id.as_str(), new.id.as_str())).collect();
+    let mut was_bound = false;
+    let mut moved = |bindings: &Value, new: &HashMap<&str, &str>| -> Option<Value> {
+        let changes: serde_json::Map<_, _> = fields(bindings)
+            .filter_map(|(name, flow)| Some((name.clone(), Value::from(*new.get(flow.as_str()?)?))))
+            .collect();
+        was_bound |= !changes.is_empty();
         (!changes.is_empty()).then(|| changes.into())
     };
     let realm = pass.read("").await?;
-    if let Some(changes) = moved(&only(&realm, &BINDINGS), &old.alias, &new.alias) {
+    if let Some(changes) = moved(&only(&realm, &BINDINGS), &aliases) {
         settings::update(pass, &changes, &realm).await?;
     }
     for client in pass.list::<Client>("clients").await? {
-        if let Some(changes) = moved(&client.overrides, &old.id, &new.id) {
+        if let Some(changes) = moved(&client.overrides, &ids) {
             clients::put(pass, &client, &json!({ OVERRIDES: changes })).await?;
         }
     }
     for IdentityProvider { alias, json, .. } in pass.list(PROVIDERS).await? {
-        if let Some(changes) = moved(&only(&json, &FLOW_FIELDS), &old.alias, &new.alias) {
+        if let Some(changes) = moved(&only(&json, &FLOW_FIELDS), &aliases) {
             providers::put(pass, &alias, diff::merged(&json, &changes)).await?;
         }
     }
-    Ok(())
+    Ok(was_bound)
 }
