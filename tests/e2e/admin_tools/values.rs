@@ -53,6 +53,33 @@ async fn empty_flow_alias_is_unset_and_a_bound_flow_names_its_user() -> Result<(
 }
 
 #[tokio::test]
+async fn flow_or_sub_flow_of_an_identity_provider_cannot_be_deleted() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let realm = keyraft.realm("flows", json!({})).await?;
+    let flow = json!({"alias": "own", "providerId": "basic-flow", "topLevel": true});
+    let flow = format!("/authentication/flows/{}", realm.create("/authentication/flows", flow).await?);
+    let steps = "/authentication/flows/own/executions";
+    realm.create(&format!("{steps}/flow"), json!({"alias": "part", "type": "basic-flow"})).await?;
+    let ids = column(&realm, steps, "id").await?;
+    let step = format!("/authentication/executions/{}", ids[0].as_str().context("no step")?);
+    let reason = "The flow cannot be deleted, because the identity provider 'hub' uses it";
+
+    for field in ["firstBrokerLoginFlowAlias", "postBrokerLoginFlowAlias"] {
+        for (alias, path) in [("own", &flow), ("part", &flow), ("part", &step)] {
+            let provider = json!({"alias": "hub", "providerId": "github", field: alias});
+            realm.create("/identity-provider/instances", provider).await?;
+            let refused = send(&realm, Method::DELETE, path, &json!({})).await?;
+            assert!(
+                refused.status == 409 && refused.body["errorMessage"] == reason,
+                "{field} {alias} {path}"
+            );
+            write(&realm, Method::DELETE, "/identity-provider/instances/hub", json!({})).await?;
+        }
+    }
+    write(&realm, Method::DELETE, &flow, json!({})).await
+}
+
+#[tokio::test]
 async fn built_in_urls_and_otp_apps_follow_the_realm() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft.realm("my shop", json!({"otpPolicyType": "totp", "otpPolicyDigits": 8})).await?;

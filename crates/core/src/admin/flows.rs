@@ -83,7 +83,7 @@ pub enum FlowError {
     /// The flow would contain itself or too many executions.
     #[error("the flow contains itself or too many executions")]
     Endless,
-    /// A flow binding of the realm or of a client uses the flow.
+    /// A flow binding of the realm, a client or an identity provider uses the flow.
     #[error("{0} uses the flow")]
     Bound(Owner),
     /// The input breaks a rule; the text is Keycloak's.
@@ -176,8 +176,8 @@ impl Administration<'_> {
     /// Deletes a flow with its executions, sub-flows and configurations.
     ///
     /// # Errors
-    /// [`Error::Denied`]; [`FlowError::NoFlow`], [`FlowError::BuiltIn`]; [`FlowError::Bound`] while the realm or a client
-    /// is bound to it.
+    /// [`Error::Denied`]; [`FlowError::NoFlow`], [`FlowError::BuiltIn`]; [`FlowError::Bound`] while the realm, a client
+    /// or an identity provider is bound to it or to one of its sub-flows.
     pub async fn delete_flow(
         &self,
         actor: &Actor,
@@ -186,25 +186,7 @@ impl Administration<'_> {
     ) -> Result<(), FlowError> {
         let audit =
             authorize(actor, realm, Operation::Delete, ResourceType::AuthFlow, format!("flows/{flow}"))?;
-        let id = &realm.id;
-        self.try_write_audited(&audit, async |tx| {
-            let (before, versions) = load(&tx, id).await?;
-            let deleted = before.flow(flow)?;
-            if deleted.built_in {
-                return Err(FlowError::BuiltIn);
-            }
-            let settings = realms::find(&tx, id).await?.ok_or(Error::NotFound(EntityKind::Realm))?.value;
-            if settings.bound_flows().contains(&deleted.alias.as_str()) {
-                return Err(FlowError::Bound(Owner::FlowBinding));
-            }
-            if let Some(client) = overriding_client(&tx, id, flow).await? {
-                return Err(FlowError::Bound(client));
-            }
-            let mut after = before.clone();
-            after.delete(flow)?;
-            write(&tx, id, &before, &after, &versions).await
-        })
-        .await
+        self.change_flows(&audit, realm, |flows| flows.delete(flow)).await
     }
 
     /// Replaces the alias, description and type of a flow. Flow bindings follow a new alias.
@@ -236,6 +218,7 @@ impl Administration<'_> {
             let (before, versions) = load(&tx, id).await?;
             let mut after = before.clone();
             let result = change(&mut after)?;
+            require_deleted_unbound(&tx, id, &before, &after).await?;
             write(&tx, id, &before, &after, &versions).await?;
             for flow in &after.flows {
                 if let Some(old) =
@@ -304,10 +287,32 @@ async fn write(
     Ok(())
 }
 
-/// Returns a client whose flow binding override uses the flow.
-async fn overriding_client(tx: &Tx, realm: &RealmId, flow: &FlowId) -> Result<Option<Owner>, StoreError> {
-    let all = clients::list(tx, realm, None, 0, None).await?;
-    let uses_flow = |overrides: &keyraft_model::Attributes| overrides.values().any(|id| id == flow.as_str());
-    let found = all.into_iter().find(|client| uses_flow(&client.value.authentication_flow_binding_overrides));
-    Ok(found.map(|found| Owner::Client(found.value.id, found.value.client_id)))
+/// Refuses a change that deletes a flow which the realm, a client or an identity provider is bound to.
+async fn require_deleted_unbound(
+    tx: &Tx,
+    realm: &RealmId,
+    before: &Flows,
+    after: &Flows,
+) -> Result<(), FlowError> {
+    let deleted: Vec<_> = before.flows.iter().filter(|old| after.flow(&old.id).is_err()).collect();
+    if deleted.is_empty() {
+        return Ok(());
+    }
+    let settings = realms::find(tx, realm).await?.ok_or(Error::NotFound(EntityKind::Realm))?.value;
+    let clients = values(clients::list(tx, realm, None, 0, None).await?);
+    for flow in deleted {
+        if settings.bound_flows().contains(&flow.alias.as_str()) {
+            return Err(FlowError::Bound(Owner::FlowBinding));
+        }
+        let overriding = clients.iter().find(|client| {
+            client.authentication_flow_binding_overrides.values().any(|id| id == flow.id.as_str())
+        });
+        if let Some(client) = overriding {
+            return Err(FlowError::Bound(Owner::Client(client.id.clone(), client.client_id.clone())));
+        }
+        if let Some(provider) = settings.identity_providers().find(|idp| idp.uses_flow(&flow.alias)) {
+            return Err(FlowError::Bound(Owner::IdentityProvider(provider.alias)));
+        }
+    }
+    Ok(())
 }

@@ -174,7 +174,7 @@ impl Administration<'_> {
     /// Deletes an execution with its configuration and sub-flow.
     ///
     /// # Errors
-    /// [`Error::Denied`]; [`FlowError::NoExecution`], [`FlowError::BuiltIn`].
+    /// [`Error::Denied`]; [`FlowError::NoExecution`], [`FlowError::BuiltIn`]; [`FlowError::Bound`] for a bound sub-flow.
     pub async fn delete_execution(
         &self,
         actor: &Actor,
