@@ -24,7 +24,11 @@ async fn shared_email_address_stays_with_its_users_and_is_taken_for_others() -> 
         (Method::PUT, other.as_str(), json!({"email": email}), 409),
         (Method::POST, "/partialImport", json!({"ifResourceExists": "OVERWRITE", "users": [new]}), 400),
     ] {
-        assert_eq!(send(&realm, method, path, &body).await?.status, status, "{body}");
+        let refused = send(&realm, method, path, &body).await?;
+        assert_eq!(refused.status, status, "{body}");
+        if status == 409 {
+            assert_eq!(refused.body["errorMessage"], "User exists with same username or email", "{body}");
+        }
     }
     for id in ids {
         write(&realm, Method::PUT, &format!("/users/{id}"), json!({"enabled": false})).await?;

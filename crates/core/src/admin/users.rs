@@ -75,7 +75,7 @@ impl Administration<'_> {
     ) -> Result<User, Error> {
         require_creator(actor, realm, input)?;
         let attributes = requested_attributes(input, None);
-        self.is_free(realm, &attributes, None).await?;
+        names::are_free_for_admin(&self.store, realm, &attributes, None).await?;
         let values = check(realm, &attributes, None)?;
         let now = self.sessions.view().await?.now();
         let mut user = User {
@@ -386,7 +386,7 @@ async fn validate_update(
     let stored = user_profile::values_of(&record.user);
     let mut attributes = requested_attributes(representation, Some(&stored));
     federated::keep_metadata(&record.user, &mut attributes);
-    names::are_free(on, realm, &attributes, Some(&record.user.id)).await?;
+    names::are_free_for_admin(on, realm, &attributes, Some(&record.user.id)).await?;
     let values = check(realm, &attributes, Some((&record.user, &stored)))?;
     let mut after = record.clone();
     let actions = representation.required_actions.as_deref().map(|actions| known_actions(realm, actions));

@@ -42,6 +42,24 @@ pub(crate) async fn are_free(
     Ok(())
 }
 
+/// As [`are_free`], for an administrator. As in Keycloak, an email address that several users share is a
+/// [`Conflict::User`].
+pub(crate) async fn are_free_for_admin(
+    on: &impl Source,
+    realm: &RealmView,
+    submitted: &MultiAttributes,
+    own: Option<&UserId>,
+) -> Result<(), Error> {
+    match are_free(on, realm, submitted, own).await {
+        Err(Error::Conflict { what, name }) => {
+            let is_shared = !realm.settings.duplicate_emails_allowed
+                && users::list_by_email(on, &realm.id, &name, 2).await?.len() > 1;
+            Err(Error::Conflict { what: if is_shared { Conflict::User } else { what }, name })
+        }
+        other => other,
+    }
+}
+
 /// Whether others have an email address and `own` does not. Users keep one that they shared before the realm forbade it.
 async fn is_email_taken(
     on: &impl Source,
