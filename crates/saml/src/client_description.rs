@@ -61,12 +61,13 @@ pub fn convert(file: &[u8]) -> Result<JsonObject, MetadataError> {
     if role.sign_on_services.len() > consumer_services::MAX_SERVICES {
         return Err(Error::TooLarge("1,000 assertion consumer services").into());
     }
+    // As in Keycloak, a URL is listed once for each of its bindings. A stored client has it once.
     let mut urls = BTreeSet::new();
     let redirect_uris = CONSUMER_BINDINGS
         .into_iter()
         .flat_map(|binding| role.sign_on_services.iter().filter(move |service| service.binding == binding))
-        .map(|service| service.location.as_str())
-        .filter(|url| urls.insert(*url));
+        .filter(|&service| urls.insert((&service.binding, &service.location)))
+        .map(|service| service.location.as_str());
     // Several attribute consuming services may request one attribute, and a mapper's name is unique.
     let mut seen = BTreeSet::new();
     let requested = role.requested_attributes.iter().filter(|attribute| seen.insert(attribute.name.clone()));

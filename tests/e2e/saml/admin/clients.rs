@@ -60,6 +60,12 @@ async fn saml_metadata_is_converted_to_a_client() -> Result<()> {
         mappers.as_array().into_iter().flatten().filter_map(|row| row["mapperName"].as_str()).collect();
     assert!(names.contains(&"role list") && names.contains(&"department"), "{names:?}");
 
+    let (_, mut shared) = convert(&SHIBBOLETH_SP.replace("SAML2/Artifact", "SAML2/POST")).await?;
+    assert_eq!(shared["redirectUris"], json!(["SAML2/POST", "SAML2/ECP", "SAML2/POST"].map(url)));
+    shared["clientId"] = json!("shared");
+    let path = realm.path(&format!("/clients/{}", realm.create("/clients", shared).await?));
+    assert_eq!(keyraft.read(&path).await?["redirectUris"].as_array().map(Vec::len), Some(2));
+
     assert_eq!(convert(ADFS).await?.1["redirectUris"], json!(["https://fs.example.com/adfs/acs"]));
     for (metadata, error) in [
         (OKTA, "No SPSSODescriptorType defined in the entity descriptor file"),
