@@ -15,7 +15,7 @@ use aws_lc_rs::{
 };
 use des::{
     TdesEde3,
-    cipher::{BlockCipherDecrypt as _, KeyInit as _},
+    cipher::{BlockCipherDecrypt, KeyInit as _, consts::U8},
 };
 pub use keyraft_oaep::Hash as MaskHash;
 use zeroize::Zeroizing;
@@ -220,16 +220,23 @@ pub fn cbc_decrypt(key: &[u8], encrypted: &[u8]) -> Option<Vec<u8>> {
 
 /// Like [`cbc_decrypt`] with Triple DES, which some SAML providers still send. Nothing is encrypted with it.
 pub fn triple_des_decrypt(key: &[u8], encrypted: &[u8]) -> Option<Vec<u8>> {
-    const DES_BLOCK_BYTES: usize = 8;
-    let (blocks, []) = encrypted.as_chunks::<DES_BLOCK_BYTES>() else { return None };
-    let cipher = TdesEde3::new_from_slice(key).ok()?;
+    cbc64_decrypt(&TdesEde3::new_from_slice(key).ok()?, encrypted)
+}
+
+/// Like [`cbc_decrypt`] with a cipher that has 64-bit blocks.
+pub(crate) fn cbc64_decrypt(
+    cipher: &impl BlockCipherDecrypt<BlockSize = U8>,
+    encrypted: &[u8],
+) -> Option<Vec<u8>> {
+    const BYTES: usize = 8;
+    let (blocks, []) = encrypted.as_chunks::<BYTES>() else { return None };
     let mut buffer = Vec::with_capacity(encrypted.len());
     for (previous, block) in blocks.iter().zip(blocks.get(1..)?) {
         let mut block = (*block).into();
         cipher.decrypt_block(&mut block);
         buffer.extend(block.iter().zip(previous).map(|(byte, mask)| byte ^ mask));
     }
-    unpad(buffer, DES_BLOCK_BYTES)
+    unpad(buffer, BYTES)
 }
 
 fn unpad(mut buffer: Vec<u8>, block_bytes: usize) -> Option<Vec<u8>> {

@@ -1,14 +1,25 @@
-//! Writes Java keystores: files with a private key and its certificate, and with trusted certificates.
+//! Reads and writes Java keystores: files with private keys and their chains, trusted certificates and secrets.
 //!
-//! PKCS#12 is RFC 7292 with PBES2 (RFC 8018) and an HMAC. JKS is the older, Java-specific format with weak protection;
-//! it is written for applications that read nothing else.
+//! PKCS#12 (RFC 7292) is written with PBES2 (RFC 8018) and an HMAC. JKS is the older, Java-specific format with weak
+//! protection; it is written for applications that read nothing else.
+//!
+//! The crate `p12-keystore` cannot replace the reader: it reads no BER, which Keycloak's downloads use, no key with a
+//! password of its own, and no unencrypted store.
 
+mod ber;
+mod error;
+mod file;
 mod jks;
+mod pbe;
 mod pkcs12;
 mod write;
 
 use std::fmt;
 
+pub use self::{
+    error::KeystoreError,
+    file::{Format, KeystoreFile, MAX_BYTES, decrypt_pkcs8},
+};
 use crate::{Error, Secret};
 
 /// The contents of a keystore.

@@ -1,5 +1,7 @@
 //! Encodes Java's JKS format, whose key protector and integrity digest both use SHA-1.
 
+pub(super) mod read;
+
 use aws_lc_rs::digest::{Context, SHA1_FOR_LEGACY_USE_ONLY};
 use zeroize::Zeroizing;
 
@@ -8,16 +10,18 @@ use super::{
     write::{pkcs8, utf16},
 };
 use crate::{
-    der::{OCTET_STRING, SEQUENCE, element},
+    der::{NULL, OCTET_STRING, OID, SEQUENCE, element},
     random,
 };
 
-const MAGIC: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
+pub(super) const MAGIC: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
 const VERSION: u32 = 2;
+const PRIVATE_KEY: u32 = 1;
+const TRUSTED_CERTIFICATE: u32 = 2;
 /// The constant that the integrity digest hashes between the password and the file.
 const WHITENER: &[u8] = b"Mighty Aphrodite";
-/// The key protector, 1.3.6.1.4.1.42.2.17.1.1, with its `NULL`.
-const PROTECTOR: &[u8] = &[0x06, 10, 0x2b, 6, 1, 4, 1, 0x2a, 2, 0x11, 1, 1, 0x05, 0];
+/// The key protector, 1.3.6.1.4.1.42.2.17.1.1.
+pub(super) const PROTECTOR: &[u8] = &[0x2b, 6, 1, 4, 1, 0x2a, 2, 0x11, 1, 1];
 
 pub(super) fn encode(store: &Keystore<'_>) -> Vec<u8> {
     let count = store.trusted.len() + usize::from(store.own.is_some());
@@ -25,10 +29,13 @@ pub(super) fn encode(store: &Keystore<'_>) -> Vec<u8> {
     out.extend(VERSION.to_be_bytes());
     out.extend(length(count));
     if let Some(own) = &store.own {
-        entry(&mut out, 1, own.alias, store.now_ms);
+        entry(&mut out, PRIVATE_KEY, own.alias, store.now_ms);
         let key = element(
             SEQUENCE,
-            &[&element(SEQUENCE, &[PROTECTOR]), &element(OCTET_STRING, &[&protected(own)])],
+            &[
+                &element(SEQUENCE, &[&element(OID, &[PROTECTOR]), &[NULL, 0]]),
+                &element(OCTET_STRING, &[&protected(own)]),
+            ],
         );
         out.extend(length(key.len()));
         out.extend(key);
@@ -36,7 +43,7 @@ pub(super) fn encode(store: &Keystore<'_>) -> Vec<u8> {
         certificate(&mut out, own.certificate);
     }
     for (alias, trusted) in &store.trusted {
-        entry(&mut out, 2, alias, store.now_ms);
+        entry(&mut out, TRUSTED_CERTIFICATE, alias, store.now_ms);
         certificate(&mut out, trusted);
     }
     let digest = sha1(&[&utf16(store.password.expose()), WHITENER, &out]);
@@ -81,12 +88,15 @@ fn sha1(parts: &[&[u8]]) -> [u8; 20] {
 fn protected(own: &OwnKey<'_>) -> Vec<u8> {
     let (password, key): (_, Zeroizing<Vec<u8>>) = (utf16(own.password.expose()), pkcs8(own.pkcs1));
     let salt: [u8; 20] = random::bytes();
-    let mut out = salt.to_vec();
-    let mut stream = salt;
-    for block in key.chunks(stream.len()) {
-        stream = sha1(&[&password, &stream]);
+    [&salt[..], &masked(&password, salt, &key), &sha1(&[&password, &key])].concat()
+}
+
+/// Encrypts or decrypts with the stream of digests that starts at the salt.
+fn masked(password: &[u8], mut stream: [u8; 20], text: &[u8]) -> Zeroizing<Vec<u8>> {
+    let mut out = Zeroizing::new(Vec::with_capacity(text.len()));
+    for block in text.chunks(stream.len()) {
+        stream = sha1(&[password, &stream]);
         out.extend(block.iter().zip(stream).map(|(byte, mask)| byte ^ mask));
     }
-    out.extend(sha1(&[&password, &key]));
     out
 }

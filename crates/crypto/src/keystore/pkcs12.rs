@@ -1,6 +1,8 @@
 //! Encodes PKCS#12 (RFC 7292): the key encrypted with PBES2 and AES-256, certificates in clear text, and an HMAC over
 //! everything.
 
+pub(super) mod read;
+
 use std::num::NonZeroU32;
 
 use aws_lc_rs::{
@@ -11,6 +13,7 @@ use zeroize::Zeroizing;
 
 use super::{
     Keystore, OwnKey,
+    pbe::{Kdf, PBES2, PBKDF2, Purpose, bmp_password},
     write::{BMP_STRING, OUTER, SET, pkcs8, utf16},
 };
 use crate::{
@@ -33,8 +36,6 @@ const LOCAL_KEY_ID: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 9, 21];
 /// The attribute that Java requires to trust a certificate. It lists the trusted usages, here any usage.
 const TRUSTED_USAGE: &[u8] = &[0x60, 0x86, 0x48, 1, 0x86, 0xf9, 0x66, 0xad, 0xca, 0x7b, 1, 1];
 const ANY_USAGE: &[u8] = &[0x55, 0x1d, 0x25, 0];
-const PBES2: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 5, 13];
-const PBKDF2: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 5, 12];
 const HMAC_SHA256: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 2, 9];
 const AES_256_CBC: &[u8] = &[0x60, 0x86, 0x48, 1, 0x65, 3, 4, 1, 0x2a];
 const SHA256: &[u8] = &[0x60, 0x86, 0x48, 1, 0x65, 3, 4, 2, 1];
@@ -52,7 +53,9 @@ pub(super) fn encode(store: &Keystore<'_>) -> Result<Vec<u8>, Error> {
     }
     let safe = element(SEQUENCE, &[&data(&element(SEQUENCE, &[&bags]))]);
     let salt: [u8; 20] = random::bytes();
-    let mac = digest::hmac_sha256(&mac_key(store.password.expose(), &salt)[..], &safe);
+    let password = bmp_password(store.password.expose());
+    let kdf = Kdf { hash: &aws_lc_rs::digest::SHA256, password: &password, salt: &salt, rounds: ROUNDS };
+    let mac = digest::hmac_sha256(&kdf.derive(Purpose::Mac, 32), &safe);
     let hash = element(
         SEQUENCE,
         &[&element(SEQUENCE, &[&element(OID, &[SHA256]), NULL]), &element(OCTET_STRING, &[&mac])],
@@ -98,21 +101,4 @@ fn shrouded(own: &OwnKey<'_>) -> Result<Vec<u8>, Error> {
     let cipher = element(SEQUENCE, &[&element(OID, &[AES_256_CBC]), &element(OCTET_STRING, &[iv.as_ref()])]);
     let how = element(SEQUENCE, &[&element(OID, &[PBES2]), &element(SEQUENCE, &[&derived, &cipher])]);
     Ok(element(SEQUENCE, &[&how, &element(OCTET_STRING, &[&text])]))
-}
-
-/// Derives the HMAC key (RFC 7292 appendix B.2). One SHA-256 output is exactly the key's length.
-fn mac_key(password: &str, salt: &[u8]) -> Zeroizing<[u8; 32]> {
-    const BLOCK: usize = 64;
-    const FOR_MAC: u8 = 3;
-    let mut password = utf16(password);
-    password.extend([0, 0]);
-    let mut text = Zeroizing::new(vec![FOR_MAC; BLOCK]);
-    for part in [salt, &password] {
-        text.extend(part.iter().cycle().take(part.len().div_ceil(BLOCK) * BLOCK));
-    }
-    let mut key = Zeroizing::new(digest::sha256(&text));
-    for _ in 1..ROUNDS {
-        *key = digest::sha256(&*key);
-    }
-    key
 }

@@ -1,0 +1,262 @@
+//! Password-based encryption and MACs: RFC 7292 appendices B and C, RFC 8018 and RFC 9879.
+
+use std::num::NonZeroU32;
+
+use aws_lc_rs::{digest, hmac, pbkdf2};
+use md5::{Digest as _, Md5};
+use rc2::Rc2;
+use zeroize::Zeroizing;
+
+use super::{
+    ber::Ber,
+    error::{KeystoreError, Result},
+    write::utf16,
+};
+use crate::{
+    cipher,
+    der::{INTEGER, SEQUENCE},
+};
+
+type Bytes = Zeroizing<Vec<u8>>;
+
+const MAX_HASHES: usize = 5_000_000;
+pub(super) const TOO_MUCH_WORK: KeystoreError =
+    KeystoreError::Limit("5 million hashes for key derivation; export it with fewer iterations");
+
+pub(super) const PBES2: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 5, 13];
+pub(super) const PBKDF2: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 5, 12];
+const PBMAC1: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 5, 14];
+const MD5_AND_DES: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 5, 3];
+const TRIPLE_DES_CBC: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 3, 7];
+const SHA1: &[u8] = &[0x2b, 14, 3, 2, 26];
+
+// OIDs whose next arc selects the algorithm.
+const PKCS12_SCHEMES: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 12, 1];
+const HMACS: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 2];
+const AES: &[u8] = &[0x60, 0x86, 0x48, 1, 0x65, 3, 4, 1];
+const SHA2: &[u8] = &[0x60, 0x86, 0x48, 1, 0x65, 3, 4, 2];
+
+/// The use of bytes derived by [`Kdf`].
+#[derive(Clone, Copy)]
+pub(super) enum Purpose {
+    Key = 1,
+    Iv = 2,
+    Mac = 3,
+}
+
+/// The key derivation of RFC 7292 appendix B.2.
+pub(super) struct Kdf<'a> {
+    pub(super) hash: &'static digest::Algorithm,
+    /// The result of [`bmp_password`].
+    pub(super) password: &'a [u8],
+    pub(super) salt: &'a [u8],
+    pub(super) rounds: u32,
+}
+
+impl Kdf<'_> {
+    pub(super) fn derive(&self, purpose: Purpose, length: usize) -> Bytes {
+        let block = self.hash.block_len();
+        let mut text = Zeroizing::new(vec![purpose as u8; block]);
+        for part in [self.salt, self.password] {
+            text.extend(part.iter().cycle().take(part.len().next_multiple_of(block)));
+        }
+        let mut key = Zeroizing::new(Vec::with_capacity(length + self.hash.output_len()));
+        while key.len() < length {
+            let first = digest::digest(self.hash, &text);
+            let output = (1..self.rounds).fold(first, |last, _| digest::digest(self.hash, last.as_ref()));
+            let output = output.as_ref();
+            key.extend_from_slice(output);
+            // Each block of salt and password, as a big-endian number, grows by the repeated output plus one.
+            for number in text.chunks_mut(block).skip(1) {
+                let mut carry = 1_u8;
+                for (at, byte) in number.iter_mut().enumerate().rev() {
+                    let sum = u16::from(*byte) + u16::from(output[at % output.len()]) + u16::from(carry);
+                    [carry, *byte] = sum.to_be_bytes();
+                }
+            }
+        }
+        key.truncate(length);
+        key
+    }
+}
+
+/// Encodes a password as UTF-16 with a terminator (RFC 7292 appendix B.1).
+pub(super) fn bmp_password(password: &str) -> Bytes {
+    Zeroizing::new([utf16(password).as_slice(), &[0, 0]].concat())
+}
+
+/// A password, with the work that one operation may still spend on it.
+pub(super) struct Pbe<'a> {
+    password: &'a str,
+    hashes_left: usize,
+}
+
+impl<'a> Pbe<'a> {
+    pub(super) fn new(password: &'a str) -> Self {
+        Self { password, hashes_left: MAX_HASHES }
+    }
+
+    /// Verifies the fields of a `MacData` (RFC 7292 section 4).
+    pub(super) fn verify(&mut self, mut mac: Ber<'_>, content: &[u8]) -> Result<()> {
+        let mut info = mac.take(SEQUENCE)?;
+        let ((oid, mut parameters), tag) = (info.identified()?, info.octets()?);
+        let verify = |algorithm, key: &[u8]| {
+            hmac::verify(&hmac::Key::new(algorithm, key), content, &tag)
+                .map_err(|_| KeystoreError::WrongPassword)
+        };
+        if oid == PBMAC1 {
+            let mut parameters = parameters.take(SEQUENCE)?;
+            let key = self.pbkdf2(parameters.identified()?, None)?;
+            return verify(hmac_of(parameters.identified()?.0)?.0, &key);
+        }
+        let algorithm = match oid.strip_prefix(SHA2) {
+            Some([1]) => hmac::HMAC_SHA256,
+            Some([2]) => hmac::HMAC_SHA384,
+            Some([3]) => hmac::HMAC_SHA512,
+            Some([4]) => hmac::HMAC_SHA224,
+            _ if oid == SHA1 => hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY,
+            _ => return Err(KeystoreError::UnsupportedAlgorithm),
+        };
+        let (hash, salt) = (algorithm.digest_algorithm(), mac.octets()?);
+        let rounds = if mac.peek().is_some() { mac.number()? } else { 1 };
+        for password in self.bmp_readings() {
+            self.spend(rounds, 1)?;
+            let kdf = Kdf { hash, password: &password, salt: &salt, rounds };
+            if verify(algorithm, &kdf.derive(Purpose::Mac, hash.output_len())).is_ok() {
+                return Ok(());
+            }
+        }
+        Err(KeystoreError::WrongPassword)
+    }
+
+    /// Decrypts a `SEQUENCE` with the scheme of an `AlgorithmIdentifier`.
+    pub(super) fn decrypt(&mut self, (oid, mut rest): (&[u8], Ber<'_>), encrypted: &[u8]) -> Result<Bytes> {
+        let parameters = rest.take(SEQUENCE)?;
+        let plain = match oid.strip_prefix(PKCS12_SCHEMES) {
+            Some([3]) => self.pkcs12(parameters, cipher::triple_des_decrypt, 24, encrypted),
+            Some([5]) => self.pkcs12(parameters, rc2_decrypt, 16, encrypted),
+            Some([6]) => self.pkcs12(parameters, rc2_decrypt, 5, encrypted),
+            _ if oid == PBES2 => self.pbes2(parameters, encrypted),
+            _ if oid == MD5_AND_DES => self.md5_and_des(parameters, encrypted),
+            _ => Err(KeystoreError::UnsupportedAlgorithm),
+        };
+        plain?.ok_or(KeystoreError::WrongPassword)
+    }
+
+    fn pkcs12(
+        &mut self,
+        mut parameters: Ber<'_>,
+        cbc: Cbc,
+        length: usize,
+        encrypted: &[u8],
+    ) -> Result<Option<Bytes>> {
+        let (hash, salt, rounds) =
+            (&digest::SHA1_FOR_LEGACY_USE_ONLY, parameters.octets()?, parameters.number()?);
+        for password in self.bmp_readings() {
+            self.spend(rounds, length.div_ceil(hash.output_len()) + 1)?;
+            let kdf = Kdf { hash, password: &password, salt: &salt, rounds };
+            let plain =
+                sequence(cbc, &kdf.derive(Purpose::Key, length), &kdf.derive(Purpose::Iv, 8), encrypted);
+            if plain.is_some() {
+                return Ok(plain);
+            }
+        }
+        Ok(None)
+    }
+
+    fn pbes2(&mut self, mut parameters: Ber<'_>, encrypted: &[u8]) -> Result<Option<Bytes>> {
+        let (kdf, (oid, mut iv)) = (parameters.identified()?, parameters.identified()?);
+        let (cbc, length): (Cbc, usize) = match oid.strip_prefix(AES) {
+            Some([2]) => (cipher::cbc_decrypt, 16),
+            Some([22]) => (cipher::cbc_decrypt, 24),
+            Some([42]) => (cipher::cbc_decrypt, 32),
+            _ if oid == TRIPLE_DES_CBC => (cipher::triple_des_decrypt, 24),
+            _ => return Err(KeystoreError::UnsupportedAlgorithm),
+        };
+        Ok(sequence(cbc, &self.pbkdf2(kdf, Some(length))?, &iv.octets()?, encrypted))
+    }
+
+    /// PBES1 (RFC 8018 section 6.1), which is common in the client keys of pgJDBC.
+    fn md5_and_des(&mut self, mut parameters: Ber<'_>, encrypted: &[u8]) -> Result<Option<Bytes>> {
+        let (salt, rounds) = (parameters.octets()?, parameters.number()?);
+        self.spend(rounds, 1)?;
+        let first = Md5::new().chain_update(self.password).chain_update(salt.as_slice()).finalize();
+        let derived = (1..rounds).fold(first, |last, _| Md5::digest(last));
+        // Triple DES with three equal keys is DES.
+        let key = Zeroizing::new(derived[..8].repeat(3));
+        Ok(sequence(cipher::triple_des_decrypt, &key, &derived[8..], encrypted))
+    }
+
+    /// Derives `length` bytes, or else as many as the parameters state.
+    fn pbkdf2(&mut self, (oid, mut rest): (&[u8], Ber<'_>), length: Option<usize>) -> Result<Bytes> {
+        if oid != PBKDF2 {
+            return Err(KeystoreError::UnsupportedAlgorithm);
+        }
+        let mut parameters = rest.take(SEQUENCE)?;
+        let (salt, rounds) = (parameters.octets()?, parameters.number()?);
+        let stated = if parameters.peek() == Some(INTEGER) { parameters.number()? as usize } else { 0 };
+        // Prevents forgery: a MAC key of a few bytes could be guessed.
+        let length =
+            length.or((20..=64).contains(&stated).then_some(stated)).ok_or(KeystoreError::Malformed)?;
+        let (mac, prf) = if parameters.peek().is_some() {
+            hmac_of(parameters.identified()?.0)?
+        } else {
+            (hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, pbkdf2::PBKDF2_HMAC_SHA1)
+        };
+        let rounds = self.spend(rounds, 2 * length.div_ceil(mac.digest_algorithm().output_len()))?;
+        let mut key = Zeroizing::new(vec![0; length]);
+        pbkdf2::derive(prf, rounds, &salt, self.password.as_bytes(), &mut key);
+        Ok(key)
+    }
+
+    /// Returns the password's encodings. Tools disagree on whether the empty password has a terminator.
+    fn bmp_readings(&self) -> Vec<Bytes> {
+        std::iter::once(bmp_password(self.password))
+            .chain(self.password.is_empty().then(Bytes::default))
+            .collect()
+    }
+
+    /// Prevents denial of service: the file chooses the iteration counts, and how many derivations there are.
+    fn spend(&mut self, rounds: u32, hashes_per_round: usize) -> Result<NonZeroU32> {
+        let hashes = (rounds as usize).saturating_mul(hashes_per_round);
+        self.hashes_left = self.hashes_left.checked_sub(hashes).ok_or(TOO_MUCH_WORK)?;
+        NonZeroU32::new(rounds).ok_or(KeystoreError::Malformed)
+    }
+}
+
+fn hmac_of(oid: &[u8]) -> Result<(hmac::Algorithm, pbkdf2::Algorithm)> {
+    match oid.strip_prefix(HMACS) {
+        Some([7]) => Ok((hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, pbkdf2::PBKDF2_HMAC_SHA1)),
+        Some([9]) => Ok((hmac::HMAC_SHA256, pbkdf2::PBKDF2_HMAC_SHA256)),
+        Some([10]) => Ok((hmac::HMAC_SHA384, pbkdf2::PBKDF2_HMAC_SHA384)),
+        Some([11]) => Ok((hmac::HMAC_SHA512, pbkdf2::PBKDF2_HMAC_SHA512)),
+        _ => Err(KeystoreError::UnsupportedAlgorithm),
+    }
+}
+
+/// A CBC decryption of the initialization vector and ciphertext in the second argument, with the key in the first.
+type Cbc = fn(&[u8], &[u8]) -> Option<Vec<u8>>;
+
+fn rc2_decrypt(key: &[u8], encrypted: &[u8]) -> Option<Vec<u8>> {
+    cipher::cbc64_decrypt(&Rc2::new_with_eff_key_len(key, key.len() * 8), encrypted)
+}
+
+/// Decrypts exactly one `SEQUENCE`. The padding alone would let too many wrong passwords pass.
+fn sequence(cbc: Cbc, key: &[u8], iv: &[u8], encrypted: &[u8]) -> Option<Bytes> {
+    let plain = Zeroizing::new(cbc(key, &[iv, encrypted].concat())?);
+    let mut rest = Ber(&plain);
+    let first_field = rest.take(SEQUENCE).ok()?.peek();
+    (rest.peek().is_none() && matches!(first_field, None | Some(INTEGER | SEQUENCE))).then_some(plain)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_work_limit_covers_the_sum_of_all_derivations() {
+        let mut pbe = Pbe::new("");
+        assert!(pbe.spend(1_000_000, 3).is_ok() && pbe.spend(1_000_000, 2).is_ok());
+        assert_eq!(pbe.spend(1, 1), Err(TOO_MUCH_WORK));
+    }
+}

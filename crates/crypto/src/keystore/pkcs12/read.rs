@@ -1,0 +1,206 @@
+//! Decodes PKCS#12, and groups its bags into the entries that Java shows.
+
+use x509_parser::extensions::ParsedExtension;
+
+use super::{CERTIFICATE_BAG, DATA, FRIENDLY_NAME, LOCAL_KEY_ID, SHROUDED_KEY_BAG, TRUSTED_USAGE, X509};
+use crate::{
+    der::{OID, SEQUENCE},
+    keystore::{
+        ber::Ber,
+        error::{KeystoreError, Result},
+        file::{CHAIN_TOO_LONG, Content, Entry, Key, KeystoreFile, MAX_CHAIN, MAX_ENTRIES, TOO_MANY_ENTRIES},
+        pbe::Pbe,
+        write::{BMP_STRING, OUTER, SET},
+    },
+};
+
+const ENCRYPTED_DATA: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 7, 6];
+const KEY_BAG: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 12, 10, 1, 1];
+const SECRET_BAG: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 12, 10, 1, 5];
+/// `[0]`, implicit.
+const ENCRYPTED_CONTENT: u8 = 0x80;
+/// Bounds the search for chains, which visits every certificate for each key.
+const MAX_PRIVATE_KEYS: usize = 256;
+
+pub(in crate::keystore) fn decode(bytes: &[u8], password: Option<&str>) -> Result<KeystoreFile> {
+    let mut pfx = Ber(bytes).take(SEQUENCE)?;
+    let (_version, (DATA, mut content)) = (pfx.number()?, pfx.identified()?) else {
+        return Err(KeystoreError::UnsupportedAlgorithm);
+    };
+    let content = content.take(OUTER)?.octets()?;
+    let mut pbe = Pbe::new(password.unwrap_or_default());
+    if password.is_some() && pfx.peek().is_some() {
+        pbe.verify(pfx.take(SEQUENCE)?, &content)?;
+    }
+    let (mut safes, mut bags) = (Ber(&content).take(SEQUENCE)?, Bags::default());
+    while safes.peek().is_some() {
+        let safe = match safes.identified()? {
+            (DATA, mut content) => content.take(OUTER)?.octets()?,
+            (ENCRYPTED_DATA, mut content) => {
+                let mut fields = content.take(OUTER)?.take(SEQUENCE)?;
+                let (_version, (_, mut info)) = (fields.number()?, fields.identified()?);
+                pbe.decrypt(info.identified()?, &info.string(ENCRYPTED_CONTENT)?)?
+            }
+            _ => return Err(KeystoreError::UnsupportedAlgorithm),
+        };
+        let mut rest = Ber(&safe).take(SEQUENCE)?;
+        while rest.peek().is_some() {
+            bags.add(rest.identified()?)?;
+        }
+    }
+    bags.into_file()
+}
+
+#[derive(Default)]
+struct Attributes {
+    name: Option<String>,
+    key_id: Option<Vec<u8>>,
+    is_trusted: bool,
+}
+
+impl Attributes {
+    /// Reads the optional last field of a bag.
+    fn read(mut rest: Ber<'_>) -> Result<Self> {
+        let mut attributes = Self::default();
+        let mut set = if rest.peek().is_some() { rest.take(SET)? } else { rest };
+        while set.peek().is_some() {
+            match set.identified()? {
+                (FRIENDLY_NAME, mut values) => {
+                    let name = values.take(SET)?.string(BMP_STRING)?;
+                    let units: Vec<_> =
+                        name.as_chunks::<2>().0.iter().copied().map(u16::from_be_bytes).collect();
+                    attributes.name = Some(String::from_utf16_lossy(&units).to_lowercase());
+                }
+                (LOCAL_KEY_ID, mut values) => attributes.key_id = Some(values.take(SET)?.octets()?.to_vec()),
+                (TRUSTED_USAGE, mut values) => attributes.is_trusted = values.take(SET)?.peek() == Some(OID),
+                _ => {}
+            }
+        }
+        Ok(attributes)
+    }
+}
+
+#[derive(Default)]
+struct Bags {
+    keys: Vec<(Attributes, Key)>,
+    secrets: Vec<(Attributes, Key)>,
+    certificates: Vec<(Attributes, Vec<u8>)>,
+}
+
+impl Bags {
+    /// Adds a `SafeBag`, unless it is of a kind without use, such as a CRL.
+    fn add(&mut self, (kind, mut fields): (&[u8], Ber<'_>)) -> Result<()> {
+        let mut value = fields.take(OUTER)?;
+        let attributes = Attributes::read(fields)?;
+        match kind {
+            KEY_BAG => self.keys.push((attributes, Key::Plain(value.0.to_vec().into()))),
+            SHROUDED_KEY_BAG => self.keys.push((attributes, Key::Encrypted(value.0.to_vec()))),
+            CERTIFICATE_BAG => {
+                if let (X509, mut inner) = value.identified()? {
+                    self.certificates.push((attributes, inner.take(OUTER)?.octets()?.to_vec()));
+                }
+            }
+            SECRET_BAG => {
+                if let (SHROUDED_KEY_BAG, mut inner) = value.identified()? {
+                    self.secrets.push((attributes, Key::Encrypted(inner.take(OUTER)?.octets()?.to_vec())));
+                }
+            }
+            _ => {}
+        }
+        if self.keys.len() > MAX_PRIVATE_KEYS {
+            Err(KeystoreError::Limit("256 private keys"))
+        } else if self.keys.len() + self.secrets.len() + self.certificates.len() > MAX_ENTRIES {
+            Err(TOO_MANY_ENTRIES)
+        } else {
+            Ok(())
+        }
+    }
+
+    fn into_file(self) -> Result<KeystoreFile> {
+        let (labels, certificates): (Vec<_>, Vec<_>) = self.certificates.into_iter().unzip();
+        let links = certificates.iter().map(|der| Link::of(der)).collect::<Result<Vec<_>>>()?;
+        let (mut entries, mut unnamed) = (Vec::new(), 0_usize);
+        let mut add = |name: Option<String>, content, chain| {
+            unnamed += usize::from(name.is_none());
+            entries.push(Entry { alias: name.unwrap_or_else(|| unnamed.to_string()), content, chain });
+        };
+        let key_count = self.keys.len();
+        for (attributes, key) in self.keys {
+            let first = (key_count == 1 && !labels.is_empty()).then_some(0);
+            let chain = chain(leaf(&attributes, &labels).or(first), &links)?;
+            add(attributes.name, Content::PrivateKey(key), chain);
+        }
+        for (attributes, key) in self.secrets {
+            add(attributes.name, Content::SecretKey(key), Vec::new());
+        }
+        // Only Java marks trusted certificates. Beside a key, the unmarked ones are its CAs, which nobody chose to trust.
+        for (at, label) in
+            labels.into_iter().enumerate().filter(|(_, label)| label.is_trusted || key_count == 0)
+        {
+            add(label.name, Content::TrustedCertificate, vec![at]);
+        }
+        Ok(KeystoreFile { entries, certificates })
+    }
+}
+
+/// Finds the certificate of a key. Java derives key IDs from the time, so two keys may share one.
+fn leaf(key: &Attributes, certificates: &[Attributes]) -> Option<usize> {
+    let has_id = |other: &Attributes| key.key_id.is_some() && other.key_id == key.key_id;
+    let has_name = |other: &Attributes| key.name.is_some() && other.name == key.name;
+    let with_both = certificates.iter().position(|other| has_id(other) && has_name(other));
+    with_both
+        .or_else(|| certificates.iter().position(has_id))
+        .or_else(|| certificates.iter().position(has_name))
+}
+
+/// Follows the issuers from `next`, because the file does not record chains.
+fn chain(mut next: Option<usize>, links: &[Link]) -> Result<Vec<usize>> {
+    let mut chain = Vec::new();
+    while let Some(at) = next.filter(|at| !chain.contains(at)) {
+        if chain.len() == MAX_CHAIN {
+            return Err(CHAIN_TOO_LONG);
+        }
+        chain.push(at);
+        let link = &links[at];
+        next = if link.names_issuer(link) {
+            None
+        } else {
+            links.iter().position(|other| link.names_issuer(other))
+        };
+    }
+    Ok(chain)
+}
+
+/// The fields that connect a certificate to its issuer.
+struct Link {
+    subject: Vec<u8>,
+    issuer: Vec<u8>,
+    key_id: Option<Vec<u8>>,
+    issuer_key_id: Option<Vec<u8>>,
+}
+
+impl Link {
+    fn of(der: &[u8]) -> Result<Self> {
+        let (_, certificate) =
+            x509_parser::parse_x509_certificate(der).map_err(|_| KeystoreError::Malformed)?;
+        let (mut key_id, mut issuer_key_id) = (None, None);
+        for extension in certificate.extensions() {
+            match extension.parsed_extension() {
+                ParsedExtension::SubjectKeyIdentifier(id) => key_id = Some(id.0.to_vec()),
+                ParsedExtension::AuthorityKeyIdentifier(authority) => {
+                    issuer_key_id = authority.key_identifier.as_ref().map(|id| id.0.to_vec());
+                }
+                _ => {}
+            }
+        }
+        let (subject, issuer) =
+            (certificate.subject().as_raw().to_vec(), certificate.issuer().as_raw().to_vec());
+        Ok(Self { subject, issuer, key_id, issuer_key_id })
+    }
+
+    /// Whether `other` is the issuer. Key identifiers tell a renewed CA from its predecessor of the same name.
+    fn names_issuer(&self, other: &Self) -> bool {
+        let ids = self.issuer_key_id.as_ref().zip(other.key_id.as_ref());
+        self.issuer == other.subject && ids.is_none_or(|(wanted, found)| wanted == found)
+    }
+}
