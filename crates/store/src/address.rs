@@ -3,6 +3,7 @@
 //! The driver never sees the operator's URL: it cannot parse several hosts, and it logs unknown parameters with their
 //! values.
 
+mod keystore;
 mod parameters;
 mod search_path;
 #[cfg(test)]
@@ -14,7 +15,10 @@ use std::time::Duration;
 
 use sqlx::{ConnectOptions as _, postgres::PgConnectOptions};
 
-pub use self::url::PostgresUrl;
+pub use self::{
+    keystore::{ClientKey, Decoded, KeystoreDecoder},
+    url::PostgresUrl,
+};
 use self::{
     parameters::Parameters,
     tls::Tls,
@@ -30,7 +34,7 @@ pub(crate) struct Address {
     /// so a rejected password must lead to the next entry like any other failure to connect.
     ///
     /// An entry and its clones read their TLS files only once. `entry.clone().ssl_mode(entry.get_ssl_mode())` reads
-    /// renewed PEM files; [`Address::parse`] reads DER files too.
+    /// renewed PEM files; [`Address::parse`] reads DER files and keystores too.
     pub(crate) hosts: Vec<PgConnectOptions>,
     /// The unquoted names for `search_path`; empty for the server's default.
     pub(crate) schemas: Vec<String>,
@@ -50,7 +54,7 @@ impl Address {
         let url = PostgresUrl::parse(&settings.url)
             .map_err(|reason| Error::Refused(format!("the database URL {reason}")))?;
         let parameters = &url.parameters;
-        let tls = Tls::load(&url, settings.root_certificates.as_deref()).map_err(Error::Refused)?;
+        let tls = Tls::load(&url, settings).map_err(Error::Refused)?;
         let (schemas, options) = search_path::split(&parameters.options, parameters.search_path.as_deref());
         let passwords =
             std::iter::once(url.password.as_deref()).chain(parameters.fallback_password.as_deref().map(Some));

@@ -41,6 +41,8 @@ pub struct Settings {
     pub acquire_timeout: Duration,
     /// Further CAs in PEM that may sign the server's certificate, unless the URL names `sslrootcert`.
     pub root_certificates: Option<String>,
+    /// The decoder of keystores and encrypted keys in `sslrootcert` and `sslkey`. Without one they are refused.
+    pub keystores: Option<Arc<dyn crate::KeystoreDecoder>>,
 }
 
 impl Settings {
@@ -52,6 +54,7 @@ impl Settings {
             max_readers: 4,
             acquire_timeout: Duration::from_millis(1_500),
             root_certificates: None,
+            keystores: None,
         }
     }
 

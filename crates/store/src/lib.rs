@@ -62,7 +62,7 @@ pub mod sessions;
 pub mod users;
 pub mod webhook_messages;
 
-pub use address::PostgresUrl;
+pub use address::{ClientKey, Decoded, KeystoreDecoder, PostgresUrl};
 pub use changes::Change;
 pub use db::{AfterCommit, Db, Flavor, Settings};
 pub use doc::{SealError, Sealer, Versioned};

@@ -5,7 +5,7 @@
 
 use super::{
     search_path,
-    tls::{SYSTEM, SslMode},
+    tls::{SYSTEM, SslMode, named_key},
     url::{Syntax, decode, encode_query, is_name},
 };
 
@@ -20,6 +20,9 @@ pub(super) struct Parameters {
     pub(super) root_certificate: Option<String>,
     pub(super) certificate: Option<String>,
     pub(super) key: Option<String>,
+    pub(super) key_password: Option<String>,
+    /// `sslcertmode=disable`.
+    pub(super) omits_certificate: bool,
     pub(super) application_name: Option<String>,
     /// The server's command-line options, escaped as in the startup message.
     pub(super) options: String,
@@ -46,6 +49,7 @@ impl Parameters {
             ("sslrootcert", self.root_certificate.as_deref()),
             ("sslcert", self.certificate.as_deref()),
             ("sslkey", self.key.as_deref()),
+            ("sslpassword", named_key(self).and(self.key_password.as_deref())),
             ("sslmode", ssl_mode.map(SslMode::name)),
             ("ssl", (ssl_mode.is_none() && self.ssl == Some(true)).then_some("true")),
             ("options", Some(options).filter(|options| !options.is_empty())),
@@ -71,7 +75,6 @@ pub(super) struct RawParts {
     /// The mode that pgJDBC derives from `ssl=true`.
     jdbc_ssl: Option<SslMode>,
     has_non_validating_factory: bool,
-    omits_certificate: bool,
     /// The parameter that selects a server other than the primary.
     standby: Option<String>,
 }
@@ -161,9 +164,8 @@ impl RawParts {
             "sslrootcert" | "ssl-root-cert" | "ssl-ca" => parameters.root_certificate = present,
             "sslcert" | "ssl-cert" => parameters.certificate = present,
             "sslkey" | "ssl-key" => parameters.key = present,
-            // Only an encrypted key needs it, and that is refused when it is read.
-            "sslpassword" => {}
-            "sslcertmode" if is(&["allow", "disable"]) => self.omits_certificate = is(&["disable"]),
+            "sslpassword" => parameters.key_password = present,
+            "sslcertmode" if is(&["allow", "disable"]) => parameters.omits_certificate = is(&["disable"]),
             "sslfactory" => match value.strip_prefix("org.postgresql.ssl.") {
                 Some("NonValidatingFactory") => self.has_non_validating_factory = true,
                 Some("DefaultJavaSSLFactory" | "LibPQFactory" | "jdbc4.LibPQFactory") => {}
@@ -191,7 +193,7 @@ impl RawParts {
         let jdbc_ssl =
             self.jdbc_ssl.map(|mode| if self.has_non_validating_factory { SslMode::Require } else { mode });
         parameters.ssl_mode = parameters.ssl_mode.or(jdbc_ssl);
-        if self.omits_certificate {
+        if parameters.omits_certificate {
             (parameters.certificate, parameters.key) = (None, None);
         }
         // As in libpq: anyone can get a certificate from a public CA, so only the host name proves anything.

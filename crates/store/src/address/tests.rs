@@ -232,7 +232,7 @@ fn invalid_urls_and_unenforceable_restrictions_are_refused_without_their_values(
         ("postgres://db/k?sslrootcert=/no/such/file", "/no/such/file cannot be read"),
         ("postgres://db/k?sslcert=a", "both sslcert and sslkey"),
         (&format!("postgres://db/k?sslrootcert={manifest}"), "PKCS #12"),
-        (&format!("postgres://db/k?sslkey={manifest}&sslpassword=hunter2"), "sslpassword is not supported"),
+        (&format!("postgres://db/k?sslkey={manifest}&sslpassword=hunter2"), "has no usable key"),
         (&format!("postgres://{}/k", ["a"; 33].join(",")), "more than 32 hosts"),
         (&format!("postgres://db/{}", "k".repeat(16 << 10)), "16 KiB"),
     ] {

@@ -11,7 +11,8 @@ use rustls::{
 };
 use sqlx::postgres::{PgConnectOptions, PgSslMode};
 
-use super::{PostgresUrl, parameters::Parameters};
+use super::{KeystoreDecoder, PostgresUrl, parameters::Parameters};
+use crate::Settings;
 
 /// The value of `sslrootcert` that means the operating system's CAs.
 pub(super) const SYSTEM: &str = "system";
@@ -80,8 +81,9 @@ pub(super) struct Tls {
 }
 
 impl Tls {
-    /// Reads the files that the hosts' modes need. `extra_roots` are trusted beside the default CAs.
-    pub(super) fn load(url: &PostgresUrl, extra_roots: Option<&str>) -> Result<Self, String> {
+    /// Reads the files that the hosts' modes need.
+    pub(super) fn load(url: &PostgresUrl, settings: &Settings) -> Result<Self, String> {
+        let (extra_roots, keystores) = (settings.root_certificates.as_deref(), settings.keystores.as_deref());
         let parameters = &url.parameters;
         let strongest = url.hosts.iter().map(|host| url.ssl_mode_of(host)).max().unwrap_or(SslMode::Disable);
         // As in libpq, `require` verifies only if the CA file exists.
@@ -90,22 +92,10 @@ impl Tls {
         });
         let roots = match named.as_deref() {
             Some(SYSTEM) => Some(system_roots()?),
-            Some(file) => Some(certificates("CA", file)?),
+            Some(file) => Some(certificates("CA", file, keystores)?),
             None => (strongest > SslMode::Require).then(|| default_roots(extra_roots)),
         };
-        let certificate = parameters.certificate.clone().or_else(|| variable("PGSSLCERT"));
-        let identity = match (certificate, parameters.key.clone().or_else(|| variable("PGSSLKEY"))) {
-            _ if strongest < SslMode::Prefer => None,
-            (None, None) => None,
-            (Some(chain), Some(key)) => {
-                Some((certificates("client certificate", &chain)?, private_key(&key)?))
-            }
-            (_, key) => {
-                // A PKCS #12 file needs no `sslcert` in pgJDBC, and has its own message.
-                key.as_deref().map(private_key).transpose()?;
-                return Err("the database URL needs both sslcert and sslkey, or neither".into());
-            }
-        };
+        let identity = if strongest < SslMode::Prefer { None } else { identity(parameters, keystores)? };
         Ok(Self { roots, has_named_ca: named.is_some(), identity })
     }
 
@@ -134,6 +124,25 @@ impl Tls {
             Pem::Text(text) => options.ssl_client_key_from_pem(text),
         }
     }
+}
+
+/// Reads the client's certificate and key. As in pgJDBC, a keystore's own chain replaces `sslcert`.
+fn identity(
+    parameters: &Parameters,
+    keystores: Option<&dyn KeystoreDecoder>,
+) -> Result<Option<(Pem, Pem)>, String> {
+    let key =
+        named_key(parameters).map(|file| private_key(&file, parameters.key_password.as_deref(), keystores));
+    match (parameters.certificate.clone().or_else(|| variable("PGSSLCERT")), key.transpose()?) {
+        (None, None) => Ok(None),
+        (_, Some((Some(chain), key))) => Ok(Some((chain, key))),
+        (Some(file), Some((None, key))) => Ok(Some((certificates("client certificate", &file, None)?, key))),
+        _ => Err("the database URL needs both sslcert and sslkey, or a keystore in sslkey".into()),
+    }
+}
+
+pub(super) fn named_key(parameters: &Parameters) -> Option<String> {
+    parameters.key.clone().or_else(|| variable("PGSSLKEY"))
 }
 
 fn variable(name: &str) -> Option<String> {
@@ -182,8 +191,8 @@ fn encode(label: &str, der: &[u8]) -> String {
     format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", STANDARD.encode(der))
 }
 
-/// Checks a file with certificates in PEM, or one in DER.
-fn certificates(role: &str, file: &str) -> Result<Pem, String> {
+/// Checks a file with certificates in PEM, one in DER, or a trust store.
+fn certificates(role: &str, file: &str, keystores: Option<&dyn KeystoreDecoder>) -> Result<Pem, String> {
     if is_inline(file) {
         return Ok(Pem::Text(file.to_owned()));
     }
@@ -194,37 +203,51 @@ fn certificates(role: &str, file: &str) -> Result<Pem, String> {
     } else if is_certificate(&bytes) {
         Ok(Pem::Text(encode("CERTIFICATE", &bytes)))
     } else {
-        Err(format!(
-            "the database's {role} file {file} is not a certificate in PEM or DER; export a PKCS #12 or JKS store \
-             with `keytool -list -rfc -keystore STORE`"
-        ))
+        let decoded = keystores.map_or(Ok(None), |keystores| keystores.roots(&bytes));
+        let roots = decoded
+            .map_err(|reason| format!("the database's {role} file {file} cannot be read: {reason}"))?;
+        let roots: Vec<_> = roots.into_iter().flatten().map(CertificateDer::from).collect();
+        Some(encode_roots(roots.iter())).filter(|roots| !roots.is_empty()).map(Pem::Text).ok_or_else(|| {
+            format!(
+                "the database's {role} file {file} has no certificate; use PEM or DER, or PKCS #12 or JKS in \
+                 sslrootcert and sslkey"
+            )
+        })
     }
 }
 
-/// Checks a file with an unencrypted key in PEM or DER, such as pgJDBC's `.pk8`.
-fn private_key(file: &str) -> Result<Pem, String> {
+/// Checks a file with a key in PEM or DER, such as pgJDBC's `.pk8`, or a keystore, whose chain is returned first.
+fn private_key(
+    file: &str,
+    password: Option<&str>,
+    keystores: Option<&dyn KeystoreDecoder>,
+) -> Result<(Option<Pem>, Pem), String> {
     if is_inline(file) {
-        return Ok(Pem::Text(file.to_owned()));
+        return Ok((None, Pem::Text(file.to_owned())));
     }
     let bytes = read("client key", file)?;
     let is_usable =
         |key: &PrivateKeyDer<'_>| rustls::crypto::aws_lc_rs::sign::any_supported_type(key).is_ok();
     if PrivateKeyDer::from_pem_slice(&bytes).is_ok_and(|key| is_usable(&key)) {
-        return Ok(Pem::File(file.to_owned()));
+        return Ok((None, Pem::File(file.to_owned())));
     }
+    let (chain, bytes) = keystores
+        .map_or(Ok(None), |keystores| keystores.client_key(&bytes, password))
+        .map_err(|reason| format!("the database's client key file {file} cannot be read: {reason}"))?
+        .map_or((Vec::new(), bytes), |key| (key.chain, key.pkcs8));
     let label = match PrivateKeyDer::try_from(bytes.as_slice()).ok().filter(is_usable) {
         Some(PrivateKeyDer::Pkcs8(_)) => "PRIVATE KEY",
         Some(PrivateKeyDer::Pkcs1(_)) => "RSA PRIVATE KEY",
         Some(PrivateKeyDer::Sec1(_)) => "EC PRIVATE KEY",
         _ => {
             return Err(format!(
-                "the database's client key file {file} is not an unencrypted key in PEM or DER, and sslpassword is \
-                 not supported; decrypt it with `openssl pkey -in KEY`, or a PKCS #12 store with \
-                 `openssl pkcs12 -in STORE -nodes`"
+                "the database's client key file {file} has no usable key; use an unencrypted key in PEM or DER, \
+                 encrypted PKCS #8 (`openssl pkcs8 -topk8 -in KEY`), PKCS #12 or JKS"
             ));
         }
     };
-    Ok(Pem::Text(encode(label, &bytes)))
+    let chain: String = chain.iter().map(|der| encode("CERTIFICATE", der)).collect();
+    Ok(((!chain.is_empty()).then_some(Pem::Text(chain)), Pem::Text(encode(label, &bytes))))
 }
 
 #[expect(clippy::disallowed_methods, reason = "runs when the database is opened")]

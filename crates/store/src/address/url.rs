@@ -149,6 +149,13 @@ impl PostgresUrl {
         self.parameters.root_certificate.get_or_insert_with(|| file.to_owned());
     }
 
+    /// Names the client's keystore, unless the URL has `sslkey` or `sslcertmode=disable`.
+    pub fn set_default_key(&mut self, file: &str) {
+        if !self.parameters.omits_certificate {
+            self.parameters.key.get_or_insert_with(|| file.to_owned());
+        }
+    }
+
     /// Chooses between `verify-full` and `prefer`, unless the URL has `sslmode` or `ssl=true`.
     pub fn set_default_verification(&mut self, is_verified: bool) {
         // `ssl=false` is pgJDBC's default, and must not switch off the verification that a setting requires.

@@ -1,0 +1,28 @@
+//! The interface through which the caller decodes keystores, because this crate does not depend on `crypto`.
+
+/// The content of a file; `None` if it is of another kind; or the reason, without secrets, why it cannot be read.
+pub type Decoded<T> = Result<Option<T>, String>;
+
+/// A decrypted client key.
+#[derive(Clone)]
+pub struct ClientKey {
+    /// Its certificates in DER, leaf first; empty if the file has only the key.
+    pub chain: Vec<Vec<u8>>,
+    /// The key.
+    pub pkcs8: Vec<u8>,
+}
+
+/// Decodes the TLS files that are not plain PEM or DER. It is called again after every failure to connect.
+pub trait KeystoreDecoder: Send + Sync {
+    /// Returns the DER of a trust store's certificates.
+    ///
+    /// # Errors
+    /// See [`Decoded`].
+    fn roots(&self, file: &[u8]) -> Decoded<Vec<Vec<u8>>>;
+
+    /// Decrypts a keystore or a key. `password` is the URL's `sslpassword`.
+    ///
+    /// # Errors
+    /// See [`Decoded`].
+    fn client_key(&self, file: &[u8], password: Option<&str>) -> Decoded<ClientKey>;
+}
