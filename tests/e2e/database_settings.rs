@@ -3,7 +3,7 @@
 mod postgres;
 
 use anyhow::{Result, ensure};
-use keyraft_harness::skip;
+use keyraft_harness::{find_program, skip};
 
 use self::postgres::Postgres;
 use crate::starting::{Folder, binary, ended};
@@ -94,6 +94,49 @@ async fn database_credentials_may_be_any_text_or_a_client_certificate() -> Resul
         let (certificate, key) = (server.file("client.pem"), server.file(key));
         let url = format!("{jdbc}?user=certified&sslcert={certificate}&sslkey={key}&sslpassword=hunter2");
         check("plan", &[("KC_DB_URL", &url)], failure)?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn database_certificates_come_from_keystores_and_encrypted_keys() -> Result<()> {
+    let Some(openssl) = find_program("openssl") else {
+        skip("openssl is not installed");
+        return Ok(());
+    };
+    let Some(server) = Postgres::start().await? else { return Ok(()) };
+    for line in [
+        "pkcs12 -export -name user -in client.pem -inkey client.key -out client.p12",
+        "pkcs12 -export -nokeys -in ca.pem -out ca.p12",
+        "pkcs12 -export -nokeys -in other-ca.pem -out other.p12",
+        "pkcs8 -topk8 -in client.key -out encrypted.pem",
+    ] {
+        let mut command = std::process::Command::new(&openssl);
+        command.args(line.split(' ')).args(["-passout", "pass:hunter2&+"]).current_dir(server.file(""));
+        let (code, output) = ended(&mut command)?;
+        ensure!(code == Some(0), "{line}: {output}");
+    }
+    let [client, ca, other, certificate, key] =
+        ["client.p12", "ca.p12", "other.p12", "client.pem", "encrypted.pem"].map(|name| server.file(name));
+    let options =
+        [("KC_DB_MTLS_KEY_STORE_FILE", client.as_str()), ("KC_DB_MTLS_KEY_STORE_PASSWORD", "hunter2&+")];
+
+    for (query, settings, failure) in [
+        (String::new(), &options[..], None),
+        (format!("sslkey={client}&sslpassword=hunter2%26%2B"), &[], None),
+        (format!("sslcert={certificate}&sslkey={key}"), &options, None),
+        ("sslpassword=hunter2".into(), &options, Some("password is wrong")),
+        ("sslcertmode=disable".into(), &options, Some("client certificate")),
+        (format!("sslrootcert={other}"), &options, Some("UnknownIssuer")),
+    ] {
+        let url = format!("jdbc:postgresql://127.0.0.1:{}/postgres?user=certified&{query}", server.port);
+        let common = [
+            ("KC_DB_URL", url.as_str()),
+            ("KC_DB_TLS_MODE", "verify-server"),
+            ("KC_DB_TLS_TRUST_STORE_FILE", &ca),
+            ("KC_DB_TLS_TRUST_STORE_PASSWORD", "hunter2&+"),
+        ];
+        check("plan", &[&common[..], settings].concat(), failure)?;
     }
     Ok(())
 }

@@ -4,6 +4,9 @@
 //! pair stays in use and the reload is retried.
 
 mod client_auth;
+pub(crate) mod keystore;
+#[cfg(test)]
+mod tests;
 
 use std::{
     path::{Path, PathBuf},
@@ -13,6 +16,7 @@ use std::{
 
 use anyhow::Context as _;
 use keyraft_core::runtime::supervised_tasks::TaskHeartbeat;
+use keyraft_crypto::Secret;
 use rustls::{
     ConfigBuilder, ServerConfig, WantsVerifier,
     crypto::aws_lc_rs::{default_provider, sign::any_supported_type},
@@ -30,13 +34,59 @@ use crate::shutdown::Stop;
 /// The interval at which the files are checked for changes.
 const RELOAD_INTERVAL: Duration = Duration::from_mins(1);
 
+/// The files with a listener's certificate chain and private key.
+#[derive(Clone, Debug)]
+pub(crate) enum KeyFiles {
+    /// Two PEM files.
+    Pem { certificate: PathBuf, key: PathBuf },
+    /// A PKCS #12 or JKS file.
+    Keystore { file: PathBuf, password: Option<Secret> },
+}
+
+impl KeyFiles {
+    /// Returns the PEM files, if both are set.
+    pub(crate) fn pem(certificate: Option<&PathBuf>, key: Option<&PathBuf>) -> Option<Self> {
+        Some(Self::Pem { certificate: certificate?.clone(), key: key?.clone() })
+    }
+
+    /// Returns the keystore, if it is set.
+    pub(crate) fn keystore(file: Option<&PathBuf>, password: Option<&Secret>) -> Option<Self> {
+        Some(Self::Keystore { file: file?.clone(), password: password.cloned() })
+    }
+
+    /// Reads the chain and the key, which blocks.
+    ///
+    /// # Errors
+    /// Fails if a file is unreadable, or if the key does not match the certificate.
+    pub(crate) fn read(&self) -> anyhow::Result<CertifiedKey> {
+        match self {
+            Self::Pem { certificate, key } => read_pem(certificate, key),
+            Self::Keystore { file, password } => {
+                let (chain, key) = keystore::server_key(file, password.as_ref())
+                    .with_context(|| format!("{} cannot be read", file.display()))?;
+                pair(
+                    chain.into_iter().map(CertificateDer::from).collect(),
+                    &PrivateKeyDer::Pkcs8(key.into()),
+                    file,
+                )
+            }
+        }
+    }
+
+    fn changed_at(&self) -> [Option<SystemTime>; 2] {
+        let paths = match self {
+            Self::Pem { certificate, key } => [certificate, key],
+            Self::Keystore { file, .. } => [file, file],
+        };
+        paths.map(|path| path.metadata().and_then(|file| file.modified()).ok())
+    }
+}
+
 /// The TLS settings of one listener.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Tls<'a> {
-    /// The PEM file with the certificate chain.
-    pub certificate: &'a Path,
-    /// The PEM file with the private key.
-    pub key: &'a Path,
+    /// The certificate chain and its key.
+    pub files: KeyFiles,
     /// The allowed versions, such as `TLSv1.3`.
     pub protocols: &'a [String],
     /// The IANA names of the allowed cipher suites; empty for all.
@@ -65,7 +115,7 @@ impl Tls<'_> {
 /// A certificate and its key, with the paths of their files.
 #[derive(Debug)]
 pub(crate) struct Certificate {
-    files: [PathBuf; 2],
+    files: KeyFiles,
     current: watch::Sender<Arc<CertifiedKey>>,
 }
 
@@ -73,14 +123,14 @@ impl Certificate {
     /// Reads the certificate and creates the acceptor that serves it. With `clients`, it asks for their certificates.
     ///
     /// # Errors
-    /// Fails if a file is unreadable or not PEM, or if the key does not match the certificate.
+    /// As [`KeyFiles::read`].
     pub(crate) fn open(tls: Tls<'_>, clients: Option<Verifier>) -> anyhow::Result<(Arc<Self>, TlsAcceptor)> {
-        let current = watch::Sender::new(Arc::new(read(tls.certificate, tls.key)?));
-        let certificate = Arc::new(Self { files: [tls.certificate.to_owned(), tls.key.to_owned()], current });
+        let (current, builder) = (watch::Sender::new(Arc::new(tls.files.read()?)), tls.builder()?);
+        let certificate = Arc::new(Self { files: tls.files, current });
         let resolver = Arc::clone(&certificate) as Arc<dyn ResolvesServerCert>;
         let builder = match clients {
-            Some(verifier) => tls.builder()?.with_client_cert_verifier(Arc::new(verifier)),
-            None => tls.builder()?.with_no_client_auth(),
+            Some(verifier) => builder.with_client_cert_verifier(Arc::new(verifier)),
+            None => builder.with_no_client_auth(),
         };
         let mut config = builder.with_cert_resolver(resolver);
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
@@ -89,31 +139,32 @@ impl Certificate {
 
     /// Checks the files once a minute and loads a changed pair, until `stop`.
     pub(crate) async fn reload_on_change(self: Arc<Self>, stop: Stop, pulse: TaskHeartbeat) {
-        let mut seen = self.changed_at();
+        let mut seen = self.files.changed_at();
         loop {
             tokio::select! {
                 () = stop.triggered() => return,
                 () = tokio::time::sleep(RELOAD_INTERVAL) => {}
             }
             pulse.tick();
-            let now = self.changed_at();
-            if now != seen {
-                match read(&self.files[0], &self.files[1]) {
-                    Ok(pair) => {
-                        seen = now;
-                        self.current.send_replace(Arc::new(pair));
-                        tracing::info!("https: loaded the renewed certificate");
-                    }
-                    Err(error) => tracing::error!(
-                        "https: failed to reload the certificate; keeping the old one: {error:#}"
-                    ),
+            match self.reload(seen).await {
+                Ok(loaded) => seen = loaded,
+                Err(error) => {
+                    tracing::error!("https: failed to reload the certificate; keeping the old one: {error:#}")
                 }
             }
         }
     }
 
-    fn changed_at(&self) -> [Option<SystemTime>; 2] {
-        [0, 1].map(|at| std::fs::metadata(&self.files[at]).and_then(|file| file.modified()).ok())
+    /// Loads the files if their modification times differ from `seen`, and returns the current ones.
+    async fn reload(&self, seen: [Option<SystemTime>; 2]) -> anyhow::Result<[Option<SystemTime>; 2]> {
+        let now = self.files.changed_at();
+        if now != seen {
+            let files = self.files.clone();
+            let pair = tokio::task::spawn_blocking(move || files.read()).await??;
+            self.current.send_replace(Arc::new(pair));
+            tracing::info!("https: loaded the renewed certificate");
+        }
+        Ok(now)
     }
 }
 
@@ -123,14 +174,25 @@ impl ResolvesServerCert for Certificate {
     }
 }
 
-fn read(certificate: &Path, key: &Path) -> anyhow::Result<CertifiedKey> {
+fn read_pem(certificate: &Path, key: &Path) -> anyhow::Result<CertifiedKey> {
     let chain = CertificateDer::pem_file_iter(certificate)
         .and_then(Iterator::collect::<Result<Vec<_>, _>>)
         .with_context(|| format!("{} contains no readable certificate", certificate.display()))?;
     anyhow::ensure!(!chain.is_empty(), "{} contains no certificate", certificate.display());
     let private = PrivateKeyDer::from_pem_file(key)
         .with_context(|| format!("{} contains no readable private key", key.display()))?;
-    let pair = CertifiedKey::new(chain, any_supported_type(&private)?);
+    pair(chain, &private, key)
+}
+
+fn pair(
+    chain: Vec<CertificateDer<'static>>,
+    private: &PrivateKeyDer<'_>,
+    key: &Path,
+) -> anyhow::Result<CertifiedKey> {
+    let signer = any_supported_type(private).with_context(|| {
+        format!("the key in {} is not RSA of at least 2048 bits, ECDSA or Ed25519", key.display())
+    })?;
+    let pair = CertifiedKey::new(chain, signer);
     pair.keys_match().with_context(|| format!("{} is the key of another certificate", key.display()))?;
     Ok(pair)
 }

@@ -30,7 +30,7 @@ async fn keycloaks_folders_and_command_line_start_with_one_warning() -> Result<(
         ("KEYRAFT_DB_URL", ""),
         ("KC_HTTP_HOST", "localhost"),
         ("KC_HEALTH_ENABLED", "false"),
-        ("KC_HTTPS_KEY_STORE_PASSWORD", "hunter2"),
+        ("KC_CACHE_REMOTE_PASSWORD", "hunter2"),
     ];
     let keyraft = Keyraft::start_with(BINARY, &line.split(' ').collect::<Vec<_>>(), &settings).await?;
 
@@ -42,7 +42,7 @@ async fn keycloaks_folders_and_command_line_start_with_one_warning() -> Result<(
         "--spi-theme-static-max-age",
         "-Dx",
         "cache in",
-        "KC_HTTPS_KEY_STORE_PASSWORD",
+        "KC_CACHE_REMOTE_PASSWORD",
         "providers",
     ] {
         assert!(warnings[0].contains(name), "{name}: {log}");

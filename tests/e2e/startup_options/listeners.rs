@@ -59,6 +59,27 @@ async fn monitoring_moves_to_the_main_port_or_below_its_own_path() -> Result<()>
 }
 
 #[tokio::test]
+async fn a_keystore_serves_its_chain_on_the_https_and_management_ports() -> Result<()> {
+    let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/../crypto/testdata/keystores");
+    let file = format!("{fixtures}/keytool.p12");
+    let (https, management) = (free_port()?.to_string(), free_port()?.to_string());
+    let settings = [
+        ("KC_HTTPS_KEY_STORE_FILE", file.as_str()),
+        ("KC_HTTPS_PORT", &https),
+        ("KC_HTTP_MANAGEMENT_PORT", &management),
+    ];
+    let _keyraft = Keyraft::start_with(BINARY, &["start-dev"], &settings).await?;
+    let root = reqwest::Certificate::from_der(&std::fs::read(format!("{fixtures}/root.der"))?)?;
+    #[expect(clippy::disallowed_methods, reason = "the guard is for the server")]
+    let client = reqwest::Client::builder().no_proxy().tls_certs_only([root]).build()?;
+
+    for path in [format!("{https}/realms/master"), format!("{management}/health")] {
+        assert_eq!(client.get(format!("https://localhost:{path}")).send().await?.status(), 200);
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn tls_versions_are_limited_and_the_management_port_inherits_the_certificate() -> Result<()> {
     let (folder, made) = (Folder::new()?, rcgen::generate_simple_self_signed(["localhost".to_owned()])?);
     let pem = folder.path().join("tls.pem").display().to_string();

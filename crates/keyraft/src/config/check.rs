@@ -7,6 +7,7 @@ use std::time::Duration;
 use keyraft_crypto::seal::MasterKeys;
 
 use super::{Config, Mode, PublicUrl, check_cluster, mtls, problem::Problem};
+use crate::tls::KeyFiles;
 
 /// Collects the problems that apply in every mode.
 pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut Vec<String>) {
@@ -19,6 +20,7 @@ pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut
     check_cluster::check(config, problems);
     check_proxy(config, problems, warnings);
     check_tls(config, problems);
+    problems.extend(keystore_problem(config));
     mtls::check(config, problems, warnings);
     config.vault.check(problems, warnings);
 }
@@ -56,6 +58,19 @@ fn check_tls(config: &Config, problems: &mut Vec<Problem>) {
         let remedy = "Set both management.certificate_file and management.certificate_key_file.";
         problems.push(Problem::new("management.certificate_file", "needs a certificate and its key", remedy));
     }
+}
+
+/// Returns only the first, because the management port usually inherits the keystore.
+fn keystore_problem(config: &Config) -> Option<Problem> {
+    [("https", config.https.tls()), ("management", config.management_tls())].into_iter().find_map(
+        |(section, tls)| {
+            let error =
+                Some(tls?.files).filter(|files| matches!(files, KeyFiles::Keystore { .. }))?.read().err()?;
+            let remedy =
+                format!("Specify a PKCS #12 or JKS file with a key, and {section}.key_store_password.");
+            Some(Problem::new(format!("{section}.key_store_file"), format!("{error:#}"), remedy))
+        },
+    )
 }
 
 fn check_timeouts(config: &Config, problems: &mut Vec<Problem>) {
@@ -146,7 +161,7 @@ fn check_https(config: &Config, problems: &mut Vec<Problem>) {
         }
     }
     if !https.is_on() && !config.http.enabled {
-        let remedy = "Set a certificate and its key (KEYRAFT_HTTPS_CERTIFICATE_FILE, KEYRAFT_HTTPS_CERTIFICATE_KEY_FILE), or, behind a proxy that terminates TLS, set KEYRAFT_HTTP_ENABLED=true and KEYRAFT_PROXY_HEADERS.";
+        let remedy = "Set a certificate and its key (KEYRAFT_HTTPS_CERTIFICATE_FILE, KEYRAFT_HTTPS_CERTIFICATE_KEY_FILE) or a keystore (KEYRAFT_HTTPS_KEY_STORE_FILE), or, behind a proxy that terminates TLS, set KEYRAFT_HTTP_ENABLED=true and KEYRAFT_PROXY_HEADERS.";
         problems.push(
             Problem::new(
                 "https.certificate_file",

@@ -17,6 +17,7 @@ use super::{
     section::section,
     setting::{Setting, choices},
 };
+use crate::tls::keystore::DatabaseKeystores;
 
 section! {
     /// The database: PostgreSQL, CockroachDB, or an embedded SQLite file for a single node.
@@ -73,10 +74,28 @@ section! {
         /// `KEYRAFT_DB_TLS_MODE`, Keycloak's `KC_DB_TLS_MODE`.
         tls_mode: Option<TlsMode> = "DB_TLS_MODE" / "KC_DB_TLS_MODE", "";
 
-        /// PEM or DER file with the only CAs that may sign the database's certificate, for a URL without `sslrootcert`.
+        /// PEM, DER, PKCS #12 or JKS file with the only CAs that may sign the database's certificate, for a URL without
+        /// `sslrootcert`.
         ///
         /// No default. Env `KEYRAFT_DB_TLS_TRUST_STORE_FILE`, Keycloak's `KC_DB_TLS_TRUST_STORE_FILE`.
         ca_file: Option<String> = "DB_TLS_TRUST_STORE_FILE" / "KC_DB_TLS_TRUST_STORE_FILE", "";
+
+        /// Password of a keystore in `db.ca_file` or `sslrootcert`.
+        ///
+        /// No default. Env `KEYRAFT_DB_TLS_TRUST_STORE_PASSWORD` (`_FILE`), Keycloak's
+        /// `KC_DB_TLS_TRUST_STORE_PASSWORD`.
+        trust_store_password: Option<Secret> = "DB_TLS_TRUST_STORE_PASSWORD" / "KC_DB_TLS_TRUST_STORE_PASSWORD", "";
+
+        /// PKCS #12 or JKS file with the client certificate and its key, for a URL without `sslkey`.
+        ///
+        /// No default. Env `KEYRAFT_DB_MTLS_KEY_STORE_FILE`, Keycloak's `KC_DB_MTLS_KEY_STORE_FILE`.
+        key_store_file: Option<String> = "DB_MTLS_KEY_STORE_FILE" / "KC_DB_MTLS_KEY_STORE_FILE", "";
+
+        /// Password of `db.key_store_file` or `sslkey`, for a URL without `sslpassword`.
+        ///
+        /// No default. Env `KEYRAFT_DB_MTLS_KEY_STORE_PASSWORD` (`_FILE`), Keycloak's
+        /// `KC_DB_MTLS_KEY_STORE_PASSWORD`.
+        key_store_password: Option<Secret> = "DB_MTLS_KEY_STORE_PASSWORD" / "KC_DB_MTLS_KEY_STORE_PASSWORD", "";
 
         /// Database user.
         ///
@@ -207,6 +226,11 @@ impl Database {
         }
     }
 
+    /// Returns the decoder of the keystores that the settings or the URL name.
+    pub(crate) fn keystores(&self) -> DatabaseKeystores {
+        DatabaseKeystores::new(self.trust_store_password.clone(), self.key_store_password.clone())
+    }
+
     /// Returns `db.url`, unless it names H2, Keycloak's embedded database.
     pub(super) fn used_url(&self) -> Option<&str> {
         self.url.as_ref().map(Secret::expose).filter(|url| !url.starts_with("jdbc:h2:"))
@@ -260,6 +284,9 @@ impl Database {
         }
         if let Some(file) = &self.ca_file {
             url.set_default_root_certificate(file);
+        }
+        if let Some(file) = &self.key_store_file {
+            url.set_default_key(file);
         }
         if let Some(mode) = self.tls_mode {
             url.set_default_verification(mode == TlsMode::VerifyServer);

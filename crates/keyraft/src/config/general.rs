@@ -27,6 +27,18 @@ section! {
         /// No default. Env `KEYRAFT_KEYCLOAK_HOME`.
         keycloak_home: Option<PathBuf> = "KEYCLOAK_HOME", "";
 
+        /// PKCS #12 file with Keycloak's options as stored passwords, under aliases such as `kc.db-password`.
+        ///
+        /// Every other source overrides it.
+        ///
+        /// No default. Env `KEYRAFT_CONFIG_KEYSTORE`, Keycloak's `KC_CONFIG_KEYSTORE`.
+        config_keystore: Option<PathBuf> = "CONFIG_KEYSTORE" / "KC_CONFIG_KEYSTORE", "";
+
+        /// Password of `config_keystore`.
+        ///
+        /// No default. Env `KEYRAFT_CONFIG_KEYSTORE_PASSWORD` (`_FILE`), Keycloak's `KC_CONFIG_KEYSTORE_PASSWORD`.
+        config_keystore_password: Option<Secret> = "CONFIG_KEYSTORE_PASSWORD" / "KC_CONFIG_KEYSTORE_PASSWORD", "";
+
         /// Folder with the realm files for `--import-realm`.
         ///
         /// Default: `import` in `data_dir` or, if that does not exist, `data/import` in `keycloak_home`. Env

@@ -2,8 +2,10 @@
 
 use std::{net::IpAddr, path::PathBuf, time::Duration};
 
+use keyraft_crypto::Secret;
+
 use super::{section::section, setting::Setting};
-use crate::tls::Tls;
+use crate::tls::{KeyFiles, Tls};
 
 section! {
     /// The HTTP listener and graceful shutdown.
@@ -96,7 +98,7 @@ section! {
 
         /// PEM file with the server certificate, followed by its intermediate certificates.
         ///
-        /// It is reloaded when it changes. Without it HTTPS is off.
+        /// It is reloaded when it changes. Without it or a keystore, HTTPS is off.
         ///
         /// No default. Env `KEYRAFT_HTTPS_CERTIFICATE_FILE`, Keycloak's `KC_HTTPS_CERTIFICATE_FILE`.
         certificate_file: Option<PathBuf> = "HTTPS_CERTIFICATE_FILE" / "KC_HTTPS_CERTIFICATE_FILE", "";
@@ -108,6 +110,20 @@ section! {
         /// No default. Env `KEYRAFT_HTTPS_CERTIFICATE_KEY_FILE`, Keycloak's `KC_HTTPS_CERTIFICATE_KEY_FILE`.
         certificate_key_file: Option<PathBuf> =
             "HTTPS_CERTIFICATE_KEY_FILE" / "KC_HTTPS_CERTIFICATE_KEY_FILE", "";
+
+        /// PKCS #12 or JKS file with the server certificate and its key, used if no PEM files are set.
+        ///
+        /// It is reloaded when it changes. Of several keys, the first is used.
+        ///
+        /// Default: `conf/server.keystore` in `keycloak_home`, if it can be read. Env `KEYRAFT_HTTPS_KEY_STORE_FILE`,
+        /// Keycloak's `KC_HTTPS_KEY_STORE_FILE`.
+        key_store_file: Option<PathBuf> = "HTTPS_KEY_STORE_FILE" / "KC_HTTPS_KEY_STORE_FILE", "";
+
+        /// Password of that keystore and of its key.
+        ///
+        /// Default: `password`, as in Keycloak, or else none. Env `KEYRAFT_HTTPS_KEY_STORE_PASSWORD` (`_FILE`),
+        /// Keycloak's `KC_HTTPS_KEY_STORE_PASSWORD`.
+        key_store_password: Option<Secret> = "HTTPS_KEY_STORE_PASSWORD" / "KC_HTTPS_KEY_STORE_PASSWORD", "";
 
         /// Comma-separated TLS versions to accept. Versions before 1.2 are never accepted.
         ///
@@ -131,9 +147,11 @@ impl Https {
 
     /// Returns the TLS settings of the HTTPS port, if it is enabled.
     pub(crate) fn tls(&self) -> Option<Tls<'_>> {
+        let pem = KeyFiles::pem(self.certificate_file.as_ref(), self.certificate_key_file.as_ref());
         Some(Tls {
-            certificate: self.certificate_file.as_ref()?,
-            key: self.certificate_key_file.as_ref()?,
+            files: pem.or_else(|| {
+                KeyFiles::keystore(self.key_store_file.as_ref(), self.key_store_password.as_ref())
+            })?,
             protocols: &self.protocols,
             cipher_suites: &self.cipher_suites,
         })

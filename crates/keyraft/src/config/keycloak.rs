@@ -9,6 +9,7 @@ pub(super) mod home;
 pub(super) mod ignored;
 pub(super) mod layers;
 mod properties;
+pub(super) mod stored;
 pub(super) mod unsupported;
 
 use super::sources::fields;

@@ -2,8 +2,10 @@
 
 use std::{net::IpAddr, path::PathBuf};
 
+use keyraft_crypto::Secret;
+
 use super::{Config, http::RelativePath, section::section, setting::choices};
-use crate::tls::Tls;
+use crate::tls::{KeyFiles, Tls};
 
 section! {
     /// A separate listener for health probes and metrics.
@@ -58,7 +60,7 @@ section! {
 
         /// Protocol of the management port: `http`, or `inherited` for HTTPS whenever a certificate is set.
         ///
-        /// Default: HTTPS with `management.certificate_file`, both with only `https.certificate_file`, otherwise
+        /// Default: HTTPS with a certificate or keystore of its own, both with only that of `https`, otherwise
         /// HTTP. Env `KEYRAFT_HTTP_MANAGEMENT_SCHEME`, Keycloak's `KC_HTTP_MANAGEMENT_SCHEME`.
         scheme: Option<Scheme> = "HTTP_MANAGEMENT_SCHEME" / "KC_HTTP_MANAGEMENT_SCHEME", "";
 
@@ -75,6 +77,21 @@ section! {
         /// Keycloak's `KC_HTTPS_MANAGEMENT_CERTIFICATE_KEY_FILE`.
         certificate_key_file: Option<PathBuf> =
             "HTTPS_MANAGEMENT_CERTIFICATE_KEY_FILE" / "KC_HTTPS_MANAGEMENT_CERTIFICATE_KEY_FILE", "";
+
+        /// PKCS #12 or JKS file with the certificate and key of the management port, used if
+        /// `management.certificate_file` is not set.
+        ///
+        /// Default: same as `https.key_store_file`. Env `KEYRAFT_HTTPS_MANAGEMENT_KEY_STORE_FILE`, Keycloak's
+        /// `KC_HTTPS_MANAGEMENT_KEY_STORE_FILE`.
+        key_store_file: Option<PathBuf> =
+            "HTTPS_MANAGEMENT_KEY_STORE_FILE" / "KC_HTTPS_MANAGEMENT_KEY_STORE_FILE", "";
+
+        /// Password of that keystore and of its key.
+        ///
+        /// Default: same as `https.key_store_password`. Env `KEYRAFT_HTTPS_MANAGEMENT_KEY_STORE_PASSWORD` (`_FILE`),
+        /// Keycloak's `KC_HTTPS_MANAGEMENT_KEY_STORE_PASSWORD`.
+        key_store_password: Option<Secret> =
+            "HTTPS_MANAGEMENT_KEY_STORE_PASSWORD" / "KC_HTTPS_MANAGEMENT_KEY_STORE_PASSWORD", "";
 
         /// TLS versions that the management port accepts.
         ///
@@ -142,7 +159,9 @@ impl Management {
 
     /// Whether the management port also serves plain HTTP when it has a certificate.
     pub(crate) fn allows_plain(&self) -> bool {
-        self.scheme != Some(Scheme::Inherited) && self.certificate_file.is_none()
+        self.scheme != Some(Scheme::Inherited)
+            && self.certificate_file.is_none()
+            && self.key_store_file.is_none()
     }
 }
 
@@ -150,9 +169,24 @@ impl Config {
     /// Returns the TLS settings of the management port, if it serves HTTPS.
     pub(crate) fn management_tls(&self) -> Option<Tls<'_>> {
         let (own, https) = (Some(&self.management).filter(|own| own.allows_tls())?, &self.https);
+        let pem = KeyFiles::pem(
+            own.certificate_file.as_ref().or(https.certificate_file.as_ref()),
+            own.certificate_key_file.as_ref().or(https.certificate_key_file.as_ref()),
+        );
+        let keystore = KeyFiles::keystore(
+            own.key_store_file.as_ref().or(https.key_store_file.as_ref()),
+            own.key_store_password.as_ref().or(https.key_store_password.as_ref()),
+        );
+        let files = match (
+            own.certificate_file.as_ref().or(own.certificate_key_file.as_ref()),
+            &own.key_store_file,
+        ) {
+            (Some(_), _) => pem,
+            (None, Some(_)) => keystore,
+            (None, None) => pem.or(keystore),
+        };
         Some(Tls {
-            certificate: own.certificate_file.as_ref().or(https.certificate_file.as_ref())?,
-            key: own.certificate_key_file.as_ref().or(https.certificate_key_file.as_ref())?,
+            files: files?,
             protocols: own.protocols.as_ref().unwrap_or(&https.protocols),
             cipher_suites: own.cipher_suites.as_ref().unwrap_or(&https.cipher_suites),
         })

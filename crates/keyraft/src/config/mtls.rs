@@ -5,7 +5,10 @@ use std::{
     sync::Arc,
 };
 
-use keyraft_crypto::client_certificate::{MAX_CHAIN, TrustStore};
+use keyraft_crypto::{
+    Secret,
+    client_certificate::{MAX_CHAIN, TrustStore},
+};
 use keyraft_web::client_certificate::{Lookup, Provider};
 use url::Url;
 
@@ -23,11 +26,17 @@ section! {
         /// Default `none`. Env `KEYRAFT_HTTPS_CLIENT_AUTH`, Keycloak's `KC_HTTPS_CLIENT_AUTH`.
         client_auth: ClientAuth = "HTTPS_CLIENT_AUTH" / "KC_HTTPS_CLIENT_AUTH", "none";
 
-        /// PEM file with the CAs of client certificates. The system's and Kubernetes' CAs never count.
+        /// PEM, PKCS #12 or JKS file with the CAs of client certificates. The system's and Kubernetes' CAs never count.
         ///
         /// Default: those of `truststore.paths`. Env `KEYRAFT_HTTPS_TRUST_STORE_FILE`, Keycloak's
         /// `KC_HTTPS_TRUST_STORE_FILE`.
         trust_store_file: Option<PathBuf> = "HTTPS_TRUST_STORE_FILE" / "KC_HTTPS_TRUST_STORE_FILE", "";
+
+        /// Password of a keystore in `mtls.trust_store_file`.
+        ///
+        /// No default. Env `KEYRAFT_HTTPS_TRUST_STORE_PASSWORD` (`_FILE`), Keycloak's
+        /// `KC_HTTPS_TRUST_STORE_PASSWORD`.
+        trust_store_password: Option<Secret> = "HTTPS_TRUST_STORE_PASSWORD" / "KC_HTTPS_TRUST_STORE_PASSWORD", "";
 
         /// Second HTTPS port, which always asks for a client certificate, so that the first need not ask browsers.
         ///
@@ -184,14 +193,14 @@ impl Mtls {
             return Trusted::default();
         }
         let Some(file) = &self.trust_store_file else {
-            let all = Truststore { kubernetes_enabled: false, ..truststore.clone() }.load(keycloak_home);
+            // Prevents impersonation: `truststore.file` is often a copy of Java's `cacerts`, with every public CA.
+            let all = Truststore { file: None, kubernetes_enabled: false, ..truststore.clone() }
+                .load(keycloak_home);
             // The truststore's own problems are reported already.
             return Trusted { roots: all.roots, ..Trusted::default() };
         };
-        let mut trusted = Truststore { paths: vec![file.clone()], kubernetes_enabled: false }.load(None);
-        for problem in &mut trusted.problems {
-            "mtls.trust_store_file".clone_into(&mut problem.setting);
-        }
+        let mut trusted = Trusted::default();
+        trusted.add_store("mtls.trust_store_file", file, self.trust_store_password.as_ref());
         trusted
     }
 }
@@ -207,7 +216,7 @@ pub(super) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut
             is_required && !(has_cas && config.https.is_on()),
             "mtls.client_auth",
             "is `required`, but HTTPS is off or no CA of client certificates is set",
-            "Set the server's certificate, and KEYRAFT_HTTPS_TRUST_STORE_FILE to a PEM file.",
+            "Set the server's certificate, and KEYRAFT_HTTPS_TRUST_STORE_FILE to a file with the CAs.",
         ),
         (
             mtls.port.is_some() && !config.https.is_on(),

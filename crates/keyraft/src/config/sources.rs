@@ -2,7 +2,7 @@
 //!
 //! A later layer replaces an earlier one, and every value records its origin, so that a message can say where to fix
 //! it. Within the environment, `KEYRAFT_…` overrides Keycloak's name. An unknown name is a problem or, among
-//! Keycloak's, a warning. `keycloak.conf` has the lowest precedence.
+//! Keycloak's, a warning. `keycloak.conf` and then Keycloak's configuration keystore have the lowest precedence.
 
 #![expect(clippy::disallowed_methods, reason = "runs before anything is served")]
 
@@ -14,6 +14,7 @@ use super::{
     keycloak::{
         ignored::Ignored,
         layers::{Layer, Options},
+        stored,
     },
     problem::Problem,
     section::Field,
@@ -47,6 +48,8 @@ pub(crate) enum Origin {
     Property(String),
     /// In the file, with its line.
     File(PathBuf, usize),
+    /// In the configuration keystore, with its alias.
+    Keystore(String),
     /// Not set; the default applies.
     Default,
 }
@@ -58,6 +61,7 @@ impl fmt::Display for Origin {
             Self::Environment(name) => f.write_str(name),
             Self::Property(name) => write!(f, "-D{name}"),
             Self::File(path, line) => write!(f, "{}:{line}", path.display()),
+            Self::Keystore(alias) => write!(f, "{alias} in config_keystore"),
             Self::Default => f.write_str("default"),
         }
     }
@@ -121,11 +125,24 @@ pub(crate) fn gather(sources: &Sources, problems: &mut Vec<Problem>) -> Values {
         }
     }
     let home = keycloak_home(sources, &toml);
-    let options = Options::collect(sources, conf, home.as_deref(), problems);
+    let mut options = Options::collect(sources, conf, home.as_deref(), problems);
+    let earlier = problems.len();
+    let values = merge(sources, &options, &toml, problems);
+    // Any other layer may name the keystore, so they are merged again on top of it.
+    let entries = stored::read(&values).map_err(|problem| problems.push(problem)).unwrap_or_default();
+    if entries.is_empty() {
+        return values;
+    }
+    problems.truncate(earlier);
+    options.collect_keystore(entries);
+    merge(sources, &options, &toml, problems)
+}
 
+fn merge(sources: &Sources, options: &Options<'_>, toml: &Values, problems: &mut Vec<Problem>) -> Values {
     let mut values = Values::default();
+    options.apply(Layer::Keystore, &mut values, problems);
     options.apply(Layer::File, &mut values, problems);
-    values.by_key.extend(toml.by_key);
+    values.by_key.extend(toml.by_key.clone());
     options.apply(Layer::Properties, &mut values, problems);
     options.apply(Layer::Variables, &mut values, problems);
     from_environment(&sources.environment, &mut values, problems);

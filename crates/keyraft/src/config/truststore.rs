@@ -1,38 +1,55 @@
 //! Private CAs for outbound connections.
 
-#![expect(clippy::disallowed_methods, reason = "runs before anything is served")]
+use std::path::{Path, PathBuf};
 
-use std::{
-    io::Read as _,
-    path::{Path, PathBuf},
-};
-
+use keyraft_crypto::{Secret, keystore::KeystoreError};
 use rustls::{
     RootCertStore,
     pki_types::{CertificateDer, pem::PemObject as _},
 };
 
 use super::{Problem, keycloak::ignored::Ignored, section::section};
+use crate::tls::keystore;
 
 const KUBERNETES: [&str; 2] = [
     "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt",
     "/var/run/secrets/kubernetes.io/serviceaccount/service-ca.crt",
 ];
-const MAX_FILE: usize = 4 << 20;
+const KEYSTORE_EXTENSIONS: [&str; 4] = ["p12", "pfx", "pkcs12", "jks"];
 const MAX_DEPTH: usize = 8;
 
 section! {
     /// Certificates that outbound HTTPS, LDAP and SMTP connections trust in addition to the system's CAs.
     pub Truststore in "truststore" {
-        /// Comma-separated files with CA or server certificates in PEM or DER, or folders that contain such files.
+        /// Comma-separated files with CA or server certificates in PEM, DER, PKCS #12 or JKS, or folders of them.
         ///
         /// These CAs, but not the system's, also vouch for WebAuthn attestation.
         ///
         /// `conf/truststores` in `keycloak_home` is always read. A file may have 4 MiB, and folders are read 8 levels
-        /// deep. PKCS #12 and JKS files are ignored with a warning.
+        /// deep. A keystore that cannot be read without a password is ignored with a warning.
         ///
         /// No default. Env `KEYRAFT_TRUSTSTORE_PATHS`, Keycloak's `KC_TRUSTSTORE_PATHS`.
         paths: Vec<PathBuf> = "TRUSTSTORE_PATHS" / "KC_TRUSTSTORE_PATHS", "";
+
+        /// One more such file, which may be a keystore with a password.
+        ///
+        /// It is ignored with a warning if it cannot be read. Its CAs do not vouch for client certificates.
+        ///
+        /// No default. Env `KEYRAFT_TRUSTSTORE_FILE`, Keycloak's `KC_SPI_TRUSTSTORE__FILE__FILE`,
+        /// `KC_SPI_TRUSTSTORE_FILE_FILE` and `-Djavax.net.ssl.trustStore`.
+        file: Option<PathBuf> = "TRUSTSTORE_FILE"
+            / "KC_SPI_TRUSTSTORE__FILE__FILE"
+            / "KC_SPI_TRUSTSTORE_FILE_FILE"
+            / "-Djavax.net.ssl.trustStore", "";
+
+        /// Password of `truststore.file`.
+        ///
+        /// No default. Env `KEYRAFT_TRUSTSTORE_PASSWORD` (`_FILE`), Keycloak's `KC_SPI_TRUSTSTORE__FILE__PASSWORD`,
+        /// `KC_SPI_TRUSTSTORE_FILE_PASSWORD` and `-Djavax.net.ssl.trustStorePassword`.
+        password: Option<Secret> = "TRUSTSTORE_PASSWORD"
+            / "KC_SPI_TRUSTSTORE__FILE__PASSWORD"
+            / "KC_SPI_TRUSTSTORE_FILE_PASSWORD"
+            / "-Djavax.net.ssl.trustStorePassword", "";
 
         /// Trust `ca.crt` and `service-ca.crt` of the Kubernetes service account, if it is mounted.
         ///
@@ -60,6 +77,10 @@ impl Truststore {
         for path in implicit.filter(|path| path.exists()) {
             trusted.add(&path, 0);
         }
+        // Nor does this one, which may be left over in `JAVA_OPTS` and name a file of the JDK.
+        if let Some(file) = &self.file {
+            trusted.add_store("truststore.file", file, self.password.as_ref());
+        }
         let unreadable = std::mem::take(&mut trusted.problems);
         trusted
             .ignored
@@ -72,6 +93,27 @@ impl Truststore {
 }
 
 impl Trusted {
+    /// Adds the file or folder that `setting` names as a trust store.
+    pub(super) fn add_store(&mut self, setting: &str, path: &Path, password: Option<&Secret>) {
+        let earlier = self.problems.len();
+        if let Err(error) = self.try_add_store(path, password) {
+            let remedy = "Specify a readable PEM file, or a PKCS #12 or JKS file and its password.";
+            self.problems.push(Problem::new(setting, format!("{}: {error}", path.display()), remedy));
+        }
+        for problem in &mut self.problems[earlier..] {
+            setting.clone_into(&mut problem.setting);
+        }
+    }
+
+    fn try_add_store(&mut self, path: &Path, password: Option<&Secret>) -> anyhow::Result<()> {
+        if path.is_file()
+            && let Some(store) = keystore::open(&keystore::read_file(path)?, password)?
+        {
+            return self.extend(keystore::anchors(&store).into_iter().map(CertificateDer::from).collect());
+        }
+        self.try_add(path, 0)
+    }
+
     fn add(&mut self, path: &Path, depth: usize) {
         if let Err(error) = self.try_add(path, depth) {
             let remedy = "Specify readable files with CA certificates in PEM, or folders of them.";
@@ -90,24 +132,37 @@ impl Trusted {
             }
             return Ok(());
         }
-        anyhow::ensure!(path.metadata()?.is_file(), "not a file");
-        if path
+        let bytes = keystore::read_file(path)?;
+        let is_named_keystore = path
             .extension()
-            .is_some_and(|end| ["p12", "pfx", "pkcs12", "jks"].iter().any(|it| end.eq_ignore_ascii_case(it)))
-        {
-            let reason = "export its certificates as PEM, for example with `keytool -list -rfc`";
-            self.ignored.push(Ignored::new(&path.display().to_string(), reason));
-            return Ok(());
-        }
-        let mut bytes = Vec::new();
-        std::fs::File::open(path)?.take(MAX_FILE as u64 + 1).read_to_end(&mut bytes)?;
-        anyhow::ensure!(bytes.len() <= MAX_FILE, "larger than 4 MiB");
-        let is_valid = |root: &CertificateDer<'_>| RootCertStore::empty().add(root.clone()).is_ok();
+            .is_some_and(|end| KEYSTORE_EXTENSIONS.iter().any(|it| end.eq_ignore_ascii_case(it)));
+        let added = match keystore::open(&bytes, None) {
+            Ok(None) if !is_named_keystore => return self.add_certificates(bytes, depth),
+            Ok(None) => Err(KeystoreError::UnknownFormat.into()),
+            Ok(Some(store)) => {
+                self.extend(store.trusted_certificates().map(|der| der.to_vec().into()).collect())
+            }
+            Err(error @ KeystoreError::PasswordRequired) => {
+                Err(anyhow::anyhow!("{error}: set truststore.file and truststore.password"))
+            }
+            Err(error) => Err(error.into()),
+        };
+        // Keycloak starts with an encrypted keystore here too, and trusts nothing in it.
+        self.ignored
+            .extend(added.err().map(|error| Ignored::new(&path.display().to_string(), &error.to_string())));
+        Ok(())
+    }
+
+    fn add_certificates(&mut self, bytes: Vec<u8>, depth: usize) -> anyhow::Result<()> {
         let mut found: Vec<_> = CertificateDer::pem_slice_iter(&bytes).collect::<Result<_, _>>()?;
-        anyhow::ensure!(found.iter().all(is_valid), "a certificate is malformed");
         found.extend(Some(CertificateDer::from(bytes)).filter(is_valid));
         // Folders may hold other files, such as a README.
-        anyhow::ensure!(!found.is_empty() || depth > 0, "no certificate");
+        if found.is_empty() && depth > 0 { Ok(()) } else { self.extend(found) }
+    }
+
+    fn extend(&mut self, found: Vec<CertificateDer<'static>>) -> anyhow::Result<()> {
+        anyhow::ensure!(!found.is_empty(), "no certificate to trust");
+        anyhow::ensure!(found.iter().all(is_valid), "a certificate is malformed");
         for root in found {
             if !self.roots.contains(&root) {
                 self.roots.push(root);
@@ -115,4 +170,8 @@ impl Trusted {
         }
         Ok(())
     }
+}
+
+fn is_valid(root: &CertificateDer<'_>) -> bool {
+    RootCertStore::empty().add(root.clone()).is_ok()
 }

@@ -3,12 +3,14 @@
 use std::{os::unix::fs::MetadataExt as _, path::Path};
 
 use super::ignored::Ignored;
-use crate::config::{Config, Target};
+use crate::{
+    config::{Config, Target},
+    tls::KeyFiles,
+};
 
-const UNUSED: [(&str, &str); 4] = [
+const UNUSED: [(&str, &str); 3] = [
     ("providers", "Java providers are not loaded"),
     ("conf/quarkus.properties", ""),
-    ("conf/server.keystore", "HTTPS needs PEM files"),
     ("data/h2", "move the realms with `kc.sh export` and `keyraft import`"),
 ];
 
@@ -21,6 +23,18 @@ pub(crate) fn ignored(home: &Path) -> Vec<Ignored> {
     let found =
         UNUSED.iter().map(|(path, reason)| (home.join(path), reason)).filter(|(path, _)| has_content(path));
     found.map(|(path, reason)| Ignored::new(&path.display().to_string(), reason)).collect()
+}
+
+/// Serves HTTPS with `conf/server.keystore` if no certificate is set, or returns why that file is not used.
+pub(crate) fn use_default_keystore(config: &mut Config) -> Option<Ignored> {
+    let file = config.general.keycloak_home.as_ref()?.join("conf/server.keystore");
+    let https = Some(&mut config.https).filter(|https| !https.is_on() && file.exists())?;
+    // The operator did not name the file, so one that cannot be read does not stop the start.
+    if let Err(error) = KeyFiles::keystore(Some(&file), https.key_store_password.as_ref())?.read() {
+        return Some(Ignored::new("https.key_store_file", &format!("{error:#}")));
+    }
+    https.key_store_file = Some(file);
+    None
 }
 
 /// Warns if a volume at Keycloak's data folder is meant to keep an embedded database that is stored elsewhere.

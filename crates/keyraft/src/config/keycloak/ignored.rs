@@ -22,9 +22,32 @@ const ADVICE: [(&[&str], &str); 14] = [
     ),
     (&["KC_LOG_LEVEL_"], "Java categories do not exist; set levels in KC_LOG_LEVEL"),
     (&["KC_LOG"], "logs go to standard error, as text or JSON"),
-    (&["KC_SPI_TRUSTSTORE", "-Djavax.net.ssl.trustStore"], "list PEM files in KC_TRUSTSTORE_PATHS"),
-    (&["KC_TLS_HOSTNAME_VERIFIER"], "host names are always verified"),
-    (&["KC_DB_MTLS"], "put sslcert and sslkey, as PEM or DER files, into the database URL"),
+    (
+        &["KC_TLS_HOSTNAME_VERIFIER", "KC_SPI_TRUSTSTORE_FILE_HOSTNAME", "KC_SPI_TRUSTSTORE__FILE__HOSTNAME"],
+        "host names are always verified",
+    ),
+    (
+        &[
+            "KC_CONFIG_KEYSTORE_TYPE",
+            "KC_DB_MTLS_KEY_STORE_TYPE",
+            "KC_DB_TLS_TRUST_STORE_TYPE",
+            "KC_HTTPS_KEY_STORE_TYPE",
+            "KC_HTTPS_MANAGEMENT_KEY_STORE_TYPE",
+            "KC_HTTPS_TRUST_STORE_TYPE",
+            "KC_SPI_TRUSTSTORE_FILE_TYPE",
+            "KC_SPI_TRUSTSTORE__FILE__TYPE",
+            "-Djavax.net.ssl.trustStoreType",
+        ],
+        "not needed: a keystore's type is recognized by its content",
+    ),
+    (
+        &[
+            "KC_SPI_CONNECTIONS_HTTP_CLIENT_DEFAULT_CLIENT_KEY",
+            "KC_SPI_CONNECTIONS_HTTP_CLIENT__DEFAULT__CLIENT_KEY",
+            "-Djavax.net.ssl.keyStore",
+        ],
+        "outbound HTTPS, LDAP and SMTP send no client certificate",
+    ),
     (&["-Dhttp.proxy", "-Dhttps.proxy", "-DsocksProxy"], "set HTTPS_PROXY"),
     (
         &["-Dkeycloak.migration", "-Dkeycloak.import", "KEYCLOAK_IMPORT", "KC_IMPORT"],

@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use keyraft_crypto::Secret;
+
 use super::{
     expression::{self, Found},
     ignored::Ignored,
@@ -41,6 +43,8 @@ const RESTRICTIONS: [&str; 6] = [
 /// A source of options. A later one overrides an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Layer {
+    /// `config-keystore`.
+    Keystore,
     /// `keycloak.conf`.
     File,
     /// `-Dkc.http-port=8081`.
@@ -69,6 +73,8 @@ pub(crate) struct Options<'a> {
     raw: Vec<RawOption>,
     /// Java system properties, for expressions.
     properties: Vec<(&'a str, &'a str)>,
+    /// The keystore's entries that are not options, for expressions.
+    stored: Vec<(String, Secret)>,
     environment: &'a [(String, String)],
     home: Option<&'a Path>,
 }
@@ -81,8 +87,13 @@ impl<'a> Options<'a> {
         home: Option<&'a Path>,
         problems: &mut Vec<Problem>,
     ) -> Self {
-        let mut options =
-            Self { raw: Vec::new(), properties: Vec::new(), environment: &sources.environment, home };
+        let mut options = Self {
+            raw: Vec::new(),
+            properties: Vec::new(),
+            stored: Vec::new(),
+            environment: &sources.environment,
+            home,
+        };
         options.collect_variables(problems);
         for argument in &sources.keycloak_arguments {
             options.collect_argument(argument);
@@ -97,6 +108,21 @@ impl<'a> Options<'a> {
         options.raw.retain(|raw| !raw.text.trim().is_empty());
         options.raw.sort_by_key(|raw| raw.layer);
         options
+    }
+
+    /// Adds the entries of the configuration keystore.
+    pub(crate) fn collect_keystore(&mut self, entries: Vec<(String, Secret)>) {
+        for (alias, text) in entries {
+            if !alias.starts_with("kc.") && !alias.starts_with("quarkus.") {
+                self.stored.push((alias, text));
+                continue;
+            }
+            let variable = upper_snake_case(&alias);
+            let origin = Origin::Keystore(alias);
+            let (label, text) = (origin.to_string(), text.expose().to_owned());
+            self.raw.push(RawOption { variable, label, text, origin, layer: Layer::Keystore, is_raw: false });
+        }
+        self.raw.sort_by_key(|raw| raw.layer);
     }
 
     fn collect_variables(&mut self, problems: &mut Vec<Problem>) {
@@ -203,7 +229,7 @@ impl<'a> Options<'a> {
 
     fn set(&self, field: &Field, raw: &RawOption, values: &mut Values) {
         // Earlier releases took variables and flags literally, and a password may contain `$$` or `${` by chance.
-        let may_be_literal = raw.layer != Layer::File;
+        let may_be_literal = raw.layer > Layer::File;
         let text = if raw.is_raw {
             raw.text.clone()
         } else if may_be_literal && !raw.text.contains("${") {
@@ -239,7 +265,8 @@ impl<'a> Options<'a> {
         }
         let property = self.properties.iter().rfind(|(known, _)| *known == name).map(|(_, text)| *text);
         let variable = || self.variable(name).or_else(|| self.variable(&upper_snake_case(name)));
-        property.or_else(variable).map(Found::Literal)
+        let stored = || self.stored.iter().find(|(alias, _)| alias == name).map(|(_, text)| text.expose());
+        property.or_else(variable).or_else(stored).map(Found::Literal)
     }
 
     fn variable(&self, name: &str) -> Option<&'a str> {

@@ -22,9 +22,6 @@ const SPI: [&str; 5] = [
     "spi-password-policy-password-blacklist-blacklists-path",
 ];
 
-/// The options that stop the start whatever their value.
-const REFUSED: [&str; 3] = ["config-keystore", "https-key-store-file", "https-management-key-store-file"];
-
 fn read(sources: &Sources) -> Loaded {
     Config::read(Mode::Dev, sources)
 }
@@ -88,7 +85,7 @@ fn options_without_a_setting_stop_the_start_only_for_security() {
     for option in options {
         assert!(!fields().any(|field| field.keycloak.contains(&variable_of(&option).as_str())), "{option}");
         let problems = read(&environment(&[(&variable_of(&option), "true")])).problems;
-        assert_eq!(problems.len(), usize::from(REFUSED.contains(&option.as_str())), "{option}: {problems:?}");
+        assert_eq!(problems, [], "{option}");
     }
     for (flag, is_refused) in [
         ("--https-client-auth=request", false),
