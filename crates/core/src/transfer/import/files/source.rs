@@ -79,14 +79,7 @@ impl Source {
             .filter_map(|(index, one)| Some((index, section(one.as_object_mut()?, "MemberRepresentation")?)))
             .collect();
         let origin = Some(Origin { document: Arc::clone(document), inner, at });
-        Ok(Self {
-            representation,
-            origin,
-            users,
-            members,
-            masked_secrets: MaskedSecrets::default(),
-            vault: None,
-        })
+        Ok(Self { representation, origin, users, members, ..Self::default() })
     }
 
     /// The realm's name, if it has one.
