@@ -38,7 +38,7 @@ async fn login_page_whose_cookie_another_tab_replaced_accepts_the_first_password
     let (alice, shop) = (realm.person("alice").await?, App::start(&realm, "shop", json!({})).await?);
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
     browser.go(&shop.sign_in()).await?;
-    browser.driver().delete_cookie(&format!("keyraft-browser.{}", realm.name)).await?;
+    browser.driver().delete_cookie(&format!("keyraft-browser.{}", realm.name())).await?;
     browser.run("return fetch(location.href).then(response => response.status)").await?;
 
     browser.run("dispatchEvent(new Event('focusin'))").await?;
