@@ -201,6 +201,7 @@ async fn vault_entries_that_are_missing_are_in_the_import_report() -> Result<()>
         tokio::fs::write(work.0.join("shop.json"), everywhere(secret).to_string()).await?;
         let output = std::process::Command::new(env!("CARGO_BIN_EXE_keyraft"))
             .args(["import", "--file=shop.json", "--override=true", "--vault=file", &folder.option()])
+            .env("KEYRAFT_MASTER_KEY", "5eed".repeat(16))
             .current_dir(&work.0)
             .output()?;
 
@@ -265,7 +266,7 @@ async fn vault_entry_signs_webhooks_and_without_it_nothing_is_sent() -> Result<(
     let secret = format!("whsec_{}", "abcd".repeat(8));
     let (_folder, keyraft) = Folder::serve(&secret).await?;
     let realm = keyraft.realm("shop", json!({})).await?;
-    receiver.subscribe(&realm, "w", &["user.login"], "accept").await?;
+    receiver.subscribe(&realm, "w", &["user.register"], "accept").await?;
     receiver.set("w", &secret, "accept").await?;
 
     post(&realm, "/webhooks/w/secret", json!({ "secret": MISSING })).await?;

@@ -138,6 +138,23 @@ fn hidden_paths(route: &str) -> impl Iterator<Item = String> {
 }
 
 #[tokio::test]
+async fn manager_of_one_client_keeps_its_vault_expression_but_names_no_other() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let scene = Scene::set(&keyraft).await?;
+    let own = json!({"secret": "${vault.shop}"});
+    keyraft.admin(http::Method::PUT, &scene.realm.path("/clients/shop"), Some(own.clone())).await?;
+
+    assert_eq!(scene.send("PUT", "clients/shop", own).await?.status, 204);
+    for other in [
+        json!({"secret": "${vault.ldap}"}),
+        json!({"attributes": {"client.secret.rotated": "${vault.ldap}"}}),
+    ] {
+        assert_eq!(scene.send("PUT", "clients/shop", other).await?.status, 403);
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn lists_pages_and_counts_hold_only_granted_entities() -> Result<()> {
     let keyraft = keyraft().await?;
     let scene = Scene::set(&keyraft).await?;

@@ -20,6 +20,7 @@ pub(crate) mod secrets;
 pub(crate) mod service_accounts;
 mod session_limits;
 pub(crate) mod updater;
+pub(super) mod vault;
 
 pub(crate) use build::requested_client;
 pub use input::{ClientInput, ClientPatch};
@@ -176,6 +177,7 @@ impl Administration<'_> {
         input: &ClientInput,
     ) -> Result<Client, Error> {
         actor.require(realm, Permission::ManageClients, Resource::AllClients)?;
+        vault::check_input(actor, None, input)?;
         let (input, rotation) = self.apply_client_policies(actor, realm, None, input).await?;
         let audit = |id: &ClientUuid| {
             let audit = actor.audit(realm, Operation::Create, ResourceType::Client, "clients");
@@ -330,6 +332,7 @@ impl Administration<'_> {
             schema::refuse_admin_permissions_client(realm, &current.id)?;
         }
         authorization::check_reserved(actor, realm, &changed)?;
+        vault::check_change(actor, current, &changed)?;
         actor.require_unguarded_scopes(realm, scopes_of(&changed))?;
         actor.require_unguarded_client(realm, &changed, None)?;
         Box::pin(self.require_control_of_console(actor, realm, current, &changed)).await?;

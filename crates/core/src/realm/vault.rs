@@ -21,7 +21,7 @@ use crate::{Core, runtime::supervised_tasks::TaskHeartbeat};
 
 /// The interval at which a node reads the vault.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
-/// The interval at which one unresolved expression is logged.
+/// The interval at which one unresolved expression, or a read that hangs, is logged.
 const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 /// The most unresolved expressions whose last warning is remembered.
 const MAX_WARNINGS: usize = 1_000;
@@ -191,7 +191,12 @@ pub async fn follow(core: Core, pulse: TaskHeartbeat) {
             }
         });
         // A slow mount must not fail the liveness probe.
+        let mut since = Instant::now();
         while tokio::time::timeout(REFRESH_INTERVAL, &mut round).await.is_err() {
+            if since.elapsed() >= WARNING_INTERVAL {
+                tracing::error!("reading the vault hangs; the entries from before stay in use");
+                since = Instant::now();
+            }
             pulse.tick();
         }
         pulse.tick();

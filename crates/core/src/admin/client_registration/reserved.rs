@@ -1,12 +1,13 @@
 //! The settings of a client that a registrant may not choose.
 
-use keyraft_model::{
-    Client, Setting, claim_path, client_attribute, secrets::names_vault, setting::mapper_config,
-};
+use keyraft_model::{Client, Setting, claim_path, client_attribute, setting::mapper_config};
 
 use super::RegistrationError;
 use crate::{
-    admin::{clients::ClientInput, mappers::MapperInput},
+    admin::{
+        clients::{ClientInput, vault},
+        mappers::MapperInput,
+    },
     identity::actor::Actor,
     realm::admin_roles::Permission,
 };
@@ -96,17 +97,6 @@ fn forged_claim(mapper: &MapperInput) -> Option<String> {
     is_forged.then_some(claim)
 }
 
-/// Whether an input has a vault expression that the client does not have yet.
-fn names_new_vault_entry(stored: Option<&Client>, input: &ClientInput) -> bool {
-    let rotated = client_attribute::SECRET_ROTATED;
-    let wanted = [
-        input.secret.as_deref(),
-        input.attributes.as_ref().and_then(|attributes| attributes.0.get(rotated)?.as_deref()),
-    ];
-    let kept = stored.map_or([None; 2], |client| [client.secret.as_deref(), client.attribute(rotated)]);
-    wanted.into_iter().zip(kept).any(|(wanted, kept)| wanted.is_some_and(names_vault) && wanted != kept)
-}
-
 /// Refuses an input that sets, changes or removes a reserved attribute or maps a reserved claim, unless the caller manages clients.
 pub(super) fn check(
     actor: &Actor,
@@ -116,8 +106,7 @@ pub(super) fn check(
     if actor.has(Permission::ManageClients) {
         return Ok(());
     }
-    // The registrant could test guesses of any of the realm's secrets at the token endpoint.
-    if names_new_vault_entry(stored, input) {
+    if vault::check_input(actor, stored, input).is_err() {
         return Err(RegistrationError::Forbidden("Only an administrator can name a vault entry".to_owned()));
     }
     let mut mappers = input.protocol_mappers.as_deref().unwrap_or_default().iter();
