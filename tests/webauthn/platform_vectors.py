@@ -14,7 +14,17 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-from authenticator import AAGUID, ALGORITHMS, AT, UP, UV, Certificate, Credential, Key, aaguid_extension
+from authenticator import (
+    AAGUID,
+    ALGORITHMS,
+    AT,
+    UP,
+    UV,
+    Certificate,
+    Credential,
+    Key,
+    aaguid_extension,
+)
 from cryptography import x509
 from fido2 import cbor
 from fido2.utils import sha256, websafe_decode, websafe_encode

@@ -31,7 +31,8 @@ async fn change_password(keyraft: &Keyraft, shop: &Shop<'_>, person: &Person) ->
     let mut agent = Agent::new(keyraft);
     let mut form = enter(&mut agent, shop, person, &[("kc_action", "UPDATE_PASSWORD")]).await?.form()?;
     form.fill("password-new", "another long password");
-    parameter(&agent.send(&form).await?.url, "code")?;
+    form.fields.retain(|(name, _)| name != "cancel-aia");
+    ensure!(parameter(&agent.send(&form).await?.url, "kc_action_status")? == "success");
     Ok(agent)
 }
 
@@ -54,8 +55,10 @@ async fn event_mail_reports_each_change_once_where_the_listener_is_on() -> Resul
     let page = agent.open(&shop.authorize(&[("kc_action", "CONFIGURE_TOTP")])?).await?;
     set_up(&mut agent, &page).await?;
     let held = keyraft.read(&realm.path(&format!("/users/{}/credentials", alice.id))).await?;
-    let action = format!("delete_credential:{}", held[1]["id"].as_str().unwrap_or_default());
-    let form = agent.open(&shop.authorize(&[("kc_action", &action)])?).await?.form()?;
+    let otp = if held[0]["type"] == "otp" { &held[0] } else { &held[1] };
+    let action = format!("delete_credential:{}", otp["id"].as_str().unwrap_or_default());
+    let mut form = agent.open(&shop.authorize(&[("kc_action", &action)])?).await?.form()?;
+    form.fields.retain(|(name, _)| name != "cancel-aia");
     agent.send(&form).await?;
     change_password(&keyraft, &shop, &realm.person("bob").await?).await?;
 
@@ -112,6 +115,7 @@ async fn event_mail_follows_keycloaks_options_and_message_keys() -> Result<()> {
         "eventUpdateCredentialSubject": "Changed", "eventUpdateCredentialBody": "New {0} from {2}",
         "eventUserDisabledByPermanentLockoutHtml": "<b>It was locked</b> at {0}",
     } });
+    settings["attributes"] = json!({ "keyraft.abuseLimits.changeMailsPerUser": "1/1h" });
     let realm = keyraft.realm("options", settings).await?;
     realm
         .change(json!({ "bruteForceProtected": true, "permanentLockout": true, "failureFactor": 1 }))
@@ -121,13 +125,19 @@ async fn event_mail_follows_keycloaks_options_and_message_keys() -> Result<()> {
 
     change_password(&keyraft, &shop, &alice).await?;
     expect(&mailbox, 0, "alice", "New password from 127.0.0.1").await?;
-    for (number, name) in [(1, "alice"), (2, "bob")] {
+    // The limit leaves out the second password, but not another type of credential.
+    let alice = Person { password: "another long password".into(), ..alice };
+    let mut agent = change_password(&keyraft, &shop, &alice).await?;
+    let page = agent.open(&shop.authorize(&[("kc_action", "CONFIGURE_TOTP")])?).await?;
+    set_up(&mut agent, &page).await?;
+    expect(&mailbox, 1, "alice", "New otp").await?;
+    for (number, name) in [(2, "alice"), (3, "bob")] {
         guess(&shop, name).await?;
         expect(&mailbox, number, name, "was locked").await?;
     }
 
     assert_eq!(mailbox.get(0).await?.header("Subject").as_deref(), Some("Changed"));
-    assert!(mailbox.get(1).await?.body("text/html")?.contains("<b>It was locked</b> at 20"));
+    assert!(mailbox.get(2).await?.body("text/html")?.contains("<b>It was locked</b> at 20"));
     Ok(())
 }
 

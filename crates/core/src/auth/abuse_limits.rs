@@ -18,7 +18,11 @@ pub(crate) use self::{
     client_secrets::ClientAddresses, counters::Counters, logins::RecentFailures, settings::check_settings,
 };
 use self::{counters::Counter, settings::Limit};
-use crate::{Core, Error, RealmView, error::RATE_LIMITED, services::events::notices};
+use crate::{
+    Core, Error, RealmView,
+    error::RATE_LIMITED,
+    services::events::notices::{self, Notice},
+};
 
 /// The action that is limited. Each action has counters of its own, so a flood of one does not block another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,18 +127,20 @@ impl Core {
     pub(crate) async fn may_send_event_mail(
         &self,
         realm: &RealmView,
-        user: &UserId,
-        kind: EventType,
+        notice: &Notice,
     ) -> Result<bool, Error> {
         // These limits apply on every network.
         let ip = Ipv4Addr::UNSPECIFIED.into();
-        let request = Request { action: Action::EventMail(kind), realm, ip, user: Some(user) };
-        let limits: &[Limit] = if notices::is_failure(kind) {
-            &[Limit::UserFailureMails, Limit::RealmFailureMails]
-        } else {
-            &[Limit::UserChangeMails]
-        };
-        let counters: Vec<_> = limits.iter().filter_map(|limit| Counter::of(request, *limit)).collect();
+        let request = Request { action: Action::EventMail(notice.kind), realm, ip, user: Some(&notice.user) };
+        let mut counters = Vec::new();
+        if notices::is_failure(notice.kind) {
+            counters.extend(Counter::of(request, Limit::UserFailureMails));
+            counters.extend(Counter::of(request, Limit::RealmFailureMails));
+        } else if let Some(mut counter) = Counter::of(request, Limit::UserChangeMails) {
+            // Prevents hiding a new passkey behind harmless changes, such as trusted devices.
+            counter.name.extend(["|", notice.credential.as_str()]);
+            counters.push(counter);
+        }
         let Some(limit) = Box::pin(self.count_all(&counters)).await? else { return Ok(true) };
         note_refusal(limit);
         Ok(false)

@@ -67,7 +67,7 @@ async fn send(
     if !record.user.email_verified || record.user.email.as_deref().is_none_or(str::is_empty) {
         return Ok(());
     }
-    if !core.may_send_event_mail(&realm, &notice.user, notice.kind).await? {
+    if !core.may_send_event_mail(&realm, notice).await? {
         notices::count("limited");
         return Ok(());
     }
