@@ -244,12 +244,15 @@ async fn registered_client_renews_its_secret_near_the_expiry_and_cannot_extend_i
 
     let search = format!("/clients?clientId={id}");
     let before = read(&realm, &search).await?;
-    let own = json!({ "clientId": id, "attributes": {
+    let own = json!({ "clientId": id, "secret": metadata["client_secret"], "attributes": {
         ROTATED: "planted", EXPIRY: "4000000000", "client.secret.rotated.expiration.time": "4000000000",
     } });
     let token = next.text("registration_access_token")?;
     assert_eq!(register(&realm, Method::PUT, &format!("default/{id}"), token, &own).await?.status, 200);
-    assert_eq!(read(&realm, &search).await?[0]["attributes"], before[0]["attributes"]);
+    let after = read(&realm, &search).await?;
+    for field in ["secret", "attributes"] {
+        assert_eq!(after[0][field], before[0][field]);
+    }
     Ok(())
 }
 

@@ -110,7 +110,11 @@ async fn only_the_consent_page_loads_the_clients_logo_and_only_by_https() -> Res
         let settings = json!({ "consentRequired": true, "attributes": { "logoUri": logo } });
         let url = Shop::open_with(&realm, scheme, settings).await?.authorize(&[])?;
         let mut browser = Agent::new(&keyraft);
-        let consent = browser.sign_in_to(&url, &alice).await?;
+        let mut form = browser.open(&url).await?.form()?;
+        form.fill("username", &alice.name);
+        form.fill("password", &alice.password);
+        let consent = browser.send(&form).await?;
+        assert_eq!(consent.status, 200, "{consent:?}");
         let cookies: Vec<_> =
             browser.cookies().iter().map(|(name, value)| format!("{name}={value}")).collect();
         let again =

@@ -27,7 +27,7 @@ use super::{
         ClientInput,
         access::is_changed_by,
         masked,
-        secrets::{UpdateKind, ignore_rotation_attributes},
+        secrets::{UpdateKind, ignore_rotation_fields},
     },
 };
 use crate::{
@@ -295,7 +295,7 @@ impl Administration<'_> {
         keep_restriction(actor, is_changed_by(stored, &input))?;
         reserved::check(actor, stored, &input)?;
         if !actor.has(Permission::ManageClients) {
-            ignore_rotation_attributes(&mut input);
+            ignore_rotation_fields(stored, &mut input);
         }
         let step = if stored.is_some() { Step::Update } else { Step::Create };
         let (introduced, source) = classify(actor.registration_caller(realm)?, step);

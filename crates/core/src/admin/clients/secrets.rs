@@ -86,8 +86,10 @@ pub(super) fn start_lifespan(client: &mut Client, rotation: Option<Rotation>, no
     }
 }
 
-/// Removes the attributes with which a registrant could extend a secret's life, or plant a second one.
-pub(crate) fn ignore_rotation_attributes(input: &mut ClientInput) {
+/// Removes the fields with which a registrant could extend a secret's life, or plant a second one.
+pub(crate) fn ignore_rotation_fields(stored: Option<&Client>, input: &mut ClientInput) {
+    // Setting an old secret again would give it a new lifespan.
+    input.secret.take_if(|_| stored.and_then(expiry).is_some());
     if let Some(attributes) = &mut input.attributes {
         attributes
             .0
