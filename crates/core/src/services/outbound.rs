@@ -110,6 +110,8 @@ pub struct Egress {
     pub mail_proxy: MailProxy,
     /// The truststore: CAs beside the system's, and the certificates of single servers.
     pub roots: Vec<CertificateDer<'static>>,
+    /// The part of the truststore that also vouches for WebAuthn attestation.
+    pub attestation_roots: Vec<CertificateDer<'static>>,
 }
 
 /// The use of HTTP proxies for SMTP connections.

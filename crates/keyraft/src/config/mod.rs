@@ -126,6 +126,8 @@ pub(crate) struct Config {
     pub bootstrap_admin: BootstrapAdmin,
     /// The certificates that the truststore's files contain.
     pub roots: Vec<CertificateDer<'static>>,
+    /// Those of them that also vouch for WebAuthn attestation.
+    pub attestation_roots: Vec<CertificateDer<'static>>,
     /// The CAs of client certificates.
     pub client_trust: Arc<TrustStore>,
     /// Keycloak's features that the operator switched off.
@@ -231,6 +233,7 @@ impl Config {
             telemetry,
             bootstrap_admin: BootstrapAdmin::read(v, mode, p),
             roots: Vec::new(),
+            attestation_roots: Vec::new(),
             client_trust: Arc::default(),
             features: keycloak::features::of_core(&values.ignored),
             disabled_features: keycloak::features::disabled(&values.ignored),
@@ -254,7 +257,8 @@ impl Config {
         values.ignored.extend(of_clients.ignored);
         problems.extend(of_clients.problems);
         config.client_trust = Arc::new(TrustStore::new(of_clients.roots));
-        config.roots = trusted.roots;
+        config.roots = trusted.roots.iter().cloned().chain(trusted.server_roots).collect();
+        config.attestation_roots = trusted.roots;
         problems.extend(keycloak::unsupported::problems(&values.ignored));
         problems.extend(trusted.problems);
         warnings.extend(keycloak::ignored::warning(&values.ignored));
@@ -295,7 +299,12 @@ impl Config {
     /// Fails for a malformed proxy, which [`Config::load`] has already rejected.
     pub(crate) fn egress(&self) -> Result<Egress, Problems> {
         let proxies = self.outbound.proxies().map_err(|problem| Problems(vec![problem]))?;
-        Ok(Egress { proxies, mail_proxy: self.outbound.mail_proxy, roots: self.roots.clone() })
+        Ok(Egress {
+            proxies,
+            mail_proxy: self.outbound.mail_proxy,
+            roots: self.roots.clone(),
+            attestation_roots: self.attestation_roots.clone(),
+        })
     }
 
     /// Makes password policies read their blacklists from the configured folder.

@@ -193,9 +193,7 @@ impl Mtls {
             return Trusted::default();
         }
         let Some(file) = &self.trust_store_file else {
-            // Prevents impersonation: `truststore.file` is often a copy of Java's `cacerts`, with every public CA.
-            let all = Truststore { file: None, kubernetes_enabled: false, ..truststore.clone() }
-                .load(keycloak_home);
+            let all = Truststore { kubernetes_enabled: false, ..truststore.clone() }.load(keycloak_home);
             // The truststore's own problems are reported already.
             return Trusted { roots: all.roots, ..Trusted::default() };
         };

@@ -2,7 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use keyraft_crypto::{Secret, keystore::KeystoreError};
+use keyraft_crypto::{
+    Secret,
+    keystore::{Format, KeystoreError},
+};
 use rustls::{
     RootCertStore,
     pki_types::{CertificateDer, pem::PemObject as _},
@@ -15,7 +18,7 @@ const KUBERNETES: [&str; 2] = [
     "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt",
     "/var/run/secrets/kubernetes.io/serviceaccount/service-ca.crt",
 ];
-const KEYSTORE_EXTENSIONS: [&str; 4] = ["p12", "pfx", "pkcs12", "jks"];
+const PKCS12_EXTENSIONS: [&str; 3] = ["p12", "pfx", "pkcs12"];
 const MAX_DEPTH: usize = 8;
 
 section! {
@@ -23,7 +26,7 @@ section! {
     pub Truststore in "truststore" {
         /// Comma-separated files with CA or server certificates in PEM, DER, PKCS #12 or JKS, or folders of them.
         ///
-        /// These CAs, but not the system's, also vouch for WebAuthn attestation.
+        /// These CAs, but not the system's, also vouch for WebAuthn attestation. Those in JKS vouch only for servers.
         ///
         /// `conf/truststores` in `keycloak_home` is always read. A file may have 4 MiB, and folders are read 8 levels
         /// deep. A keystore that cannot be read without a password is ignored with a warning.
@@ -33,7 +36,7 @@ section! {
 
         /// One more such file, which may be a keystore with a password.
         ///
-        /// It is ignored with a warning if it cannot be read. Its CAs do not vouch for client certificates.
+        /// It is ignored with a warning if it cannot be read. Its CAs vouch only for servers.
         ///
         /// No default. Env `KEYRAFT_TRUSTSTORE_FILE`, Keycloak's `KC_SPI_TRUSTSTORE__FILE__FILE`,
         /// `KC_SPI_TRUSTSTORE_FILE_FILE` and `-Djavax.net.ssl.trustStore`.
@@ -62,24 +65,32 @@ section! {
 /// The result of reading the truststore.
 #[derive(Default)]
 pub(super) struct Trusted {
+    /// The certificates that vouch for servers, clients and authenticators.
     pub(super) roots: Vec<CertificateDer<'static>>,
+    /// Those that vouch only for servers. Prevents impersonation: their files are often copies of Java's `cacerts`, with
+    /// every public CA.
+    pub(super) server_roots: Vec<CertificateDer<'static>>,
     pub(super) ignored: Vec<Ignored>,
     pub(super) problems: Vec<Problem>,
+    /// The canonical path of `truststore.file`, which may lie in one of the folders.
+    pub(super) named_file: Option<PathBuf>,
 }
 
 impl Truststore {
     /// Reads the certificates.
     pub(super) fn load(&self, keycloak_home: Option<&Path>) -> Trusted {
         let mut trusted = Trusted::default();
+        // It may be left over in `JAVA_OPTS` and name a file of the JDK, so its problems become warnings below.
+        if let Some(file) = &self.file {
+            trusted.add_store("truststore.file", file, self.password.as_ref());
+            trusted.server_roots.append(&mut trusted.roots);
+            trusted.named_file = file.canonicalize().ok();
+        }
         let kubernetes = KUBERNETES.iter().filter(|_| self.kubernetes_enabled).map(PathBuf::from);
         let implicit = keycloak_home.map(|home| home.join("conf/truststores")).into_iter().chain(kubernetes);
         // The operator did not name these, so one that cannot be read does not stop the start.
         for path in implicit.filter(|path| path.exists()) {
             trusted.add(&path, 0);
-        }
-        // Nor does this one, which may be left over in `JAVA_OPTS` and name a file of the JDK.
-        if let Some(file) = &self.file {
-            trusted.add_store("truststore.file", file, self.password.as_ref());
         }
         let unreadable = std::mem::take(&mut trusted.problems);
         trusted
@@ -109,7 +120,10 @@ impl Trusted {
         if path.is_file()
             && let Some(store) = keystore::open(&keystore::read_file(path)?, password)?
         {
-            return self.extend(keystore::anchors(&store).into_iter().map(CertificateDer::from).collect());
+            return extend(
+                &mut self.roots,
+                keystore::anchors(&store).into_iter().map(CertificateDer::from).collect(),
+            );
         }
         self.try_add(path, 0)
     }
@@ -133,14 +147,20 @@ impl Trusted {
             return Ok(());
         }
         let bytes = keystore::read_file(path)?;
-        let is_named_keystore = path
-            .extension()
-            .is_some_and(|end| KEYSTORE_EXTENSIONS.iter().any(|it| end.eq_ignore_ascii_case(it)));
+        let has_extension = |list: &[&str]| {
+            path.extension().is_some_and(|end| list.iter().any(|it| end.eq_ignore_ascii_case(it)))
+        };
+        let is_named_keystore = has_extension(&PKCS12_EXTENSIONS) || has_extension(&["jks"]);
         let added = match keystore::open(&bytes, None) {
             Ok(None) if !is_named_keystore => return self.add_certificates(bytes, depth),
             Ok(None) => Err(KeystoreError::UnknownFormat.into()),
+            _ if self.named_file.is_some() && self.named_file == path.canonicalize().ok() => Ok(()),
             Ok(Some(store)) => {
-                self.extend(store.trusted_certificates().map(|der| der.to_vec().into()).collect())
+                // Keycloak reads only PKCS #12 here, and only by its extension.
+                let is_keycloaks =
+                    Format::of(&bytes) == Some(Format::Pkcs12) && has_extension(&PKCS12_EXTENSIONS);
+                let roots = if is_keycloaks { &mut self.roots } else { &mut self.server_roots };
+                extend(roots, store.trusted_certificates().map(|der| der.to_vec().into()).collect())
             }
             Err(error @ KeystoreError::PasswordRequired) => {
                 Err(anyhow::anyhow!("{error}: set truststore.file and truststore.password"))
@@ -157,19 +177,22 @@ impl Trusted {
         let mut found: Vec<_> = CertificateDer::pem_slice_iter(&bytes).collect::<Result<_, _>>()?;
         found.extend(Some(CertificateDer::from(bytes)).filter(is_valid));
         // Folders may hold other files, such as a README.
-        if found.is_empty() && depth > 0 { Ok(()) } else { self.extend(found) }
+        if found.is_empty() && depth > 0 { Ok(()) } else { extend(&mut self.roots, found) }
     }
+}
 
-    fn extend(&mut self, found: Vec<CertificateDer<'static>>) -> anyhow::Result<()> {
-        anyhow::ensure!(!found.is_empty(), "no certificate to trust");
-        anyhow::ensure!(found.iter().all(is_valid), "a certificate is malformed");
-        for root in found {
-            if !self.roots.contains(&root) {
-                self.roots.push(root);
-            }
+fn extend(
+    roots: &mut Vec<CertificateDer<'static>>,
+    found: Vec<CertificateDer<'static>>,
+) -> anyhow::Result<()> {
+    anyhow::ensure!(!found.is_empty(), "no certificate to trust");
+    anyhow::ensure!(found.iter().all(is_valid), "a certificate is malformed");
+    for root in found {
+        if !roots.contains(&root) {
+            roots.push(root);
         }
-        Ok(())
     }
+    Ok(())
 }
 
 fn is_valid(root: &CertificateDer<'_>) -> bool {

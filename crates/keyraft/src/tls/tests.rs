@@ -91,8 +91,9 @@ async fn the_default_keystore_is_served_and_reloaded_unless_it_is_unreadable() {
 fn keystores_are_trusted_for_servers_or_clients_by_their_option() {
     let (paths, clients) = ("KC_TRUSTSTORE_PATHS", "KC_HTTPS_TRUST_STORE_FILE");
     for (option, file, counts, problem, warning) in [
-        (paths, "@cacerts", (1, 1), None, None),
-        (paths, "@trust.jks", (1, 1), None, None),
+        (paths, "@openssl-trust.p12", (1, 1), None, None),
+        (paths, "@cacerts", (1, 0), None, None),
+        (paths, "@trust.jks", (1, 0), None, None),
         (paths, "@trust.p12", (0, 0), None, Some("truststore.password")),
         (paths, "@keytool.jks", (0, 0), None, Some("no certificate to trust")),
         ("KC_SPI_TRUSTSTORE_FILE_FILE", "@trust.p12", (1, 0), None, None),
@@ -120,6 +121,31 @@ fn keystores_are_trusted_for_servers_or_clients_by_their_option() {
         let config = loaded.config;
         assert_eq!((config.roots.len(), config.client_trust.certificates().len()), counts, "{option}={file}");
     }
+}
+
+#[test]
+fn a_java_trust_store_in_a_listed_folder_vouches_for_no_client_or_authenticator() {
+    let folder = std::env::temp_dir().join(format!("keyraft-{}", keyraft_crypto::random::uuid()));
+    std::fs::create_dir(&folder).unwrap();
+    for (from, to) in
+        [("cacerts", "cacerts"), ("cacerts", "named.p12"), ("trust.jks", "a.jks"), ("intermediate.der", "ca")]
+    {
+        std::fs::copy(Path::new(FIXTURES).join(from), folder.join(to)).unwrap();
+    }
+    let config = read(&[
+        ("KC_TRUSTSTORE_PATHS", folder.to_str().unwrap()),
+        ("KC_SPI_TRUSTSTORE_FILE_FILE", folder.join("named.p12").to_str().unwrap()),
+        ("KC_TRUSTSTORE_KUBERNETES_ENABLED", "false"),
+        ("KC_HTTPS_CLIENT_AUTH", "request"),
+    ])
+    .config;
+
+    assert_eq!((config.roots.len(), config.client_trust.certificates().len()), (2, 1));
+    assert_eq!(
+        config.egress().unwrap().attestation_roots,
+        [CertificateDer::from(fixture("intermediate.der"))]
+    );
+    std::fs::remove_dir_all(&folder).unwrap();
 }
 
 #[test]

@@ -140,7 +140,7 @@ fn check(cx: &AuthContext, kind: &'static str, form: &Fields) -> Result<NewKey, 
     let attestation = AttestationPolicy {
         conveyance: &policy.attestation_conveyance_preference,
         acceptable_aaguids: &policy.acceptable_aaguids,
-        trust_anchors: &cx.core().outbound.egress().roots,
+        trust_anchors: &cx.core().outbound.egress().attestation_roots,
         now: cx.now.secs(),
     };
     let expected =
