@@ -24,7 +24,7 @@ use crate::{
     shop::{REDIRECT, Reply, SECRET, Shop, reply},
 };
 
-const NAMED: &str = "${vault.key}";
+const NAMED: &str = "${vault.main}";
 const MISSING: &str = "${vault.missing}";
 
 /// A vault in which the realm `shop` has the entry [`NAMED`].
@@ -43,7 +43,7 @@ impl Folder {
     }
 
     async fn put(&self, secret: &str) -> Result<()> {
-        Ok(tokio::fs::write(self.0.join("shop_key"), secret).await?)
+        Ok(tokio::fs::write(self.0.join("shop_main"), secret).await?)
     }
 }
 

@@ -142,7 +142,7 @@ async fn manager_of_one_client_keeps_its_vault_expression_but_names_no_other() -
     let keyraft = keyraft().await?;
     let scene = Scene::set(&keyraft).await?;
     let own = json!({"secret": "${vault.shop}"});
-    keyraft.admin(http::Method::PUT, &scene.realm.path("/clients/shop"), Some(own.clone())).await?;
+    keyraft.admin(Method::PUT, &scene.realm.path("/clients/shop"), Some(own.clone())).await?;
 
     assert_eq!(scene.send("PUT", "clients/shop", own).await?.status, 204);
     for other in [

@@ -75,7 +75,6 @@ struct Shared {
 
 #[derive(Default)]
 struct State {
-    version: u64,
     /// The files that `contents` were made of.
     reading: Option<Result<Reading, String>>,
     /// `None` while the vault cannot be read.
@@ -95,11 +94,6 @@ impl Vault {
     /// Whether the operator has configured a vault.
     pub fn is_configured(&self) -> bool {
         self.0.settings.get().is_some()
-    }
-
-    /// A number that rises whenever the entries change.
-    pub fn version(&self) -> u64 {
-        self.state().version
     }
 
     /// Returns the secret that a realm's stored text stands for: an entry for an expression, or else the text.
@@ -166,15 +160,14 @@ impl Vault {
     /// Replaces the entries if the files have changed. A failure leaves none, and is returned the first time only.
     fn refresh(&self) -> Result<(), String> {
         let Some(VaultSettings { source, .. }) = self.0.settings.get() else { return Ok(()) };
-        let before = self.state();
-        if before.reading == Some(source.read()) {
+        if self.state().reading == Some(source.read()) {
             return Ok(());
         }
         // The reading that noticed the change may have seen half of it.
         let reading = source.read();
         let contents = reading.as_ref().map_err(Clone::clone).and_then(|reading| source.decode(reading));
         let count = contents.as_ref().map(HashMap::len).map_err(Clone::clone);
-        let state = State { version: before.version + 1, reading: Some(reading), contents: contents.ok() };
+        let state = State { reading: Some(reading), contents: contents.ok() };
         *self.0.state.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(state);
         count.map(|entries| tracing::info!(entries, "read the vault"))
     }

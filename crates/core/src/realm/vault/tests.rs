@@ -131,7 +131,7 @@ fn vault_follows_a_kubernetes_mount_and_forgets_what_is_gone() {
     link("..data/a_b", "a_b");
     let vault = folder.open(&ALL);
     vault.refresh().unwrap();
-    assert_eq!((get(&vault, "a", "b").as_deref(), vault.version()), (Some("old"), 1));
+    assert_eq!(get(&vault, "a", "b").as_deref(), Some("old"));
     assert_eq!(get(&vault, "..data", "a_b"), None);
 
     link("..2", "..data_tmp");
