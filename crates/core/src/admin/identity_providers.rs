@@ -225,7 +225,7 @@ fn has_same_destination(input: &IdentityProviderInput, was: &IdentityProvider) -
             .all(|key| input.config(key).unwrap_or_default() == was.config(key).unwrap_or_default())
 }
 
-/// Prevents privilege escalation: whoever chooses a vault entry or its destination can have any of the realm's secrets
+/// Prevents privilege escalation: a caller who chooses a vault entry or its destination can have any of the realm's secrets
 /// sent to their own server.
 fn require_vault_access(
     actor: &Actor,

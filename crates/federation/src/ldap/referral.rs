@@ -1,6 +1,6 @@
 //! Decides which referrals are followed (RFC 4511 sections 4.1.10 and 4.5.3).
 //!
-//! Prevents credential theft by whoever can write a referral: its URL only selects one of the servers that the
+//! Prevents credential theft by the author of a referral: its URL only selects one of the servers that the
 //! administrator listed. The host, port and encryption of the connection are always the listed ones.
 
 use keyraft_model::{Component, HasSettings as _, setting::directory_config};

@@ -9,7 +9,7 @@ fn secrets_of(client: &Client) -> [Option<&str>; 2] {
     [client.secret.as_deref(), client.attribute(SECRET_ROTATED)]
 }
 
-/// Prevents guessing: whoever names an entry can test guesses of it at the token endpoint. A registrant, or the
+/// Prevents guessing: a caller who names an entry can test guesses of it at the token endpoint. A registrant, or the
 /// administrator of single clients, can only keep the expressions that the client has.
 fn check(actor: &Actor, stored: Option<&Client>, wanted: [Option<&str>; 2]) -> Result<(), Error> {
     let kept = stored.map(secrets_of).unwrap_or_default();

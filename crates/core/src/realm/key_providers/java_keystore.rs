@@ -17,7 +17,7 @@ use crate::{Error, realm::keys::JAVA_KEYSTORE, representation::merge::invalid};
 const REQUIRED: [Setting; 4] =
     [config::KEYSTORE, config::KEYSTORE_PASSWORD, config::KEY_ALIAS, config::KEY_PASSWORD];
 
-/// What an algorithm does with a key.
+/// The use of a key by its algorithm.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Purpose {
     Signing(Algorithm),
