@@ -11,7 +11,7 @@ use keyraft_harness::{Child, Keyraft, Realm, folder};
 use serde_json::{Value, json};
 
 use crate::{
-    console::Console,
+    console::{Console, administrator},
     in_process,
     shop::{Reply, Shop, reply},
 };
@@ -148,6 +148,12 @@ async fn keystore_import_keeps_key_ids_and_reports_what_does_not_sign() -> Resul
     let keys = keys(&realm).await?;
     assert!(keys["active"]["RS256"] == RSA_KID && keys["active"]["RSA-OAEP"] == "kept", "{keys}");
     assert_eq!(find(&keys, "kid", "old")["status"], "PASSIVE");
+    let old = find(&keys, "kid", "old");
+    let path = realm.path(&format!("/components/{}", old["providerId"].as_str().context("no id")?));
+    let mut activated = keyraft.read(&path).await?;
+    activated["config"]["active"] = json!(["true"]);
+    let answer = keyraft.admin(Method::PUT, &path, Some(activated)).await;
+    assert!(answer.is_err_and(|error| error.to_string().contains("Certificate error on server")));
     let log = keyraft.whole_log();
     assert!(log.contains("File not found on server") && log.contains("the key is passive"), "{log}");
     let export = keyraft.admin(Method::POST, &realm.path("/partial-export"), None).await?.text().await?;
@@ -225,4 +231,19 @@ async fn keystore_key_is_added_retired_and_reloaded_in_the_console() -> Result<(
     let replaced = find(&keys(&realm).await?, "providerId", &id);
     assert!(replaced["kid"].is_string() && replaced["kid"] != RSA_KID, "{replaced}");
     Ok(fs::remove_dir_all(&root)?)
+}
+
+#[tokio::test]
+async fn keystore_folder_cannot_be_taken_by_renaming_a_realm() -> Result<()> {
+    let keyraft = server(&folder().join("fixtures")).await?;
+    let realm = keyraft.realm("shop", json!({})).await?;
+    let manager = administrator(&realm, "manager", &["manage-realm"]).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let tokens = shop.sign_in(&manager).await?;
+    for (name, status) in [(REALM, 403), ("no-folder", 204)] {
+        let request = keyraft.http().put(format!("{}{}", keyraft.url(), realm.path("")));
+        let request = request.bearer_auth(tokens.text("access_token")?).json(&json!({"realm": name}));
+        assert_eq!(reply(request).await?.status, status, "{name}");
+    }
+    Ok(())
 }

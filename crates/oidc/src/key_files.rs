@@ -1,6 +1,6 @@
 //! Parses uploaded key files: PEM certificates, PEM public keys, JWK Sets and keystores.
 
-use keyraft_core::admin::clients::ClientKeys;
+use keyraft_core::{admin::clients::ClientKeys, services::keystores};
 use keyraft_crypto::{
     Secret, encoding,
     keys::{KeyMaterial, PublicKey, VerifyingKey},
@@ -95,7 +95,7 @@ pub async fn parse(format: &str, file: &[u8], entry: Entry) -> Result<KeyFile, K
         "JSON Web Key Set" => jwks(text()?),
         _ if KEYSTORE_FORMATS.contains(&format) => {
             let file = file.to_vec();
-            let read = tokio::task::spawn_blocking(move || keystore(&file, &entry));
+            let read = keystores::decrypt(move || keystore(&file, &entry));
             read.await.map_err(|_| KeyFileError::Malformed)?
         }
         "BCFKS" => Err(KeyFileError::Bcfks),

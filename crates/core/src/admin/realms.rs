@@ -128,6 +128,12 @@ impl Administration<'_> {
             if self.realm(name).await?.is_some() {
                 return Err(Error::Conflict { what: Conflict::Realm, name: name.to_owned() });
             }
+            // The same holds for a folder of keystores.
+            if !actor.may_create_realms() && self.keystores().has_folder(name).await {
+                return Err(Error::Denied(
+                    "only a caller who may create realms can take a name that has keystores",
+                ));
+            }
         }
         let mut wanted = change(&view.settings)?;
         // Tools replay exports as updates, and an export carries images in attributes.

@@ -8,7 +8,10 @@ use std::{
 
 use keyraft_crypto::keystore::{Format, KeystoreError, KeystoreFile};
 use keyraft_model::{Component, Setting, UnixMs, setting::key_config as config};
-use tokio::task::spawn_blocking;
+use tokio::{
+    sync::Mutex,
+    task::{JoinError, spawn_blocking},
+};
 
 use crate::{
     Core, Error,
@@ -24,6 +27,22 @@ use crate::{
 
 const MAX_FILE_BYTES: u64 = 1 << 20;
 const MAX_PATH_LENGTH: usize = 1_024;
+
+/// Opens an administrator's keystore on a blocking thread. One runs at a time, even after its request has ended, so that
+/// files with many iterations cannot exhaust the CPU.
+///
+/// # Errors
+/// If `work` panics.
+pub async fn decrypt<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, JoinError> {
+    static RUNNING: Mutex<()> = Mutex::const_new(());
+    let turn = RUNNING.lock().await;
+    spawn_blocking(move || {
+        let result = work();
+        drop(turn);
+        result
+    })
+    .await
+}
 
 /// The sources of the realms' keystores and of their passwords.
 #[derive(Clone, Debug)]
@@ -42,6 +61,13 @@ impl Core {
 }
 
 impl Keystores {
+    /// Whether a realm of this name would have a folder on this node.
+    pub(crate) async fn has_folder(&self, realm: &str) -> bool {
+        let Some(folder) = self.folder.as_ref().filter(|_| is_folder_name(realm)) else { return false };
+        let own = folder.join(realm);
+        spawn_blocking(move || own.is_dir()).await.unwrap_or(true)
+    }
+
     /// Loads the key of a provider that an administrator saves.
     ///
     /// # Errors
@@ -53,10 +79,9 @@ impl Keystores {
         realm: &str,
         now: UnixMs,
     ) -> Result<(), Error> {
-        if was.is_some_and(|was| java_keystore::changes_only_state(component, was)) {
-            return Ok(());
+        if !was.is_some_and(|was| java_keystore::changes_only_state(component, was)) {
+            self.load(component, realm).await?;
         }
-        self.load(component, realm).await?;
         if java_keystore::is_active_but_expired(component, now) {
             let rule = "Certificate error on server. It has expired: renew it, or make the key passive.";
             return Err(invalid(config::KEY_ALIAS.key, rule));
@@ -74,7 +99,7 @@ impl Keystores {
         };
         let (of_file, of_key) = (password(config::KEYSTORE_PASSWORD)?, password(config::KEY_PASSWORD)?);
         let (mut loaded, realm) = (component.clone(), realm.to_owned());
-        let task = spawn_blocking(move || {
+        let task = decrypt(move || {
             let bytes = read(&folder, &realm, loaded.config(config::KEYSTORE).unwrap_or_default())?;
             let file = KeystoreFile::open(&bytes, Some(&of_file)).map_err(|error| match error {
                 KeystoreError::WrongPassword => refused(
@@ -130,8 +155,7 @@ pub(crate) async fn load_imported(
 /// Reads a keystore whose path is relative to the realm's folder, or absolute and inside it.
 fn read(folder: &Path, realm: &str, configured: &str) -> Result<Vec<u8>, Error> {
     fits(config::KEYSTORE.key, configured, MAX_PATH_LENGTH)?;
-    // Prevents path traversal by the realm's name. In a Kubernetes volume, `..data` holds the folders of all realms.
-    if realm.starts_with('.') || Path::new(realm).file_name().is_none_or(|name| name != realm) {
+    if !is_folder_name(realm) {
         return Err(refused(config::KEYSTORE, "The realm's name cannot be used as the name of a folder."));
     }
     let own = normalized(&path::absolute(folder).unwrap_or_else(|_| folder.to_owned())).join(realm);
@@ -148,6 +172,11 @@ fn read(folder: &Path, realm: &str, configured: &str) -> Result<Vec<u8>, Error> 
         let cause = format!("File not found on server. '{shown}' is not a readable PKCS #12 or JKS file.");
         refused(config::KEYSTORE, cause)
     })
+}
+
+/// Prevents path traversal by a realm's name. In a Kubernetes volume, `..data` holds the folders of all realms.
+fn is_folder_name(realm: &str) -> bool {
+    !realm.starts_with('.') && Path::new(realm).file_name().is_some_and(|name| name == realm)
 }
 
 /// Resolves `.` and `..` in an absolute path, without the file system.
