@@ -79,19 +79,23 @@ impl Upstream<'_> {
             return Err(invalid("only the access tokens of a social provider can be exchanged"));
         }
         let endpoints = self.endpoints().await?;
-        endpoints.check_tenant(encoded, WHAT)?;
         let is_id = is_apple || matches!(token, ExternalToken::Id(_));
-        let (mut profile, mut claims) =
-            if (is_jwt || self.kind.id == "keycloak-oidc") && self.validates_signatures() {
-                self.by_signature(&endpoints, encoded, is_id).await?
-            } else if !self.kind.is_social() && self.settings.is_on(broker_config::DISABLE_USER_INFO) {
-                return Err(invalid(format!("{WHAT} needs the userinfo endpoint, which is disabled")));
-            } else {
-                let (profile, user_info) = self.oauth_profile(&endpoints, encoded).await?;
-                self.check_hosted_domain(&user_info)?;
-                self.check_essential_claim(&user_info)?;
-                (profile, Claims { user_info, ..Claims::default() })
-            };
+        let is_by_signature = (is_jwt || self.kind.id == "keycloak-oidc") && self.validates_signatures();
+        let decrypted = if is_by_signature { self.decrypted(encoded, WHAT)? } else { None };
+        let signed = decrypted.as_deref().unwrap_or(encoded);
+        endpoints.check_tenant(signed, WHAT)?;
+        // An access token goes back to the provider as it came.
+        let encoded = if is_id { signed } else { encoded };
+        let (mut profile, mut claims) = if is_by_signature {
+            self.by_signature(&endpoints, encoded, is_id).await?
+        } else if !self.kind.is_social() && self.settings.is_on(broker_config::DISABLE_USER_INFO) {
+            return Err(invalid(format!("{WHAT} needs the userinfo endpoint, which is disabled")));
+        } else {
+            let (profile, user_info) = self.oauth_profile(&endpoints, encoded).await?;
+            self.check_hosted_domain(&user_info)?;
+            self.check_essential_claim(&user_info)?;
+            (profile, Claims { user_info, ..Claims::default() })
+        };
         if is_apple {
             claims.user_info = social::add_apple_name(&mut profile, apple_user);
         }

@@ -152,7 +152,9 @@ async fn encrypted_id_token_and_userinfo_are_decrypted_and_verified() {
         let token = encrypt(&content);
         mock.json(TOKEN, &json!({"access_token": token, "id_token": signed}));
         assert_eq!(mock.redeem().await.is_ok(), is_accepted);
-        assert_eq!(mock.client().identify(ExternalToken::Id(&token), None).await.is_ok(), is_accepted);
+        let user = mock.client().identify(ExternalToken::Id(&token), None).await.ok();
+        let kept = user.as_ref().and_then(|user| user.tokens.get("id_token"));
+        assert_eq!(kept, is_accepted.then_some(signed.as_str()));
     }
 }
 
