@@ -292,3 +292,25 @@ async fn console_tests_the_keytab_of_a_kerberos_provider() -> Result<()> {
     assert!(failed.contains("no AES key for serverPrincipal"), "{failed}");
     Ok(())
 }
+
+#[tokio::test]
+async fn kerberos_ticket_finds_an_entry_behind_a_referral_only_by_attribute() -> Result<()> {
+    let (Some(near), Some(far)) = (OpenLdap::start().await?, OpenLdap::start().await?) else { return Ok(()) };
+    let (base, url, dn) = (OpenLdap::PEOPLE, far.url(), far.person("alice")?);
+    near.apply(&format!(
+        "dn: ou=far,{base}\nobjectClass: referral\nobjectClass: extensibleObject\nref: {url}/{dn}\n"
+    ))?;
+    let (keyraft, tickets) = (keyraft().await?, Tickets::new()?);
+    let realm = keyraft.realm("kerberos", json!({})).await?;
+    let (shop, mut settings) = (Shop::open(&realm, "shop").await?, tickets.settings());
+    settings["allowKerberosAuthentication"] = "true".into();
+    (settings["referral"], settings["referralUrls"]) = ("follow".into(), url.into());
+    let path = format!("/components/{}", realm.create("/components", near.provider(&settings)).await?);
+
+    for (attribute, signs_in) in [("", false), ("mail", true)] {
+        settings["krbPrincipalAttribute"] = attribute.into();
+        crate::eligibility::put(&realm, &path, near.provider(&settings)).await?;
+        assert_eq!(has_code(&negotiate(&realm, &shop, &tickets.header("alice")?).await?), signs_in);
+    }
+    Ok(())
+}

@@ -72,7 +72,7 @@ impl Directory {
     }
 
     /// Returns the first `max` entries that match. A base that does not exist is an error. A failure behind a referral
-    /// is one only if nothing is found.
+    /// is one too, unless `max` entries are found or one is on the provider's own server.
     ///
     /// # Errors
     /// [`LdapError`].
@@ -80,7 +80,11 @@ impl Directory {
         if max == 0 {
             return Ok(Vec::new());
         }
-        Ok(Pages::new(self.clone(), search.clone(), Some(max)).next().await?.unwrap_or_default())
+        let mut pages = Pages::new(self.clone(), search.clone(), Some(max));
+        let found = pages.next().await?.unwrap_or_default();
+        // Prevents a namesake from passing as unique while the other entry's server is down.
+        let is_doubtful = found.len() < max && found.iter().all(|entry| entry.dn.is_referred());
+        pages.failure.filter(|_| is_doubtful).map_or(Ok(found), Err)
     }
 
     /// Starts a search for all entries that match.

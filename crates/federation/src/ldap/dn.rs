@@ -87,6 +87,11 @@ impl Dn {
         self.rdns.is_empty()
     }
 
+    /// Whether this is the name of an entry that was found behind a referral.
+    pub fn is_referred(&self) -> bool {
+        self.server.is_some()
+    }
+
     /// Returns this relative name below `base`.
     pub(super) fn below(&self, base: &Self) -> Self {
         Self { rdns: [self.rdns.as_slice(), &base.rdns].concat(), server: base.server }

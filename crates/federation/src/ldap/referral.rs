@@ -77,13 +77,31 @@ impl Route {
         if self.current().hops >= MAX_HOPS || self.targets.len() > MAX_REFERRALS {
             return false;
         }
-        let found = urls.iter().take(MAX_URLS).find_map(|url| self.target(settings, url, scope));
+        let found = urls
+            .iter()
+            .take(MAX_URLS)
+            .find_map(|url| self.target(settings, url, scope).filter(|to| !self.is_known(settings, to)));
         let Some(target) = found else { return false };
         self.targets.push(target);
         true
     }
 
-    /// Reads an LDAP URL (RFC 4516); `None` if its server is not listed, or it leads back to a known target.
+    /// Whether a referral leads to one of the targets.
+    pub(super) fn has(&self, settings: &Settings, urls: &[String], scope: Scope) -> bool {
+        let mut targets = urls.iter().take(MAX_URLS).filter_map(|url| self.target(settings, url, scope));
+        targets.any(|target| self.is_known(settings, &target))
+    }
+
+    fn is_known(&self, settings: &Settings, target: &Target) -> bool {
+        let listed = target.base.server.and_then(|server| settings.referred.get(server));
+        let is_own = listed.is_some_and(|listed| settings.servers.iter().all(|own| is_same(own, listed)));
+        self.targets.iter().any(|known| {
+            let is_there = known.base.server == target.base.server || (is_own && !known.base.is_referred());
+            is_there && known.base == target.base && known.scope == target.scope
+        })
+    }
+
+    /// Reads an LDAP URL (RFC 4516); `None` if its server is not listed.
     fn target(&self, settings: &Settings, url: &str, scope: Scope) -> Option<Target> {
         let mut parts = url.split('?');
         let named = Server::parse(&parts.next()?.replace('#', "%23"), false)?;
@@ -101,14 +119,9 @@ impl Route {
         let server = settings.referred.iter().position(|listed| {
             is_same(listed, &named) && (listed.security != Security::None || named.security == Security::None)
         })?;
-        let is_own = settings.servers.iter().all(|own| is_same(own, &named));
         let mut base = if named.base.is_root() { self.current().base.clone() } else { named.base };
         base.server = Some(server);
-        let is_known = self
-            .targets
-            .iter()
-            .any(|known| known.base == base && known.base.server.map_or(is_own, |known| known == server));
-        (!is_known).then_some(Target { base, scope, hops: self.current().hops + 1 })
+        Some(Target { base, scope, hops: self.current().hops + 1 })
     }
 }
 
@@ -141,7 +154,6 @@ mod tests {
             ("ldaps://a:636/o=x??base", "Some(0) o=x Base"),
             ("ldap://b:1389", "Some(1) o=top Subtree"),
             ("ldap://own/o=x?cn?ONE?", "Some(2) o=x OneLevel"),
-            ("ldap://own/o=top", ""),
             ("ldaps://b:1389/o=x", ""),
             ("ldap://b/o=x", ""),
             ("ldap://a:1389/o=x", ""),

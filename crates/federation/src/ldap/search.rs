@@ -60,7 +60,7 @@ pub struct Pages {
     search: Search,
     pub(super) route: Route,
     /// The first failure behind a referral. It is reported after the entries of the other servers.
-    failure: Option<LdapError>,
+    pub(super) failure: Option<LdapError>,
     /// The number of entries after which the search ends. A search with a limit is read as one page.
     limit: Option<usize>,
     state: State,
@@ -212,7 +212,12 @@ impl Pages {
                 // Dropping the connection stops a server that sends more than the limit.
                 LdapOp::SearchResultEntry(_) if self.limit == Some(entries.len()) => State::Done,
                 LdapOp::SearchResultEntry(entry) => {
-                    entries.push(convert(entry, self.search.base.server)?);
+                    let entry = convert(entry, self.search.base.server)?;
+                    // Referrals may overlap, and a lookup must not take one entry for two.
+                    let is_same = |known: &Entry| known.dn.server == entry.dn.server && known.dn == entry.dn;
+                    if self.limit.is_none() || !entry.dn.is_referred() || !entries.iter().any(is_same) {
+                        entries.push(entry);
+                    }
                     State::Reading(lease)
                 }
                 LdapOp::SearchResultReference(reference) => {
@@ -236,7 +241,11 @@ impl Pages {
     fn refer(&mut self, urls: &[String]) {
         // In a search of one level, the reference stands for one child.
         let scope = if self.search.scope == Scope::Subtree { Scope::Subtree } else { Scope::Base };
-        if self.directory.expects_referrals && !self.route.add(&self.directory.pool.settings, urls, scope) {
+        let settings = &self.directory.pool.settings;
+        if self.directory.expects_referrals
+            && !self.route.has(settings, urls, scope)
+            && !self.route.add(settings, urls, scope)
+        {
             let url: String = urls.iter().take(1).flat_map(|url| url.chars()).take(MAX_LOGGED).collect();
             tracing::debug!(url, "LDAP referral was not followed; see referralUrls");
             self.is_partial = true;

@@ -120,7 +120,9 @@ impl Users {
     /// [`LdapError`]. An entry that is malformed or not unique is an error, not a missing user.
     pub async fn by_id(&self, id: &str) -> Result<Option<UserEntry>, LdapError> {
         let filter = Filter::all([self.schema.id.filter(id)].into_iter().chain(self.schema.custom.clone()));
-        let mut found = self.directory.search(&Search { filter, ..self.search(None) }, 2).await?;
+        // An id has no namesake, so an entry counts even if another server fails.
+        let mut pages = Pages::new(self.directory.clone(), Search { filter, ..self.search(None) }, Some(2));
+        let mut found = pages.next().await?.unwrap_or_default();
         if found.len() > 1 {
             return Err(LdapError::Invalid(format!(
                 "several entries have the same {}",

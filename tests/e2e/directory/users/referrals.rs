@@ -69,6 +69,9 @@ async fn user_behind_a_referral_signs_in_is_synchronized_and_is_changed_there() 
 async fn user_behind_a_referral_is_deleted_only_after_a_complete_search() -> Result<()> {
     let Some((keyraft, near)) = start(&["ada"]).await? else { return Ok(()) };
     let mut far = far_server(&near, &["bob", "eve"]).await?;
+    // A repeated referral, and one that overlaps it.
+    refer(&near, &format!("ou=again,{}", OpenLdap::PEOPLE), &far, OpenLdap::PEOPLE)?;
+    refer(&near, &format!("ou=wider,{}", OpenLdap::PEOPLE), &far, OpenLdap::SUFFIX)?;
     let realm = realm(&keyraft, "referred-outage", json!({})).await?;
     let link = provider(&realm, &near, following(far.url())).await?;
     let shop = Shop::open(&realm, "shop").await?;
@@ -100,10 +103,10 @@ async fn referral_result_is_followed_once_its_server_is_listed_with_the_bind_cre
     far.apply(&format!("dn: {base}\nobjectClass: organizationalUnit\n"))?;
     refer(&near, &base, &far, &base)?;
     let realm = realm(&keyraft, "referred-base", json!({})).await?;
+    let (shop, mut console) = (Shop::open(&realm, "shop").await?, Console::of(&realm).await?);
     let mut settings = following(near.url());
     (settings["usersDn"], settings["syncRegistrations"]) = (json!(base), json!("true"));
     let page = format!("user-federation/{}", provider(&realm, &near, settings).await?);
-    let (shop, mut console) = (Shop::open(&realm, "shop").await?, Console::of(&realm).await?);
     let bob = json!({
         "username": "bob", "enabled": true, "firstName": "B", "lastName": "B", "email": "bob@example.test",
         "credentials": [{ "type": "password", "value": OpenLdap::PASSWORD }],
@@ -118,5 +121,29 @@ async fn referral_result_is_followed_once_its_server_is_listed_with_the_bind_cre
     console.submit(&page, &[list, ("config/bindCredential", OpenLdap::BIND_PASSWORD)]).await?;
     assert_eq!(realm.create("/users", bob).await?, subject(&shop, "bob").await?);
     assert!(far.accepts(&format!("uid=bob,{base}"), OpenLdap::PASSWORD)?);
+    Ok(())
+}
+
+#[tokio::test]
+async fn failed_referral_yields_neither_a_namesake_nor_a_part_of_the_groups() -> Result<()> {
+    let Some((keyraft, near)) = start(&["ada"]).await? else { return Ok(()) };
+    let mut far = far_server(&near, &["bob"]).await?;
+    let third = OpenLdap::start().await?.context("no third server")?;
+    third.apply(&["bob", "eve"].map(OpenLdap::person_ldif).concat())?;
+    refer(&near, &format!("ou=third,{}", OpenLdap::PEOPLE), &third, OpenLdap::PEOPLE)?;
+    near.group("staff", &[&OpenLdap::person_dn("ada")])?;
+    let realm = realm(&keyraft, "referred-partly", json!({})).await?;
+    let link = provider(&realm, &near, following(&format!("{} {}", far.url(), third.url()))).await?;
+    let shop = Shop::open(&realm, "shop").await?;
+    let status = async |name: &str| anyhow::Ok(grant(&shop, name, OpenLdap::PASSWORD).await?.status);
+    assert_eq!([status("bob").await?, status("eve").await?], [400, 200]);
+
+    far.stop().await?;
+
+    assert_eq!([status("ada").await?, status("bob").await?, status("eve").await?], [200, 400, 200]);
+    let groups =
+        json!({ "groups.dn": OpenLdap::GROUPS, "mode": "READ_ONLY", "preserve.group.inheritance": "false" });
+    realm.create("/components", mapper(&link, "groups", "group-ldap-mapper", &groups)).await?;
+    assert_eq!(status("ada").await?, 503);
     Ok(())
 }

@@ -99,6 +99,8 @@ impl Core {
         };
         let found = ldap.users.find(Some(Filter::equal(attribute, &value)), 2).await?;
         match found.as_slice() {
+            // Prevents impersonation: behind a referral lies another domain, where the name is another person's.
+            [entry] if configured.is_none() && entry.entry.dn.is_referred() => Ok(None),
             // Directories also fold spaces and compatibility characters, which would merge different principals.
             [entry] if entry.entry.values(attribute).iter().any(|held| held.eq_ignore_ascii_case(&value)) => {
                 self.import_entry(realm, &ldap, entry).await
