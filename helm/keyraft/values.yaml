@@ -237,7 +237,7 @@ affinity: {}
 # -- Priority class of pods.
 priorityClassName: ""
 
-# -- Additional environment variables of the Keyraft container, such as `KEYRAFT_TRUSTSTORE_FILE` or `KC_DB_MTLS_KEY_STORE_FILE` for a mounted PKCS #12 or JKS file. For example, `KEYRAFT_EVENTS_EMAIL_INCLUDE` and `KEYRAFT_EVENTS_EMAIL_EXCLUDE` choose the types of event emails.
+# -- Additional environment variables of the Keyraft container, such as `KEYRAFT_TRUSTSTORE_FILE` or `KC_DB_MTLS_KEY_STORE_FILE` for a mounted PKCS #12 or JKS file.
 extraEnv: []
 # -- ConfigMaps and secrets whose keys become variables.
 extraEnvFrom: []
