@@ -64,7 +64,8 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let hierarchy = cx.query.flag("populateHierarchy").unwrap_or(true);
     match found {
         None => {
-            represent(&cx, &page.of(listed(&cx, cx.realm.groups.children(None))), &wanted, &|_| vec![]).await
+            let top = page.of(cx.realm.groups.iter_children(None).filter(|group| is_listed(&cx, group)));
+            represent(&cx, &top, &wanted, &|_| vec![]).await
         }
         Some(found) if !hierarchy => represent(&cx, &page.of(found), &wanted, &|_| vec![]).await,
         Some(found) => {
@@ -85,7 +86,11 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 
 /// Keeps the groups that the caller's grants show. Without grants, the handler's own check decides for all groups.
 pub(crate) fn listed<'a>(cx: &Context, groups: impl IntoIterator<Item = &'a Group>) -> Vec<&'a Group> {
-    groups.into_iter().filter(|group| !cx.actor.has_grants() || cx.may_view_group(group)).collect()
+    groups.into_iter().filter(|group| is_listed(cx, group)).collect()
+}
+
+fn is_listed(cx: &Context, group: &Group) -> bool {
+    !cx.actor.has_grants() || cx.may_view_group(group)
 }
 
 /// Returns the groups that match `search` or `q`, sorted by name; `None` if the query has neither.
@@ -252,7 +257,12 @@ pub(crate) async fn children(cx: Context) -> Result<Reply, Error> {
         };
         if exact { child.name == search } else { begins() }
     };
-    let children = page.of(listed(&cx, cx.realm.groups.children(Some(&group.id)).into_iter().filter(fits)));
+    let children = page.of(cx
+        .realm
+        .groups
+        .iter_children(Some(&group.id))
+        .filter(fits)
+        .filter(|child| is_listed(&cx, child)));
     represent(&cx, &children, &ListOptions::of(&cx, false), &|_| vec![]).await
 }
 

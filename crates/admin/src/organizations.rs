@@ -65,18 +65,18 @@ fn may_view(cx: &Context, organization: &Organization) -> bool {
 }
 
 /// Returns the organizations that the caller may view and that match the query by attribute, name or domain.
-fn search_organizations(cx: &Context) -> Vec<&Organization> {
+fn search_organizations(cx: &Context) -> impl Iterator<Item = &Organization> {
     let pairs = attributes(cx.query.filled("q").unwrap_or_default());
-    let has = |one: &&Organization| {
+    let has = move |one: &&Organization| {
         pairs.iter().all(|(name, value)| one.attributes.get(name).is_some_and(|held| held.contains(value)))
     };
     let search = cx.query.filled("search").unwrap_or_default();
     let exact = cx.query.flag("exact").unwrap_or(false);
-    let is = |name: &str| if exact { name == search } else { text::holds(name, search) };
-    let fits = |one: &&Organization| {
+    let is = move |name: &str| if exact { name == search } else { text::holds(name, search) };
+    let fits = move |one: &&Organization| {
         search.is_empty() || is(&one.name) || one.domains.iter().any(|domain| is(&domain.name))
     };
-    cx.realm.organizations.iter().filter(has).filter(fits).filter(|one| may_view(cx, one)).collect()
+    cx.realm.organizations.iter().filter(has).filter(fits).filter(move |one| may_view(cx, one))
 }
 
 /// `GET organizations`.
@@ -89,7 +89,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 /// `GET organizations/count`: a bare number.
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     require_enabled(&cx)?;
-    Ok(Reply::Json(json!(search_organizations(&cx).len())))
+    Ok(Reply::Json(json!(search_organizations(&cx).count())))
 }
 
 fn map_core_error(error: CoreError) -> Error {

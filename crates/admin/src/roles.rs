@@ -57,11 +57,10 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
         let is_found = |text: &str| search.is_none_or(|search| text::holds(text, search));
         is_found(&role.name) || role.description.as_deref().is_some_and(is_found)
     };
-    let mut roles: Vec<&Role> = cx.realm.roles.of(container.as_ref()).filter(fits).collect();
-    roles.sort_by(|a, b| a.name.cmp(&b.name));
+    let roles = cx.realm.roles.of(container.as_ref()).filter(fits);
     // Without a search, Keycloak applies `max` only if `first` is present too.
     let is_part = search.is_some() || ["first", "max"].iter().all(|name| cx.query.filled(name).is_some());
-    let roles = if is_part { page.of(roles) } else { roles };
+    let roles = if is_part { page.of(roles) } else { roles.collect() };
     let brief = cx.query.flag("briefRepresentation").unwrap_or(true);
     Ok(Reply::Json(representation::roles(&cx.realm, roles, brief)))
 }

@@ -9,6 +9,7 @@ pub mod client_secrets;
 pub mod federation;
 pub mod flows;
 pub mod group_index;
+mod index;
 pub(crate) mod key_providers;
 pub mod keys;
 pub mod limits;

@@ -3,11 +3,11 @@
 //! The rows are deleted before their [`Owner`]. An interrupted deletion therefore leaves the owner with fewer rows, and
 //! never rows without an owner, which would grant access again once any node imports the same id.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
 use keyraft_model::{ClientUuid, GroupId, OrganizationId, RealmId, RoleId};
 
-use crate::{Error, Source, Sql, Tx, changes::Kind, clients, source::args, sql::statements};
+use crate::{Error, Sql, Tx, changes::Kind, clients, groups, source::args, sql::statements};
 
 /// Deletes up to `$3` rows whose column `$owner` is `$2`. They are not ordered, because no index has that order.
 ///
@@ -29,7 +29,6 @@ statements! {
     CONSENTS = batch!("consent", "usr_id", "client_id");
     INVITATIONS = batch!("org_invitation", "id", "org_id");
     ORGANIZATION_MEMBERS = batch!("usr_org", "usr_id", "org_id");
-    GROUP_TREE = "SELECT parent_id, id FROM grp WHERE realm_id = $1";
 }
 
 /// The number of rows that one transaction deletes.
@@ -147,15 +146,12 @@ async fn cursors(tx: &Tx, realm: &RealmId, owner: Owner<'_>) -> Result<BTreeSet<
 }
 
 /// Returns the memberships of a group and of all its descendants.
-async fn subtree(tx: &Tx, realm: &RealmId, root: &str) -> Result<Vec<Cursor>, Error> {
-    let mut children: HashMap<String, Vec<String>> = HashMap::new();
-    for row in tx.rows(GROUP_TREE, args![realm.as_str()]).await? {
-        children.entry(row.text(GROUP_TREE, 0)?).or_default().push(row.text(GROUP_TREE, 1)?);
-    }
-    let (mut found, mut pending) = (Vec::new(), vec![root.to_owned()]);
+async fn subtree(tx: &Tx, realm: &RealmId, root: &str) -> Result<BTreeSet<Cursor>, Error> {
+    let (mut found, mut pending) = (BTreeSet::new(), vec![GroupId::from(root)]);
     while let Some(id) = pending.pop() {
-        pending.extend(children.remove(&id).unwrap_or_default());
-        found.push(Cursor(Rows::GroupMembers, id));
+        if found.insert(Cursor(Rows::GroupMembers, id.to_string())) {
+            pending.extend(groups::children(tx, realm, &id).await?);
+        }
     }
     Ok(found)
 }

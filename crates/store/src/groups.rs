@@ -112,15 +112,22 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &GroupId) -> Result<bool, Erro
     let mut is_gone = false;
     // Children are queued before their parent's row is deleted. A cycle terminates because its rows are gone.
     while let Some(id) = to_delete.pop() {
-        for row in tx.rows(CHILDREN, args![realm.as_str(), id.as_str()]).await? {
-            to_delete.push(row.id(CHILDREN, 0)?);
-        }
+        to_delete.extend(children(tx, realm, &id).await?);
         tx.exec(DELETE_ROLES, args![realm.as_str(), id.as_str()]).await?;
         Rows::GroupMembers.delete_all(tx, realm, id.as_str()).await?;
         is_gone |= tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0;
     }
     touch(tx, realm);
     Ok(is_gone)
+}
+
+/// Returns the ids of the groups directly below a group or an organization.
+pub(crate) async fn children(tx: &Tx, realm: &RealmId, id: &GroupId) -> Result<Vec<GroupId>, Error> {
+    tx.rows(CHILDREN, args![realm.as_str(), id.as_str()])
+        .await?
+        .iter()
+        .map(|row| row.id(CHILDREN, 0))
+        .collect()
 }
 
 /// Returns a page of a group's direct members, ordered by username.

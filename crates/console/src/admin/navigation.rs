@@ -29,7 +29,7 @@ impl Navigation {
                     link("Organizations", "organizations").only_if(realm.organizations_enabled()),
                     link("Clients", "clients"),
                     link("Client scopes", "client-scopes").count(realm.scopes.len()),
-                    link("Realm roles", "roles").count(realm.roles.of(None).count()),
+                    link("Realm roles", "roles").count(realm.roles.count_of(None)),
                     link("Permissions", "permissions").only_if(cx.core.admin_permissions_enabled(realm)),
                     link("Sessions", "sessions"),
                     link("Events", "events"),

@@ -131,8 +131,7 @@ impl Administration<'_> {
         {
             return Err(Error::Denied("the parent group grants permissions that the caller lacks"));
         }
-        let siblings = parent.map_or(&realm.groups, |parent| realm.tree_of(parent)).children(parent);
-        if siblings.iter().any(|sibling| sibling.name == name) {
+        if parent.map_or(&realm.groups, |parent| realm.tree_of(parent)).find_by_name(parent, name).is_some() {
             return Err(conflict(parent, name));
         }
         let group = Group {
@@ -187,8 +186,8 @@ impl Administration<'_> {
         {
             self.require_control_of_members(actor, realm, &group.id).await?;
         }
-        let siblings = realm.tree_of(&group.id).children(group.parent.as_ref());
-        if siblings.iter().any(|sibling| sibling.name == name && sibling.id != group.id) {
+        let namesake = realm.tree_of(&group.id).find_by_name(group.parent.as_ref(), name);
+        if namesake.is_some_and(|sibling| sibling.id != group.id) {
             return Err(Error::Conflict { what: Conflict::SiblingGroup, name: name.to_owned() });
         }
         let audit = tree.audit(actor, realm, Operation::Update, &group.id).input(input);
@@ -332,8 +331,7 @@ fn check_move(realm: &RealmView, id: &GroupId, parent: Option<&GroupId>, actor: 
     if !actor.has_grants() {
         return Ok(());
     }
-    let tree = realm.tree_of(id);
-    let mut moved = tree.iter().filter(|group| tree.with_ancestors(&group.id).iter().any(|of| of.id == *id));
+    let mut moved = realm.tree_of(id).with_descendants(id).into_iter();
     if parent.is_some_and(|parent| actor.is_guarded_group(realm, parent))
         || actor.is_limited_by_ancestor(realm, id)
         || moved.any(|group| {
@@ -347,8 +345,7 @@ fn check_move(realm: &RealmView, id: &GroupId, parent: Option<&GroupId>, actor: 
 
 /// Rejects deleting a group if it, an ancestor or a subgroup grants a permission that the caller lacks.
 pub(crate) fn may_delete(realm: &RealmView, id: &GroupId, actor: &Actor) -> Result<(), Error> {
-    let is_deleted = |group: &&Group| realm.groups.with_ancestors(&group.id).iter().any(|of| of.id == *id);
-    check_revocation(realm, realm.groups.iter().filter(is_deleted), actor)
+    check_revocation(realm, realm.groups.with_descendants(id), actor)
 }
 
 /// Rejects changing the roles of these groups' members if they include a permission that the caller lacks.
@@ -413,11 +410,8 @@ async fn follow(
         Some(before) => Names::of_group(tx, realm, before).await?,
         None => Names::default(),
     };
-    let is_within =
-        |other: &&Group| realm.groups.with_ancestors(&other.id).iter().any(|of| of.id == group.id);
-    let subtree = realm.groups.iter().filter(is_within).map(|other| &other.id);
-    let may_grant =
-        actor.has_every_permission() || subtree.chain(&group.parent).all(|id| may_join(realm, id, actor));
+    let may_grant = actor.has_every_permission()
+        || realm.groups.subtree(&group.id).iter().chain(&group.parent).all(|id| may_join(realm, id, actor));
     Box::pin(
         Rename { actor, from, to: Names::of_group(tx, realm, group).await?, may_grant }.follow(tx, realm),
     )

@@ -67,9 +67,8 @@ pub fn may_sign_in(realm: &RealmView, provider: &IdentityProvider) -> bool {
 
 /// Whether a provider is enabled, and so is its organization, if it has one.
 pub fn is_active(realm: &RealmView, provider: &IdentityProvider) -> bool {
-    let is_suspended = provider.organization_id.is_some()
-        && realm.organizations_enabled()
-        && realm.organizations.iter().any(|owner| provider.belongs_to(&owner.id) && !owner.enabled);
+    let owner = provider.organization_id.as_ref().and_then(|id| realm.organizations.find(id));
+    let is_suspended = owner.is_some_and(|owner| !owner.enabled) && realm.organizations_enabled();
     provider.is_enabled() && !is_suspended
 }
 

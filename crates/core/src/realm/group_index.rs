@@ -1,13 +1,27 @@
 //! Indexes a realm's groups for lookups of paths, ancestors and children.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, iter::successors};
 
 use keyraft_model::{Group, GroupId};
 
+use super::index::{Index, Indexed};
+
 /// All groups of one realm.
-#[derive(Debug, Default)]
-pub struct Groups {
-    by_id: HashMap<GroupId, Group>,
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Groups(Index<GroupId, Group>);
+
+impl Indexed<GroupId> for Group {
+    fn id(&self) -> &GroupId {
+        &self.id
+    }
+
+    fn owner(&self) -> Option<&str> {
+        self.parent.as_ref().map(GroupId::as_str)
+    }
+
+    fn name(&self) -> &str {
+        &self.name
+    }
 }
 
 /// Deeper trees are truncated, so that a corrupt row cannot cause an endless loop.
@@ -18,32 +32,57 @@ pub(crate) const MAX_DEPTH: usize = 30;
 impl Groups {
     /// Indexes the groups of a realm.
     pub fn new(groups: Vec<Group>) -> Self {
-        Self { by_id: groups.into_iter().map(|group| (group.id.clone(), group)).collect() }
+        let mut all = Self::default();
+        for group in groups {
+            all.0.insert(group);
+        }
+        all
     }
 
     /// Splits groups into those of the realm and those of organizations.
     pub fn partition(groups: Vec<Group>) -> (Self, Self) {
-        let all = Self::new(groups);
-        let top = |group: &Group| all.with_ancestors(&group.id).last().and_then(|top| top.parent.clone());
-        let (own, others) = all.by_id.values().cloned().partition(|group| top(group).is_none());
-        (Self::new(own), Self::new(others))
+        let all: HashMap<_, _> = groups.iter().map(|group| (&group.id, group)).collect();
+        let places: Vec<_> =
+            groups.iter().map(|group| is_of_realm(group, |id| all.get(id).copied())).collect();
+        let (mut own, mut others) = (Self::default(), Self::default());
+        for (group, is_own) in groups.into_iter().zip(places) {
+            let tree = if is_own { &mut own } else { &mut others };
+            tree.0.insert(group);
+        }
+        (own, others)
     }
 
     /// Returns the group with that id.
     pub fn find(&self, id: &GroupId) -> Option<&Group> {
-        self.by_id.get(id)
+        self.0.find(id.as_str())
+    }
+
+    /// Returns the child of a group, or the top-level group (`None`), with that name.
+    pub fn find_by_name(&self, parent: Option<&GroupId>, name: &str) -> Option<&Group> {
+        self.0.find_by_name(parent.map(GroupId::as_str), name)
     }
 
     /// Every group, in no order.
     pub fn iter(&self) -> impl Iterator<Item = &Group> {
-        self.by_id.values()
+        self.0.iter()
     }
 
     /// The children of a group, or the top-level groups (`None`), by name.
     pub fn children(&self, parent: Option<&GroupId>) -> Vec<&Group> {
-        let mut found: Vec<_> = self.by_id.values().filter(|group| group.parent.as_ref() == parent).collect();
-        found.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
-        found
+        self.iter_children(parent).collect()
+    }
+
+    /// As [`Self::children`], for a caller that needs only the first ones.
+    pub fn iter_children<'a>(
+        &'a self,
+        parent: Option<&GroupId>,
+    ) -> impl Iterator<Item = &'a Group> + use<'a> {
+        self.0.of(parent.map(GroupId::as_str))
+    }
+
+    /// The number of [`Self::children`].
+    pub fn count_children(&self, parent: Option<&GroupId>) -> usize {
+        self.0.count_of(parent.map(GroupId::as_str))
     }
 
     /// Returns the group followed by its ancestors.
@@ -61,11 +100,24 @@ impl Groups {
 
     /// Returns the ids of a group and of all groups below it.
     pub fn subtree(&self, root: &GroupId) -> Vec<GroupId> {
-        self.by_id
-            .keys()
-            .filter(|id| self.with_ancestors(id).iter().any(|of| of.id == *root))
-            .cloned()
-            .collect()
+        self.with_descendants(root).into_iter().map(|group| group.id.clone()).collect()
+    }
+
+    /// Returns the group followed by all groups below it.
+    pub fn with_descendants(&self, root: &GroupId) -> Vec<&Group> {
+        self.find(root).into_iter().flat_map(|group| [group].into_iter().chain(self.below(root))).collect()
+    }
+
+    /// Returns all groups below a group or an organization.
+    pub fn below(&self, root: &GroupId) -> Vec<&Group> {
+        // A group has one parent, so a cycle of corrupt rows can only lead back to the root.
+        let children = |id: &GroupId| self.iter_children(Some(id)).filter(move |child| child.id != *root);
+        let (mut found, mut next) = (children(root).collect::<Vec<_>>(), 0);
+        while let Some(group) = found.get(next).copied() {
+            found.extend(children(&group.id));
+            next += 1;
+        }
+        found
     }
 
     /// The group's path, such as `/staff/night`. A `/` in a name stays as it is, as Keycloak has it by default.
@@ -81,8 +133,15 @@ impl Groups {
     /// The group at a path, with or without its leading `/`.
     pub fn find_by_path(&self, path: &str) -> Option<&Group> {
         let path = if path.starts_with('/') { path.to_owned() } else { format!("/{path}") };
-        self.by_id.values().find(|group| self.path(&group.id) == path)
+        self.iter().find(|group| path.ends_with(&group.name) && self.path(&group.id) == path)
     }
+}
+
+/// Whether a group's ancestors end at a top-level group of the realm.
+fn is_of_realm<'a>(group: &'a Group, find: impl Fn(&GroupId) -> Option<&'a Group>) -> bool {
+    successors(Some(group), |group| find(group.parent.as_ref()?))
+        .take(MAX_ANCESTORS)
+        .any(|group| group.parent.is_none())
 }
 
 #[cfg(test)]

@@ -1,26 +1,49 @@
-//! Indexes a realm's organizations by id, alias and name.
-
-use std::collections::HashMap;
+//! Indexes a realm's organizations by id, alias, name and domain.
 
 use keyraft_model::{ClientScope, Group, GroupId, IdentityProvider, Organization, OrganizationId, User};
+use rpds::HashTrieMapSync;
 
+use super::index::{Index, Indexed};
 use crate::RealmView;
 
 /// All organizations of one realm, by name.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Organizations {
-    all: Vec<Organization>,
-    by_id: HashMap<OrganizationId, usize>,
-    by_alias: HashMap<String, usize>,
+    all: Index<OrganizationId, Organization>,
+    by_alias: HashTrieMapSync<String, OrganizationId>,
+    by_domain: HashTrieMapSync<String, OrganizationId>,
+}
+
+impl Indexed<OrganizationId> for Organization {
+    fn id(&self) -> &OrganizationId {
+        &self.id
+    }
+
+    fn owner(&self) -> Option<&str> {
+        None
+    }
+
+    fn name(&self) -> &str {
+        &self.name
+    }
 }
 
 impl Organizations {
     /// Indexes the organizations of a realm.
-    pub fn new(mut all: Vec<Organization>) -> Self {
-        all.sort_by(|a, b| a.name.cmp(&b.name));
-        let by_id = all.iter().enumerate().map(|(place, one)| (one.id.clone(), place)).collect();
-        let by_alias = all.iter().enumerate().map(|(place, one)| (one.alias.clone(), place)).collect();
-        Self { all, by_id, by_alias }
+    pub fn new(organizations: Vec<Organization>) -> Self {
+        let mut all = Self::default();
+        for organization in organizations {
+            all.insert(organization);
+        }
+        all
+    }
+
+    fn insert(&mut self, organization: Organization) {
+        self.by_alias.insert_mut(organization.alias.clone(), organization.id.clone());
+        for domain in &organization.domains {
+            self.by_domain.insert_mut(domain.name.clone(), organization.id.clone());
+        }
+        self.all.insert(organization);
     }
 
     /// Every organization, by name.
@@ -30,18 +53,22 @@ impl Organizations {
 
     /// Returns the organization with that id.
     pub fn find(&self, id: &OrganizationId) -> Option<&Organization> {
-        self.all.get(*self.by_id.get(id)?)
+        self.all.find(id.as_str())
     }
 
     /// Returns the organization with that alias, which is case-sensitive.
     pub fn find_by_alias(&self, alias: &str) -> Option<&Organization> {
-        self.all.get(*self.by_alias.get(alias)?)
+        self.find(self.by_alias.get(alias)?)
     }
 
     /// Returns the organization with that name, which is case-sensitive.
     pub fn find_by_name(&self, name: &str) -> Option<&Organization> {
-        let place = self.all.binary_search_by(|one| one.name.as_str().cmp(name)).ok()?;
-        self.all.get(place)
+        self.all.find_by_name(None, name)
+    }
+
+    /// Returns the organization that lists exactly this domain.
+    pub fn find_by_domain(&self, name: &str) -> Option<&Organization> {
+        self.find(self.by_domain.get(name)?)
     }
 
     /// Returns a user's organizations, sorted by name.
@@ -55,7 +82,8 @@ impl Organizations {
 
 /// Returns all groups of an organization, at any depth.
 pub fn groups_of<'a>(view: &'a RealmView, id: &'a OrganizationId) -> impl Iterator<Item = &'a Group> {
-    view.organization_groups.iter().filter(move |group| of_group(view, &group.id) == Some(id.as_str()))
+    let below = view.organization_groups.below(&id.as_str().into());
+    below.into_iter().filter(move |group| of_group(view, &group.id) == Some(id.as_str()))
 }
 
 /// Returns the id of the organization that a group belongs to, at any depth.

@@ -1,50 +1,65 @@
 //! Indexes a realm's roles by id and name, and resolves composites.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 
-use keyraft_model::{ClientUuid, Hashing, Role, RoleId};
+use keyraft_model::{ClientUuid, Role, RoleId};
+
+use super::index::{Index, Indexed};
 
 /// The number of roles up to which a linear search replaces a set.
 const FEW: usize = 24;
 
 /// All roles of one realm, its clients' roles included.
-#[derive(Debug, Default)]
-pub struct Roles {
-    /// Sorted by client and name.
-    sorted: Vec<Role>,
-    by_id: HashMap<RoleId, usize, Hashing>,
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Roles(Index<RoleId, Role>);
+
+impl Indexed<RoleId> for Role {
+    fn id(&self) -> &RoleId {
+        &self.id
+    }
+
+    fn owner(&self) -> Option<&str> {
+        self.client.as_ref().map(ClientUuid::as_str)
+    }
+
+    fn name(&self) -> &str {
+        &self.name
+    }
 }
 
 impl Roles {
     /// Indexes the roles of a realm.
-    pub fn new(mut sorted: Vec<Role>) -> Self {
-        sorted.sort_unstable_by(|a, b| (&a.client, &a.name).cmp(&(&b.client, &b.name)));
-        let by_id = sorted.iter().enumerate().map(|(index, role)| (role.id.clone(), index)).collect();
-        Self { sorted, by_id }
+    pub fn new(roles: Vec<Role>) -> Self {
+        let mut all = Self::default();
+        for role in roles {
+            all.0.insert(role);
+        }
+        all
     }
 
     /// Returns the role with that id.
     pub fn find(&self, id: &RoleId) -> Option<&Role> {
-        self.sorted.get(*self.by_id.get(id)?)
+        self.0.find(id.as_str())
     }
 
     /// The realm role (`client` is `None`) or client role of that name.
     pub fn find_by_name(&self, client: Option<&ClientUuid>, name: &str) -> Option<&Role> {
-        let found = self
-            .sorted
-            .binary_search_by(|role| (role.client.as_ref(), role.name.as_str()).cmp(&(client, name)));
-        self.sorted.get(found.ok()?)
+        self.0.find_by_name(client.map(ClientUuid::as_str), name)
     }
 
     /// Every role, by client and name.
     pub fn iter(&self) -> impl Iterator<Item = &Role> {
-        self.sorted.iter()
+        self.0.iter()
     }
 
     /// The roles of one client, or the realm's own (`None`), by name.
     pub fn of(&self, client: Option<&ClientUuid>) -> impl Iterator<Item = &Role> {
-        let first = self.sorted.partition_point(|role| role.client.as_ref() < client);
-        self.sorted[first..].iter().take_while(move |role| role.client.as_ref() == client)
+        self.0.of(client.map(ClientUuid::as_str))
+    }
+
+    /// The number of roles of one client, or of the realm's own (`None`).
+    pub fn count_of(&self, client: Option<&ClientUuid>) -> usize {
+        self.0.count_of(client.map(ClientUuid::as_str))
     }
 
     /// Returns the given roles in their order, followed by all their composites, without duplicates.

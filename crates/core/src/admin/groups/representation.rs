@@ -36,11 +36,14 @@ pub fn group(realm: &RealmView, group: &Group, shape: GroupShape<'_>, inner: Vec
         put("parentId", json!(parent));
     }
     if shape.counted {
-        let mut children = tree.children(Some(&group.id));
-        if let Some(by) = shape.access.filter(|by| by.has_grants()) {
-            children.retain(|child| by.may(realm, Permission::ViewGroups, Resource::Group(&child.id)));
-        }
-        put("subGroupCount", children.len().into());
+        let count = match shape.access.filter(|by| by.has_grants()) {
+            Some(by) => tree
+                .iter_children(Some(&group.id))
+                .filter(|child| by.may(realm, Permission::ViewGroups, Resource::Group(&child.id)))
+                .count(),
+            None => tree.count_children(Some(&group.id)),
+        };
+        put("subGroupCount", count.into());
     }
     put("subGroups", inner.into());
     if let Some(client_ids) = shape.full {

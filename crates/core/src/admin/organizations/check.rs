@@ -100,9 +100,7 @@ fn domains(
         if !is_domain(&name) {
             return Err(invalid("domains", format!("Invalid domain format: {name}")));
         }
-        let has =
-            |other: &&Organization| other.id != of.id && other.domains.iter().any(|own| own.name == name);
-        if let Some(other) = view.organizations.iter().find(has) {
+        if let Some(other) = view.organizations.find_by_domain(&name).filter(|other| other.id != of.id) {
             let (other, realm) = (&other.name, &view.name);
             let taken = format!("Domain {name} is already linked to organization {other} in realm {realm}");
             return Err(invalid("domains", taken));

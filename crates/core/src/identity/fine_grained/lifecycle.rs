@@ -1,7 +1,7 @@
 //! Removes the permissions of deleted entities.
 
 use keyraft_authz::PolicySet;
-use keyraft_model::{ClientUuid, ResourceId};
+use keyraft_model::{ClientUuid, GroupId, ResourceId};
 
 use super::{
     schema::{self, EntityType},
@@ -32,13 +32,8 @@ impl Deleted {
     /// A group with its subgroups, or the groups of the organization with that id.
     pub(crate) fn groups(realm: &RealmView, root: &str) -> Self {
         let trees = [&realm.groups, &realm.organization_groups].into_iter();
-        let below = trees.flat_map(|tree| {
-            tree.iter().filter(move |group| {
-                tree.with_ancestors(&group.id).iter().any(|above| {
-                    above.id.as_str() == root || above.parent.as_ref().is_some_and(|id| id.as_str() == root)
-                })
-            })
-        });
+        let root = GroupId::from(root);
+        let below = trees.flat_map(|tree| tree.find(&root).into_iter().chain(tree.below(&root)));
         Self::of(EntityType::Groups, below.map(|group| &group.id))
     }
 
