@@ -146,6 +146,7 @@ pub(crate) fn realm() -> Arc<RealmView> {
     Arc::new(RealmView {
         settings: Arc::new(Realm { id: "r".into(), name: "tok".into(), enabled: true, ..Realm::default() }),
         ver: 1,
+        position: None,
         flows: Vec::new(),
         configs: Vec::new(),
         required_actions: Vec::new(),

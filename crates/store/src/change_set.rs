@@ -48,10 +48,30 @@ pub(crate) type Key = (Kind, String, String);
 pub(crate) struct ChangeSet {
     changed: BTreeMap<Key, Option<i64>>,
     new_realms: BTreeSet<String>,
+    /// The changed roles, groups and organizations of each realm; `None` once another part of it has changed.
+    parts: BTreeMap<String, Option<BTreeSet<String>>>,
 }
 
 impl ChangeSet {
     pub(crate) fn add(&mut self, kind: Kind, realm: &str, entity: &str, ver: Option<i64>) {
+        if matches!(kind, Kind::Whole | Kind::Realm) {
+            self.parts.insert(realm.to_owned(), None);
+        }
+        self.note(kind, realm, entity, ver);
+    }
+
+    pub(crate) fn add_part(&mut self, realm: &str, id: &str) {
+        if let Some(ids) = self.parts.entry(realm.to_owned()).or_insert_with(|| Some(BTreeSet::new())) {
+            ids.insert(id.to_owned());
+        }
+        self.note(Kind::Realm, realm, realm, None);
+    }
+
+    pub(crate) fn take_parts(&mut self, realm: &str) -> Option<BTreeSet<String>> {
+        self.parts.remove(realm).flatten()
+    }
+
+    fn note(&mut self, kind: Kind, realm: &str, entity: &str, ver: Option<i64>) {
         if self.new_realms.contains(realm) {
             return;
         }

@@ -5,8 +5,7 @@ use std::collections::HashMap;
 use keyraft_model::{Group, GroupId, RealmId, RoleId, User};
 
 use crate::{
-    Error, Source, Tx, Versioned, bulk, change_set,
-    changes::Kind,
+    Error, Source, Tx, Versioned, bulk,
     dependents::Rows,
     doc, role_lists,
     role_lists::RolesOf,
@@ -22,6 +21,7 @@ statements! {
     INSERT = "INSERT INTO grp (realm_id, id, parent_id, name, doc, ver) VALUES ($1, $2, $3, $4, $5, $6)";
     UPDATE = "UPDATE grp SET parent_id = $4, name = $5, doc = $6, ver = ver + 1 \
                WHERE realm_id = $1 AND id = $2 AND ver = $3 RETURNING ver";
+    LOCK_TREE = "UPDATE realm SET ver = ver WHERE id = $1";
     DELETE = "DELETE FROM grp WHERE realm_id = $1 AND id = $2";
     DELETE_ROLES = "DELETE FROM grp_role WHERE realm_id = $1 AND grp_id = $2";
     MEMBERS = "SELECT u.doc, u.ver FROM usr_grp g JOIN usr u ON u.realm_id = g.realm_id AND u.id = g.usr_id \
@@ -89,7 +89,7 @@ pub(crate) async fn insert_all(tx: &Tx, realm: &RealmId, groups: &[Group]) -> Re
 pub async fn update(tx: &Tx, realm: &RealmId, group: &Group, ver: i64) -> Result<i64, Error> {
     let args = args![realm.as_str(), group.id.as_str(), ver, parent(group), &group.name, to_doc(group)?];
     let row = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?;
-    touch(tx, realm);
+    tx.changed_part(realm.as_str(), group.id.as_str());
     row.int(UPDATE, 0)
 }
 
@@ -98,7 +98,7 @@ pub async fn update(tx: &Tx, realm: &RealmId, group: &Group, ver: i64) -> Result
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn lock_tree(tx: &Tx, realm: &RealmId) -> Result<(), Error> {
-    change_set::bump_version(tx, Kind::Realm, realm.as_str(), realm.as_str()).await.map(|_| ())
+    tx.exec(LOCK_TREE, args![realm.as_str()]).await.map(|_| ())
 }
 
 /// Deletes a group with all its descendants, and returns whether it existed.
@@ -116,8 +116,8 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &GroupId) -> Result<bool, Erro
         tx.exec(DELETE_ROLES, args![realm.as_str(), id.as_str()]).await?;
         Rows::GroupMembers.delete_all(tx, realm, id.as_str()).await?;
         is_gone |= tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0;
+        tx.changed_part(realm.as_str(), id.as_str());
     }
-    touch(tx, realm);
     Ok(is_gone)
 }
 
@@ -158,10 +158,6 @@ pub async fn count_members(on: &impl Source, realm: &RealmId, id: &GroupId) -> R
 
 fn parent(group: &Group) -> &str {
     group.parent.as_ref().map_or("", |parent| parent.as_str())
-}
-
-fn touch(tx: &Tx, realm: &RealmId) {
-    tx.changed(Kind::Realm, realm.as_str(), realm.as_str(), None);
 }
 
 fn to_doc(group: &Group) -> Result<String, Error> {

@@ -49,6 +49,7 @@ pub mod invitations;
 pub mod leases;
 pub mod migrate;
 pub mod organizations;
+pub mod realm_journal;
 pub mod realm_lists;
 pub mod realm_parts;
 pub mod realms;
@@ -103,6 +104,7 @@ pub fn statements() -> Vec<Sql> {
         change_set::ALL,
         organizations::ALL,
         organizations::sweep::ALL,
+        realm_journal::ALL,
         realm_lists::ALL,
         realm_parts::ALL,
         realms::ALL,

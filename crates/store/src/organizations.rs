@@ -7,7 +7,6 @@ use keyraft_model::{Membership, Organization, OrganizationId, RealmId, User, Use
 pub use self::sweep::sweep;
 use crate::{
     Error, Source, Tx, Versioned,
-    changes::Kind,
     dependents::Rows,
     doc,
     source::{Row, args},
@@ -86,7 +85,7 @@ pub async fn insert(tx: &Tx, realm: &RealmId, organization: &Organization) -> Re
     let args = args![realm.as_str(), id.as_str(), name, alias, doc::write(organization)?, ver];
     tx.exec(INSERT, args).await?;
     insert_domains(tx, realm, organization).await?;
-    touch(tx, realm);
+    tx.changed_part(realm.as_str(), id.as_str());
     Ok(ver)
 }
 
@@ -100,7 +99,7 @@ pub async fn update(tx: &Tx, realm: &RealmId, organization: &Organization, ver: 
     let row = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?;
     tx.exec(DELETE_DOMAINS, args![realm.as_str(), id.as_str()]).await?;
     insert_domains(tx, realm, organization).await?;
-    touch(tx, realm);
+    tx.changed_part(realm.as_str(), id.as_str());
     row.int(UPDATE, 0)
 }
 
@@ -115,7 +114,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &OrganizationId) -> Result<boo
     tx.exec(DELETE_DOMAINS, args![realm.as_str(), id.as_str()]).await?;
     sweep::begin(tx, realm, id).await?;
     Rows::Invitations.delete_all(tx, realm, id.as_str()).await?;
-    touch(tx, realm);
+    tx.changed_part(realm.as_str(), id.as_str());
     Ok(tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0)
 }
 
@@ -208,10 +207,6 @@ async fn insert_domains(tx: &Tx, realm: &RealmId, organization: &Organization) -
         tx.exec(INSERT_DOMAIN, args![realm.as_str(), &domain.name, organization.id.as_str()]).await?;
     }
     Ok(())
-}
-
-fn touch(tx: &Tx, realm: &RealmId) {
-    tx.changed(Kind::Realm, realm.as_str(), realm.as_str(), None);
 }
 
 fn from_row(sql: Sql, row: &Row) -> Result<Versioned<Organization>, Error> {

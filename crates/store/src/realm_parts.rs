@@ -10,8 +10,9 @@ use keyraft_model::{
 };
 
 use crate::{
-    Error, Source, Sql, Tx, client_scopes, components, doc, flows, groups, organizations, realms,
-    required_actions, roles,
+    Error, Source, Sql, Tx, client_scopes, components, doc, flows, groups, organizations,
+    realm_journal::Position,
+    realms, required_actions, roles,
     source::{Row, args},
     sql::statements,
 };
@@ -38,7 +39,9 @@ macro_rules! parts {
     };
     ($condition:literal: $($columns:literal $table:literal),*) => {
         concat!(
-            "SELECT r.id, r.doc, r.ver, 'realm', '', '' FROM realm r WHERE ", $condition,
+            "SELECT r.id, r.doc, r.ver, 'realm', COALESCE((SELECT j.doc FROM server_state j WHERE j.ver = r.ver \
+             AND j.name = 'realm-journal/' || r.id || '/' || CAST(r.ver % 1024 AS TEXT)), ''), '' \
+             FROM realm r WHERE ", $condition,
             $(" UNION ALL SELECT ", $columns, " FROM realm r JOIN ", $table, " x ON x.realm_id = r.id WHERE ", $condition),*
         )
     };
@@ -56,6 +59,9 @@ pub struct RealmParts {
     pub realm: Realm,
     /// The version of its row, which increases with each change of any part.
     pub ver: i64,
+    /// Its place in the [journal](crate::realm_journal), if that has this version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub position: Option<Position>,
     /// Flows and sub-flows, by alias.
     pub flows: Vec<Flow>,
     /// Configurations of executions.
@@ -118,7 +124,8 @@ pub async fn insert(tx: &Tx, parts: &RealmParts) -> Result<(), Error> {
 
 fn assemble(on: &impl Source, sql: Sql, rows: Vec<Row>) -> Result<Option<RealmParts>, Error> {
     let mut rows = Rows::by_part(sql, rows)?;
-    let Some(found) = rows.list("realm", |row| realms::from_row(on, sql, row))?.pop() else {
+    let read = |row: &Row| Ok((realms::from_row(on, sql, row)?, row.text(sql, 4)?));
+    let Some((found, step)) = rows.list("realm", read)?.pop() else {
         return Ok(None);
     };
     let id = &found.value.id;
@@ -130,38 +137,43 @@ fn assemble(on: &impl Source, sql: Sql, rows: Vec<Row>) -> Result<Option<RealmPa
         client_scopes: rows.docs("scope")?,
         default_scopes: rows.list("default", |row| row.id(sql, 0))?,
         optional_scopes: rows.list("optional", |row| row.id(sql, 0))?,
-        roles: rows.docs("role")?,
-        groups: rows.docs("group")?,
-        organizations: rows.docs("organization")?,
+        position: Position::of(found.ver, &step),
         realm: found.value,
         ver: found.ver,
+        ..rows.entities()?
     };
     let scopes = parts.client_scopes.iter_mut().map(|scope| (scope.id.as_str(), &mut scope.scope_mappings));
     rows.attach_roles("scope-role", scopes)?;
-    rows.attach_roles(
-        "composite",
-        parts.roles.iter_mut().map(|role| (role.id.as_str(), &mut role.composites)),
-    )?;
-    rows.attach_roles(
-        "group-role",
-        parts.groups.iter_mut().map(|group| (group.id.as_str(), &mut group.roles)),
-    )?;
     Ok(Some(parts))
 }
 
 /// The rows of a realm by the name of their part.
-struct Rows {
+pub(crate) struct Rows {
     sql: Sql,
     parts: HashMap<String, Vec<Row>>,
 }
 
 impl Rows {
-    fn by_part(sql: Sql, rows: Vec<Row>) -> Result<Self, Error> {
+    pub(crate) fn by_part(sql: Sql, rows: Vec<Row>) -> Result<Self, Error> {
         let mut parts: HashMap<String, Vec<Row>> = HashMap::new();
         for row in rows {
             parts.entry(row.text(sql, 3)?).or_default().push(row);
         }
         Ok(Self { sql, parts })
+    }
+
+    /// Reads only the roles, groups and organizations.
+    pub(crate) fn entities(&mut self) -> Result<RealmParts, Error> {
+        let (mut roles, mut groups) = (self.docs::<Role>("role")?, self.docs::<Group>("group")?);
+        self.attach_roles(
+            "composite",
+            roles.iter_mut().map(|role| (role.id.as_str(), &mut role.composites)),
+        )?;
+        self.attach_roles(
+            "group-role",
+            groups.iter_mut().map(|group| (group.id.as_str(), &mut group.roles)),
+        )?;
+        Ok(RealmParts { roles, groups, organizations: self.docs("organization")?, ..RealmParts::default() })
     }
 
     /// Reads the rows of a part in their order. Sorting here spares the database a sort of all documents.

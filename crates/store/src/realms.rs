@@ -6,7 +6,7 @@ use keyraft_model::{Realm, RealmId};
 use crate::{
     Db, Error, Isolation, Source, Tx, Versioned,
     changes::Kind,
-    doc,
+    doc, realm_journal,
     source::{Row, args},
     sql::{Sql, statements},
 };
@@ -221,6 +221,7 @@ pub async fn delete_with_rows(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
         }
     }
     tx.exec(SWEEP_COUNT, args![id.as_str()]).await?;
+    realm_journal::delete(tx, id.as_str()).await?;
     tx.exec(UNDOOM, args![id.as_str()]).await?;
     tx.changed(Kind::Whole, id.as_str(), id.as_str(), Some(Tx::first_ver()));
     Ok(is_gone)
@@ -262,6 +263,7 @@ pub async fn sweep(db: &Db, id: &RealmId) -> Result<(), Error> {
     db.write(async |tx| {
         if tx.exec(UNDOOM, args![id]).await? > 0 {
             tx.exec(SWEEP_COUNT, args![id]).await?;
+            realm_journal::delete(&tx, id).await?;
         }
         Ok(())
     })

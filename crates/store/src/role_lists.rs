@@ -82,9 +82,8 @@ impl RolesOf<'_> {
         match self {
             Self::User(_) => tx.changed(Kind::User, realm.as_str(), self.id(), None),
             Self::Client(_) => tx.changed(Kind::Client, realm.as_str(), self.id(), None),
-            Self::Group(_) | Self::Role(_) | Self::Scope(_) => {
-                tx.changed(Kind::Realm, realm.as_str(), realm.as_str(), None);
-            }
+            Self::Group(_) | Self::Role(_) => tx.changed_part(realm.as_str(), self.id()),
+            Self::Scope(_) => tx.changed(Kind::Realm, realm.as_str(), realm.as_str(), None),
         }
     }
 }

@@ -24,8 +24,8 @@ statements! {
                WHERE realm_id = $1 AND id = $2 AND ver = $3 RETURNING ver";
     DELETE = "DELETE FROM role WHERE realm_id = $1 AND id = $2";
     DELETE_COMPOSITE = "DELETE FROM role_composite WHERE realm_id = $1 AND role_id = $2";
-    DELETE_CHILD = "DELETE FROM role_composite WHERE realm_id = $1 AND child_id = $2";
-    DELETE_OF_GROUPS = "DELETE FROM grp_role WHERE realm_id = $1 AND role_id = $2";
+    DELETE_CHILD = "DELETE FROM role_composite WHERE realm_id = $1 AND child_id = $2 RETURNING role_id";
+    DELETE_OF_GROUPS = "DELETE FROM grp_role WHERE realm_id = $1 AND role_id = $2 RETURNING grp_id";
     DELETE_OF_SCOPES = "DELETE FROM scope_role WHERE realm_id = $1 AND role_id = $2";
     DELETE_OF_CLIENTS = "DELETE FROM client_role WHERE realm_id = $1 AND role_id = $2";
     USERS_WITH = "SELECT u.doc, u.ver FROM usr_role r JOIN usr u ON u.realm_id = r.realm_id AND u.id = r.usr_id \
@@ -100,7 +100,7 @@ pub async fn insert_all(tx: &Tx, realm: &RealmId, roles: &[Role]) -> Result<i64,
 pub async fn update(tx: &Tx, realm: &RealmId, role: &Role, ver: i64) -> Result<i64, Error> {
     let args = args![realm.as_str(), role.id.as_str(), ver, &role.name, to_doc(role)?];
     let row = tx.row(UPDATE, args).await?.ok_or_else(|| Error::stale(UPDATE))?;
-    touch(tx, realm);
+    tx.changed_part(realm.as_str(), role.id.as_str());
     row.int(UPDATE, 0)
 }
 
@@ -112,10 +112,18 @@ pub async fn update(tx: &Tx, realm: &RealmId, role: &Role, ver: i64) -> Result<i
 /// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &RoleId) -> Result<bool, Error> {
     Rows::RoleMappings.delete_all(tx, realm, id.as_str()).await?;
-    for sql in [DELETE_COMPOSITE, DELETE_CHILD, DELETE_OF_GROUPS, DELETE_OF_SCOPES, DELETE_OF_CLIENTS] {
+    for sql in [DELETE_CHILD, DELETE_OF_GROUPS] {
+        for holder in tx.rows(sql, args![realm.as_str(), id.as_str()]).await? {
+            tx.changed_part(realm.as_str(), &holder.text(sql, 0)?);
+        }
+    }
+    if tx.exec(DELETE_OF_SCOPES, args![realm.as_str(), id.as_str()]).await? > 0 {
+        tx.changed(Kind::Realm, realm.as_str(), realm.as_str(), None);
+    }
+    for sql in [DELETE_COMPOSITE, DELETE_OF_CLIENTS] {
         tx.exec(sql, args![realm.as_str(), id.as_str()]).await?;
     }
-    touch(tx, realm);
+    tx.changed_part(realm.as_str(), id.as_str());
     Ok(tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0)
 }
 
@@ -134,10 +142,6 @@ pub async fn users_with(
     rows.iter()
         .map(|row| Ok(Versioned { value: doc::read(USERS_WITH, row, 0)?, ver: row.int(USERS_WITH, 1)? }))
         .collect()
-}
-
-fn touch(tx: &Tx, realm: &RealmId) {
-    tx.changed(Kind::Realm, realm.as_str(), realm.as_str(), None);
 }
 
 fn to_doc(role: &Role) -> Result<String, Error> {

@@ -330,6 +330,12 @@ impl Tx {
         self.change_set(|change_set| change_set.add(kind, realm, entity, ver));
     }
 
+    /// Records that a role, group or organization changed, or its list of roles. Nodes then read only that part of the
+    /// realm again, so every one that a statement affects must be named.
+    pub(crate) fn changed_part(&self, realm: &str, id: &str) {
+        self.change_set(|change_set| change_set.add_part(realm, id));
+    }
+
     /// Records that a realm was inserted. No cache holds it yet, so changes within it need not be recorded.
     pub(crate) fn realm_is_new(&self, realm: &str) {
         self.change_set(|change_set| change_set.realm_is_new(realm));
@@ -362,6 +368,10 @@ impl Tx {
             let id = mark.take().map_or_else(changes::new_id, Ok)?;
             let change = Change { id, realm, kind, entity, ver };
             changes::insert(self, &change).await?;
+            if kind == Kind::Realm {
+                let ids = self.change_set(|change_set| change_set.take_parts(&change.realm));
+                crate::realm_journal::record(self, &change, ids).await?;
+            }
             changes.push(change);
         }
         Ok(changes)

@@ -1,8 +1,12 @@
 //! Indexes a realm's groups for lookups of paths, ancestors and children.
 
-use std::{collections::HashMap, iter::successors};
+use std::{
+    collections::{HashMap, HashSet},
+    iter::successors,
+};
 
 use keyraft_model::{Group, GroupId};
+use keyraft_store::realm_journal::Delta;
 
 use super::index::{Index, Indexed};
 
@@ -48,6 +52,34 @@ impl Groups {
         for (group, is_own) in groups.into_iter().zip(places) {
             let tree = if is_own { &mut own } else { &mut others };
             tree.0.insert(group);
+        }
+        (own, others)
+    }
+
+    /// Returns copies of the two trees of [`Self::partition`] with a delta applied.
+    pub(super) fn updated(own: &Self, others: &Self, delta: &Delta) -> (Self, Self) {
+        let changed: HashMap<_, _> = delta.groups.iter().map(|group| (group.id.as_str(), group)).collect();
+        let before = |id: &str| own.0.find(id).or_else(|| others.0.find(id));
+        let after = |id: &str| if delta.ids.contains(id) { changed.get(id).copied() } else { before(id) };
+        // Its ancestors decide a group's tree, so everything below a new, moved or deleted group is placed again.
+        let is_moved = |id: &&str| before(id).map(|old| &old.parent) != after(id).map(|new| &new.parent);
+        let mut pending: Vec<_> = delta.ids.iter().map(String::as_str).filter(is_moved).collect();
+        let mut affected = HashSet::new();
+        while let Some(id) = pending.pop() {
+            if affected.insert(id) {
+                pending
+                    .extend(own.0.of(Some(id)).chain(others.0.of(Some(id))).map(|child| child.id.as_str()));
+            }
+        }
+        affected.extend(delta.ids.iter().map(String::as_str));
+        let (mut own, mut others) = (own.clone(), others.clone());
+        for id in affected {
+            own.0.remove(id);
+            others.0.remove(id);
+            if let Some(group) = after(id) {
+                let tree = if is_of_realm(group, |id| after(id.as_str())) { &mut own } else { &mut others };
+                tree.0.insert(group.clone());
+            }
         }
         (own, others)
     }
@@ -147,6 +179,30 @@ fn is_of_realm<'a>(group: &'a Group, find: impl Fn(&GroupId) -> Option<&'a Group
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn updated_trees_equal_new_ones_even_with_orphans_and_cycles() {
+        // Each of three groups is absent, at the top, or below one of the three or an organization.
+        let state = |number: u32| -> Vec<Group> {
+            let group = |id: u32| {
+                let choice = number / 6_u32.pow(id) % 6;
+                let parent = (choice < 4).then(|| choice.to_string().into());
+                (choice < 5).then(|| Group { id: id.to_string().into(), parent, ..Group::default() })
+            };
+            (0..3).filter_map(group).collect()
+        };
+        for from in 0..216 {
+            let (own, others) = Groups::partition(state(from));
+            // The third group stays as it is.
+            for to in (0..36).map(|low| from / 36 * 36 + low) {
+                let groups = state(to).into_iter().filter(|group| group.id.as_str() != "2").collect();
+                let delta = Delta { ids: ["0".into(), "1".into()].into(), groups, ..Delta::default() };
+
+                assert_eq!(Groups::updated(&own, &others, &delta), Groups::partition(state(to)));
+            }
+            assert!(others.subtree(&"0".into()).len() <= 3);
+        }
+    }
 
     #[test]
     fn group_is_found_by_its_path() {

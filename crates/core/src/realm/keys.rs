@@ -3,6 +3,8 @@
 //! Keys are components, as in Keycloak. A key that is not `enabled` is unused. One that is not `active` (passive)
 //! verifies but does not sign. The key with the highest `priority` for an algorithm signs.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use keyraft_crypto::keys::{Algorithm, Jwk, KeyMaterial, SigningKey, VerifyingKey};
 use keyraft_model::{Component, HasSettings as _, component::KEY_PROVIDER, setting::key_config};
@@ -33,9 +35,9 @@ pub struct RealmKey {
 }
 
 /// The keys of one realm, by falling priority.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct KeyRing {
-    keys: Vec<RealmKey>,
+    keys: Arc<[RealmKey]>,
     key_set: Bytes,
 }
 
@@ -79,7 +81,7 @@ impl KeyRing {
         });
         let jwks = keys.iter().filter(|key| key.enabled).filter_map(RealmKey::jwk).collect();
         let key_set = JwkSet { keys: jwks }.to_text();
-        Self { keys, key_set }
+        Self { keys: keys.into(), key_set }
     }
 
     /// Every key, by falling priority.

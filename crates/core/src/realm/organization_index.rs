@@ -1,6 +1,7 @@
 //! Indexes a realm's organizations by id, alias, name and domain.
 
 use keyraft_model::{ClientScope, Group, GroupId, IdentityProvider, Organization, OrganizationId, User};
+use keyraft_store::realm_journal::Delta;
 use rpds::HashTrieMapSync;
 
 use super::index::{Index, Indexed};
@@ -36,6 +37,22 @@ impl Organizations {
             all.insert(organization);
         }
         all
+    }
+
+    /// Returns a copy with a delta applied.
+    pub(super) fn updated(&self, delta: &Delta) -> Self {
+        let mut next = self.clone();
+        for id in &delta.ids {
+            let Some(old) = next.all.remove(id) else { continue };
+            next.by_alias.remove_mut(&old.alias);
+            for domain in &old.domains {
+                next.by_domain.remove_mut(&domain.name);
+            }
+        }
+        for organization in &delta.organizations {
+            next.insert(organization.clone());
+        }
+        next
     }
 
     fn insert(&mut self, organization: Organization) {

@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 
 use keyraft_model::{ClientUuid, Role, RoleId};
+use keyraft_store::realm_journal::Delta;
 
 use super::index::{Index, Indexed};
 
@@ -33,6 +34,18 @@ impl Roles {
         let mut all = Self::default();
         for role in roles {
             all.0.insert(role);
+        }
+        all
+    }
+
+    /// Returns a copy with a delta applied.
+    pub(super) fn updated(&self, delta: &Delta) -> Self {
+        let mut all = self.clone();
+        for id in &delta.ids {
+            all.0.remove(id);
+        }
+        for role in &delta.roles {
+            all.0.insert(role.clone());
         }
         all
     }

@@ -7,8 +7,11 @@ use keyraft_model::{
     AuthenticatorConfig, Client, ClientScope, Component, Flow, GroupId, Hashing, Realm, RequiredAction,
     RoleId, ScopeId, action_id,
 };
-use keyraft_store::RealmParts;
 pub use keyraft_store::UserRecord;
+use keyraft_store::{
+    RealmParts,
+    realm_journal::{Delta, Position},
+};
 use tokio::sync::OnceCell;
 
 use super::{
@@ -31,6 +34,8 @@ pub struct RealmView {
     pub settings: Arc<Realm>,
     /// The version of its row, for updates.
     pub ver: i64,
+    /// Its place in the realm's journal. Without one, the next change reloads the whole realm.
+    pub position: Option<Position>,
     /// Its flows and sub-flows.
     pub flows: Vec<Flow>,
     /// Configurations of its executions.
@@ -90,6 +95,7 @@ impl RealmView {
             keys: KeyRing::new(parts.components.iter().filter(|of| of.parent_id == parts.realm.id.as_str())),
             settings: Arc::new(parts.realm),
             ver: parts.ver,
+            position: parts.position,
             flows: parts.flows,
             configs: parts.configs,
             required_actions: parts.required_actions,
@@ -103,6 +109,34 @@ impl RealmView {
             organization_groups,
             organizations: Organizations::new(parts.organizations),
             organization_scopes,
+            scope_parameters: ScopeParameters::new(),
+            profile: OnceLock::new(),
+            client_policies: OnceLock::new(),
+            management: OnceCell::new(),
+        }
+    }
+
+    /// Returns what [`Self::of`] would build after the changes of a delta. Unchanged roles, groups and organizations are shared.
+    pub(crate) fn updated(&self, delta: &Delta) -> Self {
+        let (groups, organization_groups) = Groups::updated(&self.groups, &self.organization_groups, delta);
+        Self {
+            settings: Arc::clone(&self.settings),
+            ver: delta.to.ver,
+            position: Some(delta.to.clone()),
+            flows: self.flows.clone(),
+            configs: self.configs.clone(),
+            required_actions: self.required_actions.clone(),
+            components: self.components.clone(),
+            webhooks: self.webhooks.clone(),
+            scopes: self.scopes.clone(),
+            default_scopes: self.default_scopes.clone(),
+            optional_scopes: self.optional_scopes.clone(),
+            organization_scopes: self.organization_scopes.clone(),
+            keys: self.keys.clone(),
+            roles: self.roles.updated(delta),
+            groups,
+            organization_groups,
+            organizations: self.organizations.updated(delta),
             scope_parameters: ScopeParameters::new(),
             profile: OnceLock::new(),
             client_policies: OnceLock::new(),

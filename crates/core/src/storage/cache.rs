@@ -152,13 +152,23 @@ impl Caches {
         self.names.get(id)
     }
 
+    /// Returns the realm that was last cached under a name. It may be stale, and serves only to be updated.
+    pub(super) fn last_realm(&self, name: &str) -> Option<Arc<RealmView>> {
+        self.realms.get(name).map(|cached| cached.value)
+    }
+
+    /// Frees the entry of a name that no realm has any longer.
+    pub(super) fn forget_realm(&self, name: &str) {
+        self.realms.remove(name);
+    }
+
     /// Caches a realm.
     pub fn cache_realm(&self, reading: ReadStart, view: &Arc<RealmView>) {
-        let (name, stamp) = (&view.name, Stamp::new(view.ver, reading.as_of));
-        self.realms.insert(name.clone(), Cached { value: Arc::clone(view), stamp: Arc::new(stamp) });
+        let (name, stamp) = (&view.name, Arc::new(Stamp::new(view.ver, reading.as_of)));
+        self.realms.insert(name.clone(), Cached { value: Arc::clone(view), stamp: Arc::clone(&stamp) });
         self.names.insert(view.id.clone(), name.clone());
         if !self.is_admitted(reading, Kind::Realm, &view.id, view.id.as_str()) {
-            self.realms.remove(name);
+            stamp.expire();
         }
     }
 
@@ -226,8 +236,13 @@ impl Caches {
     /// Invalidates a realm after a change to it or to its roles, client scopes, groups, flows or keys.
     pub fn drop_realm(&self, realm: &RealmId) {
         self.note_commit(Kind::Realm, realm.as_str());
-        // By id, because the realm may have been renamed.
-        self.realms.retain(|_, cached| cached.value.settings.id != *realm);
+        // By id, because the realm may have been renamed. The entry stays, so that the next read can update it.
+        self.realms.retain(|_, cached| {
+            if cached.value.id == *realm {
+                cached.stamp.expire();
+            }
+            true
+        });
         self.hash_kinds.remove(realm);
     }
 
@@ -248,6 +263,7 @@ impl Caches {
     pub fn drop_all(&self, realm: &RealmId) {
         self.note_commit(Kind::Whole, realm.as_str());
         self.drop_realm(realm);
+        self.realms.retain(|_, cached| cached.value.id != *realm);
         self.clients.retain(|(of, _), _| of != realm);
         self.clients_by_id.retain(|(of, _), _| of != realm);
         self.user_cache.drop_all(realm);
@@ -288,6 +304,23 @@ mod tests {
     use keyraft_model::User;
 
     use super::{invalidations::tests::FakeInvalidations, *};
+
+    #[test]
+    fn a_realm_is_stale_from_its_commit_on_and_is_kept_for_updating() {
+        let caches = Caches::new(Arc::new(FakeInvalidations::default()));
+        let (view, reading) =
+            (Arc::new(RealmView::of(keyraft_store::RealmParts::default())), caches.read_start());
+        let state = || (caches.realm(&view.name).is_some(), caches.last_realm(&view.name).is_some());
+
+        caches.cache_realm(reading, &view);
+        assert_eq!(state(), (true, true));
+        caches.drop_realm(&view.id);
+        assert_eq!(state(), (false, true));
+        caches.cache_realm(reading, &view);
+        assert_eq!(state(), (false, true), "the read began before the commit");
+        caches.drop_all(&view.id);
+        assert_eq!(state(), (false, false));
+    }
 
     #[test]
     fn a_read_is_cached_unless_its_own_entity_was_committed_meanwhile() {

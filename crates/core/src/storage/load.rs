@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use futures::{FutureExt as _, future::BoxFuture};
 use keyraft_model::{ClientUuid, RealmId, UserId};
-use keyraft_store::{RealmParts, Versioned, clients::records, realm_parts, users};
+use keyraft_store::{RealmParts, Versioned, clients::records, realm_journal, realm_parts, users};
 
 use crate::{
     ClientView, Core, RealmView, UserRecord,
@@ -44,7 +44,18 @@ impl Core {
         let read = || {
             let (core, name, reading) = (self.clone(), name.to_owned(), self.caches.read_start());
             async move {
+                if let Some(last) = core.caches.last_realm(&name)
+                    && let Some(from) = &last.position
+                    && let Some(delta) = realm_journal::since(&core.store, &last.id, from).await?
+                {
+                    let view = Arc::new(last.updated(&delta).with_features(core.features()));
+                    core.caches.cache_realm(reading, &view);
+                    return Ok(Some(view));
+                }
                 let found = realm_parts::load_by_name(&core.store, &name).await?;
+                if found.is_none() {
+                    core.caches.forget_realm(&name);
+                }
                 Ok(found.map(|parts| core.cache_realm(reading, parts)))
             }
             .boxed()

@@ -66,7 +66,9 @@ impl Core {
             })
             .await?;
         let reading = reading.with_as_of(copy.as_of());
-        let view = Arc::new(RealmView::of(copy.doc).with_features(self.features()));
+        // The file lacks the federated users, so later versions must not be derived from it.
+        let parts = RealmParts { position: None, ..copy.doc };
+        let view = Arc::new(RealmView::of(parts).with_features(self.features()));
         self.caches.cache_realm(reading, &view);
         Some(view)
     }

@@ -2,7 +2,7 @@
 
 use std::{
     fmt,
-    sync::atomic::{AtomicU64, Ordering},
+    sync::atomic::{AtomicBool, AtomicU64, Ordering},
 };
 
 use keyraft_model::RealmId;
@@ -42,16 +42,22 @@ pub(crate) struct Stamp {
     pub(crate) as_of: u64,
     /// The change number at which the entry was last found current.
     checked: AtomicU64,
+    is_expired: AtomicBool,
 }
 
 impl Stamp {
     pub(crate) fn new(ver: i64, as_of: u64) -> Self {
-        Self { ver, as_of, checked: AtomicU64::new(as_of) }
+        Self { ver, as_of, checked: AtomicU64::new(as_of), is_expired: AtomicBool::new(false) }
     }
 
     /// Creates the stamp of an entry that may predate this node's start and has not been validated yet.
     pub(crate) fn unchecked(ver: i64, as_of: u64) -> Self {
-        Self { ver, as_of, checked: AtomicU64::new(NEVER) }
+        Self { ver, as_of, checked: AtomicU64::new(NEVER), is_expired: AtomicBool::new(false) }
+    }
+
+    /// Makes the entry stale, whatever the log says.
+    pub(crate) fn expire(&self) {
+        self.is_expired.store(true, Ordering::SeqCst);
     }
 
     /// Whether no change that this node has applied invalidates the entry.
@@ -62,6 +68,9 @@ impl Stamp {
         realm: &RealmId,
         entity: &str,
     ) -> bool {
+        if self.is_expired.load(Ordering::SeqCst) {
+            return false;
+        }
         let seq = invalidations.seq();
         if self.checked.load(Ordering::Relaxed) == seq {
             return true;

@@ -1,0 +1,148 @@
+//! Records which roles, groups and organizations each version of a realm changed, so that a copy of the realm can be
+//! updated by reading only those.
+//!
+//! The journal is a ring of rows in `server_state`, which earlier releases neither read nor write. A version without a
+//! usable row may have changed anything.
+
+use std::collections::BTreeSet;
+
+use keyraft_model::{Group, Organization, RealmId, Role};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Change, Db, Error, RealmParts, Source, Tx, doc, realm_parts::Rows, source::args, sql::statements,
+};
+
+/// Joins selects, each of which ends with a column that must be one of [`BATCH`] arguments.
+macro_rules! among {
+    ($first:literal $(, $next:literal)*) => {
+        concat!($first, " IN ($2, $3, $4, $5, $6, $7, $8, $9)" $(, " UNION ALL ", among!($next))*)
+    };
+}
+
+statements! {
+    PUT = "INSERT INTO server_state (name, doc, ver) VALUES ($1, $2, $3) \
+           ON CONFLICT (name) DO UPDATE SET doc = excluded.doc, ver = excluded.ver";
+    FIND_STEPS = among!(
+        "SELECT (SELECT COALESCE(max(r.ver), 0) FROM realm r WHERE r.id = $1), ver, doc FROM server_state WHERE name"
+    );
+    /// The columns are those of `realm_parts`.
+    FIND_ENTITIES = among!(
+        "SELECT id, doc, ver, 'role', '', '' FROM role WHERE realm_id = $1 AND id",
+        "SELECT role_id, child_id, 0, 'composite', '', '' FROM role_composite WHERE realm_id = $1 AND role_id",
+        "SELECT id, doc, 0, 'group', '', '' FROM grp WHERE realm_id = $1 AND id",
+        "SELECT grp_id, role_id, 0, 'group-role', '', '' FROM grp_role WHERE realm_id = $1 AND grp_id",
+        "SELECT id, doc, 0, 'organization', '', '' FROM org WHERE realm_id = $1 AND id"
+    );
+    DELETE = "DELETE FROM server_state WHERE name >= $1 AND name < $2";
+}
+
+/// The number of versions in the ring. The statements of `realm_parts` repeat it, and the names of the rows.
+const VERSIONS: i64 = 1_024;
+/// The most entities in a row of the journal, and in a delta that is read.
+const MAX_IDS: usize = 1_024;
+/// The number of rows or entities that one statement asks for.
+const BATCH: u8 = 8;
+
+/// The row of one version. A row with a field of a later release is unusable.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Step {
+    mark: String,
+    /// The changed roles, groups and organizations; `None` if anything else changed too.
+    ids: Option<BTreeSet<String>>,
+}
+
+/// One state of a realm.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Position {
+    /// The version of the realm's row.
+    pub ver: i64,
+    /// A random text. A database that was restored, or lost commits in a failover, uses versions again, but no mark.
+    mark: String,
+}
+
+impl Position {
+    /// Reads the position from the row of that version.
+    pub(crate) fn of(ver: i64, step: &str) -> Option<Self> {
+        serde_json::from_str(step).ok().map(|Step { mark, .. }| Self { ver, mark })
+    }
+}
+
+/// The difference between two states of a realm. To apply it, remove every entity with one of `ids`, then add the lists.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Delta {
+    /// The later state.
+    pub to: Position,
+    /// The roles, groups and organizations that may differ.
+    pub ids: BTreeSet<String>,
+    /// The roles that have such an id in the later state.
+    pub roles: Vec<Role>,
+    /// The groups that do.
+    pub groups: Vec<Group>,
+    /// The organizations that do.
+    pub organizations: Vec<Organization>,
+}
+
+/// Writes the row for a change of a realm, whose own row this transaction has locked.
+pub(crate) async fn record(tx: &Tx, change: &Change, ids: Option<BTreeSet<String>>) -> Result<(), Error> {
+    let step = Step { mark: change.id.clone(), ids: ids.filter(|ids| ids.len() <= MAX_IDS) };
+    tx.exec(PUT, args![name(&change.realm, change.ver), doc::write(&step)?, change.ver]).await.map(drop)
+}
+
+/// Deletes a realm's journal. The range may include another realm's, which then costs that realm a reload.
+pub(crate) async fn delete(tx: &Tx, realm: &str) -> Result<(), Error> {
+    tx.exec(DELETE, args![format!("realm-journal/{realm}/"), format!("realm-journal/{realm}/a")])
+        .await
+        .map(drop)
+}
+
+/// Reads, from one snapshot, what has changed in a realm since `from`. `None` means that the whole realm must be read.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn since(db: &Db, realm: &RealmId, from: &Position) -> Result<Option<Delta>, Error> {
+    db.read(|tx| async move {
+        let Some(mut delta) = changed_ids(&tx, realm, from).await? else { return Ok(None) };
+        let (ids, mut rows) = (delta.ids.iter().collect::<Vec<_>>(), Vec::new());
+        for some in ids.chunks(BATCH.into()) {
+            let mut args = args![realm.as_str()];
+            args.extend(some.iter().cycle().take(BATCH.into()).map(|id| id.as_str().into()));
+            rows.extend(tx.rows(FIND_ENTITIES, args).await?);
+        }
+        let RealmParts { roles, groups, organizations, .. } =
+            Rows::by_part(FIND_ENTITIES, rows)?.entities()?;
+        (delta.roles, delta.groups, delta.organizations) = (roles, groups, organizations);
+        Ok(Some(delta))
+    })
+    .await
+}
+
+/// Returns a delta without its entities, if the journal has `from` and describes every version after it.
+async fn changed_ids(tx: &Tx, realm: &RealmId, from: &Position) -> Result<Option<Delta>, Error> {
+    let mut ids = BTreeSet::new();
+    for first in (from.ver..from.ver + VERSIONS).step_by(BATCH.into()) {
+        let versions = first..first + i64::from(BATCH);
+        let mut args = args![realm.as_str()];
+        args.extend(versions.clone().map(|ver| name(realm.as_str(), ver).into()));
+        let rows = tx.rows(FIND_STEPS, args).await?;
+        for ver in versions {
+            let row = rows.iter().find(|row| row.int(FIND_STEPS, 1).is_ok_and(|found| found == ver));
+            let Some(row) = row else { return Ok(None) };
+            let Ok(step) = serde_json::from_str::<Step>(&row.text(FIND_STEPS, 2)?) else { return Ok(None) };
+            match step.ids {
+                _ if ver == from.ver && step.mark == from.mark => {}
+                Some(more) if ver > from.ver && ids.len() + more.len() <= MAX_IDS => ids.extend(more),
+                _ => return Ok(None),
+            }
+            if ver == row.int(FIND_STEPS, 0)? {
+                return Ok(Some(Delta { to: Position { ver, mark: step.mark }, ids, ..Delta::default() }));
+            }
+        }
+    }
+    Ok(None)
+}
+
+fn name(realm: &str, ver: i64) -> String {
+    format!("realm-journal/{realm}/{}", ver % VERSIONS)
+}
