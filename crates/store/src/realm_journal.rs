@@ -84,6 +84,20 @@ pub struct Delta {
     pub organizations: Vec<Organization>,
 }
 
+impl Delta {
+    /// Adds the delta that begins where this one ends.
+    pub fn append(&mut self, next: Self) {
+        self.roles.retain(|role| !next.ids.contains(role.id.as_str()));
+        self.groups.retain(|group| !next.ids.contains(group.id.as_str()));
+        self.organizations.retain(|organization| !next.ids.contains(organization.id.as_str()));
+        self.roles.extend(next.roles);
+        self.groups.extend(next.groups);
+        self.organizations.extend(next.organizations);
+        self.ids.extend(next.ids);
+        self.to = next.to;
+    }
+}
+
 /// Writes the row for a change of a realm, whose own row this transaction has locked.
 pub(crate) async fn record(tx: &Tx, change: &Change, ids: Option<BTreeSet<String>>) -> Result<(), Error> {
     let step = Step { mark: change.id.clone(), ids: ids.filter(|ids| ids.len() <= MAX_IDS) };

@@ -26,7 +26,7 @@ use tokio::{
     task::spawn_blocking,
 };
 
-pub(crate) use self::entry::Entry;
+pub(crate) use self::entry::{Entry, RealmDelta};
 use self::{
     entry::Area,
     folder::{Folder, Listing},
@@ -41,6 +41,8 @@ const QUEUE: usize = 256;
 pub(crate) enum Key<'a> {
     /// A realm's name.
     Realm(&'a str),
+    /// A realm's name. The file holds a [`RealmDelta`].
+    RealmDelta(&'a str),
     /// A realm's id.
     RealmId(&'a str),
     /// A realm id and a client's `client_id`.
@@ -58,6 +60,7 @@ impl Key<'_> {
     pub(crate) fn bytes(&self) -> Vec<u8> {
         let (kind, realm, name) = match self {
             Self::Realm(name) => ("realm", "", *name),
+            Self::RealmDelta(name) => ("realm-delta", "", *name),
             Self::RealmId(id) => ("realm-id", "", *id),
             Self::Client(realm, name) => ("client", *realm, *name),
             Self::ClientId(realm, id) => ("client-id", *realm, *id),

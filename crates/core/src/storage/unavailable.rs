@@ -10,7 +10,7 @@ use keyraft_store::{RealmParts, changes::Kind, clients::records::ClientRecord};
 
 use crate::{
     ClientView, Core, Error, RealmView, UserRecord,
-    storage::disk_cache::{Key, Stamped},
+    storage::disk_cache::{Key, RealmDelta, Stamped},
 };
 
 /// The time after which a read is answered from the cache if possible.
@@ -59,27 +59,51 @@ impl Core {
     /// Returns a realm by name from this node's or a peer's disk cache.
     pub(crate) async fn realm_from_disk_cache(&self, name: &str) -> Option<Arc<RealmView>> {
         let reading = self.caches.read_start();
-        let copy: Stamped<RealmParts> = self
+        let whole = self
             .disk_cache_entry(&Key::Realm(name), |copy: &Stamped<RealmParts>, invalidations| {
                 let id = &copy.doc.realm.id;
                 copy.is_current(invalidations, Kind::Realm, id, id.as_str())
             })
-            .await?;
-        let reading = reading.with_as_of(copy.as_of());
+            .await;
+        let (as_of, mut view) = match whole {
+            Some(copy) => (copy.as_of(), RealmView::of(copy.doc)),
+            None => self.updated_realm_from_disk_cache(name).await?,
+        };
         // The file lacks the federated users, so later versions must not be derived from it.
-        let parts = RealmParts { position: None, ..copy.doc };
-        let view = Arc::new(RealmView::of(parts).with_features(self.features()));
-        self.caches.cache_realm(reading, &view);
+        view.position = None;
+        let view = Arc::new(view.with_features(self.features()));
+        self.caches.cache_realm(reading.with_as_of(as_of), &view);
         Some(view)
+    }
+
+    /// Applies a current file of changes to the realm's file that it continues. Also returns its change number.
+    async fn updated_realm_from_disk_cache(&self, name: &str) -> Option<(u64, RealmView)> {
+        let changes = self
+            .disk_cache_entry(&Key::RealmDelta(name), |copy: &Stamped<RealmDelta>, invalidations| {
+                copy.is_current(invalidations, Kind::Realm, &copy.doc.realm, copy.doc.realm.as_str())
+            })
+            .await?;
+        let base = self
+            .disk_cache_entry(&Key::Realm(name), |copy: &Stamped<RealmParts>, _| {
+                copy.doc.position.as_ref() == Some(&changes.doc.from)
+            })
+            .await?;
+        Some((changes.as_of(), RealmView::of(base.doc).updated(&changes.doc.delta)))
     }
 
     /// Returns a realm by id from the disk cache.
     pub(crate) async fn realm_by_id_from_disk_cache(&self, id: &RealmId) -> Option<Arc<RealmView>> {
-        let name: Stamped<String> = self
-            .disk_cache_entry(&Key::RealmId(id.as_str()), |copy, invalidations| {
+        let key = Key::RealmId(id.as_str());
+        let current = self
+            .disk_cache_entry(&key, |copy, invalidations| {
                 copy.is_current(invalidations, Kind::Realm, id, id.as_str())
             })
-            .await?;
+            .await;
+        // A stale name is only a hint: the realm that it leads to is validated.
+        let name: Stamped<String> = match current {
+            Some(name) => name,
+            None => self.disk_cache_entry(&key, |_, _| true).await?,
+        };
         self.realm_from_disk_cache(&name.doc).await.filter(|view| view.id == *id)
     }
 

@@ -3,8 +3,13 @@
 use std::borrow::Cow;
 
 use keyraft_model::{Realm, RealmId, UserId};
-use keyraft_store::{RealmParts, Versioned, changes::Kind, clients::records::ClientRecord};
-use serde::Serialize;
+use keyraft_store::{
+    RealmParts, Versioned,
+    changes::Kind,
+    clients::records::ClientRecord,
+    realm_journal::{Delta, Position},
+};
+use serde::{Deserialize, Serialize};
 
 use super::{Key, Stamped};
 use crate::{
@@ -19,6 +24,20 @@ pub(super) enum Area {
     Realms,
     /// Other users.
     Users,
+}
+
+/// The changes of a large realm since its file was written. Earlier releases see only that file, and find it stale.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct RealmDelta {
+    pub(crate) realm: RealmId,
+    /// The state that the realm's file must have.
+    pub(crate) from: Position,
+    pub(crate) delta: Delta,
+}
+
+impl RealmDelta {
+    /// The most roles, groups and organizations in the file. A realm that has no more is always written whole.
+    pub(super) const MAX: usize = 512;
 }
 
 /// An entity, serialized under each of its keys.
@@ -43,9 +62,27 @@ impl Entry {
         if parts.realm.extra.contains_key(Realm::FEDERATED_USERS) {
             stored.to_mut().realm.extra.shift_remove(Realm::FEDERATED_USERS);
         }
-        Self::new(Kind::Realm, id, id.as_str(), Stamped::new(invalidations, as_of, parts.ver, ()))
-            .with(&Key::Realm(name), stored)
-            .with(&Key::RealmId(id.as_str()), name)
+        let mut entry =
+            Self::new(Kind::Realm, id, id.as_str(), Stamped::new(invalidations, as_of, parts.ver, ()))
+                .with(&Key::Realm(name), stored);
+        if parts.roles.len() + parts.groups.len() + parts.organizations.len() > RealmDelta::MAX
+            && let Some(from) = parts.position.clone()
+        {
+            let delta = Delta { to: from.clone(), ..Delta::default() };
+            entry = entry.with(&Key::RealmDelta(name), RealmDelta { realm: id.clone(), from, delta });
+        }
+        entry.with(&Key::RealmId(id.as_str()), name)
+    }
+
+    /// The entry of a realm's changes. It leaves [`Key::RealmId`] stale, by which every release judges the realm's file.
+    pub(super) fn realm_delta(
+        invalidations: &dyn Invalidations,
+        as_of: u64,
+        name: &str,
+        file: &RealmDelta,
+    ) -> Self {
+        let version = Stamped::new(invalidations, as_of, file.delta.to.ver, ());
+        Self::new(Kind::Realm, &file.realm, file.realm.as_str(), version).with(&Key::RealmDelta(name), file)
     }
 
     /// The entry of a client.

@@ -150,7 +150,7 @@ impl Fill {
                 // The next request needs the realm too, so both share one load, which also offers it to the disk.
                 let _ = core.shared_realm_by_id(realm).await;
                 core.disk_cache.flush().await;
-                if self.has_realm(realm, None).await { Ok(()) } else { self.copy_realm(realm).await }
+                if self.has_realm(realm, None).await { Ok(()) } else { self.update_realm(realm).await }
             }
             Kind::Client => self.copy_client(realm, &entity.into()).await,
             Kind::User => {

@@ -1,13 +1,13 @@
 //! Copies single entities from the database to the disk cache. `copy_*` always reads; `refresh_*` skips current files.
 
 use keyraft_model::{ClientUuid, RealmId, UserId};
-use keyraft_store::{Error, Versioned, changes::Kind, clients::records, realm_parts, users};
+use keyraft_store::{Error, Versioned, changes::Kind, clients::records, realm_journal, realm_parts, users};
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::{Fill, skip_unreadable};
 use crate::{
     UserRecord,
-    storage::disk_cache::{Entry, Key, Stamped, entry::Area},
+    storage::disk_cache::{Entry, Job, Key, RealmDelta, Stamped, entry::Area},
 };
 
 impl Fill {
@@ -55,6 +55,36 @@ impl Fill {
             core.disk_cache.insert(invalidations, entry).await;
         }
         Ok(())
+    }
+
+    /// Writes the changes of a realm, or else all of it. Only for the worker that follows changes.
+    pub(super) async fn update_realm(&self, id: &RealmId) -> Result<(), Error> {
+        let (core, invalidations) = (&self.core, self.core.caches.invalidations());
+        let as_of = invalidations.seq();
+        let entry = if let Some((name, mut file)) = self.realm_delta(id).await
+            && let Some(next) = realm_journal::since(&core.store, id, &file.delta.to).await?
+            && file.delta.ids.len() + next.ids.len() <= RealmDelta::MAX
+        {
+            file.delta.append(next);
+            Entry::realm_delta(invalidations, as_of, &name, &file)
+        } else {
+            let Some(parts) = realm_parts::load(&core.store, id).await? else { return Ok(()) };
+            Entry::realm(invalidations, as_of, &parts)
+        };
+        // Written even if it is stale by now: that change starts another round, which builds on this file.
+        core.disk_cache.send(Job::Write(entry)).await;
+        Ok(())
+    }
+
+    /// The name of a realm and its changes on this disk, if they continue the realm's file.
+    async fn realm_delta(&self, id: &RealmId) -> Option<(String, RealmDelta)> {
+        let disk_cache = &self.core.disk_cache;
+        let name: Stamped<String> = disk_cache.find(&Key::RealmId(id.as_str())).await?;
+        let file = disk_cache.find::<RealmDelta>(&Key::RealmDelta(&name.doc)).await?.doc;
+        let fits = file.realm == *id
+            && file.from.ver == name.ver
+            && disk_cache.has(Area::Realms, &Key::Realm(&name.doc)).await;
+        fits.then_some((name.doc, file))
     }
 
     /// Copies a client and its service account.

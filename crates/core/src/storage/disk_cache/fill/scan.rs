@@ -93,6 +93,7 @@ impl Fill {
                 let (id, name) = &realm.value;
                 claim(&Key::RealmId(id.as_str()));
                 claim(&Key::Realm(name));
+                claim(&Key::RealmDelta(name));
                 self.scan_realm(&mut scan, id, Some(realm.ver), &mut claim).await?;
                 self.scan_backlog().await?;
             }
