@@ -23,7 +23,7 @@ use crate::{
     shared::Shared,
 };
 
-/// The maximum number of entries applied before waiters are woken.
+/// The maximum number of entries applied before waiters are woken and other tasks run.
 const APPLY_BATCH: usize = 64;
 
 /// Applies entries to the shared state.
@@ -95,6 +95,7 @@ impl RaftStateMachine<Types> for Applier {
         // Wake waiters once per batch of ready entries.
         let mut ready = entries.ready_chunks(APPLY_BATCH);
         while let Some(entries) = ready.next().await {
+            let is_full = entries.len() == APPLY_BATCH;
             let mut answers = Vec::with_capacity(entries.len());
             let applied = entries.into_iter().try_for_each(|entry| {
                 let (entry, responder) = entry?;
@@ -108,6 +109,10 @@ impl RaftStateMachine<Types> for Applier {
                 responder.send(Reply(outcome));
             }
             applied?;
+            // openraft's stream never waits, so replaying a long log would hold up this thread's heartbeats.
+            if is_full {
+                tokio::task::yield_now().await;
+            }
         }
         Ok(())
     }

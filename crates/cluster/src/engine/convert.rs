@@ -3,11 +3,10 @@
 use std::io;
 
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest, VoteRequest,
-    VoteResponse,
+    AppendEntriesRequest, AppendError, TransferLeaderError, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 
-use super::types::{LogEntry, Types};
+use super::types::{AppendOutcome, LogEntry, LogId, Types, Vote};
 use crate::net::wire::{Append, AppendResult, Ballot, ContactStamp, Transfer, Transferred, Voted};
 
 /// Converts an `AppendEntries` request to its wire form, with the leader's contact stamp if there is one.
@@ -35,23 +34,29 @@ pub(crate) fn append_request(append: &Append) -> io::Result<AppendEntriesRequest
 }
 
 /// Converts openraft's `AppendEntries` response to its wire form.
-pub(crate) fn append_result(response: &AppendEntriesResponse<Types>) -> AppendResult {
-    match response {
-        AppendEntriesResponse::Success => AppendResult::Success,
-        AppendEntriesResponse::PartialSuccess(last) => AppendResult::Partial(last.as_ref().map(Into::into)),
-        AppendEntriesResponse::Conflict => AppendResult::Conflict,
-        AppendEntriesResponse::HigherVote(vote) => AppendResult::HigherVote(vote.into()),
+pub(crate) fn append_result(outcome: &AppendOutcome) -> AppendResult {
+    match outcome {
+        // A follower accepts all entries of a request or none.
+        Ok(_) => AppendResult::Success,
+        Err(AppendError::Conflict { .. }) => AppendResult::Conflict,
+        Err(AppendError::HigherVote(vote)) => AppendResult::HigherVote(vote.into()),
     }
 }
 
-/// Converts a wire response to openraft's `AppendEntries` response.
-pub(crate) fn append_response(result: AppendResult) -> AppendEntriesResponse<Types> {
-    match result {
-        AppendResult::Success => AppendEntriesResponse::Success,
-        AppendResult::Partial(last) => AppendEntriesResponse::PartialSuccess(last.map(Into::into)),
-        AppendResult::Conflict => AppendEntriesResponse::Conflict,
-        AppendResult::HigherVote(vote) => AppendEntriesResponse::HigherVote(vote.into()),
-    }
+/// Converts the wire response to a request for the entries after `previous` up to `last`. Returns `None` for a conflict
+/// without a previous entry, which is invalid.
+pub(crate) fn append_outcome(
+    result: AppendResult,
+    previous: Option<LogId>,
+    last: Option<LogId>,
+) -> Option<AppendOutcome> {
+    Some(match result {
+        AppendResult::Success => Ok(last),
+        AppendResult::Partial(upto) => Ok(upto.map(Into::into)),
+        // Without a hint the leader bisects its log. An empty hint would claim that the follower has no entries.
+        AppendResult::Conflict => Err(AppendError::Conflict { log_id: previous?, hint: None }),
+        AppendResult::HigherVote(vote) => Err(AppendError::HigherVote(vote.into())),
+    })
 }
 
 impl From<&VoteRequest<Types>> for Ballot {
@@ -59,17 +64,21 @@ impl From<&VoteRequest<Types>> for Ballot {
         Self {
             vote: (&rpc.vote).into(),
             last: rpc.last_log_id.as_ref().map(Into::into),
-            is_transfer: rpc.leadership_transfer,
+            is_transfer: rpc.leadership_transfer_from.is_some(),
         }
     }
 }
 
-impl From<Ballot> for VoteRequest<Types> {
-    fn from(ballot: Ballot) -> Self {
-        Self {
-            leadership_transfer: ballot.is_transfer,
-            ..Self::new(ballot.vote.into(), ballot.last.map(Into::into))
-        }
+/// Converts a ballot to openraft's request, for a voter whose vote is `own`.
+///
+/// A transfer overrides only the lease of the leader that started it, which a ballot does not name. The successor
+/// campaigns in the term after that leader's, so a delayed transfer cannot depose the leader of a later term.
+pub(crate) fn vote_request(ballot: Ballot, own: Vote) -> VoteRequest<Types> {
+    let is_successor = own.committed && own.leader_id.term.checked_add(1) == Some(ballot.vote.term);
+    VoteRequest {
+        vote: ballot.vote.into(),
+        last_log_id: ballot.last.map(Into::into),
+        leadership_transfer_from: (ballot.is_transfer && is_successor).then_some(own),
     }
 }
 
@@ -85,7 +94,7 @@ impl From<&VoteResponse<Types>> for Voted {
 
 impl From<Voted> for VoteResponse<Types> {
     fn from(voted: Voted) -> Self {
-        let vote: super::types::Vote = voted.vote.into();
+        let vote: Vote = voted.vote.into();
         Self::new(vote, voted.last.map(Into::into), voted.is_granted)
     }
 }
@@ -133,5 +142,45 @@ impl From<Transferred> for Result<(), TransferLeaderError<Types>> {
                 actual: actual.map(Into::into),
             }),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::layout;
+
+    #[test]
+    fn a_transfer_overrides_only_the_lease_of_the_preceding_term() {
+        for (is_transfer, own, overrides) in [
+            (true, Vote::new_committed(4, 1), true),
+            (false, Vote::new_committed(4, 1), false),
+            (true, Vote::new(4, 1), false),
+            (true, Vote::new_committed(3, 1), false),
+            (true, Vote::new_committed(5, 1), false),
+            (true, Vote::new_committed(u64::MAX, 1), false),
+        ] {
+            let ballot = Ballot { vote: (&Vote::new(5, 2)).into(), last: None, is_transfer };
+
+            let request = vote_request(ballot, own);
+
+            assert_eq!(request.leadership_transfer_from, overrides.then_some(own), "{own}");
+            assert_eq!(Ballot::from(&request), Ballot { is_transfer: overrides, ..ballot });
+        }
+    }
+
+    #[test]
+    fn append_results_are_completed_from_their_request() {
+        let [previous, middle, last] = [3, 5, 7].map(|index| layout::LogId { term: 1, leader: 1, index });
+        let vote = Vote::new(2, 2);
+        for (result, expected) in [
+            (AppendResult::Success, Ok(Some(last.into()))),
+            (AppendResult::Partial(Some(middle)), Ok(Some(middle.into()))),
+            (AppendResult::Conflict, Err(AppendError::Conflict { log_id: previous.into(), hint: None })),
+            (AppendResult::HigherVote((&vote).into()), Err(AppendError::HigherVote(vote))),
+        ] {
+            assert_eq!(append_outcome(result, Some(previous.into()), Some(last.into())), Some(expected));
+        }
+        assert_eq!(append_outcome(AppendResult::Conflict, None, Some(last.into())), None);
     }
 }

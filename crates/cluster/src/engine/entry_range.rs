@@ -20,7 +20,7 @@ pub(crate) struct EntryRange {
 }
 
 impl EntryRange {
-    /// Streams all entries. At startup the range may be the whole log, which is many times larger when decoded.
+    /// Streams all entries. At startup the range may be the whole log.
     pub(crate) fn stream(self) -> impl Stream<Item = io::Result<LogEntry>> + Send {
         let Self { stored, files, in_memory } = self;
         let batches: Vec<_> = stored.chunks(READ_BATCH).map(<[_]>::to_vec).collect();

@@ -6,7 +6,8 @@ use std::{
 };
 
 use openraft::{
-    ServerState, alias::WatchReceiverOf, async_runtime::WatchReceiver, metrics::RaftServerMetrics,
+    ServerState, async_runtime::WatchReceiver, metrics::RaftServerMetrics,
+    type_config::alias::WatchReceiverOf,
 };
 use tokio::sync::watch;
 
@@ -15,7 +16,7 @@ use crate::{
     engine::{
         leader_contact::LeaderContact,
         proposer::{LeaderInfo, LeaderLocation},
-        types::{Raft, Types},
+        types::{LogId, Raft, Types, Vote},
     },
     net::{Net, Target},
     shared::Shared,
@@ -66,7 +67,7 @@ async fn run(
             *lead = seen.lead.clone();
             is_new
         });
-        if metrics.changed().await.is_err() {
+        if !view_changed(&mut metrics, seen.version).await {
             publish.send_modify(|lead| lead.location = LeaderLocation::Stopped);
             return;
         }
@@ -75,8 +76,26 @@ async fn run(
 
 type Metrics = WatchReceiverOf<Types, RaftServerMetrics<Types>>;
 
+/// The values that determine a [`ServerView`]: the vote, the role and the membership's log ID.
+type ViewVersion = (Vote, ServerState, Option<LogId>);
+
+fn view_version(metrics: &RaftServerMetrics<Types>) -> ViewVersion {
+    (metrics.vote, metrics.state, *metrics.membership_config.log_id())
+}
+
+/// Waits for another view; `false` if openraft has stopped. A follower's metrics also change with every append.
+async fn view_changed(metrics: &mut Metrics, seen: ViewVersion) -> bool {
+    while metrics.changed().await.is_ok() {
+        if view_version(&metrics.borrow_watched()) != seen {
+            return true;
+        }
+    }
+    false
+}
+
 /// The relevant part of openraft's server metrics.
 struct ServerView {
+    version: ViewVersion,
     lead: LeaderInfo,
     is_leader: bool,
     voters: Vec<BTreeSet<u64>>,
@@ -97,6 +116,7 @@ impl ServerView {
         };
         let peers = membership.nodes().filter(|(id, _)| **id != metrics.id);
         Self {
+            version: view_version(metrics),
             lead: LeaderInfo { term: metrics.vote.leader_id.term, location },
             is_leader,
             voters: membership.get_joint_config().clone(),

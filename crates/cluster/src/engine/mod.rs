@@ -46,7 +46,7 @@ mod tests;
 use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
-use openraft::{Config, ServerState, SnapshotPolicy, async_runtime::WatchReceiver, error::RaftError};
+use openraft::{Config, ServerState, SnapshotPolicy, async_runtime::WatchReceiver, errors::RaftError};
 use tokio::{sync::watch, task::AbortHandle};
 
 use crate::{
@@ -313,7 +313,7 @@ impl Engine {
             }
         }
         // A task that failed to join has stopped too; only closing the log below matters.
-        if let Err(error) = self.proposer.raft.shutdown().await {
+        if let Err(error) = self.proposer.raft.try_shutdown().await {
             tracing::warn!(%error, "raft did not shut down cleanly");
         }
         if let Some(peers) = &self.proposer.peers {
@@ -394,7 +394,7 @@ pub(crate) async fn form(raft: &Raft, members: &BTreeMap<u64, Member>) -> Result
     raft.initialize(members.clone()).await.or_else(|error| match error {
         RaftError::Fatal(_) => Err(Error::Stopped),
         // A peer initialised first, and its log has arrived here.
-        RaftError::APIError(openraft::error::InitializeError::NotAllowed(_)) => Ok(()),
+        RaftError::APIError(openraft::errors::InitializeError::NotAllowed(_)) => Ok(()),
         RaftError::APIError(error) => Err(failed(error)),
     })
 }
@@ -464,7 +464,7 @@ fn config(timing: &Timing, kept_entries: u64) -> Result<Arc<Config>, Error> {
         // A leader that receives no responses must stop sending heartbeats, or its followers never elect another.
         quorum_loss_probe_interval: Some(2 * election_max),
         // Keep the backoff short, because sessions wait for a returning peer.
-        backoff: format!("{heartbeat}ms {heartbeat}ms {}ms ..{election_max}ms", 2 * heartbeat),
+        backoff: Some(format!("{heartbeat}ms {heartbeat}ms {}ms ..{election_max}ms", 2 * heartbeat)),
         ..Config::default()
     };
     config.validate().map(Arc::new).map_err(failed)

@@ -14,11 +14,11 @@ use futures::{Stream, StreamExt, future, stream};
 use openraft::{
     RaftNetworkFactory, RaftNetworkV2,
     base::{BoxFuture, BoxStream},
-    error::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable},
+    errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable},
     network::RPCOption,
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
-        TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+        AppendEntriesRequest, AppendError, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+        VoteRequest, VoteResponse,
     },
 };
 
@@ -30,7 +30,7 @@ use crate::{
         leader_contact::LeaderContact,
         outgoing,
         snapshot::SnapshotFile,
-        types::{Member, Snapshot, Types, Vote},
+        types::{AppendOutcome, Member, Snapshot, Types, Vote},
     },
     net::{
         CallError, Lane, Net, Target,
@@ -86,7 +86,17 @@ impl RaftNetworkFactory<Types> for Routes {
     type Network = Route;
 
     async fn new_client(&mut self, id: u64, member: &Member) -> Route {
-        Route { routes: self.clone(), id, target: Target::member(id, member) }
+        Route {
+            routes: self.clone(),
+            id,
+            target: Target::member(id, member),
+            append_timeout: self.timing.lost,
+        }
+    }
+
+    async fn new_heartbeat_client(&mut self, id: u64, member: &Member) -> Route {
+        // openraft sends no heartbeat while one is unanswered, so the wait must end before the leader's lease does.
+        Route { append_timeout: self.timing.election_min, ..self.new_client(id, member).await }
     }
 }
 
@@ -96,6 +106,7 @@ pub(crate) struct Route {
     routes: Routes,
     id: u64,
     target: Target,
+    append_timeout: Duration,
 }
 
 impl Route {
@@ -112,17 +123,17 @@ impl Route {
     fn send(
         &self,
         rpc: &AppendEntriesRequest<Types>,
-    ) -> impl Future<Output = Result<AppendEntriesResponse<Types>, RPCError<Types>>> + Send + 'static + use<>
-    {
+    ) -> impl Future<Output = Result<AppendOutcome, RPCError<Types>>> + Send + 'static + use<> {
         let (leader_contact, kept) = (Arc::clone(&self.routes.leader_contact), Arc::clone(&self.routes.kept));
         let (id, term) = (self.id, rpc.vote.leader_id.term);
+        let (after, until) = (rpc.prev_log_id, rpc.last_log_id());
         let sent_at = leader_contact.now();
         let pieces = convert::append(rpc, leader_contact.for_peer(term, id)).map(pieces);
         let calls = pieces.map(|pieces| {
             let call = |piece: Append| {
                 let previous = piece.previous;
                 let last = piece.entries.last().map(|entry| entry.id).or(previous);
-                (previous, last, self.call(Lane::Raft, &Request::Append(piece), self.routes.timing.lost))
+                (previous, last, self.call(Lane::Raft, &Request::Append(piece), self.append_timeout))
             };
             pieces.into_iter().map(call).collect::<Vec<_>>()
         });
@@ -154,45 +165,33 @@ impl Route {
                             }
                             AppendResult::Conflict | AppendResult::HigherVote(_) => {}
                         }
-                        return Ok(convert::append_response(result));
+                        return convert::append_outcome(result, after, until)
+                            .ok_or_else(|| rpc_error(CallError::Garbled));
                     }
                     // The earlier parts have arrived.
-                    _ if done.is_some() => {
-                        return Ok(AppendEntriesResponse::PartialSuccess(done.map(Into::into)));
-                    }
+                    _ if done.is_some() => return Ok(Ok(done.map(Into::into))),
                     Ok(_) => return Err(rpc_error(CallError::Garbled)),
                     Err(error) => return Err(rpc_error(error)),
                 }
             }
-            Ok(AppendEntriesResponse::Success)
+            Ok(Ok(until))
         }
     }
 
-    /// Like [`Self::send`], with the result in the form that a stream needs. A later request of a stream starts where
+    /// Like [`Self::send`], and also returns whether the stream ends here. A later request of a stream starts where
     /// the previous one ends, so a conflict means that the two were reordered.
     fn send_streamed(
         &self,
         rpc: &AppendEntriesRequest<Types>,
         is_first: bool,
-    ) -> impl Future<Output = (Result<StreamAppendResult<Types>, RPCError<Types>>, bool)> + Send + 'static + use<>
-    {
-        let previous = rpc.prev_log_id;
-        let last = rpc.entries.last().map(|entry| entry.log_id).or(previous);
+    ) -> impl Future<Output = (Result<AppendOutcome, RPCError<Types>>, bool)> + Send + 'static + use<> {
+        let last = rpc.last_log_id();
         let answer = self.send(rpc);
         async move {
             match answer.await {
-                // A conflict without a previous entry is invalid too; openraft survives neither case.
-                Ok(AppendEntriesResponse::Conflict) if !is_first || previous.is_none() => {
-                    (Err(rpc_error(CallError::Lost)), true)
-                }
-                Ok(response) => {
-                    let is_partial = matches!(&response,
-                        AppendEntriesResponse::PartialSuccess(upto) if *upto != last);
-                    let result = response.into_stream_result(previous, last);
-                    let is_last = is_partial || result.is_err();
-                    (Ok(result), is_last)
-                }
-                Err(error) => (Err(error), true),
+                Ok(Err(AppendError::Conflict { .. })) if !is_first => (Err(rpc_error(CallError::Lost)), true),
+                Ok(Ok(upto)) => (Ok(Ok(upto)), upto != last),
+                failure => (failure, true),
             }
         }
     }
@@ -217,7 +216,7 @@ impl RaftNetworkV2<Types> for Route {
         &mut self,
         rpc: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    ) -> Result<AppendOutcome, RPCError<Types>> {
         self.send(&rpc).await
     }
 
@@ -225,10 +224,7 @@ impl RaftNetworkV2<Types> for Route {
         &'s mut self,
         input: S,
         _: RPCOption,
-    ) -> BoxFuture<
-        's,
-        Result<BoxStream<'s, Result<StreamAppendResult<Types>, RPCError<Types>>>, RPCError<Types>>,
-    >
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendOutcome, RPCError<Types>>>, RPCError<Types>>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
@@ -346,7 +342,7 @@ impl RaftNetworkV2<Types> for NoNetwork {
         &mut self,
         _: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+    ) -> Result<AppendOutcome, RPCError<Types>> {
         Err(unreachable().into())
     }
 

@@ -8,7 +8,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures::{TryStreamExt, future::BoxFuture};
 use keyraft_model::UnixMs;
-use openraft::{ServerState, async_runtime::WatchReceiver, error::RaftError};
+use openraft::{ServerState, async_runtime::WatchReceiver, errors::RaftError, raft::WriteOption};
 use tokio::{
     sync::watch,
     time::{sleep, timeout},
@@ -198,7 +198,9 @@ impl Proposer {
         if self.lead.borrow().location != LeaderLocation::Local {
             return answers;
         }
-        let Ok(mut results) = self.raft.client_write_many(proposals).await else { return answers };
+        let Ok(mut results) = self.raft.client_write_many(proposals, WriteOption::default()).await else {
+            return answers;
+        };
         for position in positions {
             match results.try_next().await {
                 Ok(Some(Ok(written))) => {

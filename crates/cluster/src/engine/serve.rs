@@ -7,6 +7,7 @@ use std::{
 };
 
 use futures::{FutureExt, future, future::BoxFuture};
+use openraft::async_runtime::WatchReceiver;
 use tokio::sync::Mutex;
 
 use crate::{
@@ -171,14 +172,16 @@ async fn append(
 }
 
 async fn vote(node: Arc<Proposer>, ballot: Ballot) -> Response {
-    match node.raft.vote(ballot.into()).await {
+    let own = node.raft.metrics().borrow_watched().vote;
+    match node.raft.vote(convert::vote_request(ballot, own)).await {
         Ok(response) => Response::Vote((&response).into()),
         Err(_) => Response::Refused(Rejection::Stopped),
     }
 }
 
 async fn pre_vote(node: Arc<Proposer>, ballot: Ballot) -> Response {
-    match node.raft.pre_vote(ballot.into()).await {
+    let own = node.raft.metrics().borrow_watched().vote;
+    match node.raft.pre_vote(convert::vote_request(ballot, own)).await {
         Ok(response) => Response::Vote((&response).into()),
         Err(_) => Response::Refused(Rejection::Stopped),
     }

@@ -5,6 +5,7 @@ use std::{path::PathBuf, sync::Arc};
 use keyraft_model::UnixMs;
 use openraft::{
     StorageError,
+    storage::RaftStateMachine,
     testing::log::{StoreBuilder, Suite},
 };
 
@@ -47,6 +48,21 @@ impl StoreBuilder<Types, LogStore, Applier, Folder> for Builder {
 #[tokio::test(flavor = "multi_thread")]
 async fn log_and_snapshots_pass_the_openraft_storage_suite() {
     Suite::<Types, LogStore, Applier, Builder, Folder>::test_all(Builder).await.unwrap();
+}
+
+#[tokio::test]
+async fn applying_a_long_log_lets_other_tasks_run() {
+    let (_folder, _log, mut applier) = Builder.build().await.unwrap();
+    let progress = applier.progress();
+    let blank =
+        |index| LogEntry { log_id: LogId { term: 1, leader: 1, index }.into(), payload: Payload::Blank };
+    let entries = futures::stream::iter((0..200).map(|index| Ok((blank(index), None))));
+    let mut applying = std::pin::pin!(applier.apply(entries));
+
+    assert!(futures::poll!(&mut applying).is_pending());
+    assert_eq!(*progress.borrow(), 64);
+    applying.await.unwrap();
+    assert_eq!(*progress.borrow(), 200);
 }
 
 fn end_of_alice() -> machine::Entry {

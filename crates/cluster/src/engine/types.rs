@@ -9,7 +9,7 @@ use crate::{command::Outcome, engine::layout::RawBody, machine};
 
 /// A proposed entry, as the bytes that go to disk and to peers. It is encoded once, and each node decodes it when
 /// applying it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Proposal(pub(crate) RawBody);
 
 impl Proposal {
@@ -63,7 +63,7 @@ impl fmt::Display for Member {
 }
 
 /// The response of the state machine to an entry.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Reply(pub(crate) Arc<Outcome>);
 
 openraft::declare_raft_types!(
@@ -80,9 +80,10 @@ pub(crate) type LeaderId = openraft::impls::leader_id_adv::LeaderId<u64, u64>;
 pub(crate) type LogId = openraft::LogId<LeaderId>;
 pub(crate) type Vote = openraft::Vote<LeaderId>;
 pub(crate) type Membership = openraft::Membership<u64, Member>;
-pub(crate) type StoredMembership = openraft::StoredMembership<LeaderId, u64, Member>;
-pub(crate) type SnapshotMeta = openraft::SnapshotMeta<LeaderId, u64, Member>;
-pub(crate) type Payload = EntryPayload<Proposal, u64, Member>;
+pub(crate) type StoredMembership = openraft::StoredMembership<LeaderId, Membership>;
+pub(crate) type SnapshotMeta = openraft::SnapshotMeta<LeaderId, Membership>;
+pub(crate) type Payload = EntryPayload<Proposal, Membership>;
 pub(crate) type LogEntry = openraft::Entry<LeaderId, Payload>;
-pub(crate) type Snapshot = openraft::Snapshot<LeaderId, u64, Member, super::snapshot::SnapshotFile>;
+pub(crate) type Snapshot = openraft::Snapshot<LeaderId, Membership, super::snapshot::SnapshotFile>;
+pub(crate) type AppendOutcome = openraft::raft::AppendResult<Types>;
 pub(crate) type Raft = openraft::Raft<Types, super::applier::Applier>;

@@ -213,7 +213,7 @@ pub(crate) struct Appended {
     pub(crate) boot_us: u64,
 }
 
-/// The equivalent of openraft's `AppendEntriesResponse`.
+/// The follower's result of `AppendEntries`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum AppendResult {
     /// All entries are on disk.

@@ -12,6 +12,7 @@ mod clients;
 mod disk;
 mod network;
 mod rng;
+mod scenarios;
 mod world;
 
 use std::{
