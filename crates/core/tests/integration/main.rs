@@ -11,6 +11,7 @@ mod layers;
 mod leaves;
 mod permissions;
 mod races;
+mod realm_updates;
 mod realms;
 mod resource_servers;
 mod revisions;

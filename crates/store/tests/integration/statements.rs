@@ -164,6 +164,19 @@ async fn login_and_search_reads_use_an_index() {
 }
 
 #[tokio::test]
+async fn realm_journal_reads_rows_by_their_keys_on_sqlite() {
+    let fresh = support::sqlite().await;
+    let mut connection = SqliteConnection::connect(&fresh.url).await.expect("connects");
+    for sql in statements().into_iter().filter(|sql| sql.name.contains("realm_journal")) {
+        let text = sqlx::AssertSqlSafe(format!("EXPLAIN QUERY PLAN {}", sql.text));
+        let rows = sqlx::query(text).fetch_all(&mut connection).await.expect("explains");
+        let plan: Vec<String> = rows.iter().map(|row| sqlx::Row::get(row, 3)).collect();
+        let reads_all = |line: &String| line.starts_with("SCAN") || line.ends_with("(realm_id=?)");
+        assert!(!plan.iter().any(reads_all), "{}: {plan:?}", sql.name);
+    }
+}
+
+#[tokio::test]
 async fn batched_deletes_find_their_rows_by_index_on_sqlite() {
     let fresh = support::sqlite().await;
     let mut connection = SqliteConnection::connect(&fresh.url).await.expect("connects");
