@@ -54,7 +54,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
             && (can.is_none() || has_type(identity_provider, "USER_AUTHENTICATION"))
             && !(realm_only && identity_provider.organization_id.is_some())
     };
-    let found = page.of(identity_providers::all(&cx.realm.settings).into_iter().filter(fits));
+    let found = page.of(cx.realm.providers().all.iter().filter(|provider| fits(provider)));
     Ok(Reply::Json(
         found
             .iter()

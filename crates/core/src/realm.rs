@@ -15,6 +15,7 @@ pub mod keys;
 pub mod limits;
 pub mod organization_index;
 pub mod policies;
+pub mod provider_index;
 pub mod required_actions;
 pub mod role_index;
 pub mod saml_encryption;

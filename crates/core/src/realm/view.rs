@@ -20,6 +20,7 @@ use super::{
     group_index::Groups,
     keys::KeyRing,
     organization_index::{Organizations, is_organization_scope},
+    provider_index::Providers,
     role_index::Roles,
     scope_parameters::{ScopeParameter, ScopeParameters},
     user_profile::UserProfile,
@@ -70,6 +71,8 @@ pub struct RealmView {
     pub profile: OnceLock<UserProfile>,
     /// Its client policies, compiled on first use; see [`RealmView::client_policies`].
     pub client_policies: OnceLock<ClientPolicies>,
+    /// Its identity providers, parsed on first use; see [`RealmView::providers`].
+    pub providers: Arc<OnceLock<Providers>>,
     /// Its management clients and admin roles, resolved on the first admin request.
     pub management: OnceCell<Management>,
 }
@@ -96,6 +99,7 @@ impl RealmView {
             settings: Arc::new(parts.realm),
             ver: parts.ver,
             position: parts.position,
+            providers: Arc::default(),
             flows: parts.flows,
             configs: parts.configs,
             required_actions: parts.required_actions,
@@ -123,6 +127,7 @@ impl RealmView {
             settings: Arc::clone(&self.settings),
             ver: delta.to.ver,
             position: Some(delta.to.clone()),
+            providers: Arc::clone(&self.providers),
             flows: self.flows.clone(),
             configs: self.configs.clone(),
             required_actions: self.required_actions.clone(),
@@ -168,6 +173,11 @@ impl RealmView {
                     .any(|action| action.enabled && action.alias == action_id::UPDATE_EMAIL);
             profile
         })
+    }
+
+    /// Its identity providers.
+    pub fn providers(&self) -> &Providers {
+        self.providers.get_or_init(|| Providers::of(&self.settings))
     }
 
     /// Its enabled client policies.

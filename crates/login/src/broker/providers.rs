@@ -2,7 +2,6 @@
 
 use keyraft_core::{
     RealmView,
-    admin::identity_providers,
     broker::links::{display_name, is_usable, linkable},
 };
 use keyraft_model::{HasSettings as _, IdentityProvider, Organization, User, setting::broker_config};
@@ -34,7 +33,7 @@ pub(crate) fn buttons(cx: &AuthContext, t: &Messages) -> Vec<ProviderButton> {
         && cx.request.invitation.is_none();
     let signed_in = cx.continued().and(cx.user.as_deref()).map(|user| &user.user);
     let known = organization::known(cx);
-    let mut offered = identity_providers::all(&realm.settings);
+    let mut offered: Vec<_> = realm.providers().visible.iter().collect();
     offered.retain(|provider| is_entry && is_offered(realm, provider, signed_in, known));
     if offered.is_empty() {
         return Vec::new();
@@ -46,7 +45,7 @@ pub(crate) fn buttons(cx: &AuthContext, t: &Messages) -> Vec<ProviderButton> {
         label: t.with("continueWithProvider", &[&t.resolve(display_name(provider))]).into_owned(),
         href: links.to_provider(&provider.alias),
     };
-    offered.iter().map(button).collect()
+    offered.into_iter().map(button).collect()
 }
 
 fn is_offered(
@@ -55,7 +54,7 @@ fn is_offered(
     signed_in: Option<&User>,
     known: Option<&Organization>,
 ) -> bool {
-    if !is_usable(realm, provider) || is_link_only(provider) || provider.hide_on_login == Some(true) {
+    if !is_usable(realm, provider) || is_link_only(provider) {
         return false;
     }
     let has_organizations = realm.organizations_enabled();
