@@ -10,6 +10,7 @@ mod baseline;
 mod browser;
 mod cluster;
 mod forward_auth;
+mod growth;
 mod http;
 mod import;
 mod ldap_sync;
@@ -59,6 +60,8 @@ enum Benchmark {
     Cluster(cluster::Options),
     /// Measure the check of forward authentication, beside oauth2-proxy.
     ForwardAuth(forward_auth::Options),
+    /// Measure admin operations with few and with many entities.
+    Growth(growth::Options),
     /// Measure the import of a large realm, then user searches in it.
     Import(import::Options),
     /// Measure a full sync of an LDAP directory, which needs `slapd` and `slapadd`.
@@ -131,6 +134,7 @@ fn main() -> Result<()> {
         Some(
             Benchmark::Cluster(_)
             | Benchmark::ForwardAuth(_)
+            | Benchmark::Growth(_)
             | Benchmark::Import(_)
             | Benchmark::LdapSync(_)
             | Benchmark::Realms(_)
@@ -147,6 +151,7 @@ fn main() -> Result<()> {
             runtime.block_on(cluster::log::serve(node, log.handle().clone()))
         }
         Some(Benchmark::ForwardAuth(options)) => runtime.block_on(forward_auth::run(&options)),
+        Some(Benchmark::Growth(options)) => runtime.block_on(growth::run(&options)),
         Some(Benchmark::Import(options)) => runtime.block_on(import::run(&options)),
         Some(Benchmark::LdapSync(options)) => runtime.block_on(ldap_sync::run(&options)),
         Some(Benchmark::Realms(options)) => runtime.block_on(realms::run(&options)),

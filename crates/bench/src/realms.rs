@@ -129,12 +129,7 @@ async fn until_idle(server: &Server) -> Result<()> {
 /// Writes realm files with default contents. They share their RSA keys, whose generation would take most of the time.
 fn write(folder: &Path, count: u32) -> Result<()> {
     std::fs::create_dir_all(folder)?;
-    let keys = json!([
-        {"name": "rsa", "providerId": "rsa-generated", "config": rsa("SIG", "RS256")?},
-        {"name": "rsa-enc", "providerId": "rsa-enc-generated", "config": rsa("ENC", "RSA-OAEP")?},
-        {"name": "hmac", "providerId": "hmac-generated", "config": {"algorithm": ["HS512"]}},
-        {"name": "aes", "providerId": "aes-generated", "config": {}},
-    ]);
+    let keys = key_providers()?;
     for number in 0..count {
         let name = format!("tenant-{number}");
         let realm =
@@ -142,6 +137,16 @@ fn write(folder: &Path, count: u32) -> Result<()> {
         std::fs::write(folder.join(format!("{name}-realm.json")), realm.to_string())?;
     }
     Ok(())
+}
+
+/// Returns the default key providers of a realm, with new RSA keys.
+pub(crate) fn key_providers() -> Result<Value> {
+    Ok(json!([
+        {"name": "rsa", "providerId": "rsa-generated", "config": rsa("SIG", "RS256")?},
+        {"name": "rsa-enc", "providerId": "rsa-enc-generated", "config": rsa("ENC", "RSA-OAEP")?},
+        {"name": "hmac", "providerId": "hmac-generated", "config": {"algorithm": ["HS512"]}},
+        {"name": "aes", "providerId": "aes-generated", "config": {}},
+    ]))
 }
 
 /// Returns the configuration of a key provider with a new RSA key.

@@ -42,7 +42,7 @@ pub(crate) fn run(options: &[String]) -> Result<()> {
             bench.arg("--server").arg(server).args(["--database", &database.url()]);
             run_benchmark(&mut bench, options, CLUSTER_BEGIN)
         }
-        [verb, options @ ..] if verb == "import" || verb == "realms" => {
+        [verb, options @ ..] if verb == "import" || verb == "realms" || verb == "growth" => {
             bench.arg(verb).arg("--server").arg(server).args(options);
             let database = needs::postgres().map(|binaries| Postgres::start(&binaries));
             let database = database.ok().transpose()?;
