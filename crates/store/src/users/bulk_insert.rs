@@ -30,16 +30,17 @@ pub struct NewUser<'a> {
     pub consents: &'a [Consent],
 }
 
-/// Refreshes PostgreSQL's statistics of the user table, unless another transaction holds the lock, such as an import
+/// Refreshes PostgreSQL's statistics of users and attributes, unless another transaction holds the lock, such as an import
 /// that takes minutes.
-const ANALYZE: Sql = Sql::new("keyraft_store::users::bulk_insert::ANALYZE", "ANALYZE (SKIP_LOCKED) usr");
+const ANALYZE: Sql =
+    Sql::new("keyraft_store::users::bulk_insert::ANALYZE", "ANALYZE (SKIP_LOCKED) usr, usr_attr");
 
 /// Refreshes the planner's statistics before this transaction inserts many more users.
 ///
 /// PostgreSQL checks each foreign key to a user with a cached plan. After a killed import, the statistics describe an
 /// empty table, in which any index looks equally good; the check may then read all users of the realm for each row.
 /// Analyzing now finds the users already inserted, and the lock keeps others from analyzing again until the transaction
-/// ends.
+/// ends. Likewise, a lookup by `LDAP_ID` reads that attribute of every user until the statistics know it.
 ///
 /// # Errors
 /// [`Error::Unavailable`].

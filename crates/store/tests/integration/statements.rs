@@ -115,6 +115,25 @@ async fn every_statement_prepares_and_runs_on_postgres() {
 }
 
 #[tokio::test]
+async fn ldap_ids_are_found_by_index_once_statistics_are_refreshed() {
+    let Some(fresh) = support::postgres().await else { return };
+    let mut connection = PgConnection::connect(&fresh.url).await.expect("connects");
+    let rows = "INSERT INTO usr VALUES ('x', 'x', 'p', '', '', '', '', '', '', '', 1, true, true, '', 1); \
+                INSERT INTO usr_attr SELECT 'x', 'x', 'LDAP_ID', n, md5(n::text), md5(n::text) \
+                FROM generate_series(1, 20000) n";
+    connection.execute(rows).await.expect("inserts");
+
+    fresh.db.write(async |tx| keyraft_store::users::refresh_statistics(&tx).await).await.expect("analyzes");
+
+    let sql = statements().into_iter().find(|sql| sql.name.ends_with("OF_LDAP_IDS")).expect("exists");
+    let explain = sqlx::query(sqlx::AssertSqlSafe(format!("EXPLAIN {}", sql.text))).bind("x");
+    let explain = (0..64).fold(explain, |query, number| query.bind(number.to_string()));
+    let rows = explain.fetch_all(&mut connection).await.expect("explains");
+    let plan: Vec<String> = rows.iter().map(|row| sqlx::Row::get(row, 0)).collect();
+    assert!(plan.iter().any(|line| line.contains("Index Cond") && line.contains("value_key")), "{plan:#?}");
+}
+
+#[tokio::test]
 async fn migrations_run_once_and_a_plan_is_empty_after() {
     for fresh in support::each().await {
         assert_eq!(migrate::plan(&fresh.db).await.expect("plans").len(), 0);

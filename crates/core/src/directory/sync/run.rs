@@ -4,7 +4,10 @@ use std::{sync::Arc, time::Duration};
 
 use keyraft_federation::ldap::{Entry, users::UserEntry};
 use keyraft_model::{ComponentId, DurationMs, HasSettings as _, RealmId, UnixMs, setting::directory_config};
-use keyraft_store::directory_syncs::{self, Lease};
+use keyraft_store::{
+    directory_syncs::{self, Lease},
+    users,
+};
 use tokio::{sync::watch, time::Instant};
 
 use super::state::{State, SyncFailure, SyncKind, SyncResult, SyncRun};
@@ -19,6 +22,8 @@ use crate::{
 const LEASE: DurationMs = DurationMs::from_secs(30);
 /// The interval at which a sync renews its lease and stores its progress.
 const HEARTBEAT: Duration = Duration::from_secs(2);
+/// The number of new users after which a sync refreshes the database's statistics, and again at each tenfold.
+const STATISTICS_AFTER: u64 = 1_000;
 
 /// A sync that holds its provider's lease.
 #[derive(Debug)]
@@ -152,6 +157,7 @@ impl LeasedSync {
         let since = self.state.status.last_sync.filter(|_| self.run.kind == SyncKind::Changed);
         let mut pages = provider.users.pages(since);
         let (mut added, mut updated, mut failed) = (0, 0, 0);
+        let mut statistics_due = STATISTICS_AFTER;
         let mut next = pages.next().await?;
         while let Some(page) = next {
             let (realm, current) = self.current().await?;
@@ -168,6 +174,12 @@ impl LeasedSync {
             failed += imported.failed + malformed;
             progress.send_replace(SyncResult::of_users(added, updated, failed));
             next = following?;
+            if added >= statistics_due {
+                statistics_due = added.saturating_mul(10);
+                if let Err(error) = self.core.write(async |tx| users::refresh_statistics(&tx).await).await {
+                    tracing::debug!(%error, "failed to refresh the database's statistics during an LDAP sync");
+                }
+            }
         }
         Ok(())
     }
