@@ -38,6 +38,29 @@ async fn forward_auth_returns_every_restored_tab_to_its_page() -> Result<()> {
     Ok(())
 }
 
+/// The previous release finds the cookie by that name alone.
+#[tokio::test]
+async fn forward_auth_names_a_small_cookie_after_the_state_for_urls_of_any_length() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("forward-state", json!({})).await?;
+    protect(&realm, "wiki", json!({})).await?;
+    let alice = realm.person("alice").await?;
+
+    for length in [10, 198, 199, 380, 2_048] {
+        let (mut browser, page) = (visitor(&keyraft, &realm), format!("{:x<length$}", "/page?q="));
+        let callback = browser.callback(&page, &alice).await?;
+        let state = crate::shop::parameter(&format!("{WIKI}{callback}").parse()?, "state")?;
+        let cookie = browser.cookie_header();
+
+        assert!(
+            cookie.contains(&format!("keyraft-forward-login.{state}=")) && cookie.len() < 850,
+            "{cookie}"
+        );
+        assert_eq!(browser.navigate(&callback).await?.header("location")?, format!("{WIKI}{page}"));
+    }
+    Ok(())
+}
+
 #[tokio::test]
 async fn forward_auth_drops_the_cookies_of_tabs_that_opened_at_once() -> Result<()> {
     let keyraft = keyraft().await?;

@@ -1,9 +1,9 @@
-//! The cookies on an application's host, and the `state` of a sign-in.
+//! The cookies on an application's host, and the `state` and `nonce` of a sign-in.
 //!
 //! Each is sealed for one realm, client and origin, and holds no token.
 
 use keyraft_core::Core;
-use keyraft_crypto::{digest, encoding, seal::DataKeys};
+use keyraft_crypto::{digest, encoding, random, seal::DataKeys};
 use keyraft_model::{Client, DurationMs, UnixMs};
 use keyraft_web::{
     CookieJar,
@@ -25,8 +25,8 @@ const PENDING_FOR: DurationMs = DurationMs::from_secs(60 * 60);
 /// The maximum number of sign-ins in progress on one host. Any site can start them, and proxies limit `Cookie`.
 const MAX_PENDING: usize = 4;
 
-/// The maximum length of a `state` in a cookie's name. A longer one is replaced by its digest.
-const MAX_STATE_IN_NAME: usize = 320;
+/// The maximum length of a target in `state`, which is part of a cookie's name.
+const MAX_TARGET_IN_STATE: usize = 198;
 
 const fn cookie(name: &'static str) -> Cookie {
     Cookie { name, scripts: false, same_site: SameSite::Lax, keycloak: false }
@@ -45,11 +45,11 @@ pub(super) struct Ticket {
 pub(super) struct Pending {
     /// The PKCE verifier.
     pub(super) verifier: String,
-    /// The URL to return to if the `state` names none.
+    /// The URL to return to if no [`Destination`] names one. The previous release reads only this.
     pub(super) next: String,
 }
 
-/// The content of a `state`. It travels with its tab, so it outlasts the cookie and takes no room in `Cookie`.
+/// The content of a `state`, or of a `nonce` if it is long. It travels with its tab, so it outlasts the cookie.
 #[derive(Default)]
 pub(super) struct Destination {
     /// The path and query to return to; empty for the application's first page.
@@ -96,8 +96,8 @@ impl Cookies {
         self.jar.clear_part(SESSION, &self.part);
     }
 
-    /// Adds a sign-in, drops others beyond the limit, and returns its `state`.
-    pub(super) fn add_pending(&mut self, destination: &Destination, pending: &Pending) -> String {
+    /// Adds a sign-in, drops others beyond the limit, and returns its `state` and `nonce`.
+    pub(super) fn add_pending(&mut self, destination: &Destination, pending: &Pending) -> (String, String) {
         let mut others = self.jar.parts(PENDING);
         // A restart keeps the oldest, whose callbacks are due. Otherwise tabs could displace each other until all fail.
         if !destination.is_restart {
@@ -106,28 +106,33 @@ impl Cookies {
         for other in others.iter().skip(MAX_PENDING - 1) {
             self.jar.clear_part(PENDING, other);
         }
-        let mut content = vec![u8::from(destination.is_restart)];
-        content.extend(destination.target.bytes());
-        let state = encoding::base64url(&self.keys.seal_bytes(self.binding.as_bytes(), &content));
-        let part = part_for(&state);
-        let sealed = self.seal(PENDING, &part, pending);
-        self.jar.set_part(PENDING, &part, &sealed, Lifetime::For(PENDING_FOR));
-        state
+        let seal = |target: &str| {
+            let mut content = vec![u8::from(destination.is_restart)];
+            content.extend(target.bytes());
+            encoding::base64url(&self.keys.seal_bytes(self.binding.as_bytes(), &content))
+        };
+        let (state, nonce) = if destination.target.len() <= MAX_TARGET_IN_STATE {
+            (seal(&destination.target), random::alphanumeric(22))
+        } else {
+            (seal(""), seal(&destination.target))
+        };
+        let sealed = self.seal(PENDING, &state, pending);
+        self.jar.set_part(PENDING, &state, &sealed, Lifetime::For(PENDING_FOR));
+        (state, nonce)
     }
 
-    /// Opens a `state`. It may come from any browser.
-    pub(super) fn destination(&self, state: &str) -> Option<Destination> {
+    /// Opens a `state` or `nonce`. It may come from any browser.
+    pub(super) fn destination(&self, sealed: &str) -> Option<Destination> {
         let content =
-            self.keys.open_bytes(self.binding.as_bytes(), &encoding::from_base64url(state)?).ok()?;
+            self.keys.open_bytes(self.binding.as_bytes(), &encoding::from_base64url(sealed)?).ok()?;
         let (restart, target) = content.split_first()?;
         Some(Destination { target: str::from_utf8(target).ok()?.to_owned(), is_restart: *restart != 0 })
     }
 
     /// Removes and returns the sign-in that this browser started with that `state`.
     pub(super) fn take_pending(&mut self, state: &str) -> Option<Pending> {
-        let part = part_for(state);
-        let pending = self.open(PENDING, &part)?;
-        self.jar.clear_part(PENDING, &part);
+        let pending = self.open(PENDING, state)?;
+        self.jar.clear_part(PENDING, state);
         Some(pending)
     }
 
@@ -147,14 +152,5 @@ impl Cookies {
 
     fn label(&self, cookie: Cookie, part: &str) -> String {
         [cookie.name, part, self.binding.as_str()].join(" ")
-    }
-}
-
-/// Returns the end of the name of a sign-in's cookie.
-fn part_for(state: &str) -> String {
-    if state.len() <= MAX_STATE_IN_NAME {
-        state.to_owned()
-    } else {
-        digest::sha256_base64url(state.as_bytes())
     }
 }

@@ -5,6 +5,7 @@
 
 use axum::response::Response;
 use http::StatusCode;
+use keyraft_cluster::Presented;
 use keyraft_core::auth::admission::Path;
 use keyraft_crypto::{digest, random};
 use keyraft_model::EventType;
@@ -19,9 +20,11 @@ use super::{
     refusal::Refusal,
 };
 use crate::{
+    code::Code,
     events::{details, event},
     local_client::{self, Redemption},
     logout::is_post_logout_uri,
+    notes,
 };
 
 /// The maximum length of the path and query to return to. The redirect to the login carries them, and proxies commonly
@@ -66,27 +69,46 @@ impl Visit<'_> {
 
     /// Redirects to the authorization endpoint.
     pub(super) fn start_sign_in(&mut self, destination: &Destination) -> Result<Response, Refusal> {
-        let mut next = self.home().or_else(|_| self.url_of(destination))?;
-        if next.len() > MAX_NEXT && !destination.target.is_empty() {
-            next = format!("{}/", self.original.origin);
-        }
-        let pending = Pending { verifier: random::base64url(32), next };
-        let state = self.cookies.add_pending(destination, &pending);
+        let pending = Pending { verifier: random::base64url(32), next: self.url_for_cookie(destination)? };
+        let (state, nonce) = self.cookies.add_pending(destination, &pending);
         self.redirect(&format!(
             "protocol/openid-connect/auth?client_id={}&redirect_uri={}&response_type=code&scope=openid\
-             &state={state}&nonce={}&code_challenge={}&code_challenge_method=S256",
+             &state={state}&nonce={nonce}&code_challenge={}&code_challenge_method=S256",
             query_value(&self.client.client.client_id),
             query_value(&self.callback),
-            random::alphanumeric(22),
             digest::sha256_base64url(pending.verifier.as_bytes()),
         ))
+    }
+
+    /// Returns as much of a destination's URL as a cookie may hold.
+    fn url_for_cookie(&self, destination: &Destination) -> Result<String, Refusal> {
+        if destination.target.is_empty() {
+            return self.home();
+        }
+        let path = self.destination(destination.target.split('?').next().unwrap_or_default());
+        let mut urls = [self.url_of(destination), self.url_of(&path), self.home()].into_iter().flatten();
+        Ok(urls.find(|url| url.len() <= MAX_NEXT).unwrap_or_else(|| format!("{}/", self.original.origin)))
+    }
+
+    /// Returns the destination in `state`, or else in the `nonce` of an unused code. It does not redeem the code.
+    async fn destination_of_callback(&self, state: &str, code: Option<&str>) -> Result<Destination, Refusal> {
+        let Some(stated) = self.cookies.destination(state) else { return Ok(Destination::default()) };
+        let Some(code) = code.and_then(Code::parse).filter(|_| stated.target.is_empty()) else {
+            return Ok(stated);
+        };
+        let Presented::Fresh { notes, .. } =
+            self.oidc.core.sessions.presented(code.sid, &code.hash()).await?
+        else {
+            return Ok(stated);
+        };
+        Ok(notes.get(notes::NONCE).and_then(|nonce| self.cookies.destination(nonce)).unwrap_or(stated))
     }
 
     /// Redeems the authorization code in the callback's query, sets the session cookie and returns to the application.
     pub(super) async fn finish_sign_in(&mut self, query: &str) -> Result<Response, Refusal> {
         let query = Fields::read(query.as_bytes()).unwrap_or_default();
         let state = query.get("state").unwrap_or_default();
-        let destination = self.cookies.destination(state).unwrap_or_default();
+        let destination = self.destination_of_callback(state, query.filled("code")).await?;
         let pending = self.cookies.take_pending(state);
         // Another tab has signed in, or the user went back in the history.
         if pending.is_none() && self.session().await?.is_ok() {
