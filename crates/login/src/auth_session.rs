@@ -10,6 +10,8 @@
 //! Forms carry a `session_code`, a keyed hash of the browser, tab and progress. A form made for another browser or an
 //! earlier step is rejected.
 
+#[cfg(test)]
+mod golden;
 pub(crate) mod webauthn;
 
 use std::collections::BTreeMap;
