@@ -47,6 +47,7 @@ mod recovery_codes;
 mod saml_libraries;
 mod saml_names;
 mod shop;
+mod upgrade;
 mod vault;
 mod versions;
 mod webhooks;

@@ -2,6 +2,7 @@
 
 mod node;
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -313,6 +314,14 @@ impl Nodes {
         self.members[place].command.env(name, value);
     }
 
+    /// Changes a node's program, from its next start on.
+    pub fn set_binary(&mut self, place: usize, binary: &str) {
+        let node = &mut self.members[place];
+        let mut command = with_settings_of(node, OsStr::new(binary));
+        command.args(node.command.get_args()).current_dir(&node.folder);
+        node.command = command;
+    }
+
     /// Takes a setting of a node away, from its next start on.
     pub fn unset(&mut self, place: usize, name: &str) {
         self.members[place].command.env_remove(name);
@@ -426,14 +435,8 @@ impl Nodes {
     /// The command fails; the error carries its output.
     pub fn command(&self, place: usize, arguments: &[&str]) -> Result<String> {
         let node = &self.members[place];
-        let mut command = Command::new(node.command.get_program());
-        for (name, value) in node.command.get_envs() {
-            match value {
-                Some(value) => command.env(name, value),
-                None => command.env_remove(name),
-            };
-        }
-        let said = command.arg("cluster").args(arguments).output()?;
+        let said =
+            with_settings_of(node, node.command.get_program()).arg("cluster").args(arguments).output()?;
         if !said.status.success() {
             bail!("{}", String::from_utf8_lossy(&said.stderr));
         }
@@ -531,4 +534,16 @@ impl Nodes {
     pub fn log(&self, place: usize) -> String {
         self.members[place].child.as_ref().map(Child::whole_log).unwrap_or_default()
     }
+}
+
+/// Returns a command that runs `program` in a node's environment.
+fn with_settings_of(node: &Node, program: &OsStr) -> Command {
+    let mut command = Command::new(program);
+    for (name, value) in node.command.get_envs() {
+        match value {
+            Some(value) => command.env(name, value),
+            None => command.env_remove(name),
+        };
+    }
+    command
 }

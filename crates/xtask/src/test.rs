@@ -1,5 +1,6 @@
 //! `cargo xtask test`: runs a tier of the test suites, and reports what ran, what did not and how long it took.
 
+mod last_release;
 mod limit;
 mod output;
 mod programs;
@@ -126,7 +127,7 @@ mod tests {
         assert_eq!(quick, ["unit", "e2e", "cluster", "cluster-crdb"].map(|name| (name, Tier::Quick)));
         assert!(
             ci.contains(&("browser", Tier::Ci))
-                && ci.iter().all(|(name, _)| !["bugs", "helm"].contains(name))
+                && ci.iter().all(|(name, _)| !["upgrade", "bugs", "helm"].contains(name))
         );
         assert_eq!(plan(&Options { full: true, ..Options::default() }).len(), PARTS.len());
         assert_eq!(named, [("unit", Tier::Full), ("helm", Tier::Full)]);

@@ -5,6 +5,7 @@ use std::{env, num::NonZero, process::Command, time::Instant};
 use anyhow::{Context as _, Result, ensure};
 
 use super::{
+    last_release,
     output::Output,
     programs::Program,
     results::{PartResults, TestResult, Verdict},
@@ -68,7 +69,7 @@ impl<'a> Runner<'a> {
             }
         }
         match part.suite {
-            Suite::Unit | Suite::E2e | Suite::Cluster | Suite::Browser | Suite::Clients => {
+            Suite::Unit | Suite::E2e | Suite::Cluster | Suite::Upgrade | Suite::Browser | Suite::Clients => {
                 self.run_tests(part, table, tier, results)?;
             }
             Suite::Parity | Suite::Cockroach | Suite::Helm | Suite::Bugs => self.run_single(part, results)?,
@@ -89,7 +90,12 @@ impl<'a> Runner<'a> {
         let mut listed = Vec::new();
         for program in self.programs.iter().filter(|program| program.belongs_to(part)) {
             let prefix = if part.suite == Suite::Unit { program.prefix() } else { String::new() };
-            let tests: Vec<String> = program.list()?.iter().map(|test| format!("{prefix}{test}")).collect();
+            let tests: Vec<String> = program
+                .list()?
+                .iter()
+                .filter(|test| part.includes(test))
+                .map(|test| format!("{prefix}{test}"))
+                .collect();
             listed.push((program, prefix, tests));
         }
         ensure!(!listed.is_empty(), "Cargo built no test program");
@@ -115,6 +121,9 @@ impl<'a> Runner<'a> {
                 if !batch.is_empty() {
                     print_line(&format!("{prefix}*: {} tests, {threads} at a time", batch.len()));
                     let mut command = self.command(program, part, tier);
+                    if part.suite == Suite::Upgrade {
+                        command.env(last_release::VARIABLE, last_release::binary()?);
+                    }
                     run_batch(command.arg(format!("--test-threads={threads}")), prefix, &batch, results)?;
                 }
             }

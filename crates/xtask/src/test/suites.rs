@@ -14,6 +14,8 @@ pub(crate) enum Suite {
     E2e,
     /// Three server processes under faults.
     Cluster,
+    /// A rolling upgrade from the last release, and back (slow: it builds that release once).
+    Upgrade,
     /// Responses recorded from Keycloak.
     Parity,
     /// A real browser.
@@ -38,7 +40,7 @@ pub(super) struct Part {
 }
 
 /// All parts, those that fail fastest first.
-pub(super) static PARTS: [Part; 16] = [
+pub(super) static PARTS: [Part; 17] = [
     Part::new("unit", Suite::Unit, None),
     Part::new("cockroach", Suite::Cockroach, None),
     Part::new("e2e", Suite::E2e, None),
@@ -53,6 +55,7 @@ pub(super) static PARTS: [Part; 16] = [
     Part::new("parity-cluster", Suite::Parity, Some("pg")),
     Part::new("browser", Suite::Browser, None),
     Part::new("clients", Suite::Clients, None),
+    Part::new("upgrade", Suite::Upgrade, Some("pg")),
     Part::new("bugs", Suite::Bugs, None),
     Part::new("helm", Suite::Helm, None),
 ];
@@ -86,12 +89,20 @@ impl Part {
         match self.suite {
             Suite::Unit => &["integration", "features"],
             Suite::E2e => &["e2e"],
-            Suite::Cluster => &["cluster"],
+            Suite::Cluster | Suite::Upgrade => &["cluster"],
             Suite::Parity => &["parity"],
             Suite::Browser => &["browser"],
             Suite::Clients => &["clients"],
             Suite::Cockroach | Suite::Bugs | Suite::Helm => &[],
         }
+    }
+
+    /// Whether a test of its targets is its own. The upgrade suite is a module of the cluster suite's target.
+    pub(super) fn includes(&self, test: &str) -> bool {
+        !matches!(
+            (self.suite, test.starts_with("upgrade::")),
+            (Suite::Cluster, true) | (Suite::Upgrade, false)
+        )
     }
 
     /// Returns the program, other than PostgreSQL, without which none of its tests can run.
@@ -117,6 +128,7 @@ impl Part {
             (Suite::E2e, None) => [&[&OPENLDAP, &CURL], &[&POSTGRES], &[&DIRECTORY_SERVERS, &KERBEROS]],
             (Suite::E2e, Some(_)) => [&[&POSTGRES, &PGBOUNCER, &OPENLDAP, &CURL], &[], &[]],
             (Suite::Cluster, _) => [&[&POSTGRES], &[&OPENLDAP, &CHROMIUM, &PYTHON, &XMLSEC], &[]],
+            (Suite::Upgrade, _) => [&[&POSTGRES], &[], &[]],
             (Suite::Parity, None) => [&[&OPENLDAP], &[], &[]],
             (Suite::Parity, Some(_)) => [&[&POSTGRES, &OPENLDAP], &[], &[]],
             (Suite::Browser, _) => [&[&CHROMIUM, &NODE, &OPENLDAP], &[], &[]],
@@ -138,6 +150,17 @@ impl Part {
 mod tests {
     use super::*;
     use crate::command::{cargo, output};
+
+    #[test]
+    fn upgrade_tests_run_only_in_their_own_part() {
+        let parts_of = |test| {
+            let parts = PARTS.iter().filter(|part| part.targets() == ["cluster"] && part.includes(test));
+            parts.map(|part| part.name).collect::<Vec<_>>()
+        };
+
+        assert_eq!(parts_of("upgrade::a"), ["upgrade"]);
+        assert_eq!(parts_of("login::a"), ["cluster", "cluster-crdb"]);
+    }
 
     #[test]
     fn every_test_target_belongs_to_a_suite() {

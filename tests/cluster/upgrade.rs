@@ -1,0 +1,186 @@
+//! The last release and this build in one cluster. No request is repeated, and no login may fail.
+
+mod balancer;
+mod logins;
+mod sessions;
+mod site;
+
+use std::{cell::Cell, time::Instant};
+
+use anyhow::{Context as _, Result, ensure};
+use futures::future::try_join_all;
+use keyraft_harness::{CibaChannel, Nodes, Setup, skip};
+
+use self::{
+    balancer::{Balancer, Route},
+    logins::{LOGINS, Login},
+    sessions::Sessions,
+    site::Site,
+};
+use super::{is_healthy, ran, skipped};
+
+const THIS_BUILD: &str = env!("CARGO_BIN_EXE_keyraft");
+/// The number of logins in progress while a node is replaced.
+const USERS: usize = 3;
+
+/// Three nodes behind a load balancer.
+struct Deployment {
+    nodes: Nodes,
+    balancer: Balancer,
+    last_release: String,
+}
+
+impl Deployment {
+    /// Starts the last release on every node, or reports a skip.
+    async fn start(channel: &CibaChannel) -> Result<Option<Self>> {
+        let Ok(last_release) = std::env::var("KEYRAFT_TEST_LAST_RELEASE") else {
+            skip("KEYRAFT_TEST_LAST_RELEASE names no binary; run `cargo xtask test upgrade`");
+            return Ok(None);
+        };
+        let balancer = Balancer::start().await?;
+        let setup = Setup::three()
+            .with("KC_HOSTNAME", &balancer.url)
+            .with("KEYRAFT_OUTBOUND_CIBA_CHANNEL_URI", &channel.url())
+            .with("KEYRAFT_OUTBOUND_ALLOWED_NETWORKS", "127.0.0.1/32");
+        let Some(nodes) = Nodes::start_as(&last_release, &setup).await? else {
+            skipped();
+            return Ok(None);
+        };
+        let deployment = Self { nodes, balancer, last_release };
+        deployment.serve_from_all().await?;
+        Ok(Some(deployment))
+    }
+
+    fn urls(&self, places: &[usize]) -> Result<Vec<String>> {
+        places.iter().map(|place| Ok(self.nodes.server(*place)?.url().to_owned())).collect()
+    }
+
+    async fn serve_from_all(&self) -> Result<()> {
+        self.balancer.route(Route::Any, self.urls(&[0, 1, 2])?);
+        self.nodes.until(0, "all are healthy", is_healthy).await.map(drop)
+    }
+
+    /// Restarts a node with another binary. As in Kubernetes, it gets no new requests from `SIGTERM` until it is ready.
+    async fn replace(&mut self, place: usize, binary: &str) -> Result<()> {
+        self.balancer.route(Route::Any, self.urls(&[(place + 1) % 3, (place + 2) % 3])?);
+        self.nodes.terminate(place).await?;
+        self.nodes.set_binary(place, binary);
+        self.nodes.start_again(place)?;
+        self.nodes.ready(place).await?;
+        self.serve_from_all().await
+    }
+
+    async fn make_leader(&self, place: usize) -> Result<()> {
+        let (leader, name) = (self.nodes.leader().await?, self.nodes.name(place));
+        if leader != place {
+            self.nodes.command(leader, &["transfer", "--to", name])?;
+        }
+        self.nodes.until(place, "it leads", |status| status["leader"] == name).await.map(drop)
+    }
+
+    /// Repeats a login until any two of its requests have gone to nodes 0 and 1, in both orders.
+    async fn cross(&self, site: &Site<'_>, login: Login) -> Result<()> {
+        for places in [[0, 1], [1, 0]] {
+            // Two numbers differ in some bit, so runs of 1, 2, 4 and so on separate every pair.
+            let mut run = 1;
+            loop {
+                let visit = site.visit().await?;
+                self.balancer.route(Route::InRunsOf(run), self.urls(&places)?);
+                login(visit).await.with_context(|| self.balancer.requests().join("\n"))?;
+                run *= 2;
+                if run >= self.balancer.requests().len() {
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the nodes' warnings and errors.
+    fn warnings(&self) -> String {
+        let of_node = |place| {
+            let log = self.nodes.log(place);
+            let lines: Vec<_> =
+                log.lines().filter(|line| line.contains("WARN") || line.contains("ERROR")).collect();
+            format!("{}:\n{}", self.nodes.name(place), lines[lines.len().saturating_sub(15)..].join("\n"))
+        };
+        [0, 1, 2].map(of_node).join("\n")
+    }
+}
+
+/// Repeats one user's share of the logins until the node is replaced, and once more. Returns their number.
+///
+/// Each kind has one user, because the mock provider and the CIBA channel serve one login at a time.
+async fn keep_signing_in(site: &Site<'_>, user: usize, is_replaced: &Cell<bool>) -> Result<usize> {
+    let (mut count, mut is_last) = (0, false);
+    while !is_last {
+        is_last = is_replaced.get();
+        for (kind, login) in LOGINS.iter().skip(user).step_by(USERS) {
+            login(site.visit().await?).await.context(*kind)?;
+            count += 1;
+        }
+    }
+    Ok(count)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rolling_upgrade_and_rollback_fail_no_login_and_end_no_session() -> Result<()> {
+    let (began, channel) = (Instant::now(), CibaChannel::start().await?);
+    let Some(mut deployment) = Deployment::start(&channel).await? else { return Ok(()) };
+    let (server, last_release) = (deployment.nodes.in_public()?, deployment.last_release.clone());
+    let site = Site::create(&server, channel).await?;
+    let (mut sessions, mut logins) = (Vec::new(), 0);
+
+    for binary in [THIS_BUILD, last_release.as_str()] {
+        sessions.push(Sessions::start(site.visit().await?).await?);
+        // The first node stops as the leader, and the other release starts from its snapshot.
+        deployment.make_leader(0).await?;
+        deployment.nodes.command(0, &["snapshot"])?;
+        for place in 0..3 {
+            let (step, is_replaced) = (format!("node {place} changes to {binary}"), Cell::new(false));
+            let load = try_join_all((0..USERS).map(|user| keep_signing_in(&site, user, &is_replaced)));
+            let replacing = async { deployment.replace(place, binary).await.map(|()| is_replaced.set(true)) };
+            let outcome = futures::future::try_join(load, replacing).await;
+            let (counts, ()) = outcome.with_context(|| format!("{step}\n{}", deployment.warnings()))?;
+            logins += counts.iter().sum::<usize>();
+
+            deployment.balancer.route(Route::Any, deployment.urls(&[place])?);
+            for session in &mut sessions {
+                session.resume().await.with_context(|| format!("an earlier session, after {step}"))?;
+            }
+        }
+    }
+    ran(&format!("rolling upgrade and rollback under {logins} logins"), began);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_step_of_a_login_continues_on_the_other_release_under_either_leader() -> Result<()> {
+    let (began, channel) = (Instant::now(), CibaChannel::start().await?);
+    let Some(mut deployment) = Deployment::start(&channel).await? else { return Ok(()) };
+    let server = deployment.nodes.in_public()?;
+    deployment.replace(1, THIS_BUILD).await?;
+    // In the other test, the last release creates the realms.
+    deployment.balancer.route(Route::Any, deployment.urls(&[1])?);
+    let site = Site::create(&server, channel).await?;
+
+    let mut failures = Vec::new();
+    for leader in [0, 1] {
+        deployment.make_leader(leader).await?;
+        for (kind, login) in LOGINS {
+            if let Err(error) = deployment.cross(&site, *login).await {
+                failures.push(format!("== {kind}, node {leader} leads\n{error:#}"));
+            }
+        }
+    }
+
+    let urls = deployment.urls(&[1])?;
+    ensure!(
+        failures.is_empty(),
+        "this build is {urls:?}\n{}\n{}",
+        failures.join("\n"),
+        deployment.warnings()
+    );
+    ran("every step of a login on the other release", began);
+    Ok(())
+}
