@@ -182,7 +182,11 @@ async fn check_state(
     let refusal = match live::check(oidc, realm, view, token).await {
         Ok(active) => {
             found.user = Some(Arc::clone(&active.user));
-            if found.kind == Some(Kind::Refresh) { refresh_refusal(realm, token, &active) } else { None }
+            if found.kind == Some(Kind::Refresh) {
+                refresh_refusal(realm, view, token, &active)
+            } else {
+                None
+            }
         }
         Err(Inactive::Failure(error)) => return Err(error),
         Err(Inactive::Revoked(Revocation::NoClient)) => Some(Refusal::NoClient),
@@ -204,13 +208,13 @@ async fn check_state(
 }
 
 /// The further reasons for which the token endpoint refuses a refresh token.
-fn refresh_refusal(realm: &RealmView, token: &Token, active: &ActiveToken) -> Option<Refusal> {
+fn refresh_refusal(realm: &RealmView, view: &View, token: &Token, active: &ActiveToken) -> Option<Refusal> {
     let granted = GrantedScopes::of(realm, &active.client, token.text("scope"));
     if !granted.organizations_hold(realm, &active.user) {
         Some(Refusal::NotInOrganization)
     } else if token.is_offline() && !granted.permitted(realm, &active.user).is_offline() {
         Some(Refusal::OfflineNotGranted)
     } else {
-        active.is_spent(realm, token).then_some(Refusal::Spent)
+        active.is_spent(realm, view, token).then_some(Refusal::Spent)
     }
 }

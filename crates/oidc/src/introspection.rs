@@ -227,7 +227,8 @@ impl Introspection<'_> {
     async fn answer(&self, is_refresh_token: bool) -> Result<Option<Vec<u8>>, keyraft_core::Error> {
         let client_id = self.client.client.client_id.as_str();
         if is_refresh_token
-            && (self.token.text("azp") != Some(client_id) || self.live.is_spent(&self.req.realm, self.token))
+            && (self.token.text("azp") != Some(client_id)
+                || self.live.is_spent(&self.req.realm, self.view, self.token))
         {
             return Ok(None);
         }

@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use keyraft_cluster::{
     View,
-    session::{Kind, UserSession},
+    command::Used,
+    session::{ClientSession, Kind, UserSession},
 };
 use keyraft_core::{
     ClientView, Error, RealmView, UserRecord,
@@ -17,7 +18,7 @@ use keyraft_core::{
         admission::{Admitted, Evidence, Path, Refusal, SecondFactor},
         consent_screen,
         eligibility::{self, Ineligible},
-        sessions,
+        sessions::{self, ChainedToken},
     },
     realm::limits,
 };
@@ -82,13 +83,25 @@ pub(crate) enum Revocation {
 
 impl ActiveToken {
     /// Whether a refresh token has reached the realm's reuse limit.
-    pub(crate) fn is_spent(&self, realm: &RealmView, token: &Token) -> bool {
-        let jti = token.text("jti").unwrap_or_default();
+    pub(crate) fn is_spent(&self, realm: &RealmView, view: &View, token: &Token) -> bool {
         let held = self.session.as_ref().and_then(|session| session.clients.get(&self.client.client.id));
-        let chain = held.and_then(|held| held.chains.get(token.text("reuse_id").unwrap_or(jti)));
+        let token = held.and_then(|held| chained(token, held, view.epoch_began()));
         let max_reuse = u32::try_from(realm.refresh_token_max_reuse).unwrap_or(0);
-        realm.revoke_refresh_token && chain.is_some_and(|chain| !chain.admits(jti, max_reuse))
+        realm.revoke_refresh_token && token.is_some_and(|token| token.is_spent(max_reuse))
     }
+}
+
+/// Relates a refresh token to its chain; `None` if it has no `jti`.
+pub(crate) fn chained<'a>(
+    token: &'a Token,
+    held: &'a ClientSession,
+    epoch_began: Option<UnixMs>,
+) -> Option<ChainedToken<'a>> {
+    let jti = token.text("jti")?;
+    // A token from before rotation was enabled starts a chain under its own id. With a new id each time, it could be
+    // reused forever.
+    let reuse_id = token.text("reuse_id").unwrap_or(jti);
+    Some(ChainedToken { reuse_id, jti, issued: UnixMs::from_secs(token.issued()), held, epoch_began })
 }
 
 impl From<Refusal> for Inactive {
@@ -211,6 +224,10 @@ pub(crate) async fn find(
     for kind in kinds {
         // Most sessions are in memory and visible in the current view.
         session = match sessions::find_in(view, realm, sid, *kind) {
+            None if matches!(token.text("typ"), Some("Refresh" | "Offline")) => {
+                let used = Used { client: client.client.id.clone(), at: UnixMs::from_secs(token.issued()) };
+                Box::pin(oidc.core.sessions.find_used(realm, sid, *kind, used)).await?
+            }
             None => oidc.core.sessions.find(realm, sid, *kind).await?,
             found => found,
         };

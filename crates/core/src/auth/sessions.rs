@@ -2,6 +2,7 @@
 //!
 //! Each write is one Raft command, so that a protocol step is atomic on every node.
 
+mod chains;
 mod end;
 mod read;
 
@@ -17,7 +18,7 @@ use keyraft_cluster::{
 };
 use keyraft_model::{Client, ClientUuid, DurationMs, RealmId, UnixMs};
 
-pub use self::read::find_in;
+pub use self::{chains::ChainedToken, read::find_in};
 use super::{
     admission::{Admitted, SecondFactor},
     second_factor,

@@ -19,7 +19,7 @@ use keyraft_wire::oauth::{scope, token_request::GrantType};
 use super::{Grant, GrantContext, GrantError, PolicyEvents, permit::check_consent};
 use crate::{
     client_policies::PolicyCheck,
-    resource,
+    live, resource,
     token::{TokenError, event::GrantEvents},
     tokens::{
         GrantedScopes, Restrictions,
@@ -93,7 +93,8 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     let presented = cx.params.standard("refresh_token").ok_or(GrantError::RefreshTokenMissing)?;
     let narrowed = cx.params.standard("scope");
     GrantedScopes::request(&cx.req.realm, cx.client, narrowed)?;
-    let now = cx.oidc.core.sessions.view().await?.now();
+    let (now, epoch_began) =
+        cx.oidc.core.sessions.view().await.map(|view| (view.now(), view.epoch_began()))?;
     let token = verify(&cx, presented, now)?;
     crate::mtls::confirm_for(&cx.client.client, &token, &cx.req.origin)?;
     match (token.key(), cx.key) {
@@ -124,7 +125,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
         cx.oidc.core.sessions.touch(realm, &session, client, now).await?;
     }
     let (session, rotation, now) = if realm.revoke_refresh_token {
-        rotate(&cx, &token, &session).await?
+        rotate(&cx, &token, &session, epoch_began).await?
     } else {
         (Arc::unwrap_or_clone(session), None, now)
     };
@@ -184,13 +185,12 @@ async fn rotate(
     cx: &GrantContext<'_>,
     token: &Token,
     session: &UserSession,
+    epoch_began: Option<UnixMs>,
 ) -> Result<(UserSession, Option<Rotated>, UnixMs), GrantError> {
     let (realm, client) = (&cx.req.realm.settings, &cx.client.client);
-    let presented = token.text("jti").ok_or(GrantError::RefreshTokenInvalid)?;
-    // A token from before rotation was enabled starts a chain under its own id. With a new id each time, it could be
-    // reused forever.
-    let chain = token.text("reuse_id").unwrap_or(presented);
-    let jti = random::uuid();
+    let held = session.clients.get(&client.id).ok_or(GrantError::NoClientSession)?;
+    let token = live::chained(token, held, epoch_began).ok_or(GrantError::RefreshTokenInvalid)?;
+    let (chain, presented, jti) = (token.reuse_id, token.jti, token.next_jti());
     let command = RotateRefresh {
         sid: session.sid.clone(),
         kind: session.kind,
@@ -202,7 +202,7 @@ async fn rotate(
         max_reuse: u32::try_from(realm.refresh_token_max_reuse).unwrap_or(0),
         lifespan: lifespan(session, realm),
     };
-    match cx.oidc.core.sessions.rotate(command).await? {
+    match cx.oidc.core.sessions.rotate_from(token, command).await? {
         Rotation::Rotated { session, reuse_id, now } => Ok((session, Some(Rotated { jti, reuse_id }), now)),
         Rotation::Reused { session } => {
             let last = session.clients.get(&client.id).and_then(|held| held.chains.get(chain));
