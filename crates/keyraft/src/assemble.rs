@@ -4,7 +4,10 @@
 //! on them, exposes [`App::probe`] on the management port, and calls [`App::close`] after the last request. Nothing
 //! here listens on a socket, prints to the terminal or handles signals.
 
+mod deferred_start;
+
 use std::{
+    path::PathBuf,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -37,6 +40,7 @@ use keyraft_store::{Db, Error as StoreError};
 use keyraft_web::{RealmSource, RequestOrigin, assets, layers, page};
 use tokio::runtime::Handle;
 
+use self::deferred_start::DeferredStart;
 use crate::{
     config::{ALLOW_PLAIN, Config, Mode, Problem, Problems, Target, TlsMode},
     features,
@@ -59,6 +63,7 @@ pub(crate) struct App {
     core: Core,
     loops: SupervisedTasks,
     created_admin: bool,
+    deferred: Option<Arc<DeferredStart>>,
 }
 
 /// The interval at which a starting node checks whether its cluster has a leader.
@@ -85,12 +90,11 @@ pub(crate) async fn open(
     sessions.runtime = Some(cluster);
     let cluster = Cluster::open(sessions).await.context("failed to open the session log")?;
     let core = build_core(config, store, cluster, keys)?;
-    let created_admin = if is_unavailable {
-        spawn_task(&loops, "schema", &core, catch_up);
-        false
+    let (created_admin, deferred) = if is_unavailable {
+        (false, Some(DeferredStart::spawn(&loops, &core, config, import).await))
     } else {
         crate::commands::warn_of_lockout(&core.store).await?;
-        crate::commands::first_start(&core, config, import, cluster_time(&core).await?).await?
+        (crate::commands::first_start(&core, config, import, cluster_time(&core).await?).await?, None)
     };
     // These tasks end when the store is closed.
     spawn_task(&loops, "changes", &core, keyraft_core::storage::changes::follow);
@@ -111,7 +115,7 @@ pub(crate) async fn open(
         });
     }
     let router = router(config, &core);
-    Ok(App { router, core, loops, created_admin })
+    Ok(App { router, core, loops, created_admin, deferred })
 }
 
 /// Spawns a supervised background task that uses the core.
@@ -173,7 +177,7 @@ async fn cluster_time(core: &Core) -> anyhow::Result<UnixMs> {
 /// usually up first.
 async fn open_store_or_kept(config: &Config) -> anyhow::Result<Opened> {
     let (settings, masters) = (store_settings(config)?, master_keys(config)?);
-    let key_cache = config.general.data_dir.join("data.keys");
+    let key_cache = saved_keys(config);
     let (began, mut last_logged) = (Instant::now(), String::new());
     loop {
         let error = match seal::open_store_or_saved_keys(&settings, &masters, "start", &key_cache).await {
@@ -193,24 +197,9 @@ async fn open_store_or_kept(config: &Config) -> anyhow::Result<Opened> {
     }
 }
 
-/// Migrates the schema once a database that was unavailable at startup responds.
-async fn catch_up(core: Core, pulse: TaskHeartbeat) {
-    while !core.store.is_closed() {
-        // A migration may take longer than a task may be silent before the liveness probe fails.
-        let mut migration = std::pin::pin!(seal::catch_up(&core.store, "start"));
-        let result = loop {
-            match tokio::time::timeout(CATCH_UP_EVERY, &mut migration).await {
-                Ok(result) => break result,
-                Err(_) => pulse.tick(),
-            }
-        };
-        match result {
-            Ok(()) => return,
-            Err(error) => tracing::debug!(%error, "the database is still unavailable"),
-        }
-        pulse.tick();
-        tokio::time::sleep(CATCH_UP_EVERY).await;
-    }
+/// Returns the file that holds the wrapped data keys for a start without the database.
+fn saved_keys(config: &Config) -> PathBuf {
+    config.general.data_dir.join("data.keys")
 }
 
 /// Moves this node to the new primary after a failover, even if it writes nothing.
@@ -383,7 +372,11 @@ impl App {
 
     /// Returns the source of the health checks.
     pub(crate) fn probe(&self) -> Box<dyn Probe> {
-        Box::new(AppProbe { core: self.core.clone(), loops: self.loops.clone() })
+        Box::new(AppProbe {
+            core: self.core.clone(),
+            loops: self.loops.clone(),
+            deferred: self.deferred.clone(),
+        })
     }
 
     /// Transfers Raft leadership if this node is the leader, so that the others keep serving while it stops.
@@ -413,6 +406,7 @@ impl App {
 struct AppProbe {
     core: Core,
     loops: SupervisedTasks,
+    deferred: Option<Arc<DeferredStart>>,
 }
 
 impl Probe for AppProbe {
@@ -421,7 +415,7 @@ impl Probe for AppProbe {
     }
 
     fn unready(&self) -> Option<String> {
-        self.core.cluster.unready()
+        self.core.cluster.unready().or_else(|| self.deferred.as_ref()?.unready())
     }
 
     fn stuck(&self) -> Option<String> {

@@ -29,8 +29,8 @@ pub(crate) trait Probe: Send + Sync + 'static {
     /// Whether the database responded recently.
     fn database(&self) -> bool;
 
-    /// Returns the reason why this node cannot read and write sessions: no known leader, a lagging log, or no recent
-    /// leader contact. `None` if it can.
+    /// Returns the reason why this node cannot serve: no known leader, a lagging log, no recent leader contact, or no
+    /// `master` realm. `None` if it can.
     fn unready(&self) -> Option<String>;
 
     /// Returns a description of stalled background work that a restart would fix. It never depends on a quorum or the

@@ -127,6 +127,16 @@ pub async fn catch_up(store: &Db, holder: &str) -> Result<(), keyraft_store::Err
     migrate::run(store, holder).await.map(|_| ())
 }
 
+/// Whether the database holds the data keys that were saved in the file `kept`.
+///
+/// # Errors
+/// [`keyraft_store::Error::Unavailable`].
+pub async fn has_saved_keys(store: &Db, kept: &Path) -> Result<bool, keyraft_store::Error> {
+    let rows = data_keys::list(store).await?;
+    let saved = read_saved_data_keys(kept).await;
+    Ok(saved.is_some_and(|saved| saved.iter().all(|key| rows.iter().any(|row| row.id == key.id))))
+}
+
 /// Saves the wrapped data keys for a start without the database.
 async fn save_data_keys(store: &Db, kept: &Path) -> Result<(), OpenError> {
     let rows = data_keys::list(store).await?;

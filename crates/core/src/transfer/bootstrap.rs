@@ -19,8 +19,9 @@ use super::{
     realm_defaults,
 };
 use crate::{
-    Error,
+    Core, Error,
     realm::{admin_roles::MASTER, view::ClientData},
+    storage::disk_cache::Key,
 };
 
 /// The bootstrap admin user and admin client. Each is created only if its secret is set.
@@ -59,6 +60,11 @@ pub async fn run(store: &Db, hasher: &Hasher, first: &BootstrapAdmin, now: UnixM
         Err(StoreError::Conflict { .. }) => Ok(false),
         Err(error) => Err(error.into()),
     }
+}
+
+/// Whether this node's disk cache has `master`. Even a stale copy shows that the first start was completed.
+pub async fn is_master_on_disk(core: &Core) -> bool {
+    core.disk_cache.find_sealed(&Key::Realm(MASTER).bytes()).await.is_some()
 }
 
 /// Ensures that `master` exists after an import: the batch brings it, it is stored already, or a new one is added.

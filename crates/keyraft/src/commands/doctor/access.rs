@@ -1,8 +1,9 @@
-//! Reports the settings that protect less than they seem to.
+//! Reports a missing `master` realm, and the settings that protect less than they seem to.
 
 use keyraft_core::{
     admin::access_warnings::{self, AccessWarning},
     features::Features,
+    realm::admin_roles::MASTER,
     storage::seal,
 };
 use keyraft_store::{Db, realms};
@@ -44,7 +45,12 @@ pub(super) async fn of_realms(config: &Config) -> Vec<Finding> {
 
 async fn examine(db: &Db, features: Features) -> anyhow::Result<Vec<Finding>> {
     let mut findings = Vec::new();
-    for stored in realms::list(db).await? {
+    let all = realms::list(db).await?;
+    if !all.iter().any(|stored| stored.value.name == MASTER) {
+        let remedy = "`start` creates it; if a node is running, its log says why it has not. If this database had realms, restore it.";
+        findings.push(Finding::error(AREA, "the realm master is missing", remedy));
+    }
+    for stored in all {
         let realm = &stored.value;
         for warning in access_warnings::of_realm(db, realm, features).await? {
             findings.push(Finding::warning(

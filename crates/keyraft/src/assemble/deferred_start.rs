@@ -1,0 +1,105 @@
+//! Finishes a start without the database once that returns: migrates it, creates `master` and imports realms.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use anyhow::ensure;
+use keyraft_core::{
+    Core,
+    realm::admin_roles::MASTER,
+    runtime::supervised_tasks::{SupervisedTasks, TaskHeartbeat},
+    storage::seal,
+    transfer::bootstrap,
+};
+use tokio::{runtime::Handle, time::sleep};
+
+use super::{CATCH_UP_EVERY, NO_ADMIN_HINT, cluster_time, first_admin, saved_keys};
+use crate::{commands, config::Config};
+
+/// The longest pause between two attempts to bootstrap and import.
+const RETRY_MAX: Duration = Duration::from_mins(1);
+
+/// The steps that a start has left for the database's return.
+pub(super) struct DeferredStart {
+    core: Core,
+    config: Config,
+    import: bool,
+    has_master: AtomicBool,
+}
+
+impl DeferredStart {
+    /// Runs the steps in the background, until they succeed or the store is closed.
+    pub(super) async fn spawn(
+        loops: &SupervisedTasks,
+        core: &Core,
+        config: &Config,
+        import: bool,
+    ) -> Arc<Self> {
+        let has_master = AtomicBool::new(bootstrap::is_master_on_disk(core).await);
+        let start = Arc::new(Self { core: core.clone(), config: config.clone(), import, has_master });
+        let running = Arc::clone(&start);
+        loops.start("schema", move |pulse| Arc::clone(&running).run(pulse));
+        start
+    }
+
+    /// Returns the reason why the node must not get requests yet.
+    pub(super) fn unready(&self) -> Option<String> {
+        (!self.has_master.load(Ordering::Relaxed))
+            .then(|| "the realm master is missing; waiting to read or create it in the database".to_owned())
+    }
+
+    async fn run(self: Arc<Self>, pulse: TaskHeartbeat) {
+        // A migration or an import may take longer than a task may be silent before the liveness probe fails.
+        let mut steps = Box::pin(self.finish());
+        while !self.core.store.is_closed() && tokio::time::timeout(CATCH_UP_EVERY, &mut steps).await.is_err()
+        {
+            pulse.tick();
+        }
+    }
+
+    async fn finish(self: &Arc<Self>) {
+        while let Err(error) = seal::catch_up(&self.core.store, "start").await {
+            tracing::debug!(%error, "the database is still unavailable");
+            // A peer's disk cache may have it.
+            if self.unready().is_some() && matches!(self.core.realm(MASTER).await, Ok(Some(_))) {
+                self.has_master.store(true, Ordering::Relaxed);
+            }
+            sleep(CATCH_UP_EVERY).await;
+        }
+        let mut pause = CATCH_UP_EVERY;
+        while let Err(error) = self.bootstrap().await {
+            tracing::error!("failed to finish the start; will retry: {error:#}");
+            sleep(pause).await;
+            pause = RETRY_MAX.min(2 * pause);
+        }
+        self.has_master.store(true, Ordering::Relaxed);
+    }
+
+    async fn bootstrap(self: &Arc<Self>) -> anyhow::Result<()> {
+        let store = &self.core.store;
+        let has_master = keyraft_store::realms::find_by_name(store, MASTER).await?.is_some();
+        self.has_master.store(has_master, Ordering::Relaxed);
+        // No later start could read secrets that were sealed with the keys of another database.
+        ensure!(
+            seal::has_saved_keys(store, &saved_keys(&self.config)).await?,
+            "the database is not the one that this node used before; restore it, or restart the node"
+        );
+        let (start, now) = (Arc::clone(self), cluster_time(&self.core).await?);
+        // An import computes for long, and this thread also answers the probes.
+        let created_admin = tokio::task::spawn_blocking(move || {
+            Handle::current().block_on(async {
+                commands::warn_of_lockout(&start.core.store).await?;
+                commands::first_start(&start.core, &start.config, start.import, now).await
+            })
+        });
+        if created_admin.await?? && first_admin(&self.config).is_empty() {
+            tracing::warn!("{NO_ADMIN_HINT}");
+        }
+        Ok(())
+    }
+}
