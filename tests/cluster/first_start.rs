@@ -1,7 +1,12 @@
-//! The first start of a correctly configured cluster: its log, and its listeners on IPv6.
+//! The first start of a cluster: its log, its listeners on IPv6, and its interruption.
+
+use std::{
+    fs,
+    time::{Duration, Instant},
+};
 
 use anyhow::{Result, ensure};
-use keyraft_harness::{Nodes, Setup, skip};
+use keyraft_harness::{Condition, Nodes, Setup, skip};
 
 use super::{all_stay_signed_in, is_healthy, sign_in_everywhere, skipped};
 
@@ -42,4 +47,73 @@ async fn nodes_form_a_cluster_over_ipv6_with_the_default_listener() -> Result<()
 
     ensure!(status.to_string().contains("[::1]:"), "{status:#}");
     all_stay_signed_in(&nodes, 0, &sign_in_everywhere(&nodes).await?).await
+}
+
+/// Waits until any node has logged `text`.
+async fn until_logged(nodes: &Nodes, text: &str) -> Result<()> {
+    let began = Instant::now();
+    while !(0..nodes.count()).any(|place| nodes.log(place).contains(text)) {
+        ensure!(began.elapsed() < Duration::from_mins(2), "no node logs {text:?}:\n{}", nodes.log(0));
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    Ok(())
+}
+
+fn restart_without_database(nodes: &mut Nodes) -> Result<()> {
+    (0..3).try_for_each(|place| nodes.kill_if_running(place))?;
+    nodes.set_database_condition(Condition::Broken);
+    (0..3).try_for_each(|place| nodes.start_again(place))
+}
+
+fn drop_tables(nodes: &Nodes) -> Result<()> {
+    let tables = nodes.database().rows("SELECT tablename FROM pg_tables WHERE schemaname = 'public'")?;
+    nodes.database().rows(&format!("DROP TABLE {} CASCADE", tables.join(", "))).map(drop)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_interrupted_first_start_finishes_when_the_database_returns() -> Result<()> {
+    let Some(mut nodes) = Nodes::start_behind_proxy(env!("CARGO_BIN_EXE_keyraft"), 3).await? else {
+        skipped();
+        return Ok(());
+    };
+    // Begins again from nothing, with an import that fails.
+    let import = nodes.folder(0).join("realms");
+    fs::create_dir(&import)?;
+    fs::write(import.join("shop.json"), "{")?;
+    for place in 0..3 {
+        nodes.kill(place)?;
+        fs::remove_dir_all(nodes.folder(place).join("data"))?;
+        nodes.set(place, "KEYRAFT_IMPORT_DIR", &import.to_string_lossy());
+        nodes.add_argument(place, "--import-realm");
+    }
+    drop_tables(&nodes)?;
+    (0..3).try_for_each(|place| nodes.start_again(place))?;
+    until_logged(&nodes, "shop.json").await?;
+
+    restart_without_database(&mut nodes)?;
+    fs::write(import.join("shop.json"), r#"{ "realm": "shop", "enabled": true }"#)?;
+    until_logged(&nodes, "the realm master is missing").await?;
+    for place in 0..3 {
+        ensure!(!nodes.is_ready(place).await, "node {place} is ready without master");
+    }
+    nodes.set_database_condition(Condition::Clear);
+    for place in 0..3 {
+        nodes.ready(place).await?;
+        nodes.server(place)?.read("/admin/realms/shop").await?;
+    }
+    let tokens = sign_in_everywhere(&nodes).await?;
+    all_stay_signed_in(&nodes, 0, &tokens).await?;
+
+    // With `master` in their disk caches, the nodes are ready without the database.
+    restart_without_database(&mut nodes)?;
+    for place in 0..3 {
+        nodes.ready(place).await?;
+    }
+
+    // Nothing is sealed into another database with the keys of the previous one.
+    drop_tables(&nodes)?;
+    nodes.set_database_condition_at(0, Condition::Clear);
+    until_logged(&nodes, "the database is not the one that this node used before").await?;
+    ensure!(!nodes.is_ready(0).await, "ready on an empty database");
+    Ok(())
 }

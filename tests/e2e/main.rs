@@ -104,6 +104,7 @@ mod request_ids;
 mod requested_claims;
 mod required_actions;
 mod reset_links;
+mod restore;
 mod restrictions;
 mod saml;
 mod second_factor;

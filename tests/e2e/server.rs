@@ -51,6 +51,12 @@ pub(crate) async fn in_process(options: &[&str]) -> Result<Keyraft> {
     Keyraft::in_process(Running { server, folder, _database: database })
 }
 
+/// A server in this process on SQLite in `data`, which outlives it.
+pub(crate) async fn in_process_on(data: &Path, options: &[&str]) -> Result<Keyraft> {
+    let server = Server::start(data, &[&["--bootstrap-admin-password=admin"], options].concat()).await?;
+    Keyraft::in_process(Running { server, folder: Folder::new()?, _database: None })
+}
+
 /// Fills `to` with the data that a first start leaves, so that the migrations and the keys of `master` are paid once.
 async fn copy_first_start(to: &Path, options: &[&str]) -> Result<()> {
     static BY_OPTIONS: Mutex<BTreeMap<String, Files>> = Mutex::const_new(BTreeMap::new());

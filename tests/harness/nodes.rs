@@ -322,6 +322,11 @@ impl Nodes {
         node.command = command;
     }
 
+    /// Adds an argument of `start` to a node, from its next start on.
+    pub fn add_argument(&mut self, place: usize, argument: &str) {
+        self.members[place].command.arg(argument);
+    }
+
     /// Takes a setting of a node away, from its next start on.
     pub fn unset(&mut self, place: usize, name: &str) {
         self.members[place].command.env_remove(name);
