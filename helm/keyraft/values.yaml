@@ -80,6 +80,8 @@ proxy:
 https:
   # -- Secret of type `kubernetes.io/tls` with which pods serve HTTPS on 8443. Empty: they serve HTTP on 8080, behind a proxy.
   existingSecret: ""
+  # -- Secret whose `ca.crt` has the CA of that certificate, for `helm test`. Empty: public CAs.
+  caSecret: ""
 
 mtls:
   # -- Whether pods that serve HTTPS ask for a client certificate: `none`, `request` or `required`.
@@ -157,8 +159,8 @@ networkPolicy:
   monitoring: [{namespaceSelector: {}}]
   # -- Peers where the database runs. Empty: any destination on the database port.
   database: []
-  # -- Egress ports for back-channel logout, clients' JWKS URLs and SMTP.
-  outboundPorts: [443, 465, 587]
+  # -- TCP egress ports: HTTPS, SMTP (465, 587), LDAP (389, 636) and Kerberos (88).
+  outboundPorts: [443, 465, 587, 389, 636, 88]
   # -- Additional egress rules.
   extraEgress: []
 

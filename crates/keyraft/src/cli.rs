@@ -325,6 +325,9 @@ pub(crate) struct Apply {
     /// Base URL of the server.
     #[arg(long, value_name = "URL", default_value = "http://localhost:8080")]
     pub(crate) server: String,
+    /// Host to connect to instead of the one in --server, which the certificate must still name.
+    #[arg(long, value_name = "HOST")]
+    pub(crate) connect_to: Option<String>,
     /// Realm to sign in to.
     #[arg(long, default_value = "master")]
     pub(crate) login_realm: String,

@@ -16,7 +16,7 @@
     summary: The loss of one more node would stop all sign-ins.
     description: "`keyraft cluster status` says which node is missing and why."
 - alert: KeyraftDatabaseAway
-  expr: increase(keyraft_database_away_total{ {{- .nodes -}} }[5m]) > 0 and max(keyraft_cluster_flush_lag_seconds{ {{- .nodes -}} }) > 60
+  expr: increase(keyraft_database_away_total{ {{- .nodes -}} }[5m]) > 0 and on () max(keyraft_cluster_flush_lag_seconds{ {{- .nodes -}} }) > 60
   for: 2m
   labels: {severity: critical}
   annotations:
@@ -52,3 +52,43 @@
   annotations:
     summary: More than one request in a hundred fails.
     description: The log has each failure with the id that its page shows.
+# These counters appear with their first increment, which `increase` alone would miss.
+- alert: KeyraftEventsDropped
+  expr: |
+    increase(keyraft_events_dropped_total{ {{- .nodes -}} }[15m]) > 0
+    or (keyraft_events_dropped_total{ {{- .nodes -}} } > 0 unless last_over_time(keyraft_events_dropped_total{ {{- .nodes -}} }[1h] offset 15m))
+  labels: {severity: warning}
+  annotations:
+    summary: Login events were dropped.
+    description: The database was unavailable or too slow, or refused them.
+- alert: KeyraftWebhookMessagesDropped
+  expr: |
+    increase(keyraft_webhook_messages_dropped_total{ {{- .nodes -}} }[15m]) > 0
+    or (keyraft_webhook_messages_dropped_total{ {{- .nodes -}} } > 0 unless last_over_time(keyraft_webhook_messages_dropped_total{ {{- .nodes -}} }[1h] offset 15m))
+  labels: {severity: warning}
+  annotations:
+    summary: Undelivered webhook messages were dropped.
+    description: An endpoint has failed for too long or cannot keep up. See docs/webhooks.md.
+- alert: KeyraftTaskPanicked
+  expr: |
+    increase(keyraft_loop_panics_total{ {{- .nodes -}} }[15m]) > 0
+    or (keyraft_loop_panics_total{ {{- .nodes -}} } > 0 unless last_over_time(keyraft_loop_panics_total{ {{- .nodes -}} }[1h] offset 15m))
+  labels: {severity: warning}
+  annotations:
+    summary: A background task panicked.
+    description: This is a bug. The pod's log has the details.
+- alert: KeyraftJobFails
+  expr: |
+    sum by (exported_job) (increase(keyraft_job_rounds_total{ {{- .nodes -}},outcome=~"failed|panicked"}[15m])) > 0
+  for: 30m
+  labels: {severity: warning}
+  annotations:
+    summary: A background job has kept failing for 30 minutes.
+    description: The log names the job and the cause.
+- alert: KeyraftDiskCacheIncomplete
+  expr: keyraft_disk_cache_complete{ {{- .nodes -}} } == 0
+  for: 1h
+  labels: {severity: warning}
+  annotations:
+    summary: A node's disk cache has been incomplete for an hour.
+    description: During a database outage, requests for what it lacks may get 503.

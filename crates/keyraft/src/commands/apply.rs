@@ -61,7 +61,7 @@ struct Checked {
 /// Runs `keyraft apply`.
 pub(super) fn run(options: &Apply) -> anyhow::Result<()> {
     let realms = read_realms(options)?;
-    let mut server = Server::new(&options.server, login(options)?)?;
+    let mut server = Server::new(&options.server, options.connect_to.as_deref(), login(options)?)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(Box::pin(apply_all(&mut server, realms, options)))
 }

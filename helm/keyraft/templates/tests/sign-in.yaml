@@ -4,6 +4,11 @@
 {{- $settings := include "keyraft.settings" . | fromJson -}}
 {{- $path := $settings.http.relative_path | default "" | trimSuffix "/" -}}
 {{- $name := printf "%s-sign-in" (include "keyraft.name" .) -}}
+{{- $https := .Values.https -}}
+{{- $host := include "keyraft.name" . -}}
+{{- if $https.existingSecret -}}
+{{- $host = (include "keyraft.hosts" . | fromJsonArray | first).host -}}
+{{- end -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -38,16 +43,29 @@ spec:
         - apply
         - --dry-run
         - --file=/test/realm.json
-        - --server={{ include "keyraft.scheme" . }}://{{ include "keyraft.name" . }}:{{ include "keyraft.servicePort" . }}{{ $path }}
+        - --server={{ include "keyraft.scheme" . }}://{{ $host }}:{{ include "keyraft.servicePort" . }}{{ $path }}
+        {{- if $https.existingSecret }}
+        - --connect-to={{ include "keyraft.name" . }}
+        {{- end }}
         - --username={{ $admin.username }}
         - --password:env=PASSWORD
       env:
         - name: PASSWORD
           valueFrom: {secretKeyRef: {name: {{ $admin.password.existingSecret }}, key: {{ $admin.password.key }}}}
+        {{- if $https.caSecret }}
+        - {name: SSL_CERT_FILE, value: /ca/ca.crt}
+        {{- end }}
       securityContext: {{- toYaml .Values.securityContext | nindent 8 }}
       volumeMounts:
         - {name: test, mountPath: /test, readOnly: true}
+        {{- if $https.caSecret }}
+        - {name: ca, mountPath: /ca, readOnly: true}
+        {{- end }}
   volumes:
+    {{- with $https.caSecret }}
+    - name: ca
+      secret: {secretName: {{ . }}, items: [{key: ca.crt, path: ca.crt}]}
+    {{- end }}
     - name: test
       configMap: {name: {{ $name }}}
 {{- end }}

@@ -1,6 +1,9 @@
 //! Calls the admin API of a running server as an administrator.
 
-use std::time::{Duration, Instant};
+use std::{
+    net::ToSocketAddrs as _,
+    time::{Duration, Instant},
+};
 
 use anyhow::{Context as _, bail};
 use http::{Method, StatusCode};
@@ -68,14 +71,20 @@ pub(super) struct Server {
 }
 
 impl Server {
-    /// Creates a client for the server at `base`.
+    /// Creates a client for the server at `base`, which it reaches at the host `connect_to` if there is one.
     ///
     /// # Errors
-    /// Fails if the HTTP client cannot be created.
-    pub(super) fn new(base: &str, login: Login) -> anyhow::Result<Self> {
+    /// Fails if that host is unknown or the HTTP client cannot be created.
+    pub(super) fn new(base: &str, connect_to: Option<&str>, login: Login) -> anyhow::Result<Self> {
         #[expect(clippy::disallowed_methods, reason = "the URL comes from the operator's command line")]
-        let http =
-            reqwest::Client::builder().connect_timeout(Duration::from_mins(1)).timeout(TIMEOUT).build()?;
+        let mut http = reqwest::Client::builder().connect_timeout(Duration::from_mins(1)).timeout(TIMEOUT);
+        if let Some(host) = connect_to {
+            let url = reqwest::Url::parse(base).context("--server is not a URL")?;
+            let name = url.domain().context("--connect-to needs a host name in --server")?;
+            let found = (host, 0).to_socket_addrs().with_context(|| format!("failed to resolve {host}"))?;
+            http = http.no_proxy().resolve_to_addrs(name, &found.collect::<Vec<_>>());
+        }
+        let http = http.build()?;
         let base = base.trim_end_matches('/').to_owned();
         Ok(Self { base, realm: String::new(), http, login, token: None })
     }
