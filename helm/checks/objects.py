@@ -130,4 +130,15 @@ def checks(chart):
         if five.one("ConfigMap", "-replicas")["data"]["replicas"] != "5":
             yield "the file does not say 5"
 
-    return selected, ports, services, routes, hardened, unmoved
+    def verified():
+        """Over HTTPS, `helm test` reaches the Service under the certificate's name and has its CA."""
+        release = next(each for each in chart.releases if each.name == "https")
+        pod = release.one("Pod")["spec"]
+        service = release.one("StatefulSet")["metadata"]["name"]
+        for argument in ("--server=https://id.example.com:8443", f"--connect-to={service}"):
+            if argument not in pod["containers"][0]["args"]:
+                yield f"no {argument}"
+        if "id-ca" not in str(pod["volumes"]):
+            yield "the CA is not mounted"
+
+    return selected, ports, services, routes, hardened, unmoved, verified

@@ -5,3 +5,4 @@ https: {existingSecret: id-tls, caSecret: id-ca}
 mtls: {clientAuth: request, caSecret: client-cas}
 proxy: {headers: ""}
 service: {type: NodePort, port: 8443}
+bootstrapAdmin: {password: {existingSecret: keyraft-admin}}
