@@ -55,20 +55,32 @@ pub(crate) fn is_unavailable(error: &keyraft_store::Error) -> bool {
     matches!(error, keyraft_store::Error::Unavailable { .. })
 }
 
+fn is_current_delta(
+    copy: &Stamped<RealmDelta>,
+    invalidations: &dyn crate::storage::cache::invalidations::Invalidations,
+) -> bool {
+    copy.is_current(invalidations, Kind::Realm, &copy.doc.realm, copy.doc.realm.as_str())
+}
+
 impl Core {
     /// Returns a realm by name from this node's or a peer's disk cache.
     pub(crate) async fn realm_from_disk_cache(&self, name: &str) -> Option<Arc<RealmView>> {
         let reading = self.caches.read_start();
-        let whole = self
-            .disk_cache_entry(&Key::Realm(name), |copy: &Stamped<RealmParts>, invalidations| {
-                let id = &copy.doc.realm.id;
-                copy.is_current(invalidations, Kind::Realm, id, id.as_str())
-            })
-            .await;
-        let (as_of, mut view) = match whole {
-            Some(copy) => (copy.as_of(), RealmView::of(copy.doc)),
-            None => self.updated_realm_from_disk_cache(name).await?,
+        let own = self.disk_cache.find::<RealmDelta>(&Key::RealmDelta(name)).await;
+        // With current changes on this disk, the peers' large files are most likely stale too.
+        let (as_of, mut view) = if own.is_some_and(|own| is_current_delta(&own, self.caches.invalidations()))
+            && let Some(found) = self.updated_realm_from_disk_cache(name).await
+        {
+            found
+        } else if let Some(copy) = self.whole_realm_from_disk_cache(name).await {
+            (copy.as_of(), RealmView::of(copy.doc))
+        } else {
+            self.updated_realm_from_disk_cache(name).await?
         };
+        // A slow read may have finished meanwhile, and its view can be updated.
+        if let Some(loaded) = self.caches.realm(name) {
+            return Some(loaded);
+        }
         // The file lacks the federated users, so later versions must not be derived from it.
         view.position = None;
         let view = Arc::new(view.with_features(self.features()));
@@ -76,13 +88,17 @@ impl Core {
         Some(view)
     }
 
+    async fn whole_realm_from_disk_cache(&self, name: &str) -> Option<Stamped<RealmParts>> {
+        self.disk_cache_entry(&Key::Realm(name), |copy: &Stamped<RealmParts>, invalidations| {
+            let id = &copy.doc.realm.id;
+            copy.is_current(invalidations, Kind::Realm, id, id.as_str())
+        })
+        .await
+    }
+
     /// Applies a current file of changes to the realm's file that it continues. Also returns its change number.
     async fn updated_realm_from_disk_cache(&self, name: &str) -> Option<(u64, RealmView)> {
-        let changes = self
-            .disk_cache_entry(&Key::RealmDelta(name), |copy: &Stamped<RealmDelta>, invalidations| {
-                copy.is_current(invalidations, Kind::Realm, &copy.doc.realm, copy.doc.realm.as_str())
-            })
-            .await?;
+        let changes = self.disk_cache_entry(&Key::RealmDelta(name), is_current_delta).await?;
         let base = self
             .disk_cache_entry(&Key::Realm(name), |copy: &Stamped<RealmParts>, _| {
                 copy.doc.position.as_ref() == Some(&changes.doc.from)
@@ -94,17 +110,23 @@ impl Core {
     /// Returns a realm by id from the disk cache.
     pub(crate) async fn realm_by_id_from_disk_cache(&self, id: &RealmId) -> Option<Arc<RealmView>> {
         let key = Key::RealmId(id.as_str());
-        let current = self
-            .disk_cache_entry(&key, |copy, invalidations| {
-                copy.is_current(invalidations, Kind::Realm, id, id.as_str())
-            })
-            .await;
-        // A stale name is only a hint: the realm that it leads to is validated.
-        let name: Stamped<String> = match current {
-            Some(name) => name,
-            None => self.disk_cache_entry(&key, |_, _| true).await?,
-        };
-        self.realm_from_disk_cache(&name.doc).await.filter(|view| view.id == *id)
+        // The name may be stale: the realm that it leads to is validated.
+        let mut tried = Vec::new();
+        if let Some(own) = self.disk_cache.find::<String>(&key).await {
+            if let Some(view) = self.realm_from_disk_cache(&own.doc).await.filter(|view| view.id == *id) {
+                return Some(view);
+            }
+            tried.push(own.doc);
+        }
+        for sealed in self.peers.ask(&key).await {
+            let name = self.disk_cache.open_sealed::<String>(&key, &sealed);
+            let Some(name) = name.filter(|name| !tried.contains(&name.doc)) else { continue };
+            if let Some(view) = self.realm_from_disk_cache(&name.doc).await.filter(|view| view.id == *id) {
+                return Some(view);
+            }
+            tried.push(name.doc);
+        }
+        None
     }
 
     /// Returns a client by `client_id` or id from the disk cache.

@@ -71,8 +71,11 @@ impl Fill {
             let Some(parts) = realm_parts::load(&core.store, id).await? else { return Ok(()) };
             Entry::realm(invalidations, as_of, &parts)
         };
-        // Written even if it is stale by now: that change starts another round, which builds on this file.
-        core.disk_cache.send(Job::Write(entry)).await;
+        // A stale entry is written too, unless a request has written a current one: the next round builds on it.
+        core.disk_cache.flush().await;
+        if !self.has_realm(id, None).await {
+            core.disk_cache.send(Job::Write(entry)).await;
+        }
         Ok(())
     }
 
