@@ -115,5 +115,18 @@ async fn an_interrupted_first_start_finishes_when_the_database_returns() -> Resu
     nodes.set_database_condition_at(0, Condition::Clear);
     until_logged(&nodes, "the database is not the one that this node used before").await?;
     ensure!(!nodes.is_ready(0).await, "ready on an empty database");
+
+    // Nor does it serve a `master` that a restarted peer has sealed with new keys.
+    nodes.kill(1)?;
+    nodes.set_database_condition_at(1, Condition::Clear);
+    nodes.start_again(1)?;
+    nodes.ready(1).await?;
+    let attempts = || nodes.log(0).matches("failed to finish the start").count();
+    let (before, began) = (attempts(), Instant::now());
+    while attempts() == before {
+        ensure!(began.elapsed() < Duration::from_mins(2), "no further attempt:\n{}", nodes.log(0));
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    ensure!(!nodes.is_ready(0).await, "ready with the keys of another database");
     Ok(())
 }

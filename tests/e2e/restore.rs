@@ -120,9 +120,13 @@ async fn restore_accepts_the_newest_refresh_token_and_no_replay() -> Result<()> 
         assert_eq!(chain.refresh(&keyraft, 5).await?.text("error_description")?, "Stale token");
     }
     for chain in &chains[12..14] {
+        assert_eq!(chain.active(&keyraft).await?, [3, 4, 5]);
         let replies = join_all([5, 4, 5, 3, 5, 4].map(|index| chain.refresh(&keyraft, index))).await;
         let replies = replies.into_iter().collect::<Result<Vec<_>>>()?;
-        assert!(replies.iter().filter(|reply| reply.status != 400).count() <= 1, "{replies:?}");
+        let (accepted, refused): (Vec<_>, Vec<_>) = replies.iter().partition(|reply| reply.status == 200);
+        assert!(accepted.len() <= 1, "{replies:?}");
+        assert!(refused.iter().all(|reply| reply.refusal() == (400, "invalid_grant")), "{replies:?}");
+        assert!(chain.active(&keyraft).await?.is_empty());
     }
 
     // A second loss of the log revives nothing.

@@ -82,11 +82,12 @@ impl DeferredStart {
 
     async fn bootstrap(self: &Arc<Self>) -> anyhow::Result<()> {
         let store = &self.core.store;
-        let has_master = keyraft_store::realms::find_by_name(store, MASTER).await?.is_some();
+        let is_own = seal::has_saved_keys(store, &saved_keys(&self.config)).await?;
+        let has_master = is_own && keyraft_store::realms::find_by_name(store, MASTER).await?.is_some();
         self.has_master.store(has_master, Ordering::Relaxed);
         // No later start could read secrets that were sealed with the keys of another database.
         ensure!(
-            seal::has_saved_keys(store, &saved_keys(&self.config)).await?,
+            is_own,
             "the database is not the one that this node used before; restore it, or restart the node"
         );
         let (start, now) = (Arc::clone(self), cluster_time(&self.core).await?);
