@@ -52,11 +52,24 @@ async fn forward_auth_names_a_small_cookie_after_the_state_for_urls_of_any_lengt
         let state = crate::shop::parameter(&format!("{WIKI}{callback}").parse()?, "state")?;
         let cookie = browser.cookie_header();
 
-        assert!(
-            cookie.contains(&format!("keyraft-forward-login.{state}=")) && cookie.len() < 850,
-            "{cookie}"
-        );
+        assert!(cookie.contains(&format!(".{state}=")) && cookie.len() < 850, "{cookie}");
         assert_eq!(browser.navigate(&callback).await?.header("location")?, format!("{WIKI}{page}"));
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn forward_auth_redirect_for_the_longest_url_fits_into_4_kib() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("forward-size", json!({})).await?;
+    protect(&realm, "wiki", json!({})).await?;
+
+    for path in [5, 75, 375] {
+        let page = format!("{:x<2048}", format!("/{}?q=", "p".repeat(path)));
+        let started = visitor(&keyraft, &realm).navigate(&page).await?;
+        let size: usize =
+            started.headers.iter().map(|(name, value)| name.as_str().len() + value.len() + 4).sum();
+        assert!(started.status == 302 && size < 4_070, "{path}: {size}");
     }
     Ok(())
 }

@@ -34,6 +34,9 @@ const MAX_TARGET: usize = 2_048;
 /// The maximum length of a requested URL in a cookie. Any site can start sign-ins, and proxies limit `Cookie`.
 const MAX_NEXT: usize = 400;
 
+/// The maximum length of a target and that URL together, which share one response.
+const MAX_TARGET_AND_NEXT: usize = MAX_TARGET + 100;
+
 impl Visit<'_> {
     /// Returns as much of a requested path and query as the browser may return to.
     pub(super) fn destination(&self, requested: &str) -> Destination {
@@ -87,7 +90,8 @@ impl Visit<'_> {
         }
         let path = self.destination(destination.target.split('?').next().unwrap_or_default());
         let mut urls = [self.url_of(destination), self.url_of(&path), self.home()].into_iter().flatten();
-        Ok(urls.find(|url| url.len() <= MAX_NEXT).unwrap_or_else(|| format!("{}/", self.original.origin)))
+        let room = MAX_NEXT.min(MAX_TARGET_AND_NEXT.saturating_sub(destination.target.len()));
+        Ok(urls.find(|url| url.len() <= room).unwrap_or_else(|| format!("{}/", self.original.origin)))
     }
 
     /// Returns the destination in `state`, or else in the `nonce` of an unused code. It does not redeem the code.
