@@ -2,6 +2,7 @@
 
 mod balancer;
 mod logins;
+mod outage;
 mod sessions;
 mod site;
 
@@ -23,6 +24,15 @@ const THIS_BUILD: &str = env!("CARGO_BIN_EXE_keyraft");
 /// The number of logins in progress while a node is replaced.
 const USERS: usize = 3;
 
+/// Returns the last release's binary, or reports a skip.
+fn last_release() -> Option<String> {
+    let binary = std::env::var("KEYRAFT_TEST_LAST_RELEASE").ok();
+    if binary.is_none() {
+        skip("KEYRAFT_TEST_LAST_RELEASE names no binary; run `cargo xtask test upgrade`");
+    }
+    binary
+}
+
 /// Three nodes behind a load balancer.
 struct Deployment {
     nodes: Nodes,
@@ -33,10 +43,7 @@ struct Deployment {
 impl Deployment {
     /// Starts the last release on every node, or reports a skip.
     async fn start(channel: &CibaChannel) -> Result<Option<Self>> {
-        let Ok(last_release) = std::env::var("KEYRAFT_TEST_LAST_RELEASE") else {
-            skip("KEYRAFT_TEST_LAST_RELEASE names no binary; run `cargo xtask test upgrade`");
-            return Ok(None);
-        };
+        let Some(last_release) = last_release() else { return Ok(None) };
         let balancer = Balancer::start().await?;
         let setup = Setup::three()
             .with("KC_HOSTNAME", &balancer.url)
