@@ -4,7 +4,7 @@
 //! The journal is a ring of rows in `server_state`, which earlier releases neither read nor write. A version without a
 //! usable row may have changed anything.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use keyraft_model::{Group, Organization, RealmId, Role};
 use serde::{Deserialize, Serialize};
@@ -23,9 +23,16 @@ macro_rules! among {
 statements! {
     PUT = "INSERT INTO server_state (name, doc, ver) VALUES ($1, $2, $3) \
            ON CONFLICT (name) DO UPDATE SET doc = excluded.doc, ver = excluded.ver";
-    FIND_STEPS = among!(
-        "SELECT (SELECT COALESCE(max(r.ver), 0) FROM realm r WHERE r.id = $1), ver, doc FROM server_state WHERE name"
-    );
+    /// The realm's version, without a `doc`, and [`BATCH`] rows. For `IN`, SQLite would read the whole table.
+    FIND_STEPS = "SELECT ver, '' FROM realm WHERE id = $1 \
+                  UNION ALL SELECT ver, doc FROM server_state WHERE name = $2 \
+                  UNION ALL SELECT ver, doc FROM server_state WHERE name = $3 \
+                  UNION ALL SELECT ver, doc FROM server_state WHERE name = $4 \
+                  UNION ALL SELECT ver, doc FROM server_state WHERE name = $5 \
+                  UNION ALL SELECT ver, doc FROM server_state WHERE name = $6 \
+                  UNION ALL SELECT ver, doc FROM server_state WHERE name = $7 \
+                  UNION ALL SELECT ver, doc FROM server_state WHERE name = $8 \
+                  UNION ALL SELECT ver, doc FROM server_state WHERE name = $9";
     /// The columns are those of `realm_parts`.
     FIND_ENTITIES = among!(
         "SELECT id, doc, ver, 'role', '', '' FROM role WHERE realm_id = $1 AND id",
@@ -139,17 +146,23 @@ async fn changed_ids(tx: &Tx, realm: &RealmId, from: &Position) -> Result<Option
         let versions = first..first + i64::from(BATCH);
         let mut args = args![realm.as_str()];
         args.extend(versions.clone().map(|ver| name(realm.as_str(), ver).into()));
-        let rows = tx.rows(FIND_STEPS, args).await?;
+        let (mut latest, mut steps) = (None, BTreeMap::new());
+        for row in tx.rows(FIND_STEPS, args).await? {
+            let (ver, doc) = (row.int(FIND_STEPS, 0)?, row.text(FIND_STEPS, 1)?);
+            if doc.is_empty() {
+                latest = Some(ver);
+            } else if let Ok(step) = serde_json::from_str::<Step>(&doc) {
+                steps.insert(ver, step);
+            }
+        }
         for ver in versions {
-            let row = rows.iter().find(|row| row.int(FIND_STEPS, 1).is_ok_and(|found| found == ver));
-            let Some(row) = row else { return Ok(None) };
-            let Ok(step) = serde_json::from_str::<Step>(&row.text(FIND_STEPS, 2)?) else { return Ok(None) };
+            let Some(step) = steps.remove(&ver) else { return Ok(None) };
             match step.ids {
                 _ if ver == from.ver && step.mark == from.mark => {}
                 Some(more) if ver > from.ver && ids.len() + more.len() <= MAX_IDS => ids.extend(more),
                 _ => return Ok(None),
             }
-            if ver == row.int(FIND_STEPS, 0)? {
+            if latest == Some(ver) {
                 return Ok(Some(Delta { to: Position { ver, mark: step.mark }, ids, ..Delta::default() }));
             }
         }

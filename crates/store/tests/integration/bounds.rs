@@ -24,7 +24,7 @@ const KEYS: [&str; 11] = [
 ];
 
 /// Statements on large tables that have neither a key nor a limit, each with the reason why it may stay.
-const ALLOWED: [(&str, &str); 20] = [
+const ALLOWED: [(&str, &str); 19] = [
     ("branding_images::LIST", "a realm has at most 200 images, and their data is not read"),
     ("branding_images::NOT_USED_SINCE", "an hourly job reads at most 200 ids for each realm"),
     ("groups::COUNT_MEMBERS", COUNT),
@@ -34,7 +34,6 @@ const ALLOWED: [(&str, &str); 20] = [
     ("realm_journal::DELETE", "a realm's journal has at most 1,024 rows"),
     ("realm_parts::FIND", "reads one row of the journal by its key"),
     ("realm_parts::FIND_BY_NAME", "reads one row of the journal by its key"),
-    ("realm_journal::FIND_STEPS", "reads eight rows by their keys"),
     ("restricted::COUNT_AMONG", COUNT),
     ("restricted::COUNT_EXCEPT", COUNT),
     ("search::SEARCH_COUNT", COUNT),
