@@ -46,7 +46,7 @@ impl AuthContext {
 
     /// Returns the value of [`BROWSER_HASH`] for this login.
     pub(crate) fn browser_hash(&self) -> String {
-        digest::sha256_base64url(self.browser_id.as_bytes()).chars().take(8).collect()
+        digest::sha256_base64url(self.browser_id.as_bytes())
     }
 
     /// Writes the authentication session to its cookie, dropping the oldest tabs beyond five.
