@@ -149,7 +149,9 @@ impl Certificate {
             match self.reload(seen).await {
                 Ok(loaded) => seen = loaded,
                 Err(error) => {
-                    tracing::error!("https: failed to reload the certificate; keeping the old one: {error:#}")
+                    tracing::error!(
+                        "https: failed to reload the certificate; keeping the old one: {error:#}"
+                    );
                 }
             }
         }

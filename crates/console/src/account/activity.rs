@@ -87,7 +87,9 @@ async fn subject(signed_in: &SignedInUser<'_>, event: &Event) -> Result<String, 
             return Ok(t.get("otp-display-name").into_owned());
         }
         _ => {
-            return Ok(t.get(credential_type_key(detail("credential_type").unwrap_or_default())).into_owned());
+            return Ok(t
+                .get(credential_type_key(detail("credential_type").unwrap_or_default()))
+                .into_owned());
         }
     };
     let client_id = client_id.unwrap_or_default();

@@ -24,7 +24,7 @@ pub use self::{
 use super::{
     Administration,
     clients::{
-        ClientInput,
+        ClientInput, Creation, Update,
         access::is_changed_by,
         masked,
         secrets::{UpdateKind, ignore_rotation_fields},
@@ -117,16 +117,8 @@ impl Administration<'_> {
         // For every caller, the registration policies alone decide which mappers a new client may have.
         let registrant = Actor::registrant(&realm.id);
         let no_event = |_: &ClientUuid| Audit::default();
-        let created = self
-            .insert_client(
-                &registrant,
-                realm,
-                &input,
-                UrlSource::Registration,
-                effects.secret_rotation,
-                &no_event,
-            )
-            .await;
+        let creation = Creation { source: UrlSource::Registration, rotation: effects.secret_rotation };
+        let created = self.insert_client(&registrant, realm, &input, creation, &no_event).await;
         if let (Err(_), RegistrationCaller::Initial { id, .. }) = (&created, caller) {
             self.restore_initial_access(realm, id).await?;
         }
@@ -190,7 +182,7 @@ impl Administration<'_> {
         if is_metadata {
             self.replace_client_metadata(actor, realm, &view, &input, kind).await?;
         } else {
-            self.merge_client(actor, realm, &view, &input, kind, &Audit::default()).await?;
+            self.merge_client(actor, realm, &view, Update { input: &input, kind }, &Audit::default()).await?;
         }
         self.emit_registration(actor, realm, Step::Update, Some(stored), None);
         let token = match actor.registration_caller(realm)? {

@@ -131,6 +131,20 @@ struct Change<'a> {
     kind: UpdateKind,
 }
 
+/// The author of a new client, and the rotation that the client policies ask of its secret.
+#[derive(Clone, Copy)]
+pub(crate) struct Creation {
+    pub(crate) source: UrlSource,
+    pub(crate) rotation: Option<Rotation>,
+}
+
+/// The fields that an update sets, with its origin.
+#[derive(Clone, Copy)]
+pub(crate) struct Update<'a> {
+    pub(crate) input: &'a ClientInput,
+    pub(crate) kind: UpdateKind,
+}
+
 /// The admin event of an operation on a client. `suffix` follows the client's own path.
 pub(crate) fn client_audit(
     actor: &Actor,
@@ -183,7 +197,14 @@ impl Administration<'_> {
             let audit = actor.audit(realm, Operation::Create, ResourceType::Client, "clients");
             audit.created(id).input_with_id(&input, id, IdPosition::First)
         };
-        self.insert_client(actor, realm, &input, UrlSource::Administrator, rotation, &audit).await
+        self.insert_client(
+            actor,
+            realm,
+            &input,
+            Creation { source: UrlSource::Administrator, rotation },
+            &audit,
+        )
+        .await
     }
 
     /// Runs the client policies on an administrator's input, and returns it with what their executors configured.
@@ -207,8 +228,7 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         representation: &ClientInput,
-        source: UrlSource,
-        rotation: Option<Rotation>,
+        Creation { source, rotation }: Creation,
         audit: &(dyn Fn(&ClientUuid) -> Audit + Sync),
     ) -> Result<Client, Error> {
         let now = self.sessions.view().await?.now();
@@ -267,7 +287,14 @@ impl Administration<'_> {
         self.require_configure_client(actor, realm, &view.client.id).await?;
         let (input, rotation) = self.apply_client_policies(actor, realm, Some(&view.client), input).await?;
         let audit = client_audit(actor, realm, Operation::Update, &view.client, "").input(&input);
-        self.merge_client(actor, realm, view, &input, UpdateKind::Admin(rotation), &audit).await
+        self.merge_client(
+            actor,
+            realm,
+            view,
+            Update { input: &input, kind: UpdateKind::Admin(rotation) },
+            &audit,
+        )
+        .await
     }
 
     /// Validates and stores an update. The caller has checked the permission and the policies.
@@ -276,8 +303,7 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         view: &ClientView,
-        input: &ClientInput,
-        kind: UpdateKind,
+        Update { input, kind }: Update<'_>,
         audit: &Audit,
     ) -> Result<(), Error> {
         let apply = |stored: &Client, now: UnixMs| changed_client(realm, stored, input, now);

@@ -192,6 +192,7 @@ fn normalized(path: &Path) -> PathBuf {
     result
 }
 
+#[expect(clippy::disallowed_methods, reason = "runs on a blocking thread")]
 fn read_confined(folder: &Path, realm: &str, inside: &Path) -> io::Result<Vec<u8>> {
     let folder = folder.canonicalize()?;
     let own = folder.join(realm).canonicalize()?;

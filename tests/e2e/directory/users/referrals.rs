@@ -113,7 +113,7 @@ async fn referral_result_is_followed_once_its_server_is_listed_with_the_bind_cre
     });
 
     let list = ("config/referralUrls", far.url());
-    let refused = console.submit(&page, &[list]).await?.text();
+    let refused = console.try_submit(&page, &[list]).await?.text();
     assert!(refused.contains("must be given again"), "{refused}");
     assert!(realm.create("/users", bob.clone()).await.is_err());
     assert!(!far.log().contains(&format!("BIND dn=\"{}", OpenLdap::BIND_DN)));

@@ -232,8 +232,8 @@ impl Administration<'_> {
             )));
         }
         let no_event = |_: &ClientUuid| Audit::default();
-        let client =
-            self.insert_client(actor, realm, &input, UrlSource::Registration, None, &no_event).await?;
+        let creation = super::Creation { source: UrlSource::Registration, rotation: None };
+        let client = self.insert_client(actor, realm, &input, creation, &no_event).await?;
         self.emit_registration(actor, realm, Step::Create, Some(&client), None);
         Ok(())
     }

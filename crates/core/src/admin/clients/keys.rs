@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use super::{
-    ClientInput, UpdateKind, client_audit,
+    ClientInput, Update, UpdateKind, client_audit,
     protocol_defaults::{KEY_LIFETIME, new_key},
 };
 use crate::{
@@ -152,7 +152,8 @@ impl Administration<'_> {
             ..ClientKeys::default()
         };
         let audit = audit(actor, realm, view, prefix, "generate").input(&keys);
-        self.merge_client(actor, realm, view, &as_update(prefix, &keys), UpdateKind::Other, &audit).await?;
+        let update = Update { input: &as_update(prefix, &keys), kind: UpdateKind::Other };
+        self.merge_client(actor, realm, view, update, &audit).await?;
         Ok(keys)
     }
 
@@ -170,7 +171,8 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         self.require_configure_client(actor, realm, &view.client.id).await?;
         let audit = audit(actor, realm, view, prefix, "upload").input(keys);
-        self.merge_client(actor, realm, view, &as_update(prefix, keys), UpdateKind::Other, &audit).await
+        let update = Update { input: &as_update(prefix, keys), kind: UpdateKind::Other };
+        self.merge_client(actor, realm, view, update, &audit).await
     }
 
     /// A keystore file with the keys that a client stores under `prefix`.
@@ -226,7 +228,8 @@ impl Administration<'_> {
         let certificate = key.certificate().unwrap_or_default();
         let stored = ClientKeys { certificate: Some(encoding::base64(certificate)), ..ClientKeys::default() };
         let audit = audit(actor, realm, view, prefix, "generate-and-download");
-        self.merge_client(actor, realm, view, &as_update(prefix, &stored), UpdateKind::Other, &audit).await?;
+        let update = Update { input: &as_update(prefix, &stored), kind: UpdateKind::Other };
+        self.merge_client(actor, realm, view, update, &audit).await?;
         let pair = KeyPair { pkcs1: key.private_der(), certificate, passwords };
         self.keystore(realm, &view.client, input, pair).await
     }
