@@ -41,6 +41,8 @@ pub(crate) struct AuthContext {
     /// The browser's random cookie.
     pub(crate) browser_id: String,
     pub(crate) tab_id: String,
+    /// Whether this request has started the login.
+    pub(crate) is_new_tab: bool,
     pub(crate) auth_session: AuthSession,
     /// The browser's existing single sign-on session.
     pub(crate) identity: Option<Identity>,
@@ -88,6 +90,7 @@ impl AuthContext {
                 request,
                 browser_id,
                 tab_id,
+                is_new_tab: false,
                 auth_session,
                 identity,
                 user,

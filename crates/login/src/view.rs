@@ -93,7 +93,7 @@ pub(crate) fn client_name<'a>(browser: &'a Browser, t: &'a Messages) -> String {
 pub(crate) fn frame<'a>(cx: &'a AuthContext, t: &'a Messages, client: &'a str) -> Frame<'a> {
     let realm = &cx.browser.realm.settings;
     let mut frame = Frame::new(t, realm.title(), &cx.browser.origin.root).to(Some(client));
-    frame.browser_hash = cx.auth_session.is_blank().then(|| cx.browser_hash());
+    frame.browser_hash = cx.is_new_tab.then(|| cx.browser_hash());
     let languages = RealmLocales::of(realm).supported;
     // With a single language there are no language links to seal.
     if languages.len() < 2 {

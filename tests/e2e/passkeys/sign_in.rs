@@ -28,7 +28,7 @@ async fn passkey_signs_in_without_the_second_factor_only_if_enabled() -> Result<
     let (mut agent, page) = open(&shop, &[]).await?;
     assert!(page.body.contains(r#"autocomplete="username webauthn""#), "{}", page.body);
     assert_eq!(WebAuthnPage::of(&page)?.options["isUserIdentified"], false);
-    assert_eq!(agent.cookies().len(), 1, "the page keeps no progress");
+    assert_eq!(agent.cookies().len(), 2, "only the browser cookie and its hash: no progress");
     assert_signed_in(&agent.send(&alice.sign(&page, |_| ())?).await?);
     assert!(after_password(&shop, &alice.person, &[]).await?.1.form()?.has("otp"));
     let logins = keyraft.read(&realm.path("/events?type=LOGIN")).await?;

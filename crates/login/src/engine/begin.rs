@@ -85,6 +85,7 @@ impl AuthContext {
             cx.event(EventType::LoginError, Some("invalid_request"), &[]);
             return Err(Box::new(view::error(&cx, StatusCode::BAD_REQUEST, "requestTooLargeMessage")));
         }
+        cx.is_new_tab = true;
         cx.ensure_browser_cookie();
         Ok(cx)
     }
