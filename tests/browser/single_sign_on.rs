@@ -39,7 +39,10 @@ async fn login_page_whose_cookie_another_tab_replaced_accepts_the_first_password
     let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
     browser.go(&shop.sign_in()).await?;
     browser.driver().delete_cookie(&format!("keyraft-browser.{}", realm.name())).await?;
-    browser.run("return fetch(location.href).then(response => response.status)").await?;
+    let login = browser.url().await?;
+    browser.another_tab().await?;
+    browser.go(&login).await?;
+    browser.tab(0).await?;
 
     browser.run("dispatchEvent(new Event('focusin'))").await?;
 

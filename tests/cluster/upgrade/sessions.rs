@@ -1,4 +1,4 @@
-//! What follows a login: refreshes, exchanges, logouts, the consoles and an administrator's changes.
+//! Requests after a login: refreshes, exchanges, logouts, the consoles and an administrator's changes.
 
 use anyhow::{Context as _, Result, ensure};
 use http::Method;
