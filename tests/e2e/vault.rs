@@ -201,6 +201,7 @@ async fn vault_entries_that_are_missing_are_in_the_import_report() -> Result<()>
         tokio::fs::write(work.0.join("shop.json"), everywhere(secret).to_string()).await?;
         let output = std::process::Command::new(env!("CARGO_BIN_EXE_keyraft"))
             .args(["import", "--file=shop.json", "--override=true", "--vault=file", &folder.option()])
+            .env_clear()
             .env("KEYRAFT_MASTER_KEY", "5eed".repeat(16))
             .current_dir(&work.0)
             .output()?;

@@ -55,7 +55,7 @@ fn unpack(commit: &str, to: &Path) -> Result<()> {
 /// Returns Git in the checkout. `.ci/run` works in a copy without history, and names the original.
 fn git() -> Command {
     let mut command = Command::new("git");
-    command.current_dir(env::var_os("KEYRAFT_CI_CHECKOUT").map_or_else(root, PathBuf::from));
+    command.current_dir(env::var_os("KEYRAFT_TEST_CHECKOUT").map_or_else(root, PathBuf::from));
     command
 }
 
