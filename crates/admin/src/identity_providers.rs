@@ -9,7 +9,7 @@ use keyraft_core::{
     Error as CoreError, Field,
     admin::identity_providers::{self, IdentityProviderInput},
 };
-use keyraft_model::IdentityProvider;
+use keyraft_model::{IdentityProvider, ListKey};
 pub(crate) use mappers::{
     create as create_mapper, delete as delete_mapper, list as list_mappers, read as read_mapper,
     types as mapper_types, update as update_mapper,
@@ -54,7 +54,8 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
             && (can.is_none() || has_type(identity_provider, "USER_AUTHENTICATION"))
             && !(realm_only && identity_provider.organization_id.is_some())
     };
-    let found = page.of(cx.realm.providers().all.iter().filter(|provider| fits(provider)));
+    let found =
+        page.of(cx.realm.identity_providers.sorted_by(ListKey::Alias).filter(|provider| fits(provider)));
     Ok(Reply::Json(
         found
             .iter()

@@ -4,7 +4,7 @@ mod roles;
 mod sessions;
 
 use keyraft_core::{admin::events::settings::LISTENERS, auth::attempts};
-use keyraft_model::{Client, Flow};
+use keyraft_model::{Client, Flow, ListKey};
 pub(crate) use roles::{available, delete, effective, mappings};
 use serde_json::{Value, json};
 pub(crate) use sessions::{all as sessions, of_client as client_sessions};
@@ -71,9 +71,9 @@ fn used_by(cx: &Context, flow: &Flow, clients: &[Client]) -> Option<Value> {
 }
 
 fn identity_providers_of(cx: &Context, flow: &Flow) -> Vec<String> {
-    let all = keyraft_core::admin::identity_providers::all(&cx.realm.settings).into_iter();
+    let all = cx.realm.identity_providers.sorted_by(ListKey::Alias);
     all.filter(|identity_provider| identity_provider.uses_flow(&flow.alias))
-        .map(|identity_provider| identity_provider.alias)
+        .map(|identity_provider| identity_provider.alias.clone())
         .collect()
 }
 

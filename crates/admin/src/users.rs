@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     admin::{
-        federated_identities, identity_providers,
+        federated_identities,
         users::{UserInput, UserPatch, UserQuery, search, search::LinkQuery},
     },
     identity::actor::Resource,
@@ -209,7 +209,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let profile = cx.realm.profile_of(&record.user);
     let totp = has_otp(&cx, &record.user).await?;
     let mut shown = representation::user(&cx.realm, &record.user, Some(totp));
-    if !identity_providers::all(&cx.realm.settings).is_empty() {
+    if cx.realm.identity_providers.iter().next().is_some() {
         let links = federated_identities::of_user(&cx.realm, &record.user);
         let not_before = shown.shift_remove("notBefore");
         representation::put(&mut shown, "federatedIdentities", json!(links));

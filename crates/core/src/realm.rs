@@ -15,7 +15,6 @@ pub mod keys;
 pub mod limits;
 pub mod organization_index;
 pub mod policies;
-pub mod provider_index;
 pub mod required_actions;
 pub mod role_index;
 pub mod saml_encryption;

@@ -4,7 +4,7 @@ use indexmap::IndexSet;
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::{EventType, Realm, json_list::strings};
+use crate::{EventType, Realm, json_fields::strings};
 
 const EXPIRATION: &str = "eventsExpiration";
 const ENABLED_TYPES: &str = "enabledEventTypes";

@@ -1,10 +1,12 @@
 //! Identity providers and their mappers, which are stored inside their realm.
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::{
-    Attributes, JsonList, JsonObject, OrganizationId, Realm,
-    json_list::{entries, lenient, lenient_map, parse},
+    Attributes, JsonList, JsonObject, ListKey, Listed, OrganizationId, Realm, Secrets,
+    json_fields::{lenient, lenient_map},
+    setting::broker_config,
 };
 
 /// An identity provider, as Keycloak's `IdentityProviderRepresentation`.
@@ -59,11 +61,6 @@ impl IdentityProvider {
     /// The keys of `config` that hold secrets.
     pub const SECRETS: [&str; 2] = [Self::CLIENT_SECRET, "signingKey"];
 
-    /// The identity providers of a realm representation, for changing them.
-    pub fn list_in(representation: &mut JsonObject) -> JsonList<'_, Self> {
-        JsonList::new(representation, Self::LIST)
-    }
-
     /// Whether the provider is enabled, which is the default.
     pub fn is_enabled(&self) -> bool {
         self.enabled.unwrap_or(true)
@@ -90,6 +87,40 @@ impl IdentityProvider {
         [&self.first_broker_login_flow_alias, &self.post_broker_login_flow_alias]
             .into_iter()
             .any(|flow| flow.as_deref() == Some(alias))
+    }
+}
+
+impl Listed for IdentityProvider {
+    fn keys(&self) -> Vec<(ListKey, &str)> {
+        let mut keys = vec![(ListKey::Alias, self.alias.as_str())];
+        keys.extend(self.internal_id.as_deref().map(|id| (ListKey::Id, id)));
+        keys.extend(self.organization_id.as_ref().map(|id| (ListKey::Organization, id.as_str())));
+        if self.is_enabled() {
+            let listed = self
+                .config(broker_config::FORWARD_PARAMETERS.key)
+                .into_iter()
+                .flat_map(|list| list.split(','));
+            let names = listed.map(str::trim).chain(["prompt", "acr_values"]);
+            keys.extend(names.map(|name| (ListKey::ForwardedParameter, name)));
+            if self.hide_on_login != Some(true) {
+                keys.push((ListKey::VisibleAlias, &self.alias));
+            }
+        }
+        keys
+    }
+}
+
+impl Secrets for JsonList<IdentityProvider> {
+    fn visit_secrets(&mut self, visit: &mut dyn FnMut(&str, &mut String)) {
+        self.edit_stored(|provider| {
+            for name in IdentityProvider::SECRETS {
+                if let Some(Value::String(secret)) =
+                    provider.get_mut("config").and_then(|config| config.get_mut(name))
+                {
+                    visit(&format!("identityProviders.{name}"), secret);
+                }
+            }
+        });
     }
 }
 
@@ -129,31 +160,52 @@ impl IdentityProviderMapper {
     }
 }
 
+impl Listed for IdentityProviderMapper {
+    fn keys(&self) -> Vec<(ListKey, &str)> {
+        let id = (!self.id.is_empty()).then_some((ListKey::Id, self.id.as_str()));
+        id.into_iter()
+            .chain(self.identity_provider_alias.as_deref().map(|alias| (ListKey::Alias, alias)))
+            .collect()
+    }
+}
+
+/// Everything that a realm stores under one alias of an identity provider.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct ProviderEntries {
+    /// The alias.
+    pub alias: String,
+    /// The provider, if it exists. An imported realm may list an alias twice.
+    pub providers: JsonList<IdentityProvider>,
+    /// The mappers, which can exist without the provider.
+    pub mappers: JsonList<IdentityProviderMapper>,
+}
+
+impl Secrets for ProviderEntries {
+    fn visit_secrets(&mut self, visit: &mut dyn FnMut(&str, &mut String)) {
+        self.providers.visit_secrets(visit);
+    }
+}
+
 impl Realm {
-    /// The realm's identity providers, in stored order.
-    pub fn identity_providers(&self) -> impl Iterator<Item = IdentityProvider> + use<'_> {
-        entries(&self.extra, IdentityProvider::LIST).filter_map(parse)
-    }
-
-    /// The identity provider with that alias. The others are not parsed.
+    /// The identity provider with that alias.
     pub fn identity_provider(&self, alias: &str) -> Option<IdentityProvider> {
-        let entries = entries(&self.extra, IdentityProvider::LIST);
-        entries.filter(|entry| entry["alias"].as_str().unwrap_or_default() == alias).find_map(parse)
+        self.identity_providers.find(ListKey::Alias, alias).cloned()
     }
 
-    /// The realm's identity providers, for changing them.
-    pub fn identity_providers_mut(&mut self) -> JsonList<'_, IdentityProvider> {
-        IdentityProvider::list_in(&mut self.extra)
+    /// Replaces the provider and the mappers of one alias.
+    pub fn replace_provider_entries(&mut self, entries: &ProviderEntries) {
+        self.identity_providers.splice(&entries.alias, &entries.providers);
+        self.identity_provider_mappers.splice(&entries.alias, &entries.mappers);
     }
 
-    /// The mappers of all identity providers, in stored order.
-    pub fn identity_provider_mappers(&self) -> impl Iterator<Item = IdentityProviderMapper> + use<'_> {
-        entries(&self.extra, IdentityProviderMapper::LIST).filter_map(parse)
-    }
-
-    /// The mappers of all identity providers, for changing them.
-    pub fn identity_provider_mappers_mut(&mut self) -> JsonList<'_, IdentityProviderMapper> {
-        JsonList::new(&mut self.extra, IdentityProviderMapper::LIST)
+    /// Returns the settings without identity providers and their mappers.
+    #[must_use]
+    pub fn without_identity_providers(&self) -> Self {
+        Self {
+            identity_providers: JsonList::default(),
+            identity_provider_mappers: JsonList::default(),
+            ..self.clone()
+        }
     }
 }
 
@@ -170,7 +222,8 @@ mod tests {
 
     #[test]
     fn malformed_entries_and_fields_are_skipped_on_reading() {
-        let aliases: Vec<_> = realm().identity_providers().map(|provider| provider.alias).collect();
+        let aliases: Vec<_> =
+            realm().identity_providers.iter().map(|provider| provider.alias.clone()).collect();
         assert_eq!(aliases, ["a", "b"]);
 
         let odd = realm().identity_provider("a").unwrap();
@@ -178,18 +231,53 @@ mod tests {
     }
 
     #[test]
+    fn absent_list_stays_absent_and_an_emptied_one_stays() {
+        let mut realm: Realm =
+            serde_json::from_value(json!({"identityProviders": [{"alias": "a"}]})).unwrap();
+
+        realm.replace_provider_entries(&ProviderEntries { alias: "a".into(), ..ProviderEntries::default() });
+
+        assert_eq!(json!(realm)[IdentityProvider::LIST], json!([]));
+        assert_eq!(json!(realm).get(IdentityProviderMapper::LIST), None);
+    }
+
+    #[test]
+    fn index_follows_changes_and_leaves_the_original_alone() {
+        let list = JsonList::<IdentityProvider>::from(json!([
+            {"alias": "c"},
+            {"alias": "b", "enabled": false, "config": {"forwardParameters": "off"}},
+            {"alias": "a", "hideOnLogin": true, "config": {"forwardParameters": "tenant, ,prompt"}},
+        ]));
+        let seen = |list: &JsonList<IdentityProvider>| {
+            let aliases = |key| list.sorted_by(key).map(|one| &*one.alias).collect::<String>();
+            let forwarded: Vec<_> = list.values_of(ListKey::ForwardedParameter).collect();
+            [aliases(ListKey::Alias), aliases(ListKey::VisibleAlias), forwarded.join(" ")]
+        };
+        let before = seen(&list);
+        let mut copy = list.clone();
+
+        copy.remove(|provider| provider.alias == "a");
+        assert!(copy.edit_first(ListKey::Alias, "b", |provider| provider.enabled = Some(true)));
+        copy.push(&IdentityProvider { alias: "d".into(), ..IdentityProvider::default() });
+
+        assert_eq!(before, ["abc", "c", "acr_values prompt tenant"]);
+        assert_eq!(seen(&list), before);
+        assert_eq!(seen(&copy), ["bcd", "bcd", "acr_values off prompt"]);
+    }
+
+    #[test]
     fn editing_stores_only_the_changed_fields() {
         let mut realm = realm();
-        assert!(!realm.identity_providers_mut().edit(|_| {}));
+        assert!(!realm.identity_providers.edit(|_| {}));
 
-        assert!(realm.identity_providers_mut().edit(|provider| {
+        assert!(realm.identity_providers.edit(|provider| {
             if provider.organization_id.take().is_some() {
                 provider.link_only = Some(true);
             }
         }));
 
         assert_eq!(
-            realm.extra[IdentityProvider::LIST].to_string(),
+            json!(realm)[IdentityProvider::LIST].to_string(),
             r#"[null,7,[],{"x":1,"enabled":"yes","alias":"a","config":{"n":null,"k":"v"},"linkOnly":true},{"alias":"b"}]"#
         );
     }

@@ -1,134 +1,259 @@
-//! Typed access to a list of entities that is stored as JSON inside a realm.
+//! An indexed list of entities that is stored as JSON inside a realm.
 //!
 //! The JSON stays the stored form, so that an export returns what an import brought, and so that a malformed entry
 //! cannot make its realm unreadable. A field of the wrong type reads as absent, and is kept until it is changed.
+//!
+//! A copy shares the entries and the index of its original. Both are built on first use.
 
-use std::marker::PhantomData;
+use std::{fmt, ops::Bound, sync::OnceLock};
 
-use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
+use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwned};
 use serde_json::Value;
 
-use crate::{Attributes, JsonObject};
+use crate::json_fields::to_fields;
 
-/// A mutable view of the list in one field of a JSON object.
-#[derive(Debug)]
-pub struct JsonList<'a, T> {
-    fields: &'a mut JsonObject,
-    name: &'static str,
-    entity: PhantomData<T>,
+/// A property by which a [`JsonList`] finds entities.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ListKey {
+    /// The entity's id.
+    Id,
+    /// The alias of an identity provider, or of a mapper's provider.
+    Alias,
+    /// The alias of a provider that is enabled and not hidden on the login page.
+    VisibleAlias,
+    /// The id of a provider's organization.
+    Organization,
+    /// The name of a request parameter that an enabled provider forwards.
+    ForwardedParameter,
 }
 
-impl<'a, T: Serialize + DeserializeOwned> JsonList<'a, T> {
-    pub(crate) fn new(fields: &'a mut JsonObject, name: &'static str) -> Self {
-        Self { fields, name, entity: PhantomData }
+/// An entity of a [`JsonList`].
+pub trait Listed: Clone + PartialEq + Serialize + DeserializeOwned {
+    /// The values under which the list finds it.
+    fn keys(&self) -> Vec<(ListKey, &str)>;
+}
+
+#[derive(Clone)]
+struct Entry<T> {
+    stored: Value,
+    parsed: OnceLock<Option<T>>,
+}
+
+impl<T: Listed> Entry<T> {
+    /// `None` if the entry is not an object.
+    fn entity(&self) -> Option<&T> {
+        self.parsed.get_or_init(|| T::deserialize(&self.stored).ok()).as_ref()
+    }
+
+    fn index_items(&self, position: usize) -> impl Iterator<Item = IndexItem> {
+        self.entity().into_iter().flat_map(T::keys).map(move |(key, text)| (key, text.to_owned(), position))
+    }
+}
+
+/// A key, its value, and the position of an entry that has it.
+type IndexItem = (ListKey, String, usize);
+
+/// The list in one field of a JSON object. The default is an absent field.
+#[derive(Clone, Default)]
+pub struct JsonList<T> {
+    /// By position. A removal leaves a gap.
+    entries: RedBlackTreeMapSync<usize, Entry<T>>,
+    index: OnceLock<RedBlackTreeSetSync<IndexItem>>,
+    is_present: bool,
+}
+
+impl<T: Listed> JsonList<T> {
+    /// Whether the field is absent, and not just empty.
+    pub fn is_absent(&self) -> bool {
+        !self.is_present
+    }
+
+    /// The number of entries.
+    pub fn len(&self) -> usize {
+        self.entries.size()
+    }
+
+    /// Whether it has no entries.
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    /// The entities, in stored order.
+    pub fn iter(&self) -> impl Iterator<Item = &T> {
+        self.entries.values().filter_map(Entry::entity)
+    }
+
+    /// The entries as they are stored.
+    pub fn stored(&self) -> impl Iterator<Item = &Value> {
+        self.entries.values().map(|entry| &entry.stored)
+    }
+
+    /// The entities that have this value of a key, in stored order.
+    pub fn with<'a>(&'a self, key: ListKey, text: &str) -> impl Iterator<Item = &'a T> + use<'a, T> {
+        self.positions(key, text).into_iter().filter_map(|position| self.entries.get(&position)?.entity())
+    }
+
+    /// The first entity that has this value of a key.
+    pub fn find(&self, key: ListKey, text: &str) -> Option<&T> {
+        self.with(key, text).next()
+    }
+
+    /// The entities that have a key, sorted by its value.
+    pub fn sorted_by(&self, key: ListKey) -> impl Iterator<Item = &T> {
+        let items = self.index().range((key, String::new(), 0_usize)..).take_while(move |item| item.0 == key);
+        items.filter_map(|(_, _, position)| self.entries.get(position)?.entity())
+    }
+
+    /// The distinct values of a key, sorted, without the empty one.
+    pub fn values_of(&self, key: ListKey) -> impl Iterator<Item = &str> {
+        let after = move |text: &str| {
+            let start = Bound::Excluded((key, text.to_owned(), usize::MAX));
+            let (found, text, _) = self.index().range::<IndexItem, _>((start, Bound::Unbounded)).next()?;
+            (*found == key).then_some(text.as_str())
+        };
+        std::iter::successors(after(""), move |text| after(text))
     }
 
     /// Appends an entity.
     pub fn push(&mut self, entity: &T) {
-        let entry = Value::Object(to_fields(entity));
-        match self.entries() {
-            Some(entries) => entries.push(entry),
-            None => drop(self.fields.insert(self.name.to_owned(), vec![entry].into())),
-        }
+        self.append(to_fields(entity).into());
     }
 
     /// Removes the entities that match.
     pub fn remove(&mut self, matches: impl Fn(&T) -> bool) {
-        if let Some(entries) = self.entries() {
-            entries.retain(|entry| !parse(entry).is_some_and(|entity| matches(&entity)));
+        for position in self.matching(&matches) {
+            self.set(position, None);
         }
     }
 
     /// Replaces the first entity that matches, and returns whether there was one.
     pub fn replace(&mut self, matches: impl Fn(&T) -> bool, entity: &T) -> bool {
-        let mut entries = self.entries().into_iter().flatten();
-        let Some(entry) = entries.find(|entry| parse(entry).is_some_and(|entity| matches(&entity))) else {
-            return false;
-        };
-        *entry = to_fields(entity).into();
+        let Some(&position) = self.matching(&matches).first() else { return false };
+        self.set(position, Some(to_fields(entity).into()));
         true
     }
 
     /// Calls `change` for each entity, and stores only the fields that it changed. Returns whether there were any.
     pub fn edit(&mut self, mut change: impl FnMut(&mut T)) -> bool {
         let mut is_changed = false;
-        for entry in self.entries().into_iter().flatten() {
-            let (Some(mut entity), Some(stored)) = (parse::<T>(entry), entry.as_object_mut()) else {
-                continue;
-            };
-            let before = to_fields(&entity);
-            change(&mut entity);
-            let after = to_fields(&entity);
-            is_changed |= before != after;
-            stored.retain(|name, _| after.contains_key(name) || !before.contains_key(name));
-            stored.extend(after.into_iter().filter(|(name, value)| before.get(name) != Some(value)));
+        for position in self.matching(&|_| true) {
+            is_changed |= self.edit_at(position, &mut change);
         }
         is_changed
     }
 
-    fn entries(&mut self) -> Option<&mut Vec<Value>> {
-        self.fields.get_mut(self.name)?.as_array_mut()
+    /// Like [`Self::edit`], for the first entity with this value of a key. Returns whether there is one.
+    pub fn edit_first(&mut self, key: ListKey, text: &str, mut change: impl FnMut(&mut T)) -> bool {
+        let Some(&position) = self.positions(key, text).first() else { return false };
+        self.edit_at(position, &mut change);
+        true
+    }
+
+    /// Puts the entries of `new` in the places of those with this alias. Further ones are appended.
+    pub(crate) fn splice(&mut self, alias: &str, new: &Self) {
+        let mut new = new.stored().cloned();
+        for position in self.positions(ListKey::Alias, alias) {
+            self.set(position, new.next());
+        }
+        new.for_each(|stored| self.append(stored));
+    }
+
+    /// Calls `change` for each stored entry.
+    pub(crate) fn edit_stored(&mut self, mut change: impl FnMut(&mut Value)) {
+        self.index.take();
+        for position in self.entries.keys().copied().collect::<Vec<_>>() {
+            if let Some(entry) = self.entries.get_mut(&position) {
+                entry.parsed.take();
+                change(&mut entry.stored);
+            }
+        }
+    }
+
+    fn edit_at(&mut self, position: usize, change: &mut dyn FnMut(&mut T)) -> bool {
+        let Some(entry) = self.entries.get(&position) else { return false };
+        let (Some(before), Some(stored)) = (entry.entity(), entry.stored.as_object()) else { return false };
+        let mut after = before.clone();
+        change(&mut after);
+        if after == *before {
+            return false;
+        }
+        let (before, after, mut stored) = (to_fields(before), to_fields(&after), stored.clone());
+        stored.retain(|name, _| after.contains_key(name) || !before.contains_key(name));
+        stored.extend(after.into_iter().filter(|(name, value)| before.get(name) != Some(value)));
+        self.set(position, Some(stored.into()));
+        true
+    }
+
+    fn index(&self) -> &RedBlackTreeSetSync<IndexItem> {
+        self.index.get_or_init(|| {
+            self.entries.iter().flat_map(|(position, entry)| entry.index_items(*position)).collect()
+        })
+    }
+
+    fn positions(&self, key: ListKey, text: &str) -> Vec<usize> {
+        let items = self.index().range((key, text.to_owned(), 0)..=(key, text.to_owned(), usize::MAX));
+        items.map(|(_, _, position)| *position).collect()
+    }
+
+    fn matching(&self, matches: &dyn Fn(&T) -> bool) -> Vec<usize> {
+        let found = self.entries.iter().filter(|(_, entry)| entry.entity().is_some_and(matches));
+        found.map(|(position, _)| *position).collect()
+    }
+
+    fn append(&mut self, stored: Value) {
+        self.is_present = true;
+        self.set(self.entries.last().map_or(0, |(last, _)| last + 1), Some(stored));
+    }
+
+    fn set(&mut self, position: usize, stored: Option<Value>) {
+        let new = stored.map(|stored| Entry { stored, parsed: OnceLock::new() });
+        if let Some(index) = self.index.get_mut() {
+            for item in self.entries.get(&position).into_iter().flat_map(|old| old.index_items(position)) {
+                index.remove_mut(&item);
+            }
+            for item in new.iter().flat_map(|new| new.index_items(position)) {
+                index.insert_mut(item);
+            }
+        }
+        match new {
+            Some(new) => self.entries.insert_mut(position, new),
+            None => drop(self.entries.remove_mut(&position)),
+        }
     }
 }
 
-/// The elements of the list in a field; none if the field is not a list.
-pub(crate) fn entries<'a>(fields: &'a JsonObject, name: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
-    fields.get(name).and_then(Value::as_array).into_iter().flatten()
-}
-
-/// The strings of the list in a field.
-pub(crate) fn strings<'a>(fields: &'a JsonObject, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
-    entries(fields, name).filter_map(Value::as_str)
-}
-
-/// The scalar entries of a JSON object as strings; `None` for any other value. Format 1 stored imported booleans and numbers
-/// as they were.
-pub(crate) fn string_map(value: &Value) -> Option<Attributes> {
-    let entries = value.as_object()?.iter();
-    let text = |value: &Value| match value {
-        Value::String(text) => Some(text.clone()),
-        Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
-        _ => None,
-    };
-    Some(entries.filter_map(|(name, value)| Some((name.clone(), text(value)?))).collect())
-}
-
-/// The entity of an entry; `None` if the entry is not an object.
-pub(crate) fn parse<T: DeserializeOwned>(entry: &Value) -> Option<T> {
-    T::deserialize(entry).ok()
-}
-
-pub(crate) fn to_fields(entity: &impl Serialize) -> JsonObject {
-    match serde_json::to_value(entity) {
-        Ok(Value::Object(fields)) => fields,
-        _ => JsonObject::new(),
+/// A value that is not a list reads as an absent field.
+impl<T> From<Value> for JsonList<T> {
+    fn from(value: Value) -> Self {
+        let is_present = value.is_array();
+        let list = if let Value::Array(list) = value { list } else { Vec::new() };
+        let entries = list.into_iter().map(|stored| Entry { stored, parsed: OnceLock::new() });
+        Self { entries: entries.enumerate().collect(), index: OnceLock::new(), is_present }
     }
 }
 
-/// Deserializes a field, using its default for a value of the wrong type.
-pub(crate) fn lenient<'de, D: Deserializer<'de>, T: DeserializeOwned + Default>(
-    deserializer: D,
-) -> Result<T, D::Error> {
-    Ok(serde_json::from_value(Value::deserialize(deserializer)?).unwrap_or_default())
+impl<T: Listed> PartialEq for JsonList<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.is_present == other.is_present && self.stored().eq(other.stored())
+    }
 }
 
-/// Deserializes a map, skipping the entries that are not strings.
-pub(crate) fn lenient_map<'de, D: Deserializer<'de>>(
-    deserializer: D,
-) -> Result<Option<Attributes>, D::Error> {
-    Ok(string_map(&Value::deserialize(deserializer)?))
+/// Entries hold secrets.
+impl<T> fmt::Debug for JsonList<T> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "[{} entries]", self.entries.size())
+    }
 }
 
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
+impl<T: Listed> Serialize for JsonList<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.stored())
+    }
+}
 
-    use super::*;
-
-    #[test]
-    fn string_map_keeps_booleans_and_numbers() {
-        let map = string_map(&json!({"a": "x", "b": true, "c": 1, "d": null})).expect("an object");
-
-        assert_eq!(json!(map), json!({"a": "x", "b": "true", "c": "1"}));
+impl<'de, T> Deserialize<'de> for JsonList<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Value::deserialize(deserializer).map(Self::from)
     }
 }

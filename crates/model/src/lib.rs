@@ -30,6 +30,7 @@ pub mod group;
 pub mod id;
 mod identity_provider;
 pub mod initial_access;
+mod json_fields;
 mod json_list;
 pub mod levels;
 pub mod locale;
@@ -70,9 +71,9 @@ pub use id::{
     AuthzScopeId, ClientUuid, ComponentId, CredentialId, FlowId, GroupId, InvitationId, OrganizationId,
     PolicyId, RealmId, ResourceId, RoleId, ScopeId, TicketId, UserId,
 };
-pub use identity_provider::{IdentityProvider, IdentityProviderMapper};
+pub use identity_provider::{IdentityProvider, IdentityProviderMapper, ProviderEntries};
 pub use initial_access::InitialAccess;
-pub use json_list::JsonList;
+pub use json_list::{JsonList, ListKey, Listed};
 pub use organization::{Domain, Invitation, Membership, Organization};
 pub use provider::{ProviderDescriptor, Support};
 pub use realm::Realm;

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::{
     Attributes, JsonObject, Realm,
-    json_list::{string_map, to_fields},
+    json_fields::{string_map, to_fields},
 };
 
 impl Realm {

@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Attributes, ClientUuid, DurationMs, GroupId, IdentityProvider, JsonObject, RealmId, RoleId, Secrets,
-    realm_attribute,
+    Attributes, ClientUuid, DurationMs, GroupId, IdentityProvider, IdentityProviderMapper, JsonList,
+    JsonObject, RealmId, RoleId, Secrets, realm_attribute,
 };
 
 /// A realm's settings: the fields of Keycloak's `RealmRepresentation` that concern the realm itself.
@@ -111,8 +111,12 @@ pub struct Realm {
     /// This realm's management client in `master` (`<realm>-realm`).
     #[serde(rename = "_masterAdminClient", skip_serializing_if = "ClientUuid::is_empty")]
     pub master_admin_client: ClientUuid,
+    #[serde(skip_serializing_if = "JsonList::is_absent")]
+    pub identity_providers: JsonList<IdentityProvider>,
+    #[serde(skip_serializing_if = "JsonList::is_absent")]
+    pub identity_provider_mappers: JsonList<IdentityProviderMapper>,
     /// The remaining fields, in the order and form in which they arrived. Code reads them only through typed accessors,
-    /// such as [`Self::event_settings`] and [`Self::identity_providers`].
+    /// such as [`Self::event_settings`].
     #[serde(flatten)]
     pub extra: JsonObject,
 }
@@ -233,14 +237,7 @@ impl Secrets for Realm {
                 visit(&format!("smtpServer.{name}"), secret);
             }
         }
-        // Identity providers are stored in `extra`, and their secrets must be sealed too.
-        for idp in items(self.extra.get_mut(IdentityProvider::LIST)) {
-            for name in IdentityProvider::SECRETS {
-                if let Some(Value::String(secret)) = idp.pointer_mut(&format!("/config/{name}")) {
-                    visit(&format!("identityProviders.{name}"), secret);
-                }
-            }
-        }
+        self.identity_providers.visit_secrets(visit);
         for directory in items(self.extra.get_mut("userFederationProviders")) {
             if let Some(Value::String(secret)) = directory.pointer_mut("/config/bindCredential") {
                 visit(DIRECTORY_SECRET, secret);

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::{
     JsonObject, Realm,
-    json_list::{strings, to_fields},
+    json_fields::{strings, to_fields},
 };
 
 /// The value of an option that the relying party leaves to the browser.

@@ -253,7 +253,7 @@ async fn prepare(
         continuation: continuation.to_bytes()?,
         invitation: None,
         idp_hint: params.get("kc_idp_hint").map(str::to_owned),
-        forwarded: keyraft_login::broker::forwardable(req.realm.providers(), |name| params.standard(name)),
+        forwarded: keyraft_login::broker::forwardable(&req.realm, |name| params.standard(name)),
     };
     Ok((client, login, binding))
 }

@@ -8,7 +8,7 @@ use http::{StatusCode, header};
 use keyraft_core::{RealmView, admin::identity_providers};
 use keyraft_federation::saml::{Settings, is_saml};
 use keyraft_login::realm_request::RealmRequest;
-use keyraft_model::{IdentityProvider, IdentityProviderMapper};
+use keyraft_model::{IdentityProvider, IdentityProviderMapper, ListKey};
 use keyraft_web::{extract::segment, failure};
 use keyraft_wire::saml::{
     Error,
@@ -112,9 +112,8 @@ fn encryption_keys(realm: &RealmView, algorithm: Option<&str>) -> Vec<Element> {
 /// Requests the attributes that the provider's mappers read. The schema requires at least one, each with a name.
 fn attribute_service(realm: &RealmView, provider: &IdentityProvider) -> Option<Element> {
     let mut requested: Vec<Element> = Vec::new();
-    let mappers =
-        realm.settings.identity_provider_mappers().filter(|mapper| mapper.belongs_to(&provider.alias));
-    for attribute in mappers.filter_map(|mapper| requested_attribute(&mapper)) {
+    let mappers = realm.identity_provider_mappers.with(ListKey::Alias, &provider.alias);
+    for attribute in mappers.filter_map(requested_attribute) {
         if requested.iter().all(|known| known.attribute("Name") != attribute.attribute("Name")) {
             requested.push(attribute);
         }

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use keyraft_model::ProviderEntries;
+
 use crate::{Error, Source, Tx, source::args, sql::statements};
 
 statements! {
@@ -50,6 +52,8 @@ pub(crate) struct ChangeSet {
     new_realms: BTreeSet<String>,
     /// The changed roles, groups and organizations of each realm; `None` once another part of it has changed.
     parts: BTreeMap<String, Option<BTreeSet<String>>>,
+    /// The changed identity providers of each realm, sealed.
+    providers: BTreeMap<String, Vec<ProviderEntries>>,
 }
 
 impl ChangeSet {
@@ -65,6 +69,16 @@ impl ChangeSet {
             ids.insert(id.to_owned());
         }
         self.note(Kind::Realm, realm, realm, None);
+    }
+
+    pub(crate) fn add_provider(&mut self, realm: &str, ver: i64, sealed: ProviderEntries) {
+        self.parts.entry(realm.to_owned()).or_insert_with(|| Some(BTreeSet::new()));
+        self.providers.entry(realm.to_owned()).or_default().push(sealed);
+        self.note(Kind::Realm, realm, realm, Some(ver));
+    }
+
+    pub(crate) fn take_providers(&mut self, realm: &str) -> Vec<ProviderEntries> {
+        self.providers.remove(realm).unwrap_or_default()
     }
 
     pub(crate) fn take_parts(&mut self, realm: &str) -> Option<BTreeSet<String>> {

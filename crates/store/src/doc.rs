@@ -66,9 +66,18 @@ pub(crate) fn write_sealed<T>(sealer: &dyn Sealer, table: &str, row: &str, value
 where
     T: Secrets + Serialize + Clone,
 {
-    let mut value = value.clone();
+    write(&seal(sealer, table, row, value.clone())?)
+}
+
+/// Seals the secrets of an entity, or of a part of it.
+pub(crate) fn seal<T: Secrets>(
+    sealer: &dyn Sealer,
+    table: &str,
+    row: &str,
+    mut value: T,
+) -> Result<T, Error> {
     visit(&mut value, |member, text| sealer.seal(table, row, &format!("doc.{member}"), text))?;
-    write(&value)
+    Ok(value)
 }
 
 /// Deserializes an entity from its `doc` in column `column`, opening its secrets.
@@ -86,7 +95,13 @@ where
     open(sealer, table, key, read(sql, row, column)?)
 }
 
-fn open<T: Secrets>(sealer: &dyn Sealer, table: &str, key: &str, mut value: T) -> Result<T, Error> {
+/// Opens the secrets of an entity, or of a part of it.
+pub(crate) fn open<T: Secrets>(
+    sealer: &dyn Sealer,
+    table: &str,
+    key: &str,
+    mut value: T,
+) -> Result<T, Error> {
     visit(&mut value, |member, text| {
         // Accept clear text only for those fields. Otherwise anyone with write access to the database could insert a
         // secret of their choice.

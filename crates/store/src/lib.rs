@@ -45,6 +45,7 @@ pub mod directory_syncs;
 pub mod events;
 pub mod flows;
 pub mod groups;
+pub mod identity_providers;
 pub mod invitations;
 pub mod leases;
 pub mod migrate;
@@ -98,6 +99,7 @@ pub fn statements() -> Vec<Sql> {
         events::ALL,
         flows::ALL,
         groups::ALL,
+        identity_providers::ALL,
         invitations::ALL,
         leases::ALL,
         migrate::ALL,

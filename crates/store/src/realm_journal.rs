@@ -1,12 +1,12 @@
-//! Records which roles, groups and organizations each version of a realm changed, so that a copy of the realm can be
-//! updated by reading only those.
+//! Records which roles, groups, organizations and identity providers each version of a realm changed, so that a copy of
+//! the realm can be updated by reading only those.
 //!
 //! The journal is a ring of rows in `server_state`, which earlier releases neither read nor write. A version without a
 //! usable row may have changed anything.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use keyraft_model::{Group, Organization, RealmId, Role};
+use keyraft_model::{Group, Organization, ProviderEntries, RealmId, Role};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -48,6 +48,8 @@ statements! {
 const VERSIONS: i64 = 1_024;
 /// The most entities in a row of the journal, and in a delta that is read.
 const MAX_IDS: usize = 1_024;
+/// The most bytes of identity providers and mappers in a row.
+const MAX_PROVIDER_BYTES: usize = 32 * 1_024;
 /// The number of rows or entities that one statement asks for.
 const BATCH: u8 = 8;
 
@@ -56,8 +58,11 @@ const BATCH: u8 = 8;
 #[serde(deny_unknown_fields)]
 struct Step {
     mark: String,
-    /// The changed roles, groups and organizations; `None` if anything else changed too.
+    /// The changed roles, groups and organizations; `None` if the row does not describe the whole change.
     ids: Option<BTreeSet<String>>,
+    /// The changed identity providers, sealed as in the realm's row. They have no rows of their own to be read from.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    providers: Vec<ProviderEntries>,
 }
 
 /// One state of a realm.
@@ -89,9 +94,17 @@ pub struct Delta {
     pub groups: Vec<Group>,
     /// The organizations that do.
     pub organizations: Vec<Organization>,
+    /// The changes of identity providers, in the order in which they apply.
+    #[serde(default)]
+    pub providers: Vec<ProviderEntries>,
 }
 
 impl Delta {
+    /// The number of changed entities.
+    pub fn size(&self) -> usize {
+        self.ids.len() + self.providers.len()
+    }
+
     /// Adds the delta that begins where this one ends.
     pub fn append(&mut self, next: Self) {
         self.roles.retain(|role| !next.ids.contains(role.id.as_str()));
@@ -100,14 +113,23 @@ impl Delta {
         self.roles.extend(next.roles);
         self.groups.extend(next.groups);
         self.organizations.extend(next.organizations);
+        self.providers.extend(next.providers);
         self.ids.extend(next.ids);
         self.to = next.to;
     }
 }
 
 /// Writes the row for a change of a realm, whose own row this transaction has locked.
-pub(crate) async fn record(tx: &Tx, change: &Change, ids: Option<BTreeSet<String>>) -> Result<(), Error> {
-    let step = Step { mark: change.id.clone(), ids: ids.filter(|ids| ids.len() <= MAX_IDS) };
+pub(crate) async fn record(
+    tx: &Tx,
+    change: &Change,
+    ids: Option<BTreeSet<String>>,
+    providers: Vec<ProviderEntries>,
+) -> Result<(), Error> {
+    let fits = ids.as_ref().is_some_and(|ids| ids.len() <= MAX_IDS)
+        && doc::write(&providers)?.len() <= MAX_PROVIDER_BYTES;
+    let (ids, providers) = if fits { (ids, providers) } else { (None, Vec::new()) };
+    let step = Step { mark: change.id.clone(), ids, providers };
     tx.exec(PUT, args![name(&change.realm, change.ver), doc::write(&step)?, change.ver]).await.map(drop)
 }
 
@@ -121,7 +143,7 @@ pub(crate) async fn delete(tx: &Tx, realm: &str) -> Result<(), Error> {
 /// Reads, from one snapshot, what has changed in a realm since `from`. `None` means that the whole realm must be read.
 ///
 /// # Errors
-/// [`Error::Unavailable`].
+/// [`Error::Unavailable`], [`Error::Seal`].
 pub async fn since(db: &Db, realm: &RealmId, from: &Position) -> Result<Option<Delta>, Error> {
     db.read(|tx| async move {
         let Some(mut delta) = changed_ids(&tx, realm, from).await? else { return Ok(None) };
@@ -139,9 +161,10 @@ pub async fn since(db: &Db, realm: &RealmId, from: &Position) -> Result<Option<D
     .await
 }
 
-/// Returns a delta without its entities, if the journal has `from` and describes every version after it.
+/// Returns a delta without its roles, groups and organizations, if the journal has `from` and describes every version
+/// after it.
 async fn changed_ids(tx: &Tx, realm: &RealmId, from: &Position) -> Result<Option<Delta>, Error> {
-    let mut ids = BTreeSet::new();
+    let (mut ids, mut providers) = (BTreeSet::new(), Vec::new());
     for first in (from.ver..from.ver + VERSIONS).step_by(BATCH.into()) {
         let versions = first..first + i64::from(BATCH);
         let mut args = args![realm.as_str()];
@@ -159,11 +182,21 @@ async fn changed_ids(tx: &Tx, realm: &RealmId, from: &Position) -> Result<Option
             let Some(step) = steps.remove(&ver) else { return Ok(None) };
             match step.ids {
                 _ if ver == from.ver && step.mark == from.mark => {}
-                Some(more) if ver > from.ver && ids.len() + more.len() <= MAX_IDS => ids.extend(more),
+                Some(more) if ver > from.ver && ids.len() + more.len() <= MAX_IDS => {
+                    ids.extend(more);
+                    for sealed in step.providers {
+                        providers.push(doc::open(tx.sealer(), "realm", realm.as_str(), sealed)?);
+                    }
+                }
                 _ => return Ok(None),
             }
             if latest == Some(ver) {
-                return Ok(Some(Delta { to: Position { ver, mark: step.mark }, ids, ..Delta::default() }));
+                return Ok(Some(Delta {
+                    to: Position { ver, mark: step.mark },
+                    ids,
+                    providers,
+                    ..Delta::default()
+                }));
             }
         }
     }

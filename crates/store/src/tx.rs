@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use keyraft_model::ErasedArc;
+use keyraft_model::{ErasedArc, ProviderEntries};
 use sqlx::{Sqlite, Transaction};
 use tokio::sync::Mutex;
 
@@ -336,6 +336,11 @@ impl Tx {
         self.change_set(|change_set| change_set.add_part(realm, id));
     }
 
+    /// Records that a version of a realm's settings differs from the one before only in these entries.
+    pub(crate) fn changed_provider(&self, realm: &str, ver: i64, sealed: ProviderEntries) {
+        self.change_set(|change_set| change_set.add_provider(realm, ver, sealed));
+    }
+
     /// Records that a realm was inserted. No cache holds it yet, so changes within it need not be recorded.
     pub(crate) fn realm_is_new(&self, realm: &str) {
         self.change_set(|change_set| change_set.realm_is_new(realm));
@@ -370,7 +375,8 @@ impl Tx {
             changes::insert(self, &change).await?;
             if kind == Kind::Realm {
                 let ids = self.change_set(|change_set| change_set.take_parts(&change.realm));
-                crate::realm_journal::record(self, &change, ids).await?;
+                let providers = self.change_set(|change_set| change_set.take_providers(&change.realm));
+                crate::realm_journal::record(self, &change, ids, providers).await?;
             }
             changes.push(change);
         }

@@ -6,19 +6,17 @@ use keyraft_core::{
     identity::actor::Actor,
     realm::admin_roles::Permission,
 };
-use keyraft_model::{
-    IdentityProvider, IdentityProviderMapper, Realm, Secrets as _, WebAuthnPolicy, secrets::mask,
-};
+use keyraft_model::{Realm, Secrets as _, WebAuthnPolicy, secrets::mask};
 use serde_json::{Value, json};
 
 use super::{JsonFields, plain, put, put_some, role};
 
 /// A realm as Keycloak's `RealmRepresentation`. Its default groups are those that `viewer` may view, or all.
 pub(crate) fn realm(view: &RealmView, viewer: Option<&Actor>) -> Value {
-    let mut realm = Realm::clone(&view.settings);
     // Permission to view the settings must not reveal credentials for other systems, or data that needs another
     // permission.
-    realm.extra.retain(|name, _| !OMITTED_FIELDS.contains(&name.as_str()));
+    let mut realm = view.without_identity_providers();
+    realm.extra.shift_remove(Realm::FEDERATED_USERS);
     realm.visit_secrets(&mut |_, text| mask(text));
     let mut output = plain(&realm);
     let is_hidden = |name: &str, value: &Value| {
@@ -37,10 +35,6 @@ pub(crate) fn realm(view: &RealmView, viewer: Option<&Actor>) -> Value {
     }
     in_order(output).into()
 }
-
-/// Fields that are stored with the realm but that Keycloak omits from its representation.
-const OMITTED_FIELDS: [&str; 3] =
-    [IdentityProvider::LIST, IdentityProviderMapper::LIST, Realm::FEDERATED_USERS];
 
 /// Returns a realm's `briefRepresentation`.
 pub(crate) fn realm_brief(realm: &RealmSummary) -> Value {

@@ -50,10 +50,11 @@ pub async fn of_realm(
     let clients = clients::containing(on, &realm.id, client_attribute::MINIMUM_ACR_VALUE.key).await?;
     let clients = clients.into_iter().filter(|client| has_grant_below_level(realm, client, features));
     let providers = realm
-        .identity_providers()
+        .identity_providers
+        .iter()
         .filter(|provider| provider.is_enabled() && provider.setting(broker_config::DO_NOT_STORE_USERS));
     Ok(providers
-        .map(|provider| AccessWarning::StoredUsers(provider.alias))
+        .map(|provider| AccessWarning::StoredUsers(provider.alias.clone()))
         .chain(clients.map(|client| AccessWarning::GrantBelowLevel(client.id, client.client_id)))
         .collect())
 }

@@ -6,8 +6,8 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use keyraft_model::{
-    Client, ClientUuid, EntityKind, GroupId, IdentityProvider, MultiAttributes, OrganizationId, RoleId,
-    ScopeId, Setting, branding, client_attribute, user_attribute,
+    Client, ClientUuid, EntityKind, GroupId, IdentityProvider, ListKey, MultiAttributes, OrganizationId,
+    RoleId, ScopeId, Setting, branding, client_attribute, user_attribute,
 };
 use keyraft_store::clients;
 
@@ -220,8 +220,8 @@ impl Administration<'_> {
         realm: &RealmView,
         id: &OrganizationId,
     ) -> Result<(), Error> {
-        let own = realm.identity_providers().filter(|provider| provider.belongs_to(id));
-        let aliases: Vec<_> = own.map(|provider| provider.alias).collect();
+        let own = realm.identity_providers.with(ListKey::Organization, id.as_str());
+        let aliases: Vec<_> = own.map(|provider| provider.alias.clone()).collect();
         for alias in &aliases {
             self.require_control_of_linked_users(actor, realm, alias).await?;
         }

@@ -310,8 +310,8 @@ async fn require_deleted_unbound(
         if let Some(client) = overriding {
             return Err(FlowError::Bound(Owner::Client(client.id.clone(), client.client_id.clone())));
         }
-        if let Some(provider) = settings.identity_providers().find(|idp| idp.uses_flow(&flow.alias)) {
-            return Err(FlowError::Bound(Owner::IdentityProvider(provider.alias)));
+        if let Some(provider) = settings.identity_providers.iter().find(|idp| idp.uses_flow(&flow.alias)) {
+            return Err(FlowError::Bound(Owner::IdentityProvider(provider.alias.clone())));
         }
     }
     Ok(())

@@ -13,8 +13,8 @@ mod saml;
 
 use keyraft_crypto::random;
 use keyraft_model::{
-    Attributes, Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, JsonObject, Operation,
-    OrganizationId, Realm, ResourceType,
+    Attributes, Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, JsonObject, ListKey,
+    Operation, ProviderEntries, Realm, ResourceType,
     secrets::{MASKED, mask, names_vault},
     setting::broker_config,
 };
@@ -53,9 +53,7 @@ const SECRET_DESTINATIONS: [&str; 5] =
 
 /// A realm's identity providers, sorted by alias.
 pub fn all(realm: &Realm) -> Vec<IdentityProvider> {
-    let mut all: Vec<_> = realm.identity_providers().collect();
-    all.sort_by(|a, b| a.alias.cmp(&b.alias));
-    all
+    realm.identity_providers.sorted_by(ListKey::Alias).cloned().collect()
 }
 
 /// The identity provider with that alias.
@@ -65,38 +63,12 @@ pub fn find(realm: &Realm, alias: &str) -> Option<IdentityProvider> {
 
 /// The identity provider with that alias, or else with that `internalId`.
 pub fn find_by_alias_or_id(realm: &Realm, wanted: &str) -> Option<IdentityProvider> {
-    find(realm, wanted)
-        .or_else(|| realm.identity_providers().find(|idp| idp.internal_id.as_deref() == Some(wanted)))
+    find(realm, wanted).or_else(|| realm.identity_providers.find(ListKey::Id, wanted).cloned())
 }
 
 /// The identity provider with that alias, unless it is disabled.
 pub fn find_enabled(realm: &Realm, alias: &str) -> Option<IdentityProvider> {
     find(realm, alias).filter(IdentityProvider::is_enabled)
-}
-
-/// Links an identity provider to an organization, or unlinks it.
-///
-/// # Errors
-/// [`Error::NotFound`].
-pub(crate) fn set_organization(
-    realm: &mut Realm,
-    alias: &str,
-    organization: Option<&OrganizationId>,
-) -> Result<(), Error> {
-    find(realm, alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
-    realm.identity_providers_mut().edit(|idp| {
-        if idp.alias == alias {
-            idp.organization_id = organization.cloned();
-        }
-    });
-    Ok(())
-}
-
-/// Unlinks all identity providers of an organization. Returns whether there were any.
-pub(crate) fn release(realm: &mut Realm, organization: &OrganizationId) -> bool {
-    realm.identity_providers_mut().edit(|idp| {
-        idp.organization_id.take_if(|id| id == organization);
-    })
 }
 
 /// The uses that an identity provider supports, such as `USER_AUTHENTICATION`.
@@ -271,12 +243,12 @@ pub(crate) fn imported(view: &RealmView, representation: JsonObject) -> Result<I
 
 /// Gives an id to each provider and mapper of an imported realm that has none, so that the admin API can address it.
 pub(crate) fn assign_ids(realm: &mut Realm) {
-    realm.identity_providers_mut().edit(|idp| {
+    realm.identity_providers.edit(|idp| {
         if idp.internal_id.as_deref().is_none_or(str::is_empty) {
             idp.internal_id = Some(random::uuid());
         }
     });
-    realm.identity_provider_mappers_mut().edit(|mapper| {
+    realm.identity_provider_mappers.edit(|mapper| {
         if mapper.id.is_empty() {
             mapper.id = random::uuid();
         }
@@ -289,12 +261,12 @@ pub(crate) fn put(
     identity_providers: &[IdentityProvider],
     mappers: &[IdentityProviderMapper],
 ) {
-    let mut list = realm.identity_providers_mut();
+    let list = &mut realm.identity_providers;
     list.remove(|old| identity_providers.iter().any(|new| old.alias == new.alias));
     for idp in identity_providers {
         list.push(idp);
     }
-    let mut list = realm.identity_provider_mappers_mut();
+    let list = &mut realm.identity_provider_mappers;
     list.remove(|old| {
         mappers
             .iter()
@@ -310,6 +282,22 @@ fn audit(actor: &Actor, view: &RealmView, operation: Operation, alias: &str) -> 
 }
 
 impl Administration<'_> {
+    /// Reads, changes and writes the provider and the mappers of one alias in one transaction.
+    pub(super) async fn change_provider(
+        &self,
+        audit: &Audit,
+        view: &RealmView,
+        alias: &str,
+        change: &(dyn Fn(&mut ProviderEntries) -> Result<(), Error> + Sync),
+    ) -> Result<(), Error> {
+        let id = &view.id;
+        self.write_audited(audit, async |tx| {
+            let is_found = keyraft_store::identity_providers::change(&tx, id, alias, change).await?;
+            if is_found { Ok(()) } else { Err(Error::NotFound(EntityKind::Realm)) }
+        })
+        .await
+    }
+
     /// Creates an identity provider.
     ///
     /// # Errors
@@ -328,11 +316,11 @@ impl Administration<'_> {
         require_vault_access(actor, input, None)?;
         Box::pin(self.require_control_of_provider(actor, view, None, &idp)).await?;
         let audit = actor.audit(view, Operation::Create, ResourceType::IdentityProvider, PATH);
-        self.change_realm(&audit.created(alias).input(input), view, |realm| {
-            if find(realm, alias).is_some() {
+        self.change_provider(&audit.created(alias).input(input), view, alias, &|entries| {
+            if !entries.providers.is_empty() {
                 return Err(Error::Conflict { what: Conflict::IdentityProvider, name: alias.to_owned() });
             }
-            realm.identity_providers_mut().push(&idp);
+            entries.providers.push(&idp);
             Ok(())
         })
         .await
@@ -365,13 +353,23 @@ impl Administration<'_> {
         {
             return Err(invalid("config", "Domain does not match any domain from the organization"));
         }
-        self.change_realm(&audit(actor, view, Operation::Update, alias).input(input), view, |realm| {
-            let was = find(realm, alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
-            check_secret_destination(input, &was)?;
-            require_vault_access(actor, input, Some(&was))?;
-            realm.identity_providers_mut().replace(|idp| idp.alias == alias, &stored(input, Some(&was)));
-            Ok(())
-        })
+        self.change_provider(
+            &audit(actor, view, Operation::Update, alias).input(input),
+            view,
+            alias,
+            &|entries| {
+                let was = entries
+                    .providers
+                    .iter()
+                    .next()
+                    .cloned()
+                    .ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
+                check_secret_destination(input, &was)?;
+                require_vault_access(actor, input, Some(&was))?;
+                entries.providers.replace(|idp| idp.alias == alias, &stored(input, Some(&was)));
+                Ok(())
+            },
+        )
         .await
     }
 
@@ -391,9 +389,9 @@ impl Administration<'_> {
         // Delete federated identities first: after a failure, none may be left for a later provider with the same
         // alias.
         self.remove_federated_identities(view, alias).await?;
-        self.change_realm(&audit(actor, view, Operation::Delete, alias), view, |realm| {
-            realm.identity_providers_mut().remove(|idp| idp.alias == alias);
-            realm.identity_provider_mappers_mut().remove(|mapper| mapper.belongs_to(alias));
+        self.change_provider(&audit(actor, view, Operation::Delete, alias), view, alias, &|entries| {
+            entries.providers.remove(|_| true);
+            entries.mappers.remove(|_| true);
             Ok(())
         })
         .await?;

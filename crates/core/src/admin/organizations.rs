@@ -7,7 +7,7 @@ mod representation;
 
 pub use invitations::InvitationInput;
 use keyraft_model::{
-    Conflict, EntityKind, Operation, Organization, OrganizationId, ResourceType, User, UserId,
+    Conflict, EntityKind, ListKey, Operation, Organization, OrganizationId, ResourceType, User, UserId,
 };
 pub use keyraft_store::{invitations::InvitationQuery as Invitations, organizations::MemberQuery as Members};
 use keyraft_store::{
@@ -297,8 +297,11 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         // Prevents locking out a more privileged user: a provider signs nobody in while its organization is disabled.
         Box::pin(self.require_control_of_linked_users(actor, view, alias)).await?;
-        self.change_realm(&Audit::default(), view, |realm| {
-            identity_providers::set_organization(realm, alias, organization)
+        self.change_provider(&Audit::default(), view, alias, &|entries| {
+            let is_found = entries
+                .providers
+                .edit_first(ListKey::Alias, alias, |idp| idp.organization_id = organization.cloned());
+            if is_found { Ok(()) } else { Err(Error::NotFound(EntityKind::IdentityProvider)) }
         })
         .await
     }

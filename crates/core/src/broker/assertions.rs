@@ -18,7 +18,7 @@ impl Core {
         issuer: &str,
     ) -> Option<IdentityProvider> {
         let has_kubernetes = self.features().kubernetes_service_accounts;
-        let mut found = realm.identity_providers().filter(|provider| {
+        let mut found = realm.identity_providers.iter().filter(|provider| {
             links::is_active(realm, provider)
                 && usage.is_allowed_by(provider)
                 && (assertion_issuer(provider) == Some(issuer) || is_social_issuer(provider, issuer))
@@ -29,7 +29,7 @@ impl Core {
             tracing::warn!(issuer, "refused an assertion because several identity providers have its issuer");
             return None;
         }
-        Some(first)
+        Some(first.clone())
     }
 
     /// Returns the enabled providers whose trust domain contains a SPIFFE ID.
@@ -43,8 +43,10 @@ impl Core {
                 .is_some_and(|path| path.starts_with('/'))
         };
         realm
-            .identity_providers()
+            .identity_providers
+            .iter()
             .filter(|provider| links::is_active(realm, provider) && contains(provider))
+            .cloned()
             .collect()
     }
 

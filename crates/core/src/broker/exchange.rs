@@ -75,8 +75,9 @@ pub fn provider_of_issuer(realm: &RealmView, issuer: &str) -> Option<IdentityPro
         None if issuer.is_empty() => None,
         None => {
             // The provider of one tenant comes before that of all tenants.
-            let usable = || realm.identity_providers().filter(is_usable);
-            usable().find(lists_issuer).or_else(|| usable().find(|provider| has_issuer(provider, issuer)))
+            let usable = || realm.identity_providers.iter().filter(|provider| is_usable(provider));
+            let listing = usable().find(|provider| lists_issuer(provider));
+            listing.or_else(|| usable().find(|provider| has_issuer(provider, issuer))).cloned()
         }
     }
 }

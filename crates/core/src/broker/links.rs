@@ -88,16 +88,17 @@ fn manages(realm: &RealmView, provider: &IdentityProvider, user: &User) -> bool 
 /// Lists the providers that a user is linked to or may link, by `guiOrder` and alias.
 pub fn linked_accounts(realm: &RealmView, user: &User) -> Vec<LinkedAccount> {
     let is_bound = is_bound_to_organization(realm, user);
-    let accounts = realm.identity_providers().filter(IdentityProvider::is_enabled).filter_map(|provider| {
-        let link = user.federated_identities().find(|link| link.identity_provider == provider.alias);
-        let is_offered = is_usable(realm, &provider) && provider.organization_id.is_none() && !is_bound;
-        let is_shown = match provider.config(broker_config::SHOW_IN_ACCOUNT_CONSOLE.key) {
-            Some("NEVER") => false,
-            Some("WHEN_LINKED") => link.is_some(),
-            _ => link.is_some() || is_offered,
-        };
-        is_shown.then_some(LinkedAccount { provider, link })
-    });
+    let accounts =
+        realm.identity_providers.iter().filter(|provider| provider.is_enabled()).filter_map(|provider| {
+            let link = user.federated_identities().find(|link| link.identity_provider == provider.alias);
+            let is_offered = provider.organization_id.is_none() && !is_bound && is_usable(realm, provider);
+            let is_shown = match provider.config(broker_config::SHOW_IN_ACCOUNT_CONSOLE.key) {
+                Some("NEVER") => false,
+                Some("WHEN_LINKED") => link.is_some(),
+                _ => link.is_some() || is_offered,
+            };
+            is_shown.then(|| LinkedAccount { provider: provider.clone(), link })
+        });
     let mut accounts: Vec<_> = accounts.collect();
     accounts.sort_by_cached_key(|LinkedAccount { provider, .. }| {
         let order = provider.setting(broker_config::GUI_ORDER);

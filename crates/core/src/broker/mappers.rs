@@ -14,7 +14,7 @@ use keyraft_federation::{
     identity::{BrokeredIdentity, Claims},
     upstream::{GROUPS_LINK, has_group_overage},
 };
-use keyraft_model::{IdentityProvider, IdentityProviderMapper, Realm, User, text};
+use keyraft_model::{IdentityProvider, IdentityProviderMapper, ListKey, Realm, User, text};
 use keyraft_wire::saml::assertion::Attribute;
 
 pub(super) use self::{grants::Granted, settings::SyncMode};
@@ -205,5 +205,5 @@ fn is_server_note(name: &str) -> bool {
 
 /// The mappers of the identity provider with that alias.
 pub fn mappers_of<'a>(realm: &'a Realm, alias: &'a str) -> impl Iterator<Item = IdentityProviderMapper> {
-    realm.identity_provider_mappers().filter(move |mapper| mapper.belongs_to(alias))
+    realm.identity_provider_mappers.with(ListKey::Alias, alias).cloned()
 }

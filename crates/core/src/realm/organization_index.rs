@@ -1,6 +1,8 @@
 //! Indexes a realm's organizations by id, alias, name and domain.
 
-use keyraft_model::{ClientScope, Group, GroupId, IdentityProvider, Organization, OrganizationId, User};
+use keyraft_model::{
+    ClientScope, Group, GroupId, IdentityProvider, ListKey, Organization, OrganizationId, User,
+};
 use keyraft_store::realm_journal::Delta;
 use rpds::HashTrieMapSync;
 
@@ -122,7 +124,7 @@ pub fn identity_providers_of<'a>(
     view: &'a RealmView,
     id: &'a OrganizationId,
 ) -> impl Iterator<Item = IdentityProvider> {
-    let mut all: Vec<_> = view.identity_providers().filter(|idp| idp.belongs_to(id)).collect();
+    let mut all: Vec<_> = view.identity_providers.with(ListKey::Organization, id.as_str()).cloned().collect();
     all.sort_by(|a, b| a.alias.cmp(&b.alias));
     all.into_iter()
 }

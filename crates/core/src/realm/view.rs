@@ -20,7 +20,6 @@ use super::{
     group_index::Groups,
     keys::KeyRing,
     organization_index::{Organizations, is_organization_scope},
-    provider_index::Providers,
     role_index::Roles,
     scope_parameters::{ScopeParameter, ScopeParameters},
     user_profile::UserProfile,
@@ -71,8 +70,6 @@ pub struct RealmView {
     pub profile: OnceLock<UserProfile>,
     /// Its client policies, compiled on first use; see [`RealmView::client_policies`].
     pub client_policies: OnceLock<ClientPolicies>,
-    /// Its identity providers, parsed on first use; see [`RealmView::providers`].
-    pub providers: Arc<OnceLock<Providers>>,
     /// Its management clients and admin roles, resolved on the first admin request.
     pub management: OnceCell<Management>,
 }
@@ -99,7 +96,6 @@ impl RealmView {
             settings: Arc::new(parts.realm),
             ver: parts.ver,
             position: parts.position,
-            providers: Arc::default(),
             flows: parts.flows,
             configs: parts.configs,
             required_actions: parts.required_actions,
@@ -120,14 +116,17 @@ impl RealmView {
         }
     }
 
-    /// Returns what [`Self::of`] would build after the changes of a delta. Unchanged roles, groups and organizations are shared.
+    /// Returns what [`Self::of`] would build after the changes of a delta. Unchanged entities are shared.
     pub(crate) fn updated(&self, delta: &Delta) -> Self {
         let (groups, organization_groups) = Groups::updated(&self.groups, &self.organization_groups, delta);
+        let mut settings = Arc::clone(&self.settings);
+        for entries in &delta.providers {
+            Arc::make_mut(&mut settings).replace_provider_entries(entries);
+        }
         Self {
-            settings: Arc::clone(&self.settings),
+            settings,
             ver: delta.to.ver,
             position: Some(delta.to.clone()),
-            providers: Arc::clone(&self.providers),
             flows: self.flows.clone(),
             configs: self.configs.clone(),
             required_actions: self.required_actions.clone(),
@@ -173,11 +172,6 @@ impl RealmView {
                     .any(|action| action.enabled && action.alias == action_id::UPDATE_EMAIL);
             profile
         })
-    }
-
-    /// Its identity providers.
-    pub fn providers(&self) -> &Providers {
-        self.providers.get_or_init(|| Providers::of(&self.settings))
     }
 
     /// Its enabled client policies.

@@ -1,6 +1,6 @@
 //! The names by which documents refer to an entity.
 
-use keyraft_model::{EntityKind, Group, Role};
+use keyraft_model::{EntityKind, Group, ListKey, Role};
 use keyraft_store::{Source, clients, groups};
 
 use super::{Kind, Owner, Site};
@@ -77,11 +77,9 @@ impl Names {
         let path: String = line.iter().rev().flat_map(|group| ["/", &group.name]).collect();
         let subtree = realm.tree_of(&group.id).subtree(&group.id);
         if let Some(organization) = above {
-            let own = realm
-                .identity_providers()
-                .filter(|provider| provider.belongs_to(&organization.as_str().into()));
+            let own = realm.identity_providers.with(ListKey::Organization, organization.as_str());
             return Ok(Self {
-                providers: own.map(|provider| provider.alias).collect(),
+                providers: own.map(|provider| provider.alias.clone()).collect(),
                 ..Self::of([(Kind::OrganizationGroup, path)]).with_ids(subtree)
             });
         }

@@ -47,7 +47,7 @@ impl Document for Realm {
         ] {
             visit(Site { owner: &Owner::FlowBinding, kind: Kind::Flow, effect: Describes }, binding);
         }
-        self.identity_providers_mut().edit(|provider| {
+        self.identity_providers.edit(|provider| {
             let owner = &Owner::IdentityProvider(provider.alias.clone());
             for alias in
                 [&mut provider.first_broker_login_flow_alias, &mut provider.post_broker_login_flow_alias]
@@ -57,7 +57,7 @@ impl Document for Realm {
                 visit(Site { owner, kind: Kind::Flow, effect: Describes }, alias);
             }
         });
-        self.identity_provider_mappers_mut().edit(|mapper| {
+        self.identity_provider_mappers.edit(|mapper| {
             let owner = Owner::ProviderMapper(mapper.identity_provider_alias.clone().unwrap_or_default());
             let of_organization = mapper.config(broker_mapper_config::GROUP_TYPE) == Some("ORGANIZATION");
             if let Some(config) = &mut mapper.config {

@@ -9,7 +9,7 @@ use keyraft_core::{
     runtime::supervised_tasks::TaskHeartbeat,
     storage::disk_cache,
 };
-use keyraft_model::{ClientScope, ClientUuid, Group, GroupId, RealmId, Role};
+use keyraft_model::{ClientScope, ClientUuid, Group, GroupId, ListKey, RealmId, Role};
 use keyraft_store::{RolesOf, Source as _, client_scopes, groups, realm_parts, realms, roles};
 use serde_json::{Value, json};
 
@@ -55,6 +55,13 @@ fn assert_same(view: &RealmView, fresh: &RealmView, when: &str) {
         (fresh.ver, &fresh.settings, &fresh.scopes),
         "{when}"
     );
+    for key in [ListKey::Id, ListKey::Alias, ListKey::VisibleAlias, ListKey::Organization] {
+        assert!(view.identity_providers.sorted_by(key).eq(fresh.identity_providers.sorted_by(key)), "{when}");
+        assert!(
+            view.identity_provider_mappers.sorted_by(key).eq(fresh.identity_provider_mappers.sorted_by(key)),
+            "{when}"
+        );
+    }
     assert_eq!(view.roles, fresh.roles, "{when}");
     assert_eq!(view.groups, fresh.groups, "{when}");
     assert_eq!(view.organization_groups, fresh.organization_groups, "{when}");
@@ -161,6 +168,100 @@ async fn updated_realm_equals_a_loaded_one_after_each_random_operation() {
     }
 }
 
+/// The number of kinds of [`operate_on_provider`] that never need a reload, and of all kinds.
+const JOURNALED_OF_PROVIDERS: usize = 11;
+const KINDS_OF_PROVIDERS: usize = 14;
+
+/// Like [`operate`], for identity providers and their mappers.
+async fn operate_on_provider(core: &Core, realm: &RealmView, kind: usize, random: &mut Random) -> Option<()> {
+    let (admin, by, name) = (core.admin(), &Actor::system(), format!("n{}", random.below(1 << 30)));
+    let provider = random.pick(realm.identity_providers.iter(), |one| &one.alias);
+    let mapper =
+        random.pick(realm.identity_provider_mappers.iter(), |one| one.name.as_deref().unwrap_or_default());
+    let organization = random.pick(realm.organizations.iter(), |one| &one.name);
+    let is_hidden = random.below(2) == 0;
+    let of_provider = |alias: &str| {
+        let config = json!({"clientSecret": format!("clear-{name}")});
+        input(&json!({"alias": alias, "providerId": "github", "hideOnLogin": is_hidden, "config": config}))
+    };
+    let of_mapper = |alias: &str, length: usize| {
+        let config = json!({"note": "x".repeat(length)});
+        input(
+            &json!({"name": name, "identityProviderAlias": alias, "identityProviderMapper": "m", "config": config}),
+        )
+    };
+    let alias = provider.map(|provider| provider.alias.as_str());
+    let result = match kind {
+        0 | 1 => admin.create_identity_provider(by, realm, &of_provider(&name)).await,
+        2 => admin.update_identity_provider(by, realm, alias?, &of_provider(alias?)).await,
+        3 | 4 => admin.add_identity_provider_mapper(by, realm, &of_mapper(alias?, 1)).await.map(drop),
+        5 => {
+            let changed = of_mapper(mapper?.identity_provider_alias.as_deref()?, 2);
+            admin.update_identity_provider_mapper(by, realm, &mapper?.id, &changed).await
+        }
+        6 => admin.remove_identity_provider_mapper(by, realm, &mapper?.id).await,
+        7 => admin.create_organization(by, realm, &input(&json!({"name": name}))).await.map(drop),
+        8 => admin.link_organization_identity_provider(by, realm, &organization?.id, alias?).await,
+        9 => {
+            let linked = realm.identity_providers.iter().find(|one| one.organization_id.is_some())?;
+            admin
+                .unlink_organization_identity_provider(
+                    by,
+                    realm,
+                    linked.organization_id.as_ref()?,
+                    &linked.alias,
+                )
+                .await
+        }
+        10 => admin.delete_identity_provider(by, realm, alias?).await,
+        11 => admin.update_identity_provider_mapper(by, realm, &mapper?.id, &of_mapper(alias?, 3)).await,
+        12 => admin.delete_organization(by, realm, &organization?.id).await,
+        // Too large for the journal.
+        _ => {
+            let large =
+                json!({"alias": name, "providerId": "github", "config": {"note": "x".repeat(40_000)}});
+            admin.create_identity_provider(by, realm, &input(&large)).await.expect("creates");
+            let realm = lab(core).await;
+            admin.update_identity_provider(by, &realm, &name, &of_provider(&name)).await
+        }
+    };
+    assert!(!matches!(result, Err(Error::Unavailable(_))), "{result:?}");
+    result.ok()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn updated_identity_providers_equal_loaded_ones_and_their_secrets_stay_sealed() {
+    let folder = Folder::new();
+    for (database, seed) in TestDatabase::each(&folder).into_iter().zip(1..) {
+        let ([here, lagging], mut random) = (nodes(&database, &folder, 1).await, Random(seed));
+        let mut done = [0; KINDS_OF_PROVIDERS];
+        for step in 0..200 {
+            let (kind, before) = (random.below(KINDS_OF_PROVIDERS), lab(&here).await);
+
+            let outcome = Box::pin(operate_on_provider(&here, &before, kind, &mut random)).await;
+
+            done[kind] += usize::from(outcome.is_some());
+            let (view, fresh) = (lab(&here).await, loaded(&here).await);
+            let when = format!("seed {seed}, step {step}, kind {kind}");
+            assert_same(&view, &fresh, &when);
+            let is_shared =
+                view.roles.iter().zip(before.roles.iter()).any(|(new, old)| std::ptr::eq(new, old));
+            assert!(kind >= JOURNALED_OF_PROVIDERS || is_shared, "{when}");
+            let mut owners = view.identity_providers.values_of(ListKey::Organization);
+            assert!(owners.all(|id| view.organizations.find(&id.into()).is_some()), "{when}");
+            if random.below(5) == 0 {
+                assert_same(&*lab(&lagging).await, &fresh, &when);
+            }
+        }
+        assert!(!done.contains(&0), "{done:?}");
+        let mut sql = keyraft_store::statements()[0];
+        sql.text = "SELECT doc FROM server_state WHERE doc LIKE '%clear-n%' OR length(doc) > 40000 \
+                    UNION ALL SELECT doc FROM realm WHERE doc LIKE '%clear-n%'";
+        assert!(here.store.rows(sql, Vec::new()).await.expect("reads").is_empty());
+        stop(here).await;
+    }
+}
+
 async fn add_groups(core: &Core, names: &[String]) {
     let id = RealmId::from("lab");
     let written = core.store.write(async |tx| {
@@ -264,6 +365,9 @@ async fn disk_cache_serves_a_large_realm_from_its_changes_and_never_stale() {
     lab(&there).await;
     for step in 0..2 * JOURNALED {
         Box::pin(operate(&here, &*lab(&here).await, step % JOURNALED, &mut random)).await;
+    }
+    for kind in 0..JOURNALED_OF_PROVIDERS {
+        Box::pin(operate_on_provider(&here, &*lab(&here).await, kind, &mut random)).await.expect("succeeds");
     }
     let realm = lab(&here).await;
     let role = realm.roles.iter().last().expect("exists");

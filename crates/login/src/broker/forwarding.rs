@@ -1,6 +1,6 @@
 //! Carries the client's parameters that an identity provider may be sent.
 
-use keyraft_core::realm::provider_index::Providers;
+use keyraft_model::{ListKey, Realm};
 
 use crate::protocol::LoginRequest;
 
@@ -10,13 +10,10 @@ const FIELDS: [&str; 2] = ["login_hint", "max_age"];
 /// Returns the parameters of a client's request that any provider of the realm may forward.
 ///
 /// They lengthen every URL of the login, so a realm without providers keeps none.
-pub fn forwardable<'a>(
-    providers: &Providers,
-    value_of: impl Fn(&str) -> Option<&'a str>,
-) -> Vec<(String, String)> {
+pub fn forwardable<'a>(realm: &Realm, value_of: impl Fn(&str) -> Option<&'a str>) -> Vec<(String, String)> {
     let names =
-        providers.forwarded.iter().filter(|name| !name.is_empty() && !FIELDS.contains(&name.as_str()));
-    names.filter_map(|name| value_of(name).map(|value| (name.clone(), value.to_owned()))).collect()
+        realm.identity_providers.values_of(ListKey::ForwardedParameter).filter(|name| !FIELDS.contains(name));
+    names.filter_map(|name| value_of(name).map(|value| (name.to_owned(), value.to_owned()))).collect()
 }
 
 /// Returns the parameters from which a provider's settings choose. `login_hint` replaces the client's.
@@ -64,6 +61,6 @@ mod tests {
 
     #[test]
     fn realm_without_providers_keeps_no_parameters() {
-        assert_eq!(forwardable(&Providers::of(&keyraft_model::Realm::default()), |_| Some("value")), []);
+        assert_eq!(forwardable(&Realm::default(), |_| Some("value")), []);
     }
 }

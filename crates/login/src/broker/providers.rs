@@ -4,7 +4,9 @@ use keyraft_core::{
     RealmView,
     broker::links::{display_name, is_usable, linkable},
 };
-use keyraft_model::{HasSettings as _, IdentityProvider, Organization, User, setting::broker_config};
+use keyraft_model::{
+    HasSettings as _, IdentityProvider, ListKey, Organization, User, setting::broker_config,
+};
 use keyraft_web::Messages;
 
 use crate::{
@@ -33,7 +35,7 @@ pub(crate) fn buttons(cx: &AuthContext, t: &Messages) -> Vec<ProviderButton> {
         && cx.request.invitation.is_none();
     let signed_in = cx.continued().and(cx.user.as_deref()).map(|user| &user.user);
     let known = organization::known(cx);
-    let mut offered: Vec<_> = realm.providers().visible.iter().collect();
+    let mut offered: Vec<_> = realm.identity_providers.sorted_by(ListKey::VisibleAlias).collect();
     offered.retain(|provider| is_entry && is_offered(realm, provider, signed_in, known));
     if offered.is_empty() {
         return Vec::new();

@@ -14,7 +14,9 @@ use keyraft_core::{
     broker::{defects, mappers::mappers_of},
     identity::fine_grained::Protected,
 };
-use keyraft_model::{EntityKind, IdentityProvider, Setting, secrets::MASKED, setting::broker_config, text};
+use keyraft_model::{
+    EntityKind, IdentityProvider, ListKey, Setting, secrets::MASKED, setting::broker_config, text,
+};
 
 use super::{authorization::management, saml::PROTOCOL as SAML};
 use crate::admin::{form::provider, history, prelude::*};
@@ -200,7 +202,7 @@ fn at_field(error: Error) -> Error {
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {
-    let mut all = providers::all(&cx.realm.settings);
+    let all = &cx.realm.identity_providers;
     let add = cx.link("Add an identity provider", &format!("{PATH}/new"));
     if all.is_empty() {
         let config = json!({"issuer": "https://id.partner.example", "clientId": "…", "clientSecret": "…"});
@@ -211,8 +213,10 @@ async fn list(cx: Context) -> Result<Page, Error> {
         return Ok(Page::new("Identity providers", "This realm has no identity provider.").with(empty));
     }
     let lede = count(all.len(), "identity provider.", "identity providers.");
-    all.retain(|idp| cx.search().is_none_or(|search| text::holds(&idp.alias, search)));
-    let (all, pager) = Paging::of(&cx).slice(&cx, all);
+    let found = all
+        .sorted_by(ListKey::Alias)
+        .filter(|idp| cx.search().is_none_or(|search| text::holds(&idp.alias, search)));
+    let (all, pager) = Paging::of(&cx).slice(&cx, found.collect());
     let row = |idp: &IdentityProvider| {
         Row::new(Text::from(cx.link(&idp.alias, &idp_path(idp))) + idp.display_name.as_ref().map(Text::meta))
             .cell(type_name(idp))
@@ -222,7 +226,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
     Ok(Page::new("Identity providers", lede)
         .action(add.primary())
         .with(Filters::new(&cx).search("Alias"))
-        .with(Table::new("Identity providers", columns).rows(all.iter().map(row)).pager(pager)))
+        .with(Table::new("Identity providers", columns).rows(all.into_iter().map(row)).pager(pager)))
 }
 
 async fn settings(cx: Context) -> Result<Reply, Error> {

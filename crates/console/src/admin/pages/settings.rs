@@ -100,7 +100,7 @@ pub(super) fn frame(cx: &Context, lede: impl Into<String>) -> Page {
 
 /// The stored settings, with their secrets masked.
 fn stored(cx: &Context) -> Value {
-    let mut realm = Realm::clone(&cx.realm.settings);
+    let mut realm = cx.realm.without_identity_providers();
     realm.extra.shift_remove(Realm::LOCALIZATION_TEXTS);
     realm.visit_secrets(&mut |_, secret| mask(secret));
     json!(realm)

@@ -1,14 +1,14 @@
 //! Identity provider mappers.
 
 use keyraft_model::{
-    Conflict, EntityKind, IdentityProviderMapper, JsonObject, Operation, Realm, ResourceType,
+    Conflict, EntityKind, IdentityProviderMapper, JsonList, JsonObject, ListKey, Operation, Realm,
+    ResourceType,
 };
 
 use super::{IdentityProviderMapperInput, PATH, input::filled};
 use crate::{
     Error, RealmView,
     admin::Administration,
-    broker::mappers::mappers_of,
     identity::{
         actor::{Actor, Resource},
         audit::Audit,
@@ -18,9 +18,11 @@ use crate::{
     representation::{input::Input as _, merge::fits},
 };
 
+type Mappers = JsonList<IdentityProviderMapper>;
+
 /// The mapper with that id.
 pub fn find_mapper(realm: &Realm, id: &str) -> Option<IdentityProviderMapper> {
-    realm.identity_provider_mappers().find(|mapper| !id.is_empty() && mapper.id == id)
+    realm.identity_provider_mappers.find(ListKey::Id, id).cloned()
 }
 
 /// The mapper to store for an input. It gets a random id if the input has none.
@@ -74,13 +76,15 @@ impl Administration<'_> {
         fits("id", &mapper.id, 36)?;
         let path = format!("{PATH}/{alias}/mappers");
         let audit = actor.audit(view, Operation::Create, ResourceType::IdentityProviderMapper, path);
-        self.change_realm(&audit.created(&mapper.id).input(input), view, |realm| {
-            let is_taken = mappers_of(realm, alias).any(|other| other.name == mapper.name)
-                || find_mapper(realm, &mapper.id).is_some();
+        // An id that the caller chose may be taken under another alias.
+        let confined_to = input.id.is_none().then_some(alias);
+        self.change_mappers(&audit.created(&mapper.id).input(input), view, confined_to, &|mappers| {
+            let is_taken = mappers.with(ListKey::Alias, alias).any(|other| other.name == mapper.name)
+                || mappers.find(ListKey::Id, &mapper.id).is_some();
             if is_taken {
                 return Err(Error::Conflict { what: Conflict::BrokerMapper, name: name.to_owned() });
             }
-            realm.identity_provider_mappers_mut().push(&mapper);
+            mappers.push(&mapper);
             Ok(())
         })
         .await?;
@@ -101,15 +105,12 @@ impl Administration<'_> {
         actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
         let mapper = IdentityProviderMapper { id: id.to_owned(), ..stored(input) };
         self.require_control_of_mapper(actor, view, &mapper).await?;
-        self.require_control_of_mapper(
-            actor,
-            view,
-            &find_mapper(view, id).ok_or(Error::NotFound(EntityKind::Mapper))?,
-        )
-        .await?;
+        let was = find_mapper(view, id).ok_or(Error::NotFound(EntityKind::Mapper))?;
+        self.require_control_of_mapper(actor, view, &was).await?;
         let audit = audit(actor, view, Operation::Update, id)?.input(input);
-        self.change_realm(&audit, view, |realm| {
-            let is_replaced = realm.identity_provider_mappers_mut().replace(|old| old.id == id, &mapper);
+        let confined_to = was.identity_provider_alias.as_deref().filter(|alias| mapper.belongs_to(alias));
+        self.change_mappers(&audit, view, confined_to, &|mappers| {
+            let is_replaced = mappers.replace(|old| old.id == id, &mapper);
             if is_replaced { Ok(()) } else { Err(Error::NotFound(EntityKind::Mapper)) }
         })
         .await
@@ -126,18 +127,33 @@ impl Administration<'_> {
         id: &str,
     ) -> Result<(), Error> {
         actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
-        self.require_control_of_mapper(
-            actor,
-            view,
-            &find_mapper(view, id).ok_or(Error::NotFound(EntityKind::Mapper))?,
-        )
-        .await?;
+        let was = find_mapper(view, id).ok_or(Error::NotFound(EntityKind::Mapper))?;
+        self.require_control_of_mapper(actor, view, &was).await?;
         let audit = audit(actor, view, Operation::Delete, id)?;
-        self.change_realm(&audit, view, |realm| {
-            realm.identity_provider_mappers_mut().remove(|mapper| mapper.id == id);
+        self.change_mappers(&audit, view, was.identity_provider_alias.as_deref(), &|mappers| {
+            mappers.find(ListKey::Id, id).ok_or(Error::NotFound(EntityKind::Mapper))?;
+            mappers.remove(|mapper| mapper.id == id);
             Ok(())
         })
         .await
+    }
+
+    /// Changes the mappers of one alias, or else all of them, which reloads the realm.
+    async fn change_mappers(
+        &self,
+        audit: &Audit,
+        view: &RealmView,
+        alias: Option<&str>,
+        change: &(dyn Fn(&mut Mappers) -> Result<(), Error> + Sync),
+    ) -> Result<(), Error> {
+        match alias {
+            Some(alias) => {
+                self.change_provider(audit, view, alias, &|entries| change(&mut entries.mappers)).await
+            }
+            None => {
+                self.change_realm(audit, view, |realm| change(&mut realm.identity_provider_mappers)).await
+            }
+        }
     }
 
     /// A mapper can also choose the account that a login is linked to, and rewrite that account.

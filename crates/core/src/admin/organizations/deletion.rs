@@ -4,12 +4,12 @@ use keyraft_model::{EntityKind, GroupId, Operation, OrganizationId, RealmId, Res
 use keyraft_store::{
     Tx,
     dependents::{self, Cursor, Owner},
-    groups, organizations, realms, users,
+    groups, identity_providers, organizations, users,
 };
 
 use crate::{
     Error, RealmView,
-    admin::{Administration, identity_providers},
+    admin::Administration,
     identity::{
         actor::{Actor, Resource},
         fine_grained::{Deleted, schema::EntityType},
@@ -85,10 +85,7 @@ async fn run(
         users::delete(tx, realm, user).await?;
     }
     if next.is_none() {
-        let mut found = realms::find(tx, realm).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
-        if identity_providers::release(&mut found.value, id) {
-            realms::update(tx, &found.value, found.ver).await?;
-        }
+        identity_providers::unlink_all(tx, realm, id).await?;
         // The organization's id is the parent of its top-level groups.
         groups::delete(tx, realm, &GroupId::from(id.as_str())).await?;
         organizations::delete(tx, realm, id).await?;

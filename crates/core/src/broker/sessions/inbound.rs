@@ -51,9 +51,10 @@ impl Core {
     ) -> Result<Vec<UserSession>, UpstreamLogoutError> {
         let unverified = jose::decode_unverified(token).map_err(|_| UpstreamLogoutError::Malformed)?;
         let claimed = unverified.claims.get("iss").and_then(Value::as_str).unwrap_or_default();
-        let providers: Vec<_> = realm.identity_providers().filter(|one| has_issuer(one, claimed)).collect();
+        let providers: Vec<_> =
+            realm.identity_providers.iter().filter(|one| has_issuer(one, claimed)).collect();
         let (mut ended, mut refusal) = (None, UpstreamLogoutError::UnknownIssuer);
-        for provider in &providers {
+        for provider in providers {
             match self.log_out_for(realm, issuer, provider, token).await {
                 Ok(sessions) => ended.get_or_insert_with(Vec::new).extend(sessions),
                 Err(failure @ UpstreamLogoutError::Failure(_)) => return Err(failure),

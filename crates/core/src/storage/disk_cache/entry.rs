@@ -36,7 +36,7 @@ pub(crate) struct RealmDelta {
 }
 
 impl RealmDelta {
-    /// The most roles, groups and organizations in the file. A realm that has no more is always written whole.
+    /// The most entities in the file. A realm that has no more is always written whole.
     pub(super) const MAX: usize = 512;
 }
 
@@ -65,7 +65,8 @@ impl Entry {
         let mut entry =
             Self::new(Kind::Realm, id, id.as_str(), Stamped::new(invalidations, as_of, parts.ver, ()))
                 .with(&Key::Realm(name), stored);
-        if parts.roles.len() + parts.groups.len() + parts.organizations.len() > RealmDelta::MAX
+        let providers = parts.realm.identity_providers.len();
+        if parts.roles.len() + parts.groups.len() + parts.organizations.len() + providers > RealmDelta::MAX
             && let Some(from) = parts.position.clone()
         {
             let delta = Delta { to: from.clone(), ..Delta::default() };

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use keyraft_model::{
-    Component, GroupId, JsonObject, OrganizationId, Role, RoleId, Secrets as _, User,
+    Component, GroupId, JsonObject, ListKey, OrganizationId, Role, RoleId, Secrets as _, User,
     component::KEY_PROVIDER, secrets::mask,
 };
 use serde::Serialize;
@@ -31,7 +31,7 @@ pub(super) fn settings(data: &RealmData, options: Options) -> Result<JsonObject,
     if is_masked {
         realm.visit_secrets(&mut |_, text| mask(text));
     }
-    realm.identity_providers_mut().edit(|idp| {
+    realm.identity_providers.edit(|idp| {
         // An export lists the link under the organization.
         idp.organization_id = None;
         let types = json!(identity_providers::types(idp));
@@ -46,15 +46,18 @@ pub(super) fn organizations(
     labels: &Labels<'_>,
     with_members: bool,
 ) -> Result<Value, Error> {
-    let identity_providers = identity_providers::all(&data.parts.realm);
     let users = if with_members { data.users.as_slice() } else { &[] };
     let shown = data.parts.organizations.iter().map(|one| {
         let mut members = object(one)?;
         let own = users.iter().filter(|entry| entry.user.membership(&one.id).is_some());
         let people: Vec<_> = own.map(|entry| member(&entry.user, &entry.groups, &one.id, labels)).collect();
-        let own = identity_providers.iter().filter(|idp| idp.belongs_to(&one.id));
-        let providers: Vec<_> =
-            own.map(|idp| json!({"alias": idp.alias, "enabled": idp.is_enabled(), "config": {}})).collect();
+        let mut own: Vec<_> =
+            data.parts.realm.identity_providers.with(ListKey::Organization, one.id.as_str()).collect();
+        own.sort_by_key(|idp| &idp.alias);
+        let providers: Vec<_> = own
+            .iter()
+            .map(|idp| json!({"alias": idp.alias, "enabled": idp.is_enabled(), "config": {}}))
+            .collect();
         let groups = children(data, labels, Some(&one.id.as_str().into()), 0);
         for (name, list) in [("members", people), ("identityProviders", providers), ("groups", groups)] {
             if !list.is_empty() {

@@ -1,7 +1,7 @@
 //! Imports organizations, which list their members.
 
-use keyraft_model::{Group, IdentityProvider, Organization};
-use serde_json::Value;
+use keyraft_model::{Group, IdentityProvider, JsonList, ListKey, Organization};
+use serde_json::{Value, json};
 
 use super::{
     groups,
@@ -20,6 +20,8 @@ pub(super) fn build(
 ) -> Result<Vec<Organization>, Error> {
     let values = take_list(representation, "organizations", "$")?;
     let mut organizations: Vec<Organization> = Vec::with_capacity(values.len());
+    let listed = representation.get(IdentityProvider::LIST).filter(|_| !values.is_empty());
+    let mut providers = JsonList::<IdentityProvider>::from(listed.cloned().unwrap_or_default());
     for (place, value) in values.into_iter().enumerate() {
         let path = format!("$.organizations[{place}]");
         let mut one = members(value, &path)?;
@@ -44,24 +46,17 @@ pub(super) fn build(
             all_members.add(place, member, &mut names.findings);
         }
         for alias in linked_providers.iter().filter_map(|idp| idp["alias"].as_str()) {
-            if !link(representation, alias, &organization) {
+            if !providers
+                .edit_first(ListKey::Alias, alias, |idp| idp.organization_id = Some(organization.id.clone()))
+            {
                 names.findings.dropped.push(format!("{path}.identityProviders: {alias:?}"));
             }
         }
         all_groups.extend(own);
         organizations.push(organization);
     }
+    if !providers.is_absent() {
+        representation.insert(IdentityProvider::LIST.to_owned(), json!(providers));
+    }
     Ok(organizations)
-}
-
-/// Links an identity provider of the representation to an organization. Returns whether the provider exists.
-fn link(representation: &mut Representation, alias: &str, organization: &Organization) -> bool {
-    let mut is_found = false;
-    IdentityProvider::list_in(representation).edit(|idp| {
-        if !is_found && idp.alias == alias {
-            idp.organization_id = Some(organization.id.clone());
-            is_found = true;
-        }
-    });
-    is_found
 }

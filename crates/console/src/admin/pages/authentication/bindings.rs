@@ -2,7 +2,7 @@
 
 use keyraft_core::{RealmView, admin::flows::top_level};
 use keyraft_login::flow::review::Purpose;
-use keyraft_model::{EntityKind, Flow, Realm, text};
+use keyraft_model::{EntityKind, Flow, IdentityProvider, Realm, text};
 
 use super::{flow, flow_path, frame, review};
 use crate::admin::prelude::*;
@@ -76,7 +76,7 @@ impl Binding {
             Some(Purpose::Registration) => realm.registration_allowed,
             Some(Purpose::ResetCredentials) => realm.reset_password_allowed,
             Some(Purpose::FirstBrokerLogin) => {
-                realm.identity_providers().any(|provider| provider.is_enabled())
+                realm.identity_providers.iter().any(IdentityProvider::is_enabled)
             }
             purpose => purpose.is_some(),
         }

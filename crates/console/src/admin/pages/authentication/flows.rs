@@ -4,7 +4,7 @@ use keyraft_core::{
     admin::flows::{top_level, walk},
     realm::client_policies::selected_flows,
 };
-use keyraft_model::{Flow, IdentityProvider, text};
+use keyraft_model::{Flow, IdentityProvider, JsonList, text};
 
 use super::{
     bindings::{self, BINDINGS},
@@ -33,7 +33,7 @@ pub(super) fn routes() -> Vec<Route> {
 struct Uses {
     /// The flow id of each override of a client.
     clients: Vec<String>,
-    identity_providers: Vec<IdentityProvider>,
+    identity_providers: JsonList<IdentityProvider>,
     /// The flow aliases that client policies select.
     policies: Vec<String>,
 }
@@ -42,7 +42,7 @@ impl Uses {
     async fn load(cx: &Context) -> Result<Self, Error> {
         Ok(Self {
             clients: cx.core.admin().flows_of_clients(&cx.realm.id).await?,
-            identity_providers: cx.realm.identity_providers().collect(),
+            identity_providers: cx.realm.identity_providers.clone(),
             policies: selected_flows(&cx.realm.settings),
         })
     }

@@ -55,7 +55,7 @@ pub(super) fn fields() -> Vec<Field> {
 }
 
 async fn of_realm(cx: Context) -> Result<Reply, Error> {
-    let aliases = cx.realm.identity_providers().filter(|_| cx.has(Permission::ViewIdentityProviders));
+    let aliases = cx.realm.identity_providers.iter().filter(|_| cx.has(Permission::ViewIdentityProviders));
     let aliases: Vec<_> = aliases.map(|provider| Choice::new(&provider.alias, &provider.alias)).collect();
     let providers = (!aliases.is_empty()).then(|| {
         Field::checkboxes(

@@ -123,15 +123,15 @@ pub(super) fn of_realm(cx: &Context, query: &Query<'_>) -> Vec<Hit> {
         }
     }
     if cx.has(Permission::ViewIdentityProviders) {
-        let found = best(realm.identity_providers(), |provider| {
+        let found = best(realm.identity_providers.iter(), |provider| {
             let names = [provider.alias.as_str(), provider.display_name.as_deref().unwrap_or_default()];
             query.rank(provider.internal_id.as_deref().unwrap_or_default(), &names)
         });
         for provider in found {
             add("Identity provider", &provider.alias, path!("identity-providers/{}", provider.alias));
         }
-        for mapper in realm.identity_provider_mappers().filter(|mapper| mapper.id == query.text) {
-            let alias = mapper.identity_provider_alias.unwrap_or_default();
+        for mapper in realm.identity_provider_mappers.iter().filter(|mapper| mapper.id == query.text) {
+            let alias = mapper.identity_provider_alias.as_deref().unwrap_or_default();
             add(
                 "Mapper",
                 mapper.name.as_deref().unwrap_or(&mapper.id),

@@ -63,7 +63,7 @@ impl Fill {
         let as_of = invalidations.seq();
         let entry = if let Some((name, mut file)) = self.realm_delta(id).await
             && let Some(next) = realm_journal::since(&core.store, id, &file.delta.to).await?
-            && file.delta.ids.len() + next.ids.len() <= RealmDelta::MAX
+            && file.delta.size() + next.size() <= RealmDelta::MAX
         {
             file.delta.append(next);
             Entry::realm_delta(invalidations, as_of, &name, &file)

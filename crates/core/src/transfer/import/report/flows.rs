@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use keyraft_model::{Execution, Flow, FlowId, IdentityProvider, Requirement, Support, setting::flow_config};
+use keyraft_model::{Execution, Flow, FlowId, Requirement, Support, setting::flow_config};
 
 use crate::{
     realm::{
@@ -16,9 +16,10 @@ pub(super) fn flows(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut V
     let (parts, realm) = (&data.parts, &data.parts.realm);
     let mut report = FlowReport { data, unbuilt, ignored };
     let by_policy = selected_flows(realm);
-    let first_logins: BTreeSet<_> = (realm.identity_providers().filter(IdentityProvider::is_enabled))
-        .map(|provider| provider.first_login_flow(realm).to_owned())
-        .collect();
+    let first_logins: BTreeSet<_> =
+        (realm.identity_providers.iter().filter(|provider| provider.is_enabled()))
+            .map(|provider| provider.first_login_flow(realm).to_owned())
+            .collect();
     let bindings = [
         ("browserFlow", &realm.browser_flow, true),
         ("directGrantFlow", &realm.direct_grant_flow, true),

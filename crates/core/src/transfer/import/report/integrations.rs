@@ -32,8 +32,8 @@ const PROVIDER_OPTIONS: [(Setting<bool>, &str); 2] = [
 ];
 
 pub(super) fn providers(data: &RealmData, unbuilt: &mut Vec<String>) {
-    for idp in data.parts.realm.identity_providers() {
-        identity_provider(&data.parts.realm, &idp, unbuilt);
+    for idp in data.parts.realm.identity_providers.iter() {
+        identity_provider(&data.parts.realm, idp, unbuilt);
     }
     if let Some(old) = data.parts.realm.extra.get("userFederationProviders").and_then(|list| list.as_array())
     {
@@ -57,8 +57,8 @@ pub(super) fn providers(data: &RealmData, unbuilt: &mut Vec<String>) {
 
 /// Warns of SAML providers whose responses anyone can forge.
 pub(super) fn unverified_providers(data: &RealmData, ignored: &mut Vec<String>) {
-    for idp in data.parts.realm.identity_providers() {
-        if idp.is_enabled() && saml::is_saml(&idp) && !saml::Settings(&idp).validates_signatures() {
+    for idp in data.parts.realm.identity_providers.iter() {
+        if idp.is_enabled() && saml::is_saml(idp) && !saml::Settings(idp).validates_signatures() {
             ignored.push(format!(
                 "identity provider {:?} (saml): validateSignature is off; as in Keycloak, anyone can sign in as any of its users",
                 idp.alias
