@@ -78,15 +78,20 @@ impl Administration<'_> {
         let audit = actor.audit(view, Operation::Create, ResourceType::IdentityProviderMapper, path);
         // An id that the caller chose may be taken under another alias.
         let confined_to = input.id.is_none().then_some(alias);
-        self.change_mappers(&audit.created(&mapper.id).input(input), view, confined_to, &|mappers| {
-            let is_taken = mappers.with(ListKey::Alias, alias).any(|other| other.name == mapper.name)
-                || mappers.find(ListKey::Id, &mapper.id).is_some();
-            if is_taken {
-                return Err(Error::Conflict { what: Conflict::BrokerMapper, name: name.to_owned() });
-            }
-            mappers.push(&mapper);
-            Ok(())
-        })
+        self.change_provider_mappers(
+            &audit.created(&mapper.id).input(input),
+            view,
+            confined_to,
+            &|mappers| {
+                let is_taken = mappers.with(ListKey::Alias, alias).any(|other| other.name == mapper.name)
+                    || mappers.find(ListKey::Id, &mapper.id).is_some();
+                if is_taken {
+                    return Err(Error::Conflict { what: Conflict::BrokerMapper, name: name.to_owned() });
+                }
+                mappers.push(&mapper);
+                Ok(())
+            },
+        )
         .await?;
         Ok(mapper.id)
     }
@@ -109,7 +114,7 @@ impl Administration<'_> {
         self.require_control_of_mapper(actor, view, &was).await?;
         let audit = audit(actor, view, Operation::Update, id)?.input(input);
         let confined_to = was.identity_provider_alias.as_deref().filter(|alias| mapper.belongs_to(alias));
-        self.change_mappers(&audit, view, confined_to, &|mappers| {
+        self.change_provider_mappers(&audit, view, confined_to, &|mappers| {
             let is_replaced = mappers.replace(|old| old.id == id, &mapper);
             if is_replaced { Ok(()) } else { Err(Error::NotFound(EntityKind::Mapper)) }
         })
@@ -130,7 +135,7 @@ impl Administration<'_> {
         let was = find_mapper(view, id).ok_or(Error::NotFound(EntityKind::Mapper))?;
         self.require_control_of_mapper(actor, view, &was).await?;
         let audit = audit(actor, view, Operation::Delete, id)?;
-        self.change_mappers(&audit, view, was.identity_provider_alias.as_deref(), &|mappers| {
+        self.change_provider_mappers(&audit, view, was.identity_provider_alias.as_deref(), &|mappers| {
             mappers.find(ListKey::Id, id).ok_or(Error::NotFound(EntityKind::Mapper))?;
             mappers.remove(|mapper| mapper.id == id);
             Ok(())
@@ -139,7 +144,7 @@ impl Administration<'_> {
     }
 
     /// Changes the mappers of one alias, or else all of them, which reloads the realm.
-    async fn change_mappers(
+    async fn change_provider_mappers(
         &self,
         audit: &Audit,
         view: &RealmView,
