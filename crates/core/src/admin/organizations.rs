@@ -7,7 +7,7 @@ mod representation;
 
 pub use invitations::InvitationInput;
 use keyraft_model::{
-    Conflict, EntityKind, ListKey, Operation, Organization, OrganizationId, ResourceType, User, UserId,
+    Conflict, EntityKind, Operation, Organization, OrganizationId, ResourceType, User, UserId,
 };
 pub use keyraft_store::{invitations::InvitationQuery as Invitations, organizations::MemberQuery as Members};
 use keyraft_store::{
@@ -298,10 +298,12 @@ impl Administration<'_> {
         // Prevents locking out a more privileged user: a provider signs nobody in while its organization is disabled.
         Box::pin(self.require_control_of_linked_users(actor, view, alias)).await?;
         self.change_provider(&Audit::default(), view, alias, &|entries| {
-            let is_found = entries
-                .providers
-                .edit_first(ListKey::Alias, alias, |idp| idp.organization_id = organization.cloned());
-            if is_found { Ok(()) } else { Err(Error::NotFound(EntityKind::IdentityProvider)) }
+            entries.providers.edit(|idp| idp.organization_id = organization.cloned());
+            if entries.providers.is_empty() {
+                Err(Error::NotFound(EntityKind::IdentityProvider))
+            } else {
+                Ok(())
+            }
         })
         .await
     }
