@@ -19,6 +19,8 @@ use url::Url;
 #[derive(Debug, Default)]
 pub(crate) struct Http {
     open: Option<(String, SendRequest<Full<Bytes>>)>,
+    /// The base URLs of the nodes that get the requests in turn; empty to connect to the host of each URL.
+    nodes: Vec<String>,
 }
 
 /// The headers and body of a request.
@@ -69,6 +71,11 @@ impl<'a> HttpRequest<'a> {
 }
 
 impl Http {
+    /// Creates a client that acts as a load balancer: requests go to these nodes in turn, whatever host their URL names.
+    pub(crate) fn via(nodes: &[impl AsRef<str>]) -> Self {
+        Self { open: None, nodes: nodes.iter().map(|node| node.as_ref().to_owned()).collect() }
+    }
+
     pub(crate) async fn get(&mut self, url: &Url, content: HttpRequest<'_>) -> Result<HttpResponse> {
         self.send(Method::GET, url, content).await
     }
@@ -102,10 +109,18 @@ impl Http {
             }
             None => Bytes::new(),
         };
-        let response = self.connection(authority).await?.send_request(request.body(Full::new(body))?).await?;
+        let to = self.next_node()?.unwrap_or(authority);
+        let response = self.connection(to).await?.send_request(request.body(Full::new(body))?).await?;
         let (parts, body) = response.into_parts();
         let body = body.collect().await?.to_bytes();
         Ok(HttpResponse { status: parts.status, headers: parts.headers, body })
+    }
+
+    fn next_node(&mut self) -> Result<Option<String>> {
+        let Some(node) = self.nodes.first() else { return Ok(None) };
+        let to = authority(&Url::parse(node)?)?;
+        self.nodes.rotate_left(1);
+        Ok(Some(to))
     }
 
     async fn connection(&mut self, authority: String) -> Result<&mut SendRequest<Full<Bytes>>> {

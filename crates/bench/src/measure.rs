@@ -10,6 +10,12 @@ use tokio::{sync::Mutex, task::JoinSet};
 
 use crate::{process, scenario::Scenario, setup::Target, table::count, worker::Worker};
 
+/// Less CPU time than this in a measurement means that the process ids are wrong.
+pub(crate) const MIN_CPU_SECONDS: f64 = 0.1;
+
+/// A worker that each round lends to a task.
+pub(crate) type SharedWorker = Arc<Mutex<Worker>>;
+
 /// The settings for running a scenario.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RunSettings {
@@ -82,7 +88,7 @@ pub(crate) async fn run(
 /// Runs one scenario against one contender.
 struct Runner {
     pids: Vec<u32>,
-    workers: Vec<Arc<Mutex<Worker>>>,
+    workers: Vec<SharedWorker>,
     best: Measurement,
 }
 
@@ -103,10 +109,10 @@ impl Runner {
     /// Runs one round and records it if it is the best or the worst so far.
     async fn round(&mut self, span: Duration) -> Result<()> {
         let (cpu, began) = (self.spent()?, Instant::now());
-        let done = round(&self.workers, span).await? as f64;
+        let done = round(&self.workers, span).await?.len() as f64;
         let (cpu, wall) = (self.spent()? - cpu, began.elapsed().as_secs_f64());
         ensure!(
-            cpu > 0.1,
+            cpu > MIN_CPU_SECONDS,
             "{:?} spent only {cpu:.2} s on {done} operations; are these the provider's process ids?",
             self.pids
         );
@@ -123,24 +129,43 @@ impl Runner {
     }
 }
 
-/// Returns the number of operations that all workers finish within `span`.
-async fn round(workers: &[Arc<Mutex<Worker>>], span: Duration) -> Result<u64> {
+/// Keeps all workers busy for `span`, and returns the latency of each operation.
+pub(crate) async fn round(workers: &[SharedWorker], span: Duration) -> Result<Vec<Duration>> {
     let deadline = Instant::now() + span;
     let mut tasks = JoinSet::new();
     for worker in workers {
         let worker = Arc::clone(worker);
         tasks.spawn(async move {
-            let (mut worker, mut done) = (worker.lock().await, 0);
+            let (mut worker, mut latencies) = (worker.lock().await, Vec::new());
             while Instant::now() < deadline {
-                worker.once().await.with_context(|| format!("after {done} operations"))?;
-                done += 1;
+                let began = Instant::now();
+                worker.once().await.with_context(|| format!("after {} operations", latencies.len()))?;
+                latencies.push(began.elapsed());
             }
-            Ok::<u64, anyhow::Error>(done)
+            anyhow::Ok(latencies)
         });
     }
-    let mut done = 0;
+    let mut latencies = Vec::new();
     while let Some(finished) = tasks.join_next().await {
-        done += finished??;
+        latencies.extend(finished??);
     }
-    Ok(done)
+    Ok(latencies)
+}
+
+/// Returns a percentile of sorted latencies by nearest rank; zero if there are none.
+pub(crate) fn percentile(sorted: &[Duration], percent: usize) -> Duration {
+    sorted.get((sorted.len() * percent).div_ceil(100).saturating_sub(1)).copied().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn percentile_is_the_nearest_rank() {
+        let sorted: Vec<_> = (1..=150).map(Duration::from_millis).collect();
+
+        assert_eq!([50, 99, 100].map(|percent| percentile(&sorted, percent).as_millis()), [75, 149, 150]);
+        assert_eq!(percentile(&[], 99), Duration::ZERO);
+    }
 }

@@ -27,17 +27,63 @@ pub(crate) fn end(process: &mut Child) {
     let _ = process.wait();
 }
 
-/// Returns the CPU time of a process and its exited children, in seconds.
+/// Returns the CPU time of a process, in seconds.
 pub(crate) fn cpu_seconds(pid: u32) -> anyhow::Result<f64> {
-    seconds(&std::fs::read_to_string(format!("/proc/{pid}/stat")).context("no such process")?)
+    Ok(Stat::of(pid)?.own as f64 / TICKS)
 }
 
-fn seconds(stat: &str) -> anyhow::Result<f64> {
-    // The process name is in parentheses and may contain any character.
-    let rest = stat.rsplit_once(") ").context("unreadable stat")?.1;
-    let fields: Vec<&str> = rest.split(' ').collect();
-    let ticks = |index: usize| fields.get(index).and_then(|text| text.parse::<f64>().ok()).unwrap_or(0.0);
-    Ok((ticks(11) + ticks(12)) / TICKS)
+/// Returns the CPU time of a process and its children, running or exited, such as PostgreSQL and its backends.
+pub(crate) fn cpu_seconds_with_children(pid: u32) -> anyhow::Result<f64> {
+    loop {
+        let parent = Stat::of(pid)?;
+        let children = Stat::all_in("/proc")?.filter(|stat| stat.parent == u64::from(pid));
+        let running: u64 = children.map(|child| child.own + child.exited_children).sum();
+        // A child that exited in between may be in neither sum.
+        if Stat::of(pid)?.exited_children == parent.exited_children {
+            return Ok((parent.own + parent.exited_children + running) as f64 / TICKS);
+        }
+    }
+}
+
+/// Returns the CPU time of a JVM's JIT compiler threads; zero for any other process.
+pub(crate) fn jit_cpu_seconds(pid: u32) -> anyhow::Result<f64> {
+    let folder = format!("/proc/{pid}/task");
+    // Linux cuts the name `C2 CompilerThread0` to 15 bytes.
+    let compilers = Stat::all_in(&folder)?.filter(|thread| thread.name.ends_with(" CompilerThre"));
+    Ok(compilers.map(|thread| thread.own).sum::<u64>() as f64 / TICKS)
+}
+
+/// The `stat` file of a process or thread. Times are in ticks.
+#[derive(Debug, PartialEq, Eq)]
+struct Stat {
+    name: String,
+    parent: u64,
+    own: u64,
+    exited_children: u64,
+}
+
+impl Stat {
+    fn of(pid: u32) -> anyhow::Result<Self> {
+        let text = std::fs::read_to_string(format!("/proc/{pid}/stat")).context("no such process")?;
+        Self::parse(&text).context("unreadable stat")
+    }
+
+    fn all_in(folder: &str) -> anyhow::Result<impl Iterator<Item = Self>> {
+        let entries = std::fs::read_dir(folder).context("no such process")?.flatten();
+        Ok(entries.filter_map(|entry| Self::parse(&std::fs::read_to_string(entry.path().join("stat")).ok()?)))
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        // The name is in parentheses and may contain any character.
+        let (name, rest) = text.split_once('(')?.1.rsplit_once(") ")?;
+        let field = |index: usize| rest.split(' ').nth(index)?.parse::<u64>().ok();
+        Some(Self {
+            name: name.to_owned(),
+            parent: field(1)?,
+            own: field(11)? + field(12)?,
+            exited_children: field(13)? + field(14)?,
+        })
+    }
 }
 
 /// Returns the resident memory in bytes.
@@ -73,4 +119,16 @@ pub(crate) fn machine() -> String {
 pub(crate) fn load() -> String {
     let text = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
     text.split(' ').next().unwrap_or("unknown").to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stat_separates_own_time_from_that_of_exited_children() {
+        let stat = Stat::parse("71 (a) (b) S 7 71 71 0 -1 4194304 90 80 0 0 1 20 300 4000 20 0 1");
+
+        assert_eq!(stat, Some(Stat { name: "a) (b".to_owned(), parent: 7, own: 21, exited_children: 4300 }));
+    }
 }

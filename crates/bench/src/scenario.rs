@@ -14,6 +14,8 @@ pub(crate) struct Scenario {
 pub(crate) enum Operation {
     ClientCredentials,
     Refresh,
+    /// A refresh in a realm with `revokeRefreshToken`, which every server must record.
+    RotatingRefresh,
     Introspection,
     Userinfo,
     LoginPage,
@@ -32,7 +34,7 @@ impl Scenario {
     }
 
     /// All scenarios, in the order of the table.
-    pub(crate) const ALL: [Self; 12] = {
+    pub(crate) const ALL: [Self; 13] = {
         use Operation as Op;
         [
             Self::new("client_credentials, RS256", Op::ClientCredentials, RS256),
@@ -40,6 +42,7 @@ impl Scenario {
             Self::new("client_credentials, EdDSA", Op::ClientCredentials, EDDSA),
             Self::new("refresh with `openid`, RS256", Op::Refresh, RS256),
             Self::new("refresh with `openid`, ES256", Op::Refresh, ES256),
+            Self::new("refresh with rotation, RS256", Op::RotatingRefresh, RS256),
             Self::new("introspection", Op::Introspection, BENCH),
             Self::new("userinfo", Op::Userinfo, BENCH),
             Self::new("login page", Op::LoginPage, BENCH),

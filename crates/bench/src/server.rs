@@ -8,6 +8,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, bail};
+use keyraft_crypto::{encoding, random};
 
 use crate::{
     http::{Http, HttpRequest},
@@ -18,7 +19,7 @@ use crate::{
 /// The time allowed for a start.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A running server with an embedded database. It is stopped on drop.
+/// A running server. It is stopped on drop.
 pub(crate) struct Server {
     process: Child,
     folder: PathBuf,
@@ -46,10 +47,35 @@ pub(crate) struct Restart {
 impl Server {
     /// Starts the binary in an empty folder, stops it, and starts it again.
     pub(crate) async fn start(binary: &Path, admin: (&str, &str)) -> Result<(Self, StartUp)> {
+        Self::start_twice(binary, "start-dev", &[], admin).await
+    }
+
+    /// Like [`Server::start`], in production mode on an empty database.
+    pub(crate) async fn start_on(
+        binary: &Path,
+        database: &str,
+        admin: (&str, &str),
+    ) -> Result<(Self, StartUp)> {
+        let key = encoding::base64(&random::bytes::<32>());
+        let variables = [
+            ("KEYRAFT_DB_URL", database),
+            ("KEYRAFT_MASTER_KEY", &key),
+            ("KC_HTTP_ENABLED", "true"),
+            ("KC_HOSTNAME", "127.0.0.1"),
+        ];
+        Self::start_twice(binary, "start", &variables, admin).await
+    }
+
+    async fn start_twice(
+        binary: &Path,
+        command: &str,
+        variables: &[(&str, &str)],
+        admin: (&str, &str),
+    ) -> Result<(Self, StartUp)> {
         let folder = std::env::temp_dir().join(format!("keyraft-bench-{}", std::process::id()));
         std::fs::create_dir_all(&folder)?;
         let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
-        let launch = || launch(binary, &folder, port, admin, &[]);
+        let launch = || launch(binary, command, &folder, port, admin, variables);
         let began = Instant::now();
         let mut server = Self { process: launch()?, folder: folder.clone(), port };
         server.first_token(admin).await?;
@@ -70,7 +96,8 @@ impl Server {
         admin: (&str, &str),
     ) -> Result<Self> {
         let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
-        let mut server = Self { process: launch(binary, &folder, port, admin, variables)?, folder, port };
+        let mut server =
+            Self { process: launch(binary, "start-dev", &folder, port, admin, variables)?, folder, port };
         server.first_token(admin).await?;
         Ok(server)
     }
@@ -91,7 +118,7 @@ impl Server {
     ) -> Result<Restart> {
         self.stop();
         let (began, url) = (Instant::now(), url::Url::parse(&format!("{}/robots.txt", self.peer().url))?);
-        self.process = launch(binary, &self.folder, self.port, admin, variables)?;
+        self.process = launch(binary, "start-dev", &self.folder, self.port, admin, variables)?;
         while Http::default().get(&url, HttpRequest::plain()).await.is_err() && began.elapsed() < TIMEOUT {
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
@@ -124,13 +151,14 @@ impl Server {
 #[expect(clippy::disallowed_methods, reason = "the benchmark may wait for files")]
 fn launch(
     binary: &Path,
+    command: &str,
     folder: &Path,
     port: u16,
     admin: (&str, &str),
     variables: &[(&str, &str)],
 ) -> Result<Child> {
     Command::new(binary)
-        .args(["start-dev", "--http-host=127.0.0.1", "--health-enabled=false", "--metrics-enabled=false"])
+        .args([command, "--http-host=127.0.0.1", "--health-enabled=false", "--metrics-enabled=false"])
         .arg(format!("--http-port={port}"))
         .arg(format!("--data-dir={}", folder.display()))
         .arg(format!("--bootstrap-admin-username={}", admin.0))

@@ -1,14 +1,18 @@
-//! Prepares a provider: discovers its endpoints and creates the clients and one user.
+//! Prepares a provider: discovers its endpoints and creates the clients and users.
 
 use anyhow::{Context as _, Result, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use hyper::Method;
+use keyraft_crypto::{
+    Secret,
+    password::{Hash, HashParameters, Memory},
+};
 use serde_json::{Value, json};
 use url::Url;
 
 use crate::{
     forward_auth::Check,
-    http::{Http, HttpRequest},
+    http::{Http, HttpRequest, HttpResponse},
     peer::Peer,
 };
 
@@ -67,6 +71,8 @@ const CLIENTS: [Client; 4] = [BENCH, RS256, ES256, EDDSA];
 
 /// The user that exists at every provider.
 pub(crate) const USER: (&str, &str) = ("bench", "bench-password");
+/// The number of users in one partial import.
+const USERS_PER_IMPORT: u64 = 100;
 /// The redirect URI.
 pub(crate) const CALLBACK: &str = "http://127.0.0.1:9/cb";
 
@@ -75,17 +81,6 @@ impl Client {
     pub(crate) fn basic(self) -> String {
         format!("Basic {}", STANDARD.encode(format!("{}:{SECRET}", self.id)))
     }
-}
-
-/// Reads the discovery document. If the URL has none, treats it as a server with realms and creates a realm there.
-pub(crate) async fn target(peer: &Peer, admin: (&str, &str)) -> Result<Target> {
-    if Http::default().get(&discovery(&peer.url)?, HttpRequest::plain()).await?.status.is_success() {
-        return discover(&peer.url).await;
-    }
-    let bench = json!({
-        "realm": "bench", "enabled": true, "ssoSessionIdleTimeout": 36000, "accessTokenLifespan": 3600,
-    });
-    realm(peer, admin, bench).await
 }
 
 /// Creates a realm with these settings, the clients and the user.
@@ -117,7 +112,37 @@ pub(crate) async fn large_realm(peer: &Peer, admin: (&str, &str), users: u64) ->
     discover(&format!("{}/realms/bench-crowd", peer.url)).await
 }
 
-/// Returns the username of a user of the large realm.
+/// Imports numbered users. They share one hash with Keycloak's default parameters, so the server computes none.
+pub(crate) async fn add_users(peer: &Peer, admin: (&str, &str), realm: &str, count: u64) -> Result<()> {
+    let hash = Hash::create(HashParameters::default(), &Secret::new(USER.1), &mut Memory::default())?;
+    let user = |number| {
+        let mut user = user_representation(&numbered_username(number));
+        user["realmRoles"] = json!([format!("default-roles-{realm}")]);
+        user["credentials"] = json!([
+            { "type": "password", "secretData": hash.secret_data(), "credentialData": hash.credential_data() },
+        ]);
+        user
+    };
+    for first in (0..count).step_by(usize::try_from(USERS_PER_IMPORT)?) {
+        let users: Vec<_> = (first..count.min(first + USERS_PER_IMPORT)).map(user).collect();
+        let import = json!({ "ifResourceExists": "FAIL", "users": users });
+        // A new admin token each time, because one lasts only a minute.
+        AdminClient::open(&peer.url, admin)
+            .await?
+            .post(&format!("realms/{realm}/partialImport"), import)
+            .await?;
+    }
+    Ok(())
+}
+
+/// Returns whether the realm exists with [`USER`] and `count` other users.
+pub(crate) async fn has_users(peer: &Peer, admin: (&str, &str), realm: &str, count: u64) -> Result<bool> {
+    let response =
+        AdminClient::open(&peer.url, admin).await?.get(&format!("realms/{realm}/users/count")).await?;
+    Ok(response.status != 404 && response.ok()?.json()? == count + 1)
+}
+
+/// Returns the username of one of many users.
 pub(crate) fn numbered_username(number: u64) -> String {
     format!("person-{number}")
 }
@@ -127,7 +152,8 @@ fn discovery(issuer: &str) -> Result<Url> {
         .with_context(|| format!("{issuer} is not a URL"))
 }
 
-async fn discover(issuer: &str) -> Result<Target> {
+/// Reads the endpoints from an issuer's discovery document.
+pub(crate) async fn discover(issuer: &str) -> Result<Target> {
     let discovery = discovery(issuer)?;
     let document = Http::default().get(&discovery, HttpRequest::plain()).await?.ok()?.json()?;
     let endpoint = |name: &str| {
@@ -166,7 +192,7 @@ impl AdminClient {
 
     /// Creates the realm with the clients, replacing any realm of that name.
     async fn create_realm(&mut self, name: &str, realm: Value) -> Result<()> {
-        let old = self.send(Method::DELETE, &format!("realms/{name}"), None).await?;
+        let old = self.send(Method::DELETE, &format!("realms/{name}"), None).await?.status;
         ensure!(old.is_success() || old == 404, "cannot delete the old realm {name}: {old}");
         self.post("realms", realm).await?;
         for client in CLIENTS {
@@ -179,20 +205,23 @@ impl AdminClient {
         self.send(Method::POST, path, Some(document)).await.map(|_| ())
     }
 
-    async fn send(
-        &mut self,
-        method: Method,
-        path: &str,
-        document: Option<Value>,
-    ) -> Result<hyper::StatusCode> {
+    pub(crate) async fn put(&mut self, path: &str, document: Value) -> Result<()> {
+        self.send(Method::PUT, path, Some(document)).await.map(|_| ())
+    }
+
+    pub(crate) async fn get(&mut self, path: &str) -> Result<HttpResponse> {
+        self.send(Method::GET, path, None).await
+    }
+
+    async fn send(&mut self, method: Method, path: &str, document: Option<Value>) -> Result<HttpResponse> {
         let url = Url::parse(&format!("{}/admin/{path}", self.base))?;
         let ask =
             document.as_ref().map_or_else(HttpRequest::plain, HttpRequest::json).authorized(&self.token);
         let response = self.http.send(method, &url, ask).await?;
         if document.is_some() {
-            return Ok(response.ok().with_context(|| path.to_owned())?.status);
+            return response.ok().with_context(|| path.to_owned());
         }
-        Ok(response.status)
+        Ok(response)
     }
 }
 

@@ -1,7 +1,10 @@
 //! A worker that runs a scenario over its own connection.
 
+use std::{collections::VecDeque, ops::Range};
+
 use anyhow::{Context as _, Result, ensure};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use keyraft_crypto::random;
 use serde_json::Value;
 
 use crate::{
@@ -9,11 +12,37 @@ use crate::{
     http::{Http, HttpRequest},
     saml,
     scenario::{Operation, Scenario},
-    setup::{Target, USER},
+    setup::{self, Target, USER},
     uma,
 };
 
-/// A worker with its own session and tokens.
+/// The users that a worker acts for.
+#[derive(Debug)]
+pub(crate) struct Users {
+    /// The number of numbered users, of which each login picks one at random. With none, it is always [`USER`].
+    pub(crate) count: u64,
+    /// The numbers of the users whose sessions the worker uses in turn.
+    pub(crate) signed_in: Range<u64>,
+}
+
+impl Users {
+    /// One session of [`USER`].
+    pub(crate) const SINGLE: Self = Self { count: 0, signed_in: 0..1 };
+
+    fn name(&self, number: u64) -> String {
+        number.checked_rem(self.count).map_or_else(|| USER.0.to_owned(), setup::numbered_username)
+    }
+}
+
+/// The tokens of one session.
+#[derive(Default)]
+struct Session {
+    access_token: String,
+    bearer: String,
+    refresh_token: String,
+}
+
+/// A worker with its own sessions and tokens.
 pub(crate) struct Worker {
     scenario: Scenario,
     target: Target,
@@ -21,33 +50,51 @@ pub(crate) struct Worker {
     /// Signed in for the SAML scenario only.
     browser: Browser,
     basic: String,
-    access_token: String,
-    bearer: String,
-    refresh_token: String,
+    users: Users,
+    /// The session of the current operation.
+    session: Session,
+    /// The other sessions, in the order of their next use.
+    waiting: VecDeque<Session>,
 }
 
 impl Worker {
     /// Creates a worker, and signs in if the scenario needs a session.
     pub(crate) async fn start(scenario: Scenario, target: Target) -> Result<Self> {
+        Self::start_for(scenario, target, Http::default(), Users::SINGLE).await
+    }
+
+    /// Like [`Worker::start`], for these users and over this connection.
+    pub(crate) async fn start_for(
+        scenario: Scenario,
+        target: Target,
+        http: Http,
+        users: Users,
+    ) -> Result<Self> {
         let mut worker = Self {
             scenario,
             target,
-            http: Http::default(),
+            http,
             browser: Browser::default(),
             basic: scenario.client.basic(),
-            access_token: String::new(),
-            bearer: String::new(),
-            refresh_token: String::new(),
+            users,
+            session: Session::default(),
+            waiting: VecDeque::new(),
         };
         if matches!(
             scenario.operation,
             Operation::Refresh
+                | Operation::RotatingRefresh
                 | Operation::Introspection
                 | Operation::Userinfo
                 | Operation::UmaDecision
                 | Operation::UmaToken
         ) {
-            worker.sign_in().await.context("cannot sign in")?;
+            for number in worker.users.signed_in.clone() {
+                let username = worker.users.name(number);
+                let session = worker.sign_in(&username).await.context("cannot sign in")?;
+                worker.waiting.push_back(session);
+            }
+            worker.session = worker.waiting.pop_back().context("no user to sign in")?;
         }
         if scenario.operation == Operation::SamlLogin {
             let Self { browser, http, target, .. } = &mut worker;
@@ -56,44 +103,45 @@ impl Worker {
         Ok(worker)
     }
 
-    async fn sign_in(&mut self) -> Result<()> {
+    async fn sign_in(&mut self, username: &str) -> Result<Session> {
         let tokens = if self.target.has_password_grant {
-            let (username, password) = USER;
             let form = [
                 ("grant_type", "password"),
                 ("scope", "openid"),
                 ("username", username),
-                ("password", password),
+                ("password", USER.1),
             ];
             self.token(&form).await?
         } else {
             let Self { http, target, scenario, .. } = self;
-            Browser::default().sign_in(http, target, scenario.client, USER.0).await?
+            Browser::default().sign_in(http, target, scenario.client, username).await?
         };
-        self.access_token = text(&tokens, "access_token")?;
-        self.bearer = format!("Bearer {}", self.access_token);
-        tokens["refresh_token"].as_str().unwrap_or_default().clone_into(&mut self.refresh_token);
-        Ok(())
+        let access_token = text(&tokens, "access_token")?;
+        let refresh_token = text(&tokens, "refresh_token").unwrap_or_default();
+        Ok(Session { bearer: format!("Bearer {access_token}"), access_token, refresh_token })
     }
 
     /// Runs the operation once.
     pub(crate) async fn once(&mut self) -> Result<()> {
+        if let Some(next) = self.waiting.pop_front() {
+            self.waiting.push_back(std::mem::replace(&mut self.session, next));
+        }
         match self.scenario.operation {
             Operation::ClientCredentials => {
                 let tokens = self.token(&[("grant_type", "client_credentials")]).await?;
                 self.ensure_algorithm(&text(&tokens, "access_token")?)
             }
-            Operation::Refresh => {
-                let presented = std::mem::take(&mut self.refresh_token);
+            Operation::Refresh | Operation::RotatingRefresh => {
+                let presented = std::mem::take(&mut self.session.refresh_token);
                 let form = [("grant_type", "refresh_token"), ("refresh_token", presented.as_str())];
                 let tokens = self.token(&form).await?;
-                self.refresh_token = text(&tokens, "refresh_token")?;
+                self.session.refresh_token = text(&tokens, "refresh_token")?;
                 self.ensure_algorithm(&text(&tokens, "access_token")?)?;
                 self.ensure_algorithm(&text(&tokens, "id_token")?)
             }
             Operation::Introspection => {
                 let url = self.target.introspection.as_ref().context("no introspection endpoint")?;
-                let ask = HttpRequest::form(&[("token", &self.access_token)]).authorized(&self.basic);
+                let ask = HttpRequest::form(&[("token", &self.session.access_token)]).authorized(&self.basic);
                 let response = self.http.post(url, ask).await?.ok()?.json()?;
                 ensure!(response["active"] == true, "not active");
                 Ok(())
@@ -101,7 +149,7 @@ impl Worker {
             Operation::Userinfo => {
                 let url = self.target.userinfo.as_ref().context("no userinfo endpoint")?;
                 let response =
-                    self.http.get(url, HttpRequest::plain().authorized(&self.bearer)).await?.ok()?;
+                    self.http.get(url, HttpRequest::plain().authorized(&self.session.bearer)).await?.ok()?;
                 ensure!(response.text()?.contains("\"sub\""), "nobody");
                 Ok(())
             }
@@ -112,8 +160,9 @@ impl Worker {
                 Ok(())
             }
             Operation::BrowserLogin => {
+                let username = self.users.name(u64::from_le_bytes(random::bytes()));
                 let Self { http, target, scenario, .. } = self;
-                Browser::default().sign_in(http, target, scenario.client, USER.0).await?;
+                Browser::default().sign_in(http, target, scenario.client, &username).await?;
                 Ok(())
             }
             Operation::UmaDecision => {
@@ -150,7 +199,7 @@ impl Worker {
             ("permission", uma::PERMISSION),
         ];
         form.extend(response_mode.map(|mode| ("response_mode", mode)));
-        let ask = HttpRequest::form(&form).authorized(&self.bearer);
+        let ask = HttpRequest::form(&form).authorized(&self.session.bearer);
         self.http.post(&self.target.token, ask).await?.ok()?.json()
     }
 
