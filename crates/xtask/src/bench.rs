@@ -1,8 +1,8 @@
-//! Runs the benchmark against the profile-guided build and updates the tables in `docs/performance.md`.
+//! Runs the benchmark against the distributed build and updates the tables in `docs/performance.md`.
 
 use std::process::Command;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 
 use crate::{
     command::{self, cargo, root},
@@ -10,9 +10,10 @@ use crate::{
     postgres::Postgres,
 };
 
-/// The page that holds both tables.
+/// The page that holds the tables.
 const PAGE: &str = "docs/performance.md";
 const SERVER_BEGIN: &str = "<!-- bench: cargo xtask bench --write-docs -->";
+const THREE_NODES_BEGIN: &str = "<!-- bench: cargo xtask bench --three-nodes --write-docs -->";
 const CLUSTER_BEGIN: &str = "<!-- bench: cargo xtask bench cluster --write-docs -->";
 const END: &str = "<!-- /bench -->";
 /// The option that writes the table into [`PAGE`], followed by its aliases.
@@ -22,50 +23,92 @@ const WRITE_OPTIONS: [&str; 3] = ["--write-docs", "--write-readme", "--write-arc
 /// it.
 const OTHER_LOG: &str = "crates/bench/peers/hiqlite/Cargo.toml";
 
-/// Builds the server and runs `crates/bench` against it with `options`.
-///
-/// A first word `cluster` measures three nodes, `import` a large realm, and `realms` many realms. Except with those two,
-/// `--write-docs` replaces the matching table in [`PAGE`].
-pub(crate) fn run(options: &[String]) -> Result<()> {
-    let server = dist::profile_guided()?;
-    dist::reject_test_switches(&std::fs::read(&server)?)?;
-    let mut bench = dist::bench_command(&dist::guided("bench")?);
-    match options {
-        [verb, options @ ..] if verb == "cluster" => {
-            let other = command::target().join("peers");
-            let mut build = cargo(["build", "--release", "--locked", "--manifest-path", OTHER_LOG]);
-            command::run(build.arg("--target-dir").arg(&other))?;
-            let peer = format!("{}={}", other_log()?, other.join("release/bench-peer-hiqlite").display());
-            bench.args(["cluster", "--peer", &peer]);
-            let database = needs::postgres().map(|binaries| Postgres::start(&binaries));
-            let database = database.unwrap_or_else(|why| bail!("servers share a database: {why}"))?;
-            bench.arg("--server").arg(server).args(["--database", &database.url()]);
-            run_benchmark(&mut bench, options, CLUSTER_BEGIN)
-        }
-        [verb, options @ ..] if verb == "import" || verb == "realms" || verb == "growth" => {
-            bench.arg(verb).arg("--server").arg(server).args(options);
-            let database = needs::postgres().map(|binaries| Postgres::start(&binaries));
-            let database = database.ok().transpose()?;
-            command::run(bench.args(database.iter().flat_map(|it| ["--database".to_owned(), it.url()])))
-        }
-        options => {
-            bench.arg("--server").arg(server);
-            run_benchmark(&mut bench, options, SERVER_BEGIN)
-        }
+/// The option that measures the profile-guided build instead.
+const PGO: &str = "--pgo";
+
+/// What a command line asks for.
+#[derive(Debug)]
+struct Plan<'a> {
+    /// The benchmark's verb; `None` for the comparison with other providers.
+    verb: Option<&'a str>,
+    /// The benchmark's arguments, with the verb.
+    arguments: Vec<&'a str>,
+    pgo: bool,
+    /// The marker in [`PAGE`] after which the table is written.
+    marker: Option<&'static str>,
+}
+
+impl<'a> Plan<'a> {
+    fn parse(options: &[&'a str]) -> Result<Self> {
+        let arguments: Vec<_> =
+            options.iter().copied().filter(|it| *it != PGO && !is_write_option(it)).collect();
+        let verb = arguments.first().copied().filter(|first| !first.starts_with('-'));
+        let (pgo, writes) = (options.contains(&PGO), options.iter().copied().any(is_write_option));
+        ensure!(!(pgo && writes), "{PAGE} has figures only for the distributed build; omit {PGO}");
+        let marker = match verb {
+            _ if !writes => None,
+            None if options.contains(&"--three-nodes") => Some(THREE_NODES_BEGIN),
+            None => Some(SERVER_BEGIN),
+            Some("cluster") => Some(CLUSTER_BEGIN),
+            Some(verb) => bail!("{PAGE} has no generated table for {verb}"),
+        };
+        Ok(Self { verb, arguments, pgo, marker })
+    }
+
+    /// Starts PostgreSQL if the verb takes a database and the arguments name none.
+    fn database(&self) -> Result<Option<Postgres>> {
+        let is_named = self.arguments.iter().any(|it| it.split('=').next() == Some("--database"));
+        let binaries = match self.verb {
+            _ if is_named => None,
+            None | Some("cluster" | "overload") => Some(needs::postgres().map_err(anyhow::Error::msg)?),
+            Some("growth" | "import" | "realms") => needs::postgres().ok(),
+            Some(_) => None,
+        };
+        binaries.map(|binaries| Postgres::start_durable(&binaries)).transpose()
     }
 }
 
-/// Runs the benchmark and, if `options` request it, writes its table after the marker `begin`.
-fn run_benchmark(bench: &mut Command, options: &[String], begin: &str) -> Result<()> {
+/// Builds the server and runs `crates/bench` against it with `options`, which may start with any of its verbs.
+///
+/// `--write-docs` replaces the matching table in [`PAGE`], and `--pgo` measures the profile-guided build.
+pub(crate) fn run(options: &[String]) -> Result<()> {
+    let plan = Plan::parse(&options.iter().map(String::as_str).collect::<Vec<_>>())?;
+    // The benchmark is built like the server, because `cluster` measures the Raft log that is linked into it.
+    let (server, bench) = if plan.pgo {
+        (dist::profile_guided()?, dist::guided("bench")?)
+    } else {
+        (dist::plain("keyraft")?, dist::plain("bench")?)
+    };
+    dist::reject_test_switches(&std::fs::read(&server)?)?;
+    let mut bench = dist::bench_command(&bench);
+    bench.args(&plan.arguments).arg("--server").arg(server);
+    if plan.verb == Some("cluster") {
+        let other = command::target().join("peers");
+        let mut build = cargo(["build", "--release", "--locked", "--manifest-path", OTHER_LOG]);
+        command::run(build.arg("--target-dir").arg(&other))?;
+        let peer = format!("{}={}", other_log()?, other.join("release/bench-peer-hiqlite").display());
+        bench.args(["--peer", &peer]);
+    }
+    let database = plan.database()?;
+    if let Some(database) = &database {
+        bench.args(["--database", &database.url()]);
+        if plan.verb.is_none() {
+            bench.arg(format!("--database-pid=Keyraft={}", database.pid()));
+        }
+    }
+    match plan.marker {
+        Some(begin) => run_and_write(&mut bench, begin),
+        None => command::run(&mut bench),
+    }
+}
+
+/// Runs the benchmark and writes its table after the marker `begin`.
+fn run_and_write(bench: &mut Command, begin: &str) -> Result<()> {
     let table = std::env::temp_dir().join(format!("keyraft-bench-{}.md", std::process::id()));
-    bench.arg("--markdown").arg(&table).args(options.iter().filter(|option| !is_write_option(option)));
-    command::run(bench)?;
+    command::run(bench.arg("--markdown").arg(&table))?;
     let text = std::fs::read_to_string(&table).context("the benchmark left no table")?;
     std::fs::remove_file(&table)?;
-    if options.iter().any(|option| is_write_option(option)) {
-        write_table(&text, begin)?;
-    }
-    Ok(())
+    write_table(&text, begin)
 }
 
 fn is_write_option(option: &str) -> bool {
@@ -109,10 +152,29 @@ mod tests {
     }
 
     #[test]
-    fn performance_page_has_markers_for_both_tables() {
+    fn verbs_and_options_reach_the_benchmark() {
+        let plan = Plan::parse(&["--pgo", "overload", "--seconds", "5"]).expect("a plan");
+
+        assert_eq!((plan.verb, plan.pgo, plan.marker), (Some("overload"), true, None));
+        assert_eq!(plan.arguments, ["overload", "--seconds", "5"]);
+    }
+
+    #[test]
+    fn write_docs_picks_its_table_and_rejects_pgo() {
+        let marker = |first| Plan::parse(&[first, "--write-docs"]).map(|plan| plan.marker).ok();
+
+        assert_eq!(marker("--idle=0"), Some(Some(SERVER_BEGIN)));
+        assert_eq!(marker("--three-nodes"), Some(Some(THREE_NODES_BEGIN)));
+        assert_eq!(marker("cluster"), Some(Some(CLUSTER_BEGIN)));
+        assert_eq!([marker("--pgo"), marker("saml")], [None, None]);
+    }
+
+    #[test]
+    fn performance_page_has_markers_for_all_tables() {
         let page = std::fs::read_to_string(root().join(PAGE)).expect("the page");
 
         assert!(replaced(&page, SERVER_BEGIN, "").is_some());
+        assert!(replaced(&page, THREE_NODES_BEGIN, "").is_some());
         assert!(replaced(&page, CLUSTER_BEGIN, "").is_some());
     }
 

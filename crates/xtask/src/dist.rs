@@ -21,24 +21,25 @@ use crate::{
 
 /// The benchmark's arguments for each training run. All runs but the first also get a database.
 const TRAINING: [&str; 3] = [
-    "--seconds 3 --rounds 1 --warm-up 0 --idle 0",
+    "--seconds 3 --rounds 1 --warm-up 0 --warm-up-cap 0 --idle 0 --users 200 --active-users 16",
     "cluster --seconds 2 --rounds 1 --kills 0 --sessions 0",
     "import --users 5000",
 ];
 
 /// Builds `target/dist/keyraft` and the archive beside it, and prints both paths.
 pub(crate) fn run(pgo: bool) -> Result<()> {
-    let server = if pgo { profile_guided()? } else { plain()? };
+    let server = if pgo { profile_guided()? } else { plain("keyraft")? };
     reject_test_switches(&fs::read(&server)?)?;
     print_line(&archive(&server)?.display().to_string());
     print_line(&server.display().to_string());
     Ok(())
 }
 
-fn plain() -> Result<PathBuf> {
-    let arguments = ["build", "--locked", "--profile", "dist", "--package", "keyraft"];
+/// Builds a program as it is distributed and returns its path.
+pub(crate) fn plain(package: &str) -> Result<PathBuf> {
+    let arguments = ["build", "--locked", "--profile", "dist", "--package", package];
     command::run(cargo(arguments).envs(page_size(&host()?)))?;
-    Ok(server_path())
+    Ok(target().join("dist").join(package))
 }
 
 /// Builds the server with profile-guided optimization and returns its path.

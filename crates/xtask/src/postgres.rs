@@ -59,8 +59,19 @@ pub(crate) struct Postgres {
 }
 
 impl Postgres {
-    /// Creates a data folder and starts a server on it. Its superuser is `postgres`, without a password.
+    /// Starts a server for tests, which need no fsync.
     pub(crate) fn start(binaries: &Path) -> Result<Self> {
+        // Make statements outside a transaction as strict as transactions, which set their isolation level themselves.
+        Self::start_with(binaries, &["-c", "default_transaction_isolation=serializable", "-c", "fsync=off"])
+    }
+
+    /// Starts a server with PostgreSQL's default durability and isolation, for benchmarks.
+    pub(crate) fn start_durable(binaries: &Path) -> Result<Self> {
+        Self::start_with(binaries, &[])
+    }
+
+    /// Creates a data folder and starts a server on it. Its superuser is `postgres`, without a password.
+    fn start_with(binaries: &Path, settings: &[&str]) -> Result<Self> {
         let folder = std::env::temp_dir().join(format!("keyraft-postgres-{}", std::process::id()));
         std::fs::create_dir_all(&folder)?;
         let user = user();
@@ -82,10 +93,8 @@ impl Postgres {
         let log = File::create(folder.join("log"))?;
         let mut postgres = unprivileged(user, &binaries.join("postgres"));
         postgres.arg("-D").arg(&data).args(["-p", &port.to_string(), "-c", "listen_addresses=127.0.0.1"]);
-        // Make statements outside a transaction as strict as transactions, which set their isolation level themselves.
-        postgres.args(["-c", "default_transaction_isolation=serializable"]);
-        // Tests need no fsync. They need many connections, because each test has its own database.
-        postgres.args(["-c", "unix_socket_directories=", "-c", "fsync=off", "-c", "max_connections=400"]);
+        // Tests need many connections, because each test has its own database.
+        postgres.args(["-c", "unix_socket_directories=", "-c", "max_connections=400"]).args(settings);
         let server = postgres
             .current_dir(&folder)
             .stdin(Stdio::null())
@@ -100,6 +109,11 @@ impl Postgres {
     /// Returns the superuser's connection URL.
     pub(crate) fn url(&self) -> String {
         format!("postgres://postgres@127.0.0.1:{}/postgres?sslmode=disable", self.port)
+    }
+
+    /// Returns the id of the main process, whose children are the backends.
+    pub(crate) fn pid(&self) -> u32 {
+        self.server.id()
     }
 
     fn wait(mut self) -> Result<Self> {
