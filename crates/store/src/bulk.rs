@@ -5,7 +5,7 @@ use std::{
     sync::{LazyLock, PoisonError, RwLock},
 };
 
-use crate::{Error, Sql, Tx, source::Arg};
+use crate::{Error, Flavor, Sql, Tx, source::Arg};
 
 /// The maximum number of rows per statement. SQLite accepts 32,766 arguments and PostgreSQL 65,535; more rows gain
 /// nothing measurable.
@@ -14,22 +14,27 @@ pub(crate) const ROWS: usize = 128;
 /// MiB.
 const BYTES: usize = 4 << 20;
 
-/// Multi-row statements by the name of their single-row form and the row count. Each is built once and kept.
-static WIDE: LazyLock<RwLock<HashMap<(&'static str, usize), &'static str>>> = LazyLock::new(RwLock::default);
+/// The name of a single-row statement, a number of rows, and whether the parameters are numbered.
+type Shape = (&'static str, usize, bool);
+
+/// Multi-row statements. Each is built once and kept.
+static WIDE: LazyLock<RwLock<HashMap<Shape, &'static str>>> = LazyLock::new(RwLock::default);
 
 /// Runs a single-row `INSERT … VALUES (…)` for many rows. With `DO UPDATE`, no two rows may have the same key.
 ///
 /// # Errors
 /// The errors of the statement.
 pub(crate) async fn insert(tx: &Tx, sql: Sql, rows: Vec<Vec<Arg>>) -> Result<(), Error> {
+    // SQLite finds each `$n` by a linear search, both to prepare and to bind it, which costs more than the insertion.
+    let is_numbered = tx.flavor() != Flavor::Sqlite;
     let mut rows = rows.into_iter();
     while rows.len() > 0 {
         let count = fitting(rows.as_slice());
         let statement = match count {
             1 => sql,
-            ROWS => wide(sql, ROWS),
+            ROWS => wide(sql, ROWS, is_numbered),
             // The many other widths would push frequent statements out of a connection's cache.
-            _ => wide(sql, count).uncached(),
+            _ => wide(sql, count, is_numbered).uncached(),
         };
         tx.exec(statement, rows.by_ref().take(count).flatten().collect()).await?;
     }
@@ -48,28 +53,29 @@ fn fitting(rows: &[Vec<Arg>]) -> usize {
     rows.iter().take(ROWS).take_while(has_room).count()
 }
 
-fn wide(sql: Sql, rows: usize) -> Sql {
-    if let Some(text) = WIDE.read().unwrap_or_else(PoisonError::into_inner).get(&(sql.name, rows)) {
+fn wide(sql: Sql, rows: usize, is_numbered: bool) -> Sql {
+    let shape = (sql.name, rows, is_numbered);
+    if let Some(text) = WIDE.read().unwrap_or_else(PoisonError::into_inner).get(&shape) {
         return Sql { text, ..sql };
     }
     let mut known = WIDE.write().unwrap_or_else(PoisonError::into_inner);
-    let made = || -> &'static str { Box::leak(widened(sql.text, rows).into_boxed_str()) };
-    Sql { text: known.entry((sql.name, rows)).or_insert_with(made), ..sql }
+    let made = || -> &'static str { Box::leak(widened(sql.text, rows, is_numbered).into_boxed_str()) };
+    Sql { text: known.entry(shape).or_insert_with(made), ..sql }
 }
 
-/// Returns the statement with its `VALUES` list repeated `rows` times and the parameters renumbered.
-fn widened(text: &str, rows: usize) -> String {
+/// Returns the statement with its `VALUES` list repeated `rows` times and the parameters renumbered, or replaced by `?`.
+fn widened(text: &str, rows: usize, is_numbered: bool) -> String {
     const VALUES: &str = " VALUES (";
     let start = text.find(VALUES).map_or(text.len(), |at| at + VALUES.len());
     let end = text[start..].find(')').map_or(text.len(), |at| start + at);
     let columns = text[start..end].matches('$').count();
+    let parameter = |number: usize| if is_numbered { format!("${number}") } else { "?".to_owned() };
     let mut wide = text[..start].to_owned();
     for row in 0..rows {
         if row > 0 {
             wide.push_str("), (");
         }
-        let numbers: Vec<String> =
-            (1..=columns).map(|column| format!("${}", row * columns + column)).collect();
+        let numbers: Vec<String> = (1..=columns).map(|column| parameter(row * columns + column)).collect();
         wide.push_str(&numbers.join(", "));
     }
     wide + &text[end..]
@@ -93,9 +99,13 @@ mod tests {
     fn bulk_insert_keeps_the_clause_after_values() {
         let one = "INSERT INTO t (a, b) VALUES ($1, $2) ON CONFLICT (a) DO NOTHING";
 
-        let wide = widened(one, 3);
+        let wide = widened(one, 3, true);
 
         let three = "INSERT INTO t (a, b) VALUES ($1, $2), ($3, $4), ($5, $6) ON CONFLICT (a) DO NOTHING";
         assert_eq!(wide, three);
+        assert_eq!(
+            widened(one, 2, false),
+            "INSERT INTO t (a, b) VALUES (?, ?), (?, ?) ON CONFLICT (a) DO NOTHING"
+        );
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::{
-    Db, Error, Source, Tx, clock,
+    Db, Error, Isolation, Source, Tx, clock,
     source::{Row, args},
     sql::statements,
 };
@@ -17,6 +17,11 @@ statements! {
              WHERE (bucket, at_ms, id) > ($1, $2, $3) ORDER BY bucket, at_ms, id LIMIT $4";
     DELETE = "DELETE FROM change WHERE bucket = $1 AND id = $2";
 }
+
+/// The number of rows up to which each is deleted by itself, which needs no round trips for a transaction.
+const FEW: usize = 4;
+/// The most rows that one transaction deletes.
+const BATCH: usize = 500;
 
 /// A change to a cached entity.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -120,8 +125,21 @@ fn change_rows(rows: &[Row]) -> Result<Vec<ChangeRow>, Error> {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn delete(db: &Db, changes: &[Change]) -> Result<(), Error> {
-    for change in changes {
-        db.exec_autocommit(DELETE, args![bucket(&change.id), &change.id]).await?;
+    if changes.len() <= FEW {
+        for change in changes {
+            db.exec_autocommit(DELETE, args![bucket(&change.id), &change.id]).await?;
+        }
+        return Ok(());
+    }
+    // With a commit for each row, the deletions would fall ever further behind a series of bulk changes.
+    for batch in changes.chunks(BATCH) {
+        let deleted = db.write_long(Isolation::ReadCommitted, async |tx| {
+            for change in batch {
+                tx.exec(DELETE, args![bucket(&change.id), &change.id]).await?;
+            }
+            Ok::<_, Error>(())
+        });
+        deleted.await?;
     }
     Ok(())
 }

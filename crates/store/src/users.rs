@@ -23,7 +23,7 @@ pub mod holdings;
 pub mod prefix_cache;
 pub mod search;
 
-pub use bulk_insert::{NewUser, insert_all, refresh_statistics};
+pub use bulk_insert::{NewUser, insert_all, insert_generated, refresh_statistics};
 use prefix_cache::name_changes::{self, Names};
 pub use search::{UserQuery, count, search};
 

@@ -284,7 +284,7 @@ async fn write(tx: &Tx, realm: &RealmView, batch: &[Pending<'_>]) -> Result<(), 
             Target::Known(id) => update(tx, realm, one.source, id).await?,
         }
     }
-    Ok(users::insert_all(tx, &realm.id, &new, !realm.duplicate_emails_allowed).await?)
+    Ok(users::insert_generated(tx, &realm.id, &new, !realm.duplicate_emails_allowed).await?)
 }
 
 /// Copies an entry to the user's current row, so that concurrent changes to other fields are kept.

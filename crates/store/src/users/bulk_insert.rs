@@ -61,6 +61,41 @@ pub async fn insert_all(
     users: &[NewUser<'_>],
     unique_email: bool,
 ) -> Result<(), Error> {
+    let ver = insert_rows(tx, realm, users, unique_email).await?;
+    for new in users {
+        tx.changed(Kind::User, realm.as_str(), new.user.id.as_str(), Some(ver));
+    }
+    Ok(())
+}
+
+/// Like [`insert_all`], for users whose ids the caller has just generated.
+///
+/// No cache can hold a new random id, and a change for each would evict all others from the Raft state. A change is recorded
+/// for the first user, to resolve an uncertain commit, and for each id that derives from a name.
+///
+/// # Errors
+/// As [`insert_all`].
+pub async fn insert_generated(
+    tx: &Tx,
+    realm: &RealmId,
+    users: &[NewUser<'_>],
+    unique_email: bool,
+) -> Result<(), Error> {
+    let ver = insert_rows(tx, realm, users, unique_email).await?;
+    let derived = users.iter().filter(|new| new.user.id.split_external().is_some());
+    for new in derived.chain(users.first()) {
+        tx.changed(Kind::User, realm.as_str(), new.user.id.as_str(), Some(ver));
+    }
+    Ok(())
+}
+
+/// Inserts the rows of users and returns their version.
+async fn insert_rows(
+    tx: &Tx,
+    realm: &RealmId,
+    users: &[NewUser<'_>],
+    unique_email: bool,
+) -> Result<i64, Error> {
     let ver = Tx::first_ver();
     let mut rows = Vec::with_capacity(users.len());
     let mut of_attributes = Vec::new();
@@ -74,7 +109,6 @@ pub async fn insert_all(
             named.push(names);
             *counts.entry(bucket(&user.id)).or_default() += 1;
         }
-        tx.changed(Kind::User, realm.as_str(), user.id.as_str(), Some(ver));
     }
     bulk::insert(tx, INSERT, rows).await?;
     bulk::insert(tx, INSERT_ATTRIBUTE, of_attributes).await?;
@@ -93,7 +127,7 @@ pub async fn insert_all(
             consents::put(tx, realm, &new.user.id, consent).await?;
         }
     }
-    Ok(())
+    Ok(ver)
 }
 
 fn memberships(realm: &RealmId, users: &[NewUser<'_>]) -> Vec<Vec<Arg>> {

@@ -1,12 +1,13 @@
 //! Deletions of more rows than one batch, on every database.
 
-use keyraft_model::{Client, Group, Organization, Realm, RealmId, Role, UnixMs};
+use keyraft_model::{Client, Group, Organization, Realm, RealmId, Role, UnixMs, User};
 use keyraft_store::{
     Db, Error, Source as _, admin_events,
     changes::{self, Kind},
     clients,
     dependents::{self, BATCH, Cursor, Owner},
     events, groups, organizations, realms, roles, statements,
+    users::{self, NewUser},
 };
 
 use crate::support;
@@ -260,5 +261,26 @@ async fn old_events_are_deleted_even_if_more_than_a_batch_share_one_time() {
         assert_eq!(keyraft_store::revisions::delete_before(db, UnixMs(1)).await.expect("deletes"), 550);
 
         assert_eq!((count(db, "event", "r").await, count(db, "admin_event", "r").await), (550, 0));
+    }
+}
+
+#[tokio::test]
+async fn generated_users_share_one_change_unless_their_ids_derive_from_names() {
+    for fresh in support::each().await {
+        let db = &fresh.db;
+        let id = &realm(db, "r", 1).await;
+        drops_cached_users(db).await;
+        let ids = (0..300).map(|n| if n < 290 { format!("random-{n}") } else { format!("f:ldap:{n}") });
+        let all: Vec<_> =
+            ids.map(|id| User { id: id.as_str().into(), username: id, ..User::default() }).collect();
+        let new = |user| NewUser { user, credentials: &[], roles: &[], groups: &[], consents: &[] };
+        let new: Vec<_> = all.iter().map(new).collect();
+
+        db.write(async |tx| users::insert_generated(&tx, id, &new, true).await).await.expect("inserts");
+
+        assert_eq!((count(db, "usr", "r").await, count(db, "change", "r").await), (301, 11));
+        assert!(!drops_cached_users(db).await);
+        users::prefix_cache::refresh(db).await.expect("refreshes");
+        assert_eq!((count(db, "usr_naming", "r").await, count(db, "change", "r").await), (0, 0));
     }
 }

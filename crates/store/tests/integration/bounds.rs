@@ -24,7 +24,7 @@ const KEYS: [&str; 11] = [
 ];
 
 /// Statements on large tables that have neither a key nor a limit, each with the reason why it may stay.
-const ALLOWED: [(&str, &str); 19] = [
+const ALLOWED: [(&str, &str); 20] = [
     ("branding_images::LIST", "a realm has at most 200 images, and their data is not read"),
     ("branding_images::NOT_USED_SINCE", "an hourly job reads at most 200 ids for each realm"),
     ("groups::COUNT_MEMBERS", COUNT),
@@ -39,6 +39,7 @@ const ALLOWED: [(&str, &str); 19] = [
     ("search::SEARCH_COUNT", COUNT),
     ("search::ATTRIBUTES_COUNT", COUNT),
     ("search::PATTERNS_COUNT", COUNT),
+    ("name_changes::DELETE", "deletes 16 neighbouring rows by their random ids"),
     ("name_changes::REALMS", "returns realms, and reads at most one name change of each"),
     (
         "name_changes::REBUILD_MARKERS",

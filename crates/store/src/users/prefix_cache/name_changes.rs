@@ -21,7 +21,8 @@ statements! {
             FROM (SELECT username, id, email_key, first_key, last_key FROM usr_naming \
                   WHERE realm_id = $1 AND username > '' ORDER BY username LIMIT $2) AS n \
             LEFT JOIN usr u ON u.realm_id = $1 AND u.username = n.username AND u.service_client_id = ''";
-    DELETE = "DELETE FROM usr_naming WHERE realm_id = $1 AND username = $2 AND id = $3";
+    DELETE = "DELETE FROM usr_naming WHERE realm_id = $1 AND username >= $2 AND username <= $3 \
+              AND id IN ($4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19)";
 }
 
 /// The username of a marker row that stands for so many changes that all lists must be rebuilt. No list is trusted
@@ -29,6 +30,8 @@ statements! {
 pub(crate) const REBUILD_MARKER: &str = "";
 /// The number of name changes that are applied together.
 pub(super) const BATCH: u16 = 1_000;
+/// The number of ids in [`DELETE`].
+const DELETED: usize = 16;
 
 /// The searchable names of a user.
 #[derive(Debug, Default, PartialEq)]
@@ -119,10 +122,15 @@ pub(super) async fn batch(db: &Db, realm: &RealmId) -> Result<Vec<NameChange>, E
 
 /// Deletes these name changes, but none that were recorded after they were read.
 pub(super) async fn delete(lists: &Lists<'_>, name_changes: &[NameChange]) -> Result<(), Error> {
-    let row = |name_change: &NameChange| {
-        args![lists.realm.as_str(), &name_change.recorded.username, name_change.id]
-    };
-    lists.write(DELETE, &name_changes.iter().map(row).collect::<Vec<_>>()).await.map(|_| ())
+    let mut keys: Vec<_> = name_changes.iter().map(|one| (one.recorded.username.as_str(), one.id)).collect();
+    keys.sort_unstable();
+    let mut rows = Vec::new();
+    for some in keys.chunks(DELETED) {
+        let mut row = args![lists.realm.as_str(), some[0].0, some[some.len() - 1].0];
+        row.extend(some.iter().cycle().take(DELETED).map(|(_, id)| Arg::Int(*id)));
+        rows.push(row);
+    }
+    lists.write(DELETE, &rows).await.map(|_| ())
 }
 
 fn keys(sql: Sql, row: &Row, from: usize) -> Result<[String; 3], Error> {
