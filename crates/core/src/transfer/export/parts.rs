@@ -1,9 +1,12 @@
 //! Exports a realm's settings, roles, groups, client scopes, flows, required actions and components.
 
-use std::collections::HashSet;
+use std::{
+    collections::{HashMap, HashSet},
+    hash::Hash,
+};
 
 use keyraft_model::{
-    Component, GroupId, JsonObject, ListKey, OrganizationId, Role, RoleId, Secrets as _, User,
+    Component, Group, GroupId, JsonObject, ListKey, OrganizationId, Role, RoleId, Secrets as _, User,
     component::KEY_PROVIDER, secrets::mask,
 };
 use serde::Serialize;
@@ -40,6 +43,22 @@ pub(super) fn settings(data: &RealmData, options: Options) -> Result<JsonObject,
     object(&realm)
 }
 
+/// Collects values by key, in their order.
+fn by_key<K: Eq + Hash, V>(pairs: impl Iterator<Item = (K, V)>) -> HashMap<K, Vec<V>> {
+    let mut all = HashMap::<K, Vec<V>>::new();
+    for (key, value) in pairs {
+        all.entry(key).or_default().push(value);
+    }
+    all
+}
+
+/// Groups by the id of their parent or organization.
+type Tree<'a> = HashMap<Option<&'a str>, Vec<&'a Group>>;
+
+fn tree(data: &RealmData) -> Tree<'_> {
+    by_key(data.parts.groups.iter().map(|group| (group.parent.as_ref().map(GroupId::as_str), group)))
+}
+
 /// Organizations with their members, groups and identity providers.
 pub(super) fn organizations(
     data: &RealmData,
@@ -47,9 +66,12 @@ pub(super) fn organizations(
     with_members: bool,
 ) -> Result<Value, Error> {
     let users = if with_members { data.users.as_slice() } else { &[] };
+    let users =
+        by_key(users.iter().flat_map(|entry| entry.user.organizations.iter().map(move |of| (&of.id, entry))));
+    let tree = tree(data);
     let shown = data.parts.organizations.iter().map(|one| {
         let mut members = object(one)?;
-        let own = users.iter().filter(|entry| entry.user.membership(&one.id).is_some());
+        let own = users.get(&one.id).into_iter().flatten();
         let people: Vec<_> = own.map(|entry| member(&entry.user, &entry.groups, &one.id, labels)).collect();
         let mut own: Vec<_> =
             data.parts.realm.identity_providers.with(ListKey::Organization, one.id.as_str()).collect();
@@ -58,7 +80,7 @@ pub(super) fn organizations(
             .iter()
             .map(|idp| json!({"alias": idp.alias, "enabled": idp.is_enabled(), "config": {}}))
             .collect();
-        let groups = children(data, labels, Some(&one.id.as_str().into()), 0);
+        let groups = children(&tree, labels, Some(one.id.as_str()), 0);
         for (name, list) in [("members", people), ("identityProviders", providers), ("groups", groups)] {
             if !list.is_empty() {
                 members.insert(name.into(), list.into());
@@ -121,9 +143,10 @@ pub(super) fn roles(data: &RealmData, labels: &Labels<'_>, with_clients: bool) -
         Value::Object(members)
     };
     let of_realm: Vec<_> = data.parts.roles.iter().filter(|role| role.client.is_none()).map(role).collect();
+    let by_client = by_key(data.parts.roles.iter().filter_map(|role| Some((role.client.as_ref()?, role))));
     let mut of_clients = JsonObject::new();
     for entry in &data.clients {
-        let own = data.parts.roles.iter().filter(|role| role.client.as_ref() == Some(&entry.client.id));
+        let own = by_client.get(&entry.client.id).into_iter().flatten().copied();
         of_clients.insert(entry.client.client_id.clone(), own.map(role).collect());
     }
     if with_clients { json!({"realm": of_realm, "client": of_clients}) } else { json!({"realm": of_realm}) }
@@ -163,14 +186,14 @@ pub(super) fn held<'a>(ids: &[RoleId], labels: &Labels<'a>) -> (Vec<&'a str>, Js
 }
 
 pub(super) fn groups(data: &RealmData, labels: &Labels<'_>) -> Value {
-    children(data, labels, None, 0).into()
+    children(&tree(data), labels, None, 0).into()
 }
 
-fn children(data: &RealmData, labels: &Labels<'_>, parent: Option<&GroupId>, depth: usize) -> Vec<Value> {
+fn children(tree: &Tree<'_>, labels: &Labels<'_>, parent: Option<&str>, depth: usize) -> Vec<Value> {
     if depth > MAX_DEPTH {
         return Vec::new();
     }
-    let own = data.parts.groups.iter().filter(|group| group.parent.as_ref() == parent);
+    let own = tree.get(&parent).into_iter().flatten();
     own.map(|group| {
         let (realm, client) = held(&group.roles, labels);
         let mut members = group.extra.clone();
@@ -183,7 +206,7 @@ fn children(data: &RealmData, labels: &Labels<'_>, parent: Option<&GroupId>, dep
         if let Some(parent) = &group.parent {
             members.insert("parentId".into(), json!(parent));
         }
-        members.insert("subGroups".into(), children(data, labels, Some(&group.id), depth + 1).into());
+        members.insert("subGroups".into(), children(tree, labels, Some(group.id.as_str()), depth + 1).into());
         members.insert("attributes".into(), json!(group.attributes));
         members.insert("realmRoles".into(), json!(realm));
         members.insert("clientRoles".into(), Value::Object(client));

@@ -1,5 +1,7 @@
 //! Imports organizations, which list their members.
 
+use std::collections::HashSet;
+
 use keyraft_model::{Group, IdentityProvider, JsonList, ListKey, Organization};
 use serde_json::{Value, json};
 
@@ -22,6 +24,7 @@ pub(super) fn build(
     let mut organizations: Vec<Organization> = Vec::with_capacity(values.len());
     let listed = representation.get(IdentityProvider::LIST).filter(|_| !values.is_empty());
     let mut providers = JsonList::<IdentityProvider>::from(listed.cloned().unwrap_or_default());
+    let (mut seen_names, mut seen_aliases) = (HashSet::new(), HashSet::new());
     for (place, value) in values.into_iter().enumerate() {
         let path = format!("$.organizations[{place}]");
         let mut one = members(value, &path)?;
@@ -35,8 +38,7 @@ pub(super) fn build(
         coerce_to_lists(&mut one, "attributes");
         let mut organization: Organization = entity(one, &path)?;
         organization.domains.sort_by(|a, b| a.name.cmp(&b.name));
-        let is_same = |other: &Organization| other.name == name || other.alias == organization.alias;
-        if organizations.iter().any(is_same) {
+        if !seen_names.insert(name.clone()) || !seen_aliases.insert(organization.alias.clone()) {
             return Err(invalid_at(&path, &format!("the organization {name:?} stands here twice")));
         }
         let own = groups::tree(top, &format!("{path}.groups"), Some(&organization.id), names)?;
