@@ -164,6 +164,7 @@ pub(crate) fn realm() -> Arc<RealmView> {
         keys: KeyRing::default(),
         profile: std::sync::OnceLock::new(),
         client_policies: std::sync::OnceLock::new(),
+        earlier_management: None,
         management: tokio::sync::OnceCell::new(),
     })
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use keyraft_model::ProviderEntries;
 
-use crate::{Error, Source, Tx, source::args, sql::statements};
+use crate::{Error, Source, Tx, realm_journal::CompositeChange, source::args, sql::statements};
 
 statements! {
     RAISE_REALM = "UPDATE realm SET ver = ver + 1 WHERE id = $1 AND id = $2 RETURNING ver";
@@ -54,6 +54,8 @@ pub(crate) struct ChangeSet {
     parts: BTreeMap<String, Option<BTreeSet<String>>>,
     /// The changed identity providers of each realm, sealed.
     providers: BTreeMap<String, Vec<ProviderEntries>>,
+    /// The composites that came or went with a role of each realm.
+    composites: BTreeMap<String, Vec<CompositeChange>>,
 }
 
 impl ChangeSet {
@@ -75,6 +77,15 @@ impl ChangeSet {
         self.parts.entry(realm.to_owned()).or_insert_with(|| Some(BTreeSet::new()));
         self.providers.entry(realm.to_owned()).or_default().push(sealed);
         self.note(Kind::Realm, realm, realm, Some(ver));
+    }
+
+    pub(crate) fn add_composite(&mut self, realm: &str, change: CompositeChange) {
+        self.add_part(realm, change.child.as_str());
+        self.composites.entry(realm.to_owned()).or_default().push(change);
+    }
+
+    pub(crate) fn take_composites(&mut self, realm: &str) -> Vec<CompositeChange> {
+        self.composites.remove(realm).unwrap_or_default()
     }
 
     pub(crate) fn take_providers(&mut self, realm: &str) -> Vec<ProviderEntries> {

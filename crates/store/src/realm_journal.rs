@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use keyraft_model::{Group, Organization, ProviderEntries, RealmId, Role};
+use keyraft_model::{Group, Organization, ProviderEntries, RealmId, Role, RoleId};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -63,6 +63,19 @@ struct Step {
     /// The changed identity providers, sealed as in the realm's row. They have no rows of their own to be read from.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     providers: Vec<ProviderEntries>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    composites: Vec<CompositeChange>,
+}
+
+/// A composite that a role gained or lost. `admin` in `master` has too many to read them all for each new or deleted realm.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct CompositeChange {
+    /// The including role.
+    pub parent: RoleId,
+    /// The included role.
+    pub child: RoleId,
+    /// Whether it was added rather than removed.
+    pub is_added: bool,
 }
 
 /// One state of a realm.
@@ -83,6 +96,7 @@ impl Position {
 
 /// The difference between two states of a realm. To apply it, remove every entity with one of `ids`, then add the lists.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct Delta {
     /// The later state.
     pub to: Position,
@@ -97,12 +111,15 @@ pub struct Delta {
     /// The changes of identity providers, in the order in which they apply.
     #[serde(default)]
     pub providers: Vec<ProviderEntries>,
+    /// The changes of composites, which apply in order after the lists.
+    #[serde(default)]
+    pub composites: Vec<CompositeChange>,
 }
 
 impl Delta {
     /// The number of changed entities.
     pub fn size(&self) -> usize {
-        self.ids.len() + self.providers.len()
+        self.ids.len().max(self.composites.len()) + self.providers.len()
     }
 
     /// Adds the delta that begins where this one ends.
@@ -110,6 +127,8 @@ impl Delta {
         self.roles.retain(|role| !next.ids.contains(role.id.as_str()));
         self.groups.retain(|group| !next.ids.contains(group.id.as_str()));
         self.organizations.retain(|organization| !next.ids.contains(organization.id.as_str()));
+        self.composites.retain(|change| !next.ids.contains(change.parent.as_str()));
+        self.composites.extend(next.composites);
         self.roles.extend(next.roles);
         self.groups.extend(next.groups);
         self.organizations.extend(next.organizations);
@@ -125,11 +144,13 @@ pub(crate) async fn record(
     change: &Change,
     ids: Option<BTreeSet<String>>,
     providers: Vec<ProviderEntries>,
+    composites: Vec<CompositeChange>,
 ) -> Result<(), Error> {
-    let fits = ids.as_ref().is_some_and(|ids| ids.len() <= MAX_IDS)
+    let fits = ids.as_ref().is_some_and(|ids| ids.len().max(composites.len()) <= MAX_IDS)
         && doc::write(&providers)?.len() <= MAX_PROVIDER_BYTES;
-    let (ids, providers) = if fits { (ids, providers) } else { (None, Vec::new()) };
-    let step = Step { mark: change.id.clone(), ids, providers };
+    let (ids, providers, composites) =
+        if fits { (ids, providers, composites) } else { (None, Vec::new(), Vec::new()) };
+    let step = Step { mark: change.id.clone(), ids, providers, composites };
     tx.exec(PUT, args![name(&change.realm, change.ver), doc::write(&step)?, change.ver]).await.map(drop)
 }
 
@@ -143,10 +164,12 @@ pub(crate) async fn delete(tx: &Tx, realm: &str) -> Result<(), Error> {
 /// Reads, from one snapshot, what has changed in a realm since `from`. `None` means that the whole realm must be read.
 ///
 /// # Errors
-/// [`Error::Unavailable`], [`Error::Seal`].
+/// [`Error::Unavailable`].
 pub async fn since(db: &Db, realm: &RealmId, from: &Position) -> Result<Option<Delta>, Error> {
     db.read(|tx| async move {
         let Some(mut delta) = changed_ids(&tx, realm, from).await? else { return Ok(None) };
+        // A role that is read has its latest composites.
+        delta.composites.retain(|change| !delta.ids.contains(change.parent.as_str()));
         let (ids, mut rows) = (delta.ids.iter().collect::<Vec<_>>(), Vec::new());
         for some in ids.chunks(BATCH.into()) {
             let mut args = args![realm.as_str()];
@@ -164,7 +187,7 @@ pub async fn since(db: &Db, realm: &RealmId, from: &Position) -> Result<Option<D
 /// Returns a delta without its roles, groups and organizations, if the journal has `from` and describes every version
 /// after it.
 async fn changed_ids(tx: &Tx, realm: &RealmId, from: &Position) -> Result<Option<Delta>, Error> {
-    let (mut ids, mut providers) = (BTreeSet::new(), Vec::new());
+    let (mut ids, mut providers, mut composites) = (BTreeSet::new(), Vec::new(), Vec::new());
     for first in (from.ver..from.ver + VERSIONS).step_by(BATCH.into()) {
         let versions = first..first + i64::from(BATCH);
         let mut args = args![realm.as_str()];
@@ -182,10 +205,14 @@ async fn changed_ids(tx: &Tx, realm: &RealmId, from: &Position) -> Result<Option
             let Some(step) = steps.remove(&ver) else { return Ok(None) };
             match step.ids {
                 _ if ver == from.ver && step.mark == from.mark => {}
-                Some(more) if ver > from.ver && ids.len() + more.len() <= MAX_IDS => {
+                Some(more) if ver > from.ver && ids.len().max(composites.len()) + more.len() <= MAX_IDS => {
                     ids.extend(more);
+                    composites.extend(step.composites);
                     for sealed in step.providers {
-                        providers.push(doc::open(tx.sealer(), "realm", realm.as_str(), sealed)?);
+                        let Ok(opened) = doc::open(tx.sealer(), "realm", realm.as_str(), sealed) else {
+                            return Ok(None);
+                        };
+                        providers.push(opened);
                     }
                 }
                 _ => return Ok(None),
@@ -195,6 +222,7 @@ async fn changed_ids(tx: &Tx, realm: &RealmId, from: &Position) -> Result<Option
                     to: Position { ver, mark: step.mark },
                     ids,
                     providers,
+                    composites,
                     ..Delta::default()
                 }));
             }

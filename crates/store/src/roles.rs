@@ -8,7 +8,9 @@ use crate::{
     Error, Source, Tx, Versioned, bulk,
     changes::Kind,
     dependents::Rows,
-    doc, role_lists,
+    doc,
+    realm_journal::CompositeChange,
+    role_lists,
     role_lists::RolesOf,
     source::{Row, args},
     sql::{Sql, statements},
@@ -20,6 +22,7 @@ statements! {
     FIND_ID = "SELECT id FROM role WHERE realm_id = $1 AND client_id = '' AND name = $2";
     COMPOSITES = "SELECT role_id, child_id FROM role_composite WHERE realm_id = $1 ORDER BY role_id, child_id";
     INSERT = "INSERT INTO role (realm_id, id, client_id, name, doc, ver) VALUES ($1, $2, $3, $4, $5, $6)";
+    INSERT_COMPOSITE = "INSERT INTO role_composite (realm_id, role_id, child_id) VALUES ($1, $2, $3)";
     UPDATE = "UPDATE role SET name = $4, doc = $5, ver = ver + 1 \
                WHERE realm_id = $1 AND id = $2 AND ver = $3 RETURNING ver";
     DELETE = "DELETE FROM role WHERE realm_id = $1 AND id = $2";
@@ -93,6 +96,20 @@ pub async fn insert_all(tx: &Tx, realm: &RealmId, roles: &[Role]) -> Result<i64,
     Ok(ver)
 }
 
+/// Adds roles that this transaction has inserted to the composites of `parent`.
+///
+/// # Errors
+/// [`Error::Conflict`] when one is a composite of it already.
+pub async fn include_new(tx: &Tx, realm: &RealmId, parent: &RoleId, roles: &[Role]) -> Result<(), Error> {
+    let mut rows = Vec::new();
+    for role in roles {
+        rows.push(args![realm.as_str(), parent.as_str(), role.id.as_str()]);
+        let change = CompositeChange { parent: parent.clone(), child: role.id.clone(), is_added: true };
+        tx.changed_composite(realm.as_str(), change);
+    }
+    bulk::insert(tx, INSERT_COMPOSITE, rows).await
+}
+
 /// Updates a role, except for its composites, and returns its new version. A role never changes its client.
 ///
 /// # Errors
@@ -112,10 +129,13 @@ pub async fn update(tx: &Tx, realm: &RealmId, role: &Role, ver: i64) -> Result<i
 /// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &RoleId) -> Result<bool, Error> {
     Rows::RoleMappings.delete_all(tx, realm, id.as_str()).await?;
-    for sql in [DELETE_CHILD, DELETE_OF_GROUPS] {
-        for holder in tx.rows(sql, args![realm.as_str(), id.as_str()]).await? {
-            tx.changed_part(realm.as_str(), &holder.text(sql, 0)?);
-        }
+    for parent in tx.rows(DELETE_CHILD, args![realm.as_str(), id.as_str()]).await? {
+        let change =
+            CompositeChange { parent: parent.id(DELETE_CHILD, 0)?, child: id.clone(), is_added: false };
+        tx.changed_composite(realm.as_str(), change);
+    }
+    for group in tx.rows(DELETE_OF_GROUPS, args![realm.as_str(), id.as_str()]).await? {
+        tx.changed_part(realm.as_str(), &group.text(DELETE_OF_GROUPS, 0)?);
     }
     if tx.exec(DELETE_OF_SCOPES, args![realm.as_str(), id.as_str()]).await? > 0 {
         tx.changed(Kind::Realm, realm.as_str(), realm.as_str(), None);

@@ -21,6 +21,7 @@ use crate::{
     erased::{Body, BoxFuture, Failed, Outcome, Value, erase, restore},
     error::Failure,
     pool::PooledConnection,
+    realm_journal::CompositeChange,
     source::{self, Arg, Row},
     spans::traced,
     sql::statements,
@@ -341,6 +342,11 @@ impl Tx {
         self.change_set(|change_set| change_set.add_provider(realm, ver, sealed));
     }
 
+    /// Records a row of composites that this transaction really inserted or deleted. Nodes repeat that without reading the parent.
+    pub(crate) fn changed_composite(&self, realm: &str, change: CompositeChange) {
+        self.change_set(|change_set| change_set.add_composite(realm, change));
+    }
+
     /// Records that a realm was inserted. No cache holds it yet, so changes within it need not be recorded.
     pub(crate) fn realm_is_new(&self, realm: &str) {
         self.change_set(|change_set| change_set.realm_is_new(realm));
@@ -376,7 +382,8 @@ impl Tx {
             if kind == Kind::Realm {
                 let ids = self.change_set(|change_set| change_set.take_parts(&change.realm));
                 let providers = self.change_set(|change_set| change_set.take_providers(&change.realm));
-                crate::realm_journal::record(self, &change, ids, providers).await?;
+                let composites = self.change_set(|change_set| change_set.take_composites(&change.realm));
+                crate::realm_journal::record(self, &change, ids, providers, composites).await?;
             }
             changes.push(change);
         }

@@ -22,7 +22,7 @@ mod management;
 pub mod registration;
 mod target;
 
-use std::{collections::HashMap, sync::Arc};
+use std::sync::Arc;
 
 use keyraft_model::{AuthDetails, ClientUuid, GroupId, OrganizationId, RealmId, RoleId, ScopeId, UserId};
 
@@ -34,7 +34,8 @@ use crate::{
     Core, Error, RealmView, UserRecord,
     realm::{
         admin_roles::{
-            AdminRole, AdminRoles, MASTER, Permission, Principal, Privileges, privileges::Privilege,
+            AdminRole, AdminRoles, MASTER, Permission, Principal, Privileges, RolePrivileges,
+            privileges::Privilege,
         },
         authz,
     },
@@ -51,7 +52,7 @@ pub struct Actor {
     /// The caller's privileges over all realms.
     held: Privileges,
     /// The privilege of each admin role of that realm. Composite roles are not resolved here.
-    admin_roles: Arc<HashMap<RoleId, Privilege>>,
+    admin_roles: Arc<RolePrivileges>,
     /// The caller's fine-grained permissions in that realm.
     delegation: Option<Arc<Delegation>>,
     request: RequestInfo,
@@ -233,7 +234,7 @@ impl Actor {
 
     /// Whether a role is itself an admin role, as opposed to including one.
     pub fn is_admin_role(&self, role: &RoleId) -> bool {
-        self.admin_roles.contains_key(role)
+        self.admin_roles.get(role).is_some()
     }
 
     /// Whether the actor has every permission that a role of `realm` carries.
@@ -272,12 +273,13 @@ impl Actor {
 
     /// Whether the actor has every permission that a user of its realm can have.
     pub fn has_every_permission(&self) -> bool {
-        self.admin_roles.values().all(|privilege| self.held.has(privilege))
+        self.held.has(&Privilege::Everything)
+            || self.admin_roles.iter().all(|privilege| self.held.has(&privilege))
     }
 
     /// Whether the actor holds the privilege of one role; true for a role that carries none.
     fn holds(&self, role: &RoleId) -> bool {
-        self.admin_roles.get(role).is_none_or(|privilege| self.held.has(privilege))
+        self.admin_roles.get(role).is_none_or(|privilege| self.held.has(&privilege))
     }
 }
 

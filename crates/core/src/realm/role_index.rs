@@ -1,6 +1,6 @@
 //! Indexes a realm's roles by id and name, and resolves composites.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use keyraft_model::{ClientUuid, Role, RoleId};
 use keyraft_store::realm_journal::Delta;
@@ -46,6 +46,20 @@ impl Roles {
         }
         for role in &delta.roles {
             all.0.insert(role.clone());
+        }
+        let mut parents = HashMap::new();
+        for change in &delta.composites {
+            let Some(parent) = all.find(&change.parent) else { continue };
+            let composites = &mut parents.entry(&change.parent).or_insert_with(|| parent.clone()).composites;
+            // The store sorts them by id.
+            match composites.binary_search(&change.child) {
+                Err(at) if change.is_added => composites.insert(at, change.child.clone()),
+                Ok(at) if !change.is_added => drop(composites.remove(at)),
+                _ => {}
+            }
+        }
+        for parent in parents.into_values() {
+            all.0.insert(parent);
         }
         all
     }

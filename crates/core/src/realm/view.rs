@@ -15,7 +15,7 @@ use keyraft_store::{
 use tokio::sync::OnceCell;
 
 use super::{
-    admin_roles::Management,
+    admin_roles::{EarlierManagement, Management},
     client_policies::ClientPolicies,
     group_index::Groups,
     keys::KeyRing,
@@ -72,6 +72,8 @@ pub struct RealmView {
     pub client_policies: OnceLock<ClientPolicies>,
     /// Its management clients and admin roles, resolved on the first admin request.
     pub management: OnceCell<Management>,
+    /// The starting point for [`Self::management`] in an updated `master`.
+    pub earlier_management: Option<EarlierManagement>,
 }
 
 /// A view reads like its realm: `realm.id`, `realm.name`.
@@ -96,6 +98,7 @@ impl RealmView {
             settings: Arc::new(parts.realm),
             ver: parts.ver,
             position: parts.position,
+            earlier_management: None,
             flows: parts.flows,
             configs: parts.configs,
             required_actions: parts.required_actions,
@@ -127,6 +130,7 @@ impl RealmView {
             settings,
             ver: delta.to.ver,
             position: Some(delta.to.clone()),
+            earlier_management: EarlierManagement::of(self, delta),
             flows: self.flows.clone(),
             configs: self.configs.clone(),
             required_actions: self.required_actions.clone(),

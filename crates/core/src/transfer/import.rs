@@ -12,8 +12,7 @@ use keyraft_crypto::{
 };
 use keyraft_model::{ClientUuid, Conflict, Credential, Realm, RealmId, UnixMs, credential_type};
 use keyraft_store::{
-    Db, Error as StoreError, Isolation, RolesOf, Tx, clients as client_rows, realms, role_lists,
-    roles as role_rows,
+    Db, Error as StoreError, Isolation, Tx, clients as client_rows, realms, roles as role_rows,
 };
 
 use super::realm_data::{RealmData, Representation, UserData};
@@ -250,7 +249,11 @@ async fn link_management_client(tx: &Tx, master: &RealmId, id: &RealmId) -> Resu
     let Some(found) = realms::find(tx, id).await? else { return Ok(()) };
     let client_id = format!("{}-realm", found.value.name);
     let client = match client_rows::find_by_client_id(tx, master, &client_id).await? {
-        Some(client) => client.value.id,
+        Some(client) => {
+            // No role of `master` changes, so nodes would not notice that this client now administers another id.
+            realms::invalidate(tx, master);
+            client.value.id
+        }
         None => add_admin_client(tx, master, &found.value.name).await?,
     };
     if found.value.master_admin_client != client {
@@ -267,8 +270,7 @@ async fn add_admin_client(tx: &Tx, master: &RealmId, realm: &str) -> Result<Clie
     client_rows::insert(tx, master, &client).await?;
     role_rows::insert_all(tx, master, &made).await?;
     if let Some(admin) = role_rows::find_id(tx, master, "admin").await? {
-        let ids: Vec<_> = made.iter().map(|role| role.id.clone()).collect();
-        role_lists::add(tx, master, RolesOf::Role(&admin), &ids).await?;
+        role_rows::include_new(tx, master, &admin, &made).await?;
     }
     Ok(client.id)
 }

@@ -98,11 +98,17 @@ impl Transfer<'_> {
         let user = self.user(&master, &creator.user_id).await?;
         let Some(user) = user.filter(|_| creator.realm_id == master.id) else { return Ok(()) };
         let client = &view.master_admin_client;
-        let held: Vec<_> = authz::held_roles(&master, &user).iter().map(|role| role.id.clone()).collect();
         // Keycloak creates `impersonation` after it has granted the creator's roles, so it never grants that one.
         let representation = master.roles.of(Some(client)).filter(|role| role.name != "impersonation");
-        let missing: Vec<_> =
-            representation.map(|role| role.id.clone()).filter(|id| !held.contains(id)).collect();
+        let mut missing: Vec<_> = representation.map(|role| role.id.clone()).collect();
+        // Spares a holder of `admin` the resolution of every realm's roles. Stored composites are sorted.
+        for direct in user.roles.iter().filter_map(|id| master.roles.find(id)) {
+            missing.retain(|id| direct.composites.binary_search(id).is_err());
+        }
+        if !missing.is_empty() {
+            let held = authz::held_roles(&master, &user);
+            missing.retain(|id| held.iter().all(|role| role.id != *id));
+        }
         if !client.is_empty() && !missing.is_empty() {
             let (of, id, missing) = (&master.id, &user.user.id, &missing);
             self.write(async |tx| role_lists::add(&tx, of, RolesOf::User(id), missing).await).await?;

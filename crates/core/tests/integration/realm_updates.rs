@@ -8,9 +8,16 @@ use keyraft_core::{
     identity::actor::Actor,
     runtime::supervised_tasks::TaskHeartbeat,
     storage::disk_cache,
+    transfer::{
+        bootstrap::{self, BootstrapAdmin},
+        import::{self, IfRealmExists, Progress},
+    },
 };
-use keyraft_model::{ClientScope, ClientUuid, Group, GroupId, ListKey, RealmId, Role};
-use keyraft_store::{RolesOf, Source as _, client_scopes, groups, realm_parts, realms, roles};
+use keyraft_crypto::password::Hasher;
+use keyraft_model::{ClientScope, ClientUuid, Group, GroupId, ListKey, RealmId, Role, UnixMs};
+use keyraft_store::{
+    RolesOf, Source as _, client_scopes, groups, realm_journal, realm_lists, realm_parts, realms, roles,
+};
 use serde_json::{Value, json};
 
 use crate::support::{Folder, TestDatabase, fill, node, stop, store, within};
@@ -387,4 +394,56 @@ async fn disk_cache_serves_a_large_realm_from_its_changes_and_never_stale() {
     assert!(matches!(there.realm("lab").await, Err(Error::Unavailable(_))), "its copies are all stale");
     filling.abort();
     stop(here).await;
+}
+
+/// Returns a node's `master`, after comparing it and its management clients with the database.
+async fn checked_master(core: &Core, when: &str) -> Arc<RealmView> {
+    let view = core.realm("master").await.expect("reads").expect("exists");
+    let parts = realm_parts::load(&core.store, &view.id).await.expect("reads").expect("exists");
+    assert_same(&view, &RealmView::of(parts), when);
+    let all = realm_lists::summaries(&core.store).await.expect("reads");
+    let mut stored: Vec<_> = all.into_iter().map(|realm| (realm.id, realm.master_admin_client)).collect();
+    let mut known = core.management_clients(&view).await.expect("reads").to_vec();
+    stored.sort();
+    known.sort();
+    assert_eq!(known, stored, "{when}");
+    view
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn master_follows_new_replaced_and_deleted_realms_without_reading_the_others() {
+    let (folder, hasher, now) = (Folder::new(), Hasher::with_threads(1).expect("starts"), UnixMs(1));
+    for database in TestDatabase::each(&folder) {
+        let folder = folder.join(database.name());
+        let here = node(&database, &folder.join("here"), None).await;
+        let lagging = node(&database, &folder.join("lagging"), Some(here.cluster.clone())).await;
+        bootstrap::run(&here.store, &hasher, &BootstrapAdmin::default(), now).await.expect("creates");
+        let put = async |name: &str| {
+            let (all, progress) = (vec![input(&json!({"realm": name}))], Progress::default());
+            Box::pin(import::import(&here.store, &hasher, all, IfRealmExists::Replace, now, &progress))
+                .await
+                .expect("imports");
+        };
+        put("a").await;
+        checked_master(&lagging, "first").await;
+        let mut before = checked_master(&here, "first").await;
+
+        for name in ["b", "a", "a", "b"] {
+            match here.realm(name).await.expect("reads") {
+                Some(realm) => here.admin().delete_realm(&Actor::system(), &realm).await.expect("deletes"),
+                None => put(name).await,
+            }
+
+            let from = before.position.as_ref().expect("is journaled");
+            let delta =
+                realm_journal::since(&here.store, &before.id, from).await.expect("reads").expect("exists");
+            assert_eq!((delta.ids.len(), delta.composites.len()), (21, 21));
+            before = checked_master(&here, name).await;
+            assert!(before.earlier_management.is_some());
+        }
+        assert!(checked_master(&lagging, "lagging").await.earlier_management.is_some());
+        put("a").await;
+        checked_master(&lagging, "replaced under another id").await;
+        stop(here).await;
+    }
 }

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use keyraft_model::{ClientUuid, RealmId};
+use keyraft_store::{clients, realms};
 
 use crate::{
     Core, Error, RealmView,
     realm::admin_roles::{
-        MASTER, Management, Principal, Privileges, REALM_MANAGEMENT, admin_roles, privileges::Recent,
+        MASTER, Management, Principal, Privileges, REALM_MANAGEMENT, RolePrivileges, privileges::Recent,
     },
 };
 
@@ -19,7 +20,7 @@ impl Core {
     pub async fn privileges(&self, principal: &Principal) -> Result<Privileges, Error> {
         let own = self.management(&principal.realm).await?;
         Ok(own.recent.get_or(principal, || {
-            principal.roles().iter().filter_map(|id| own.admin_roles.get(id)).cloned().collect()
+            principal.granted_roles().into_iter().filter_map(|role| own.admin_roles.of(role)).collect()
         }))
     }
 
@@ -59,7 +60,7 @@ impl Core {
     pub(super) async fn management<'a>(&self, realm: &'a RealmView) -> Result<&'a Management, Error> {
         let find = async || {
             let clients = self.find_management_clients(realm).await?;
-            let admin_roles = Arc::new(admin_roles(realm, &clients));
+            let admin_roles = Arc::new(RolePrivileges::new(realm, &clients));
             Ok::<_, Error>(Management { clients, admin_roles, recent: Recent::default() })
         };
         realm.management.get_or_try_init(find).await
@@ -73,8 +74,43 @@ impl Core {
                 .into_iter()
                 .collect());
         }
+        if let Some(clients) = Box::pin(self.updated_management_clients(realm)).await? {
+            return Ok(clients);
+        }
         let all = self.list_realm_summaries().await?;
         let with_client = all.into_iter().filter(|realm| !realm.master_admin_client.is_empty());
         Ok(with_client.map(|realm| (realm.id, realm.master_admin_client)).collect())
+    }
+
+    /// Updates the list of an earlier version of `master`; `None` if all realms must be read.
+    async fn updated_management_clients(
+        &self,
+        master: &RealmView,
+    ) -> Result<Option<Vec<(RealmId, ClientUuid)>>, Error> {
+        let Some(earlier) = &master.earlier_management else { return Ok(None) };
+        let mut all = Vec::new();
+        for (realm, id) in earlier.clients.iter().filter(|(_, id)| !earlier.added.contains(id)) {
+            // Prevents privilege escalation: a client without roles stays read-only for as long as it exists.
+            if master.roles.count_of(Some(id)) > 0
+                || clients::find(&self.store, &master.id, id).await?.is_some()
+            {
+                all.push((realm.clone(), id.clone()));
+            }
+        }
+        for id in &earlier.added {
+            let Some(client) = clients::find(&self.store, &master.id, id).await? else { continue };
+            let Some(name) = client.value.client_id.strip_suffix("-realm") else { return Ok(None) };
+            // The name is only a hint: the realm's own row says which client administers it.
+            let found = realms::find_by_name(&self.store, name).await?;
+            let Some(realm) = found.filter(|found| found.value.master_admin_client == *id) else {
+                return Ok(None);
+            };
+            // An earlier release replaces a realm without a change of `master`, which leaves the old id listed.
+            if all.iter().any(|(known, _)| *known == realm.value.id) {
+                return Ok(None);
+            }
+            all.push((realm.value.id, id.clone()));
+        }
+        Ok(Some(all))
     }
 }

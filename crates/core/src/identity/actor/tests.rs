@@ -38,7 +38,7 @@ fn shop() -> RealmView {
 
 fn administrator(realm: &RealmView, clients: &[(RealmId, ClientUuid)], held: Privileges) -> Actor {
     let id = realm.id.clone();
-    let admin_roles = Arc::new(crate::realm::admin_roles::admin_roles(realm, clients));
+    let admin_roles = Arc::new(RolePrivileges::new(realm, clients));
     Actor {
         roles: held.roles(&id),
         held,

@@ -2,7 +2,7 @@
 
 use std::{collections::HashSet, sync::Arc};
 
-use keyraft_model::RoleId;
+use keyraft_model::{Role, RoleId};
 
 use crate::{ClientView, RealmView, UserRecord, realm::authz};
 
@@ -24,14 +24,17 @@ pub struct Principal {
 impl Principal {
     /// The user's roles that are within the client's scope, and within [`Self::token_roles`].
     pub fn roles(&self) -> HashSet<RoleId> {
+        self.granted_roles().iter().map(|role| role.id.clone()).collect()
+    }
+
+    /// The roles whose ids [`Self::roles`] returns.
+    pub(crate) fn granted_roles(&self) -> Vec<&Role> {
         let defaults = self.realm.scopes_of(&self.client.client.default_client_scopes);
         let optional = self.realm.scopes_of(&self.client.client.optional_client_scopes);
         let granted = optional.filter(|scope| self.scopes.contains(&scope.name));
         let scopes: Vec<_> = defaults.chain(granted).collect();
-        authz::granted_roles(&self.realm, &self.client, &self.user, &scopes)
-            .iter()
-            .map(|role| role.id.clone())
-            .filter(|id| self.token_roles.as_ref().is_none_or(|stated| stated.contains(id)))
-            .collect()
+        let mut roles = authz::granted_roles(&self.realm, &self.client, &self.user, &scopes);
+        roles.retain(|role| self.token_roles.as_ref().is_none_or(|stated| stated.contains(&role.id)));
+        roles
     }
 }
