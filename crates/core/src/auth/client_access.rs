@@ -131,6 +131,14 @@ pub(crate) fn group_path(line: &[&Group]) -> Option<String> {
     is_plain.then(|| line.iter().rev().flat_map(|group| ["/", &group.name]).collect())
 }
 
+/// Whether a group has this [`group_path`].
+fn has_group_at(groups: &Groups, path: &str) -> bool {
+    let Some(path) = path.strip_prefix('/') else { return false };
+    path.split('/')
+        .try_fold(None, |parent, name| groups.find_by_name(parent, name).map(|group| Some(&group.id)))
+        .is_some()
+}
+
 /// Describes each name in a client's lists that no role or group has. `client_id` names the client of a role.
 pub fn unknown_names<'a>(
     client: &Client,
@@ -142,12 +150,14 @@ pub fn unknown_names<'a>(
         None => Some((AccessList::RealmRoles, role.name.clone())),
         Some(owner) => Some((AccessList::ClientRoles, client_role_name(client_id(owner)?, &role.name))),
     });
-    let paths = groups.iter().filter_map(|group| group_path(&groups.with_ancestors(&group.id)));
-    let known: HashSet<_> = roles.chain(paths.map(|path| (AccessList::Groups, path))).collect();
+    let known: HashSet<_> = roles.collect();
     let mut unknown = Vec::new();
     for list in AccessList::ALL {
         let names = list.names(client).unwrap_or_default().into_iter();
-        let names = names.filter(|name| !known.contains(&(list, (*name).to_owned())));
+        let names = names.filter(|name| match list {
+            AccessList::Groups => !has_group_at(groups, name),
+            _ => !known.contains(&(list, (*name).to_owned())),
+        });
         unknown.extend(names.map(|name| format!("{} {name:?}", list.noun())));
     }
     unknown
@@ -197,11 +207,7 @@ impl Core {
                 let role = self.role_named(realm, name).await?;
                 role.and_then(|id| realm.roles.find(&id)).is_some_and(|role| role.client.is_some())
             }
-            AccessList::Groups => {
-                let mut candidates = realm.groups.iter().filter(|group| name.ends_with(&group.name));
-                candidates
-                    .any(|group| group_path(&realm.groups.with_ancestors(&group.id)).as_deref() == Some(name))
-            }
+            AccessList::Groups => has_group_at(&realm.groups, name),
         })
     }
 

@@ -1,8 +1,7 @@
 //! Routes users to the identity providers of their organizations.
 
 use keyraft_model::{
-    HasSettings as _, IdentityProvider, Organization, User,
-    organization::{is_in_domain, specificity},
+    HasSettings as _, IdentityProvider, Organization, User, organization::is_in_domain,
     setting::broker_config,
 };
 
@@ -28,9 +27,7 @@ pub fn fits_organization(realm: &RealmView, provider: &IdentityProvider, email: 
 
 /// Returns the enabled organization with the most specific domain for an address.
 pub fn of_email<'a>(realm: &'a RealmView, email: &str) -> Option<&'a Organization> {
-    let enabled = realm.organizations.iter().filter(|organization| organization.enabled);
-    let matching = enabled.filter_map(|organization| Some((organization, organization.domain_of(email)?)));
-    matching.max_by_key(|(_, domain)| specificity(domain)).map(|(organization, _)| organization)
+    realm.organizations.find_by_email(email)
 }
 
 /// Returns the provider at which a user signs in who has no credential here, or who has no account yet.

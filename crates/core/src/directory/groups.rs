@@ -15,7 +15,7 @@ mod tree;
 use std::sync::Arc;
 
 use keyraft_federation::ldap::users::UserEntry;
-use keyraft_model::{Component, GroupId, RoleId, User, setting::ldap_mapper_config};
+use keyraft_model::{ClientUuid, Component, GroupId, RoleId, User, setting::ldap_mapper_config};
 
 pub(crate) use self::{
     changes::{Edit, maps_groups, maps_roles},
@@ -28,13 +28,32 @@ use self::{
     origins::{Decided, Origins},
 };
 use super::LdapProvider;
-use crate::{Core, Error, RealmView, UserRecord, realm::federation::link};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    realm::{federation::link, group_index::Groups, role_index::Roles},
+};
 
 /// The groups and roles that a directory decides for one user.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Memberships {
     groups: Decided<GroupId>,
     roles: Decided<RoleId>,
+    exclusive: Option<Arc<Exclusive>>,
+}
+
+/// The groups and roles that only the directory can give, because a mapper has the mode `LDAP_ONLY`.
+#[derive(Debug, Default)]
+struct Exclusive {
+    groups: Groups,
+    /// The clients whose roles are exclusive; `None` stands for the realm.
+    owners: Vec<Option<ClientUuid>>,
+    all_roles: Roles,
+}
+
+impl Exclusive {
+    fn has_role(&self, id: &RoleId) -> bool {
+        self.all_roles.find(id).is_some_and(|role| self.owners.contains(&role.client))
+    }
 }
 
 impl Memberships {
@@ -48,9 +67,12 @@ impl Memberships {
         groups: &mut Vec<GroupId>,
         roles: &mut Vec<RoleId>,
     ) {
-        let mut origins = Origins::of(user);
-        self.groups.apply(is_new, &mut origins.groups, groups);
-        self.roles.apply(is_new, &mut origins.roles, roles);
+        let (mut origins, exclusive) = (Origins::of(user), self.exclusive.as_deref());
+        self.groups.apply(is_new, &mut origins.groups, groups, |id| {
+            exclusive.is_some_and(|all| all.groups.find(id).is_some())
+        });
+        self.roles
+            .apply(is_new, &mut origins.roles, roles, |id| exclusive.is_some_and(|all| all.has_role(id)));
         origins.store(user);
     }
 }
@@ -120,21 +142,20 @@ impl Core {
         let mut common = Memberships::default();
         common.groups.add(false, hardcoded_groups(realm, &provider.mappers));
         common.roles.add(false, self.hardcoded_roles(realm, &provider.mappers).await?);
+        let mut exclusive = Exclusive { all_roles: realm.roles.clone(), ..Exclusive::default() };
         for mapper in mappers.iter().filter(|mapper| mapper.mode == Mode::LdapOnly) {
             match &mapper.target {
                 Target::Groups(settings) if settings.path.is_none() => {
-                    let all = realm.groups.iter().map(|group| group.id.clone());
-                    Arc::make_mut(&mut common.groups.exclusive).extend(all);
+                    exclusive.groups = realm.groups.clone();
                 }
                 Target::Groups(_) => {}
                 Target::Roles(client) => {
                     let Some(owner) = self.role_owner(realm, client.as_deref()).await? else { continue };
-                    let all = realm.roles.of(owner.client.as_ref()).map(|role| role.id.clone());
-                    Arc::make_mut(&mut common.roles.exclusive).extend(all);
+                    exclusive.owners.push(owner.client);
                 }
             }
         }
-        Ok(common)
+        Ok(Memberships { exclusive: Some(Arc::new(exclusive)), ..common })
     }
 
     /// The roles of the hardcoded role mappers. As in Keycloak, one that no longer exists is skipped.

@@ -8,11 +8,14 @@ use std::{
 use keyraft_model::{Group, GroupId};
 use keyraft_store::realm_journal::Delta;
 
-use super::index::{Index, Indexed};
+use super::index::{Index, Indexed, Lookup};
 
 /// All groups of one realm.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Groups(Index<GroupId, Group>);
+pub struct Groups {
+    all: Index<GroupId, Group>,
+    subgroups_by_name: Lookup<GroupId>,
+}
 
 impl Indexed<GroupId> for Group {
     fn id(&self) -> &GroupId {
@@ -38,7 +41,7 @@ impl Groups {
     pub fn new(groups: Vec<Group>) -> Self {
         let mut all = Self::default();
         for group in groups {
-            all.0.insert(group);
+            all.insert(group);
         }
         all
     }
@@ -51,7 +54,7 @@ impl Groups {
         let (mut own, mut others) = (Self::default(), Self::default());
         for (group, is_own) in groups.into_iter().zip(places) {
             let tree = if is_own { &mut own } else { &mut others };
-            tree.0.insert(group);
+            tree.insert(group);
         }
         (own, others)
     }
@@ -59,7 +62,7 @@ impl Groups {
     /// Returns copies of the two trees of [`Self::partition`] with a delta applied.
     pub(super) fn updated(own: &Self, others: &Self, delta: &Delta) -> (Self, Self) {
         let changed: HashMap<_, _> = delta.groups.iter().map(|group| (group.id.as_str(), group)).collect();
-        let before = |id: &str| own.0.find(id).or_else(|| others.0.find(id));
+        let before = |id: &str| own.all.find(id).or_else(|| others.all.find(id));
         let after = |id: &str| if delta.ids.contains(id) { changed.get(id).copied() } else { before(id) };
         // Its ancestors decide a group's tree, so everything below a new, moved or deleted group is placed again.
         let is_moved = |id: &&str| before(id).map(|old| &old.parent) != after(id).map(|new| &new.parent);
@@ -67,36 +70,61 @@ impl Groups {
         let mut affected = HashSet::new();
         while let Some(id) = pending.pop() {
             if affected.insert(id) {
-                pending
-                    .extend(own.0.of(Some(id)).chain(others.0.of(Some(id))).map(|child| child.id.as_str()));
+                pending.extend(
+                    own.all.of(Some(id)).chain(others.all.of(Some(id))).map(|child| child.id.as_str()),
+                );
             }
         }
         affected.extend(delta.ids.iter().map(String::as_str));
         let (mut own, mut others) = (own.clone(), others.clone());
         for id in affected {
-            own.0.remove(id);
-            others.0.remove(id);
+            own.remove(id);
+            others.remove(id);
             if let Some(group) = after(id) {
                 let tree = if is_of_realm(group, |id| after(id.as_str())) { &mut own } else { &mut others };
-                tree.0.insert(group.clone());
+                tree.insert(group.clone());
             }
         }
         (own, others)
     }
 
+    fn insert(&mut self, group: Group) {
+        if group.parent.is_some() {
+            self.subgroups_by_name.insert(group.name.clone(), &group.id);
+        }
+        self.all.insert(group);
+    }
+
+    fn remove(&mut self, id: &str) {
+        if let Some(old) = self.all.remove(id) {
+            self.subgroups_by_name.remove(old.name.clone(), &old.id);
+        }
+    }
+
     /// Returns the group with that id.
     pub fn find(&self, id: &GroupId) -> Option<&Group> {
-        self.0.find(id.as_str())
+        self.all.find(id.as_str())
     }
 
     /// Returns the child of a group, or the top-level group (`None`), with that name.
     pub fn find_by_name(&self, parent: Option<&GroupId>, name: &str) -> Option<&Group> {
-        self.0.find_by_name(parent.map(GroupId::as_str), name)
+        self.all.find_by_name(parent.map(GroupId::as_str), name)
+    }
+
+    /// The groups with that name, at any depth.
+    pub fn named(&self, name: &str) -> Vec<&Group> {
+        let subgroups = self.subgroups_by_name.find(name).into_iter().filter_map(|id| self.find(id));
+        self.find_by_name(None, name).into_iter().chain(subgroups).collect()
+    }
+
+    /// The number of groups, at any depth.
+    pub fn count(&self) -> usize {
+        self.all.count()
     }
 
     /// Every group, in no order.
     pub fn iter(&self) -> impl Iterator<Item = &Group> {
-        self.0.iter()
+        self.all.iter()
     }
 
     /// The children of a group, or the top-level groups (`None`), by name.
@@ -109,12 +137,12 @@ impl Groups {
         &'a self,
         parent: Option<&GroupId>,
     ) -> impl Iterator<Item = &'a Group> + use<'a> {
-        self.0.of(parent.map(GroupId::as_str))
+        self.all.of(parent.map(GroupId::as_str))
     }
 
     /// The number of [`Self::children`].
     pub fn count_children(&self, parent: Option<&GroupId>) -> usize {
-        self.0.count_of(parent.map(GroupId::as_str))
+        self.all.count_of(parent.map(GroupId::as_str))
     }
 
     /// Returns the group followed by its ancestors.
@@ -163,9 +191,21 @@ impl Groups {
     }
 
     /// The group at a path, with or without its leading `/`.
+    ///
+    /// Names may contain `/`, so groups can share a path. A top-level group then wins, and else the lowest parent id.
     pub fn find_by_path(&self, path: &str) -> Option<&Group> {
-        let path = if path.starts_with('/') { path.to_owned() } else { format!("/{path}") };
-        self.iter().find(|group| path.ends_with(&group.name) && self.path(&group.id) == path)
+        let (mut pending, mut found) = (vec![(None, path.strip_prefix('/').unwrap_or(path))], Vec::new());
+        while let Some((parent, rest)) = pending.pop() {
+            for end in rest.match_indices('/').map(|(at, _)| at).chain([rest.len()]) {
+                let Some(group) = self.all.find_by_prefix(parent, &rest[..end]) else { break };
+                if group.name == rest {
+                    found.push(group);
+                } else if group.name.len() == end {
+                    pending.push((Some(group.id.as_str()), &rest[end + 1..]));
+                }
+            }
+        }
+        found.into_iter().min_by_key(|group| &group.parent)
     }
 }
 
@@ -214,6 +254,30 @@ mod tests {
         assert_eq!(groups.path(&"2".into()), "/staff/a/b");
         assert_eq!(groups.find_by_path("staff/a/b").map(|group| group.id.as_str()), Some("2"));
         assert_eq!(groups.with_ancestors(&"2".into()).len(), 2);
+    }
+
+    #[test]
+    fn lookups_by_path_and_name_equal_a_scan_of_all_groups() {
+        let names = ["a", "b", "ab", "a/b", "a/", "/a", "é/é"];
+        let mut all: Vec<Group> = Vec::new();
+        for parent in [None].into_iter().chain((0..14).map(|id| Some(GroupId::from(id.to_string())))) {
+            for name in names {
+                let id = all.len().to_string().into();
+                all.push(Group { id, name: name.into(), parent: parent.clone(), ..Group::default() });
+            }
+        }
+        let groups = Groups::new(all);
+
+        let paths = groups.iter().map(|group| groups.path(&group.id));
+        for path in paths.flat_map(|path| [format!("{path}/"), format!("{path}b"), path]) {
+            assert_eq!(
+                groups.find_by_path(&path),
+                groups.iter().find(|one| groups.path(&one.id) == path),
+                "{path}"
+            );
+        }
+        assert_eq!(groups.find_by_path(&"/".repeat(1 << 20)), None);
+        assert_eq!((groups.count(), groups.named("a").len(), groups.named("é").len()), (105, 15, 0));
     }
 
     #[test]

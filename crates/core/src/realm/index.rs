@@ -4,7 +4,7 @@
 use std::{borrow::Borrow, hash::Hash, sync::Arc};
 
 use keyraft_model::Hashing;
-use rpds::{HashTrieMapSync, RedBlackTreeMapSync};
+use rpds::{HashTrieMapSync, RedBlackTreeMapSync, RedBlackTreeSetSync};
 
 /// An entity with an id of the type `I`.
 pub(super) trait Indexed<I> {
@@ -31,9 +31,18 @@ impl<I: Borrow<str> + Clone + Hash + Ord, T: Indexed<I>> Index<I, T> {
     }
 
     pub(super) fn find_by_name(&self, owner: Option<&str>, name: &str) -> Option<&T> {
-        let start: (String, Option<I>) = (name.to_owned(), None);
+        self.find_by_prefix(owner, name).filter(|found| found.name() == name)
+    }
+
+    /// The first entity of an owner whose name starts with `prefix`.
+    pub(super) fn find_by_prefix(&self, owner: Option<&str>, prefix: &str) -> Option<&T> {
+        let start: (String, Option<I>) = (prefix.to_owned(), None);
         let (_, found) = self.siblings(owner)?.range(start..).next()?;
-        (found.name() == name).then_some(found.as_ref())
+        found.name().starts_with(prefix).then_some(found.as_ref())
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.by_id.size()
     }
 
     /// Every entity, by owner and name.
@@ -82,5 +91,24 @@ impl<I: Borrow<str> + Clone + Hash + Ord, T: Indexed<I>> Index<I, T> {
 
     fn key(entity: &T) -> (String, Option<I>) {
         (entity.name().to_owned(), Some(entity.id().clone()))
+    }
+}
+
+/// The ids of entities by a key that several may share.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Lookup<I: Ord>(RedBlackTreeSetSync<(String, Option<I>)>);
+
+impl<I: Clone + Ord> Lookup<I> {
+    pub(super) fn find(&self, key: &str) -> Vec<&I> {
+        let start: (String, Option<I>) = (key.to_owned(), None);
+        self.0.range(start..).map_while(|(found, id)| id.as_ref().filter(|_| found == key)).collect()
+    }
+
+    pub(super) fn insert(&mut self, key: String, id: &I) {
+        self.0.insert_mut((key, Some(id.clone())));
+    }
+
+    pub(super) fn remove(&mut self, key: String, id: &I) {
+        self.0.remove_mut(&(key, Some(id.clone())));
     }
 }

@@ -2,19 +2,24 @@
 
 use keyraft_model::{
     ClientScope, Group, GroupId, IdentityProvider, ListKey, Organization, OrganizationId, User,
+    organization::specificity,
 };
 use keyraft_store::realm_journal::Delta;
 use rpds::HashTrieMapSync;
 
-use super::index::{Index, Indexed};
+use super::index::{Index, Indexed, Lookup};
 use crate::RealmView;
+
+/// The most labels that a domain name can have (RFC 1035, section 2.3.4).
+const MAX_LABELS: usize = 127;
 
 /// All organizations of one realm, by name.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Organizations {
     all: Index<OrganizationId, Organization>,
     by_alias: HashTrieMapSync<String, OrganizationId>,
-    by_domain: HashTrieMapSync<String, OrganizationId>,
+    /// In lower case. An import keeps the case of a domain, so two may share a key.
+    by_domain: Lookup<OrganizationId>,
 }
 
 impl Indexed<OrganizationId> for Organization {
@@ -48,7 +53,7 @@ impl Organizations {
             let Some(old) = next.all.remove(id) else { continue };
             next.by_alias.remove_mut(&old.alias);
             for domain in &old.domains {
-                next.by_domain.remove_mut(&domain.name);
+                next.by_domain.remove(domain.name.to_lowercase(), &old.id);
             }
         }
         for organization in &delta.organizations {
@@ -60,7 +65,7 @@ impl Organizations {
     fn insert(&mut self, organization: Organization) {
         self.by_alias.insert_mut(organization.alias.clone(), organization.id.clone());
         for domain in &organization.domains {
-            self.by_domain.insert_mut(domain.name.clone(), organization.id.clone());
+            self.by_domain.insert(domain.name.to_lowercase(), &organization.id);
         }
         self.all.insert(organization);
     }
@@ -68,6 +73,11 @@ impl Organizations {
     /// Every organization, by name.
     pub fn iter(&self) -> impl Iterator<Item = &Organization> {
         self.all.iter()
+    }
+
+    /// The number of organizations.
+    pub fn count(&self) -> usize {
+        self.all.count()
     }
 
     /// Returns the organization with that id.
@@ -87,7 +97,19 @@ impl Organizations {
 
     /// Returns the organization that lists exactly this domain.
     pub fn find_by_domain(&self, name: &str) -> Option<&Organization> {
-        self.find(self.by_domain.get(name)?)
+        let mut found = self.by_domain.find(&name.to_lowercase()).into_iter().filter_map(|id| self.find(id));
+        found.find(|one| one.domains.iter().any(|domain| domain.name == name))
+    }
+
+    /// Returns the enabled organization with the most specific domain for an email address, and of equals the last by name.
+    pub(crate) fn find_by_email(&self, email: &str) -> Option<&Organization> {
+        let host = email.rsplit_once('@')?.1.to_lowercase();
+        let parents = host.rmatch_indices('.').take(MAX_LABELS).map(|(dot, _)| format!("*{}", &host[dot..]));
+        let ids = parents
+            .chain([format!("*.{host}"), host.clone()])
+            .flat_map(|domain| self.by_domain.find(&domain));
+        let enabled = ids.filter_map(|id| self.find(id)).filter(|one| one.enabled);
+        enabled.max_by_key(|one| (one.domain_of(email).map(specificity), &one.name))
     }
 
     /// Returns a user's organizations, sorted by name.
@@ -127,4 +149,39 @@ pub fn identity_providers_of<'a>(
     let mut all: Vec<_> = view.identity_providers.with(ListKey::Organization, id.as_str()).cloned().collect();
     all.sort_by(|a, b| a.alias.cmp(&b.alias));
     all.into_iter()
+}
+
+#[cfg(test)]
+mod tests {
+    use keyraft_model::Domain;
+
+    use super::*;
+
+    #[test]
+    fn email_address_finds_the_enabled_organization_with_the_most_specific_domain() {
+        let organization = |name: &str| Organization {
+            id: name.into(),
+            name: name.into(),
+            enabled: !name.starts_with("off"),
+            domains: vec![Domain { name: name.into(), verified: false }],
+            ..Organization::default()
+        };
+        let all = Organizations::new(
+            ["*.a.test", "*.eu.a.test", "us.a.test", "off.a.test", "B.test"].map(organization).into(),
+        );
+
+        for (email, expected) in [
+            ("x@a.test", Some("*.a.test")),
+            ("x@y@Paris.EU.a.test", Some("*.eu.a.test")),
+            ("x@us.a.test", Some("us.a.test")),
+            ("x@off.a.test", Some("*.a.test")),
+            ("x@b.test", Some("B.test")),
+            ("x@sub.b.test", None),
+            ("x@nota.test", None),
+            ("a.test", None),
+        ] {
+            assert_eq!(all.find_by_email(email).map(|one| one.name.as_str()), expected, "{email}");
+        }
+        assert!(all.find_by_domain("B.test").is_some() && all.find_by_domain("b.test").is_none());
+    }
 }

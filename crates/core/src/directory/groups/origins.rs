@@ -1,6 +1,6 @@
 //! Records which of a user's groups and roles came from a directory, and which local ones it hides.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::collections::BTreeSet;
 
 use keyraft_model::{GroupId, RealmId, RoleId, User};
 use keyraft_store::{Error as StoreError, RolesOf, Tx, role_lists, users};
@@ -56,8 +56,6 @@ pub(super) struct Decided<T> {
     granted: BTreeSet<T>,
     /// Those that a new user gets for good.
     imported: BTreeSet<T>,
-    /// Those that only the directory can give.
-    pub(super) exclusive: Arc<BTreeSet<T>>,
 }
 
 impl<T: Clone + Ord> Decided<T> {
@@ -67,10 +65,18 @@ impl<T: Clone + Ord> Decided<T> {
     }
 
     /// Updates a stored list and its origins. A list that needs no change keeps its order.
-    pub(super) fn apply(&self, is_new: bool, origin: &mut Origin<T>, stored: &mut Vec<T>) {
+    ///
+    /// `is_exclusive` says whether only the directory can give a group or role.
+    pub(super) fn apply(
+        &self,
+        is_new: bool,
+        origin: &mut Origin<T>,
+        stored: &mut Vec<T>,
+        is_exclusive: impl Fn(&T) -> bool,
+    ) {
         let own = stored.iter().filter(|id| !origin.granted.contains(id)).chain(&origin.hidden);
         let own = own.chain(self.imported.iter().filter(|_| is_new)).cloned();
-        let (hidden, local): (BTreeSet<T>, BTreeSet<T>) = own.partition(|id| self.exclusive.contains(id));
+        let (hidden, local): (BTreeSet<T>, BTreeSet<T>) = own.partition(is_exclusive);
         *origin = Origin { granted: &self.granted - &local, hidden };
         let mut missing = &local | &self.granted;
         stored.retain(|id| missing.remove(id));
@@ -114,17 +120,17 @@ pub(crate) async fn release(tx: &Tx, realm: &RealmId, record: &mut UserRecord) -
 mod tests {
     use super::*;
 
-    fn decided(granted: &[u8], imported: &[u8], exclusive: &[u8]) -> Decided<u8> {
+    fn decided(granted: &[u8], imported: &[u8]) -> Decided<u8> {
         let set = |ids: &[u8]| ids.iter().copied().collect::<BTreeSet<_>>();
-        Decided { granted: set(granted), imported: set(imported), exclusive: Arc::new(set(exclusive)) }
+        Decided { granted: set(granted), imported: set(imported) }
     }
 
     #[test]
     fn ended_membership_is_removed_and_a_local_one_stays() {
         let (mut origin, mut stored) = (Origin::default(), vec![2, 1]);
-        decided(&[2, 3], &[], &[]).apply(false, &mut origin, &mut stored);
+        decided(&[2, 3], &[]).apply(false, &mut origin, &mut stored, |_| false);
         assert_eq!(stored, [2, 1, 3]);
-        decided(&[], &[], &[]).apply(false, &mut origin, &mut stored);
+        decided(&[], &[]).apply(false, &mut origin, &mut stored, |_| false);
         assert_eq!(stored, [2, 1]);
         assert!(origin.is_empty());
     }
@@ -132,19 +138,19 @@ mod tests {
     #[test]
     fn ldap_only_hides_local_memberships_until_the_mapper_is_gone() {
         let (mut origin, mut stored) = (Origin::default(), vec![1, 2, 9]);
-        decided(&[2, 3], &[], &[1, 2, 3]).apply(false, &mut origin, &mut stored);
+        decided(&[2, 3], &[]).apply(false, &mut origin, &mut stored, |id| (1..=3).contains(id));
         assert_eq!(stored, [2, 9, 3]);
-        decided(&[], &[], &[1, 2, 3]).apply(false, &mut origin, &mut stored);
+        decided(&[], &[]).apply(false, &mut origin, &mut stored, |id| (1..=3).contains(id));
         assert_eq!(stored, [9]);
-        decided(&[], &[], &[]).apply(false, &mut origin, &mut stored);
+        decided(&[], &[]).apply(false, &mut origin, &mut stored, |_| false);
         assert_eq!(stored, [9, 1, 2]);
     }
 
     #[test]
     fn import_mode_applies_only_to_a_new_user() {
         let (mut origin, mut stored) = (Origin::default(), Vec::new());
-        decided(&[], &[1], &[]).apply(true, &mut origin, &mut stored);
-        decided(&[], &[2], &[]).apply(false, &mut origin, &mut stored);
+        decided(&[], &[1]).apply(true, &mut origin, &mut stored, |_| false);
+        decided(&[], &[2]).apply(false, &mut origin, &mut stored, |_| false);
         assert_eq!(stored, [1]);
     }
 }

@@ -231,9 +231,5 @@ pub(super) fn visible(grants: &Grants, realm: &RealmView, listing: Listing) -> V
 
 /// Returns the groups with these ids, and all groups below them.
 pub(super) fn with_subgroups(realm: &RealmView, ids: &BTreeSet<&str>) -> BTreeSet<GroupId> {
-    if ids.is_empty() {
-        return BTreeSet::new();
-    }
-    let is_below = |id| realm.groups.with_ancestors(id).iter().any(|group| ids.contains(group.id.as_str()));
-    realm.groups.iter().map(|group| &group.id).filter(|id| is_below(*id)).cloned().collect()
+    ids.iter().flat_map(|id| realm.groups.subtree(&GroupId::from(*id))).collect()
 }

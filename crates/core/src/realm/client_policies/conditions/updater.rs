@@ -56,8 +56,7 @@ impl Condition for Caller {
             Self::Sources(names) => names.iter().any(|name| name == updater.source),
             Self::Groups { names, exempts } => {
                 // Prevents evading a policy through another group of the same name: an ambiguous name exempts nobody.
-                let is_ambiguous =
-                    |name: &str| cx.realm.groups.iter().filter(|group| group.name == name).nth(1).is_some();
+                let is_ambiguous = |name: &str| cx.realm.groups.named(name).len() > 1;
                 names.iter().any(|name| updater.groups.contains(name) && !(*exempts && is_ambiguous(name)))
             }
             Self::Roles(names) => names.iter().any(|name| updater.roles.contains(name)),
