@@ -70,16 +70,17 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
         Some(found) if !hierarchy => represent(&cx, &page.of(found), &wanted, &|_| vec![]).await,
         Some(found) => {
             let found = page.of(found);
-            let mut on_the_way: Vec<&GroupId> = Vec::new();
-            for group in &found {
-                on_the_way.extend(cx.realm.groups.with_ancestors(&group.id).iter().map(|group| &group.id));
+            let mut on_the_way: Vec<_> =
+                found.iter().flat_map(|group| cx.realm.groups.with_ancestors(&group.id)).collect();
+            on_the_way.sort_by_key(|group| (&group.name, &group.id));
+            on_the_way.dedup_by(|a, b| a.id == b.id);
+            let mut by_parent = HashMap::<Option<GroupId>, Vec<_>>::new();
+            for group in on_the_way {
+                by_parent.entry(group.parent.clone()).or_default().push(group);
             }
-            let top = cx.realm.groups.children(None).into_iter().filter(|top| on_the_way.contains(&&top.id));
-            let inner = |group: &Group| {
-                let children = cx.realm.groups.children(Some(&group.id)).into_iter();
-                children.filter(|child| on_the_way.contains(&&child.id)).collect()
-            };
-            represent(&cx, &top.collect::<Vec<_>>(), &wanted, &inner).await
+            let top = by_parent.remove(&None).unwrap_or_default();
+            let inner = |group: &Group| by_parent.get(&Some(group.id.clone())).cloned().unwrap_or_default();
+            represent(&cx, &top, &wanted, &inner).await
         }
     }
 }
@@ -107,7 +108,10 @@ fn search_groups(cx: &Context, exact: bool) -> Option<Vec<&Group>> {
                 .iter()
                 .all(|(name, value)| group.attributes.get(name).is_some_and(|held| held.contains(value)))
     };
-    let mut found: Vec<_> = cx.realm.groups.iter().filter(fits).collect();
+    let mut found: Vec<_> = match search {
+        Some(name) if exact => cx.realm.groups.named(name).into_iter().filter(fits).collect(),
+        _ => cx.realm.groups.iter().filter(fits).collect(),
+    };
     found.sort_by(|a, b| (&a.name, &a.id).cmp(&(&b.name, &b.id)));
     Some(found)
 }
@@ -157,14 +161,19 @@ fn contains_pattern(name: &str, pattern: &str) -> bool {
 /// `GET groups/count`.
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     // As in Keycloak, `query-groups` counts hidden groups too, except with version 2 of admin permissions.
-    let is_filtered = cx.actor.has_grants() && cx.core.admin_permissions_enabled(&cx.realm.settings);
+    let is_filtered = cx.actor.has_grants()
+        && cx.core.admin_permissions_enabled(&cx.realm.settings)
+        && !cx.actor.has(Permission::ViewGroups);
+    let is_top = cx.query.flag("top") == Some(true);
     let counted = |groups: Vec<&Group>| {
         groups.into_iter().filter(|group| !is_filtered || cx.may_view_group(group)).count()
     };
     let count = match cx.query.filled("search") {
         // Keycloak counts substring matches regardless of `exact`.
         Some(_) => search_groups(&cx, false).map_or(0, counted),
-        None if cx.query.flag("top") == Some(true) => counted(cx.realm.groups.children(None)),
+        None if !is_filtered && is_top => cx.realm.groups.count_children(None),
+        None if !is_filtered => cx.realm.groups.count(),
+        None if is_top => counted(cx.realm.groups.children(None)),
         None => counted(cx.realm.groups.iter().collect()),
     };
     Ok(Reply::Json(json!({"count": count})))
@@ -252,17 +261,14 @@ pub(crate) async fn children(cx: Context) -> Result<Reply, Error> {
     let (first, rest) = search.split_once('*').unwrap_or((search, ""));
     let (first, rest) = (first.to_lowercase(), rest.to_lowercase());
     let fits = |child: &&Group| {
-        let begins = || {
-            child.name.to_lowercase().strip_prefix(&first).is_some_and(|name| contains_pattern(name, &rest))
-        };
-        if exact { child.name == search } else { begins() }
+        child.name.to_lowercase().strip_prefix(&first).is_some_and(|name| contains_pattern(name, &rest))
     };
-    let children = page.of(cx
-        .realm
-        .groups
-        .iter_children(Some(&group.id))
-        .filter(fits)
-        .filter(|child| is_listed(&cx, child)));
+    let (groups, parent) = (&cx.realm.groups, Some(&group.id));
+    let children = if exact {
+        page.of(listed(&cx, groups.find_by_name(parent, search)))
+    } else {
+        page.of(groups.iter_children(parent).filter(fits).filter(|child| is_listed(&cx, child)))
+    };
     represent(&cx, &children, &ListOptions::of(&cx, false), &|_| vec![]).await
 }
 

@@ -71,12 +71,23 @@ fn search_organizations(cx: &Context) -> impl Iterator<Item = &Organization> {
         pairs.iter().all(|(name, value)| one.attributes.get(name).is_some_and(|held| held.contains(value)))
     };
     let search = cx.query.filled("search").unwrap_or_default();
-    let exact = cx.query.flag("exact").unwrap_or(false);
-    let is = move |name: &str| if exact { name == search } else { text::holds(name, search) };
-    let fits = move |one: &&Organization| {
-        search.is_empty() || is(&one.name) || one.domains.iter().any(|domain| is(&domain.name))
+    let all = &cx.realm.organizations;
+    let found: Box<dyn Iterator<Item = &Organization>> = if search.is_empty() {
+        Box::new(all.iter())
+    } else if cx.query.flag("exact") == Some(true) {
+        let mut found: Vec<_> =
+            all.find_by_name(search).into_iter().chain(all.find_by_domain(search)).collect();
+        found.sort_by_key(|one| &one.name);
+        found.dedup();
+        Box::new(found.into_iter())
+    } else {
+        let fits = move |name: &str| text::holds(name, search);
+        Box::new(
+            all.iter()
+                .filter(move |one| fits(&one.name) || one.domains.iter().any(|domain| fits(&domain.name))),
+        )
     };
-    cx.realm.organizations.iter().filter(has).filter(fits).filter(move |one| may_view(cx, one))
+    found.filter(has).filter(move |one| may_view(cx, one))
 }
 
 /// `GET organizations`.
@@ -89,7 +100,10 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 /// `GET organizations/count`: a bare number.
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     require_enabled(&cx)?;
-    Ok(Reply::Json(json!(search_organizations(&cx).count())))
+    let is_all = ["q", "search"].iter().all(|name| cx.query.filled(name).is_none())
+        && cx.actor.has(Permission::ViewOrganizations);
+    let count = if is_all { cx.realm.organizations.count() } else { search_organizations(&cx).count() };
+    Ok(Reply::Json(json!(count)))
 }
 
 fn map_core_error(error: CoreError) -> Error {

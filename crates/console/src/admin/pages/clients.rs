@@ -134,7 +134,7 @@ pub(super) async fn frame(cx: &Context, view: &ClientView) -> Result<Page, Error
             link("Branding", "/branding").only_if(!is_management),
             link("Credentials", "/credentials"),
             link("Keys", "/keys"),
-            link("Roles", "/roles").count(cx.realm.roles.of(Some(&client.id)).count()),
+            link("Roles", "/roles").count(cx.realm.roles.count_of(Some(&client.id))),
             link("Client scopes", "/client-scopes").count(scopes),
             link("Scope", "/scope"),
             link("Mappers", "/mappers").count(client.protocol_mappers.len()),
@@ -212,7 +212,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
     }
     let online = count_sessions(&cx, client, SessionKind::Online).await?;
     let offline = count_sessions(&cx, client, SessionKind::Offline).await?;
-    let roles = cx.realm.roles.of(Some(&client.id)).count();
+    let roles = cx.realm.roles.count_of(Some(&client.id));
     let consequences = [
         (true, "Its credentials and refresh tokens stop working.".to_owned()),
         (

@@ -216,7 +216,10 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let found = all
         .sorted_by(ListKey::Alias)
         .filter(|idp| cx.search().is_none_or(|search| text::holds(&idp.alias, search)));
-    let (all, pager) = Paging::of(&cx).slice(&cx, found.collect());
+    let (all, pager) = match cx.search() {
+        Some(_) => Paging::of(&cx).slice(&cx, found.collect()),
+        None => Paging::of(&cx).slice_of(&cx, all.len(), found),
+    };
     let row = |idp: &IdentityProvider| {
         Row::new(Text::from(cx.link(&idp.alias, &idp_path(idp))) + idp.display_name.as_ref().map(Text::meta))
             .cell(type_name(idp))

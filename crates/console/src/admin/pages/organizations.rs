@@ -125,7 +125,9 @@ async fn list(cx: Context) -> Result<Page, Error> {
     if !cx.actor.may_have(Permission::ViewOrganizations) {
         return Ok(Page::new("Organizations", "Your roles do not allow viewing organizations."));
     }
-    let total = cx.realm.organizations.iter().filter(|one| may_view(&cx, one)).count();
+    let visible = || cx.realm.organizations.iter().filter(|one| may_view(&cx, one));
+    let sees_all = cx.actor.has(Permission::ViewOrganizations);
+    let total = if sees_all { cx.realm.organizations.count() } else { visible().count() };
     let page = Page::new(
         "Organizations",
         format!("This realm has {}.", count(total, "organization", "organizations")),
@@ -141,7 +143,10 @@ async fn list(cx: Context) -> Result<Page, Error> {
             ApiCall::new("POST", "organizations").json(&body).command(&cx),
         )));
     }
-    let (organizations, pager) = Paging::of(&cx).slice(&cx, search(&cx));
+    let (organizations, pager) = match cx.search() {
+        Some(_) => Paging::of(&cx).slice(&cx, search(&cx)),
+        None => Paging::of(&cx).slice_of(&cx, total, visible()),
+    };
     let row = |organization: &Organization| {
         let domains = &organization.domains;
         let more = (domains.len() > 1).then(|| format!(" and {} more", domains.len() - 1));

@@ -284,12 +284,12 @@ async fn assign(cx: &Context, (page, holder): (Page, Holder)) -> Result<Reply, E
         };
         is_wanted && !is_itself && !holder.direct.contains(&role.id) && matches(cx, role)
     };
-    let mut roles: Vec<_> = cx.realm.roles.iter().filter(is_free).collect();
-    roles.sort_by_key(|role| (&role.client, &role.name));
-    let mut grantable =
-        roles.into_iter().filter(|role| cx.actor.may_map(&cx.realm, holder.list(None).holder, &role.id));
-    let offered: Vec<_> = grantable.by_ref().take(MAX_OFFERED).collect();
-    let hint = grantable.next().map(|_| format!("These are the first {MAX_OFFERED}. Search to see others."));
+    let may_map = |role: &&Role| cx.actor.may_map(&cx.realm, holder.list(None).holder, &role.id);
+    let mut offered: Vec<_> =
+        cx.realm.roles.iter().filter(is_free).filter(may_map).take(MAX_OFFERED + 1).collect();
+    let hint = (offered.len() > MAX_OFFERED)
+        .then(|| format!("These are the first {MAX_OFFERED}. Search to see others."));
+    offered.truncate(MAX_OFFERED);
     let clients = client_names(cx, &offered).await?;
     let choice = |role: &&Role| {
         let hint = [container_name(&clients, role), description(role)];

@@ -83,7 +83,7 @@ async fn is_read_only(cx: &Context, client: Option<&ClientUuid>) -> Result<bool,
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {
-    let lede = count(cx.realm.roles.of(None).count(), "role applies", "roles apply") + " to the whole realm.";
+    let lede = count(cx.realm.roles.count_of(None), "role applies", "roles apply") + " to the whole realm.";
     let page = Page::new("Realm roles", lede).action(cx.link("Create role", "roles/new").primary());
     Ok(with_roles(&cx, page, None))
 }
@@ -94,15 +94,17 @@ pub(super) fn with_roles(cx: &Context, page: Page, client: Option<&ClientUuid>) 
         cx.search()
             .is_none_or(|search| text::holds(&role.name, search) || text::holds(description(role), search))
     };
-    let mut roles: Vec<_> = cx.realm.roles.of(client).filter(is_match).collect();
-    if roles.is_empty() && cx.search().is_none() {
+    let (roles, total) = (cx.realm.roles.of(client), cx.realm.roles.count_of(client));
+    if total == 0 && cx.search().is_none() {
         let base = container_path(client);
         let command = ApiCall::new("POST", &base).json(&json!({"name": "editor"})).command(cx);
         let purpose = "A role names something that users may do. Applications find it in their tokens.";
         return page.with(Empty::new(purpose, cx.link("Create role", &format!("{base}/new")), command));
     }
-    roles.sort_by(|a, b| a.name.cmp(&b.name));
-    let (roles, pager) = Paging::of(cx).slice(cx, roles);
+    let (roles, pager) = match cx.search() {
+        Some(_) => Paging::of(cx).slice(cx, roles.filter(is_match).collect()),
+        None => Paging::of(cx).slice_of(cx, total, roles),
+    };
     let row = |role: &Role| {
         Row::new(cx.link(&role.name, &role_path(role)))
             .cell(description(role))

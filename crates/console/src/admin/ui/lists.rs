@@ -46,7 +46,21 @@ impl Paging {
 
     /// Cuts a whole list to a page.
     pub(in crate::admin) fn slice<T>(self, cx: &Context, items: Vec<T>) -> (Vec<T>, Pager) {
-        let total = items.len();
+        self.slice_of(cx, items.len(), items)
+    }
+
+    /// The number of leading items that [`Self::slice_of`] reads.
+    pub(in crate::admin) fn reach(self) -> usize {
+        self.first + PAGE_SIZE + 1
+    }
+
+    /// Cuts a list of `total` items to a page, without reading the later pages.
+    pub(in crate::admin) fn slice_of<T>(
+        self,
+        cx: &Context,
+        total: usize,
+        items: impl IntoIterator<Item = T>,
+    ) -> (Vec<T>, Pager) {
         let (items, pager) =
             self.queried(cx, items.into_iter().skip(self.first).take(PAGE_SIZE + 1).collect());
         (items, pager.total(total))

@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use keyraft_core::realm::group_index::Groups;
 use keyraft_model::{Group, GroupId};
 
 use super::Tree;
@@ -43,11 +44,38 @@ fn flatten<'a>(
     }
 }
 
+/// Returns at least the first `reach` rows of the tree below `root`, and the number of all rows. `open` includes ancestors.
+fn first_rows<'a>(
+    index: &'a Groups,
+    root: Option<&'a GroupId>,
+    open: &HashSet<&'a GroupId>,
+    reach: usize,
+) -> (Vec<Node<'a>>, usize) {
+    let is_below = |id: &&GroupId| index.with_ancestors(id).iter().any(|group| group.parent.as_ref() == root);
+    let parents: Vec<_> = open.iter().copied().filter(is_below).map(Some).chain([root]).collect();
+    let first: Vec<_> = parents.iter().flat_map(|parent| index.iter_children(*parent).take(reach)).collect();
+    let mut nodes = flatten(&first, root, |_| true);
+    for node in &mut nodes {
+        node.children = index.count_children(Some(&node.group.id));
+    }
+    (nodes, parents.iter().map(|parent| index.count_children(*parent)).sum())
+}
+
+/// The groups to choose the rows from; `None` if nothing filters the realm's tree.
+fn candidates<'a>(tree: &Tree<'a>) -> Option<Vec<&'a Group>> {
+    let cx = tree.cx;
+    let hides_some = cx.actor.has_grants() && !cx.actor.has(Permission::ViewGroups);
+    (hides_some || tree.organization.is_some() || cx.search().is_some()).then(|| tree.all())
+}
+
 pub(super) async fn top(cx: Context) -> Result<Page, Error> {
     let tree = Tree::of(&cx)?;
-    let groups = tree.all();
-    let top = groups.iter().filter(|group| group.parent == tree.root).count();
-    let lede = match groups.len() {
+    let groups = candidates(&tree);
+    let (all, top) = match &groups {
+        Some(groups) => (groups.len(), groups.iter().filter(|group| group.parent == tree.root).count()),
+        None => (tree.index.count(), tree.index.count_children(None)),
+    };
+    let lede = match all {
         0 => "There are no groups yet.".to_owned(),
         all => format!("{}, {} at the top level.", count(all, "group exists", "groups exist"), number(top)),
     };
@@ -58,6 +86,7 @@ pub(super) async fn top(cx: Context) -> Result<Page, Error> {
     if tree.organization.is_none() && !cx.actor.may_have(Permission::ViewGroups) {
         return Ok(page.with(Notice::warning("Your roles allow counting groups, but not viewing them.")));
     }
+    let Some(groups) = groups else { return Ok(with_tree(&tree, page, None, None)) };
     // A group whose parent is hidden is listed at the top level.
     let is_orphan = |group: &Group| tree.parent_of(group).is_some_and(|parent| !tree.shows(parent));
     let orphans: Vec<_> = groups
@@ -66,22 +95,26 @@ pub(super) async fn top(cx: Context) -> Result<Page, Error> {
         .map(|&group| Group { parent: None, ..group.clone() })
         .collect();
     let groups: Vec<_> = groups.into_iter().filter(|group| !is_orphan(group)).chain(&orphans).collect();
-    Ok(with_tree(&tree, page, &groups, None))
+    Ok(with_tree(&tree, page, Some(&groups), None))
 }
 
 pub(super) async fn children(cx: Context) -> Result<Page, Error> {
     let tree = Tree::of(&cx)?;
     let group = tree.group()?;
-    Ok(with_tree(&tree, tree.frame(group), &tree.all(), Some(group)))
+    Ok(with_tree(&tree, tree.frame(group), candidates(&tree).as_deref(), Some(group)))
 }
 
 /// Appends the tree below a group, or the whole tree.
-fn with_tree(tree: &Tree<'_>, page: Page, groups: &[&Group], parent: Option<&Group>) -> Page {
+fn with_tree(tree: &Tree<'_>, page: Page, groups: Option<&[&Group]>, parent: Option<&Group>) -> Page {
     let (cx, list) = (tree.cx, tree.list_of(parent));
     let root = parent.map(|parent| &parent.id).or(tree.root.as_ref());
     let create =
         cx.link(if parent.is_some() { "Create subgroup" } else { "Create group" }, &format!("{list}/new"));
-    if groups.iter().all(|group| group.parent.as_ref() != root) {
+    let is_empty = match groups {
+        Some(groups) => groups.iter().all(|group| group.parent.as_ref() != root),
+        None => tree.index.count_children(root) == 0,
+    };
+    if is_empty {
         let command = ApiCall::new("POST", list).json(&json!({"name": "staff"})).command(cx);
         let purpose =
             "A group gives its roles and attributes to its members, and to the members of its subgroups.";
@@ -89,20 +122,27 @@ fn with_tree(tree: &Tree<'_>, page: Page, groups: &[&Group], parent: Option<&Gro
     }
     let open: Vec<_> = cx.query.all("open").filter_map(|id| tree.find(id).ok()).take(MAX_OPEN).collect();
     let is_search = cx.search().is_some();
-    let found: Vec<_> = groups.iter().copied().filter(|group| is_search && tree.matches(group)).collect();
+    let found: Vec<_> =
+        groups.into_iter().flatten().copied().filter(|group| is_search && tree.matches(group)).collect();
     // The matches or the open groups, with their ancestors.
     let ends = if is_search { &found } else { &open };
     let marked: HashSet<_> =
         ends.iter().flat_map(|group| tree.index.with_ancestors(&group.id)).map(|group| &group.id).collect();
-    let nodes = flatten(groups, root, |group| {
+    let is_shown = |group: &Group| {
         let parent = group.parent.as_ref();
         if is_search {
             marked.contains(&group.id)
         } else {
             parent == root || parent.is_some_and(|id| marked.contains(id))
         }
-    });
-    let (nodes, pager) = Paging::of(cx).slice(cx, nodes);
+    };
+    let paging = Paging::of(cx);
+    let (nodes, pager) = if let Some(groups) = groups {
+        paging.slice(cx, flatten(groups, root, is_shown))
+    } else {
+        let (nodes, total) = first_rows(tree.index, root, &marked, paging.reach());
+        paging.slice_of(cx, total, nodes)
+    };
     let row = |(place, Node { group, depth, children }): (usize, Node<'_>)| {
         // The indentation alone does not show the parent of these rows.
         let needs_path = depth > MAX_INDENT || place == 0 && depth > 0;
@@ -157,5 +197,15 @@ mod tests {
         assert_eq!(describe(flatten(&all, None, |_| true)), ["a 0 2", "a1 1 0", "a2 1 1", "x 2 0", "b 0 0"]);
         assert_eq!(describe(flatten(&all, None, |group| group.name != "a2")), ["a 0 2", "a1 1 0", "b 0 0"]);
         assert_eq!(describe(flatten(&all, Some(&groups[1].id), |_| true)), ["x 0 0"]);
+
+        let index = Groups::new(groups.to_vec());
+        let rows = |root: Option<usize>, open: &[usize], reach| {
+            let open = open.iter().map(|at| &groups[*at].id).collect();
+            let (nodes, total) = first_rows(&index, root.map(|at| &groups[at].id), &open, reach);
+            format!("{} of {total}", describe(nodes).join(", "))
+        };
+        assert_eq!(rows(None, &[], 1), "a 0 2 of 2");
+        assert_eq!(rows(None, &[2], 9), "a 0 2, a1 1 0, a2 1 1, b 0 0 of 4");
+        assert_eq!(rows(Some(1), &[1, 2], 9), "x 0 0 of 1");
     }
 }

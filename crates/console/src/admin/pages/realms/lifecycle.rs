@@ -73,10 +73,10 @@ async fn contents(cx: &Context) -> Result<Vec<String>, Error> {
     } else {
         "all clients".to_owned()
     });
-    parts.push(count(realm.roles.of(None).count(), "realm role", "realm roles"));
-    parts.push(count(realm.groups.iter().count(), "group", "groups"));
+    parts.push(count(realm.roles.count_of(None), "realm role", "realm roles"));
+    parts.push(count(realm.groups.count(), "group", "groups"));
     if realm.organizations_enabled() {
-        parts.push(count(realm.organizations.iter().count(), "organization", "organizations"));
+        parts.push(count(realm.organizations.count(), "organization", "organizations"));
     }
     Ok(parts)
 }

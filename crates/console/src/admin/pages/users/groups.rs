@@ -59,7 +59,13 @@ fn offered<'a>(cx: &'a Context, except: &[GroupId]) -> (Vec<(String, &'a GroupId
 
 /// The field `groups` with the paths of a new user's groups; `None` if there is nothing to choose.
 pub(super) fn initial(cx: &Context) -> Option<Field> {
-    match offered(cx, &cx.realm.default_groups) {
+    let except = &cx.realm.default_groups;
+    // Offering groups sorts the paths of all, which a long list does not need.
+    let mut free =
+        cx.realm.groups.iter().filter(|group| !except.contains(&group.id) && may_change(cx, &group.id));
+    let is_long = cx.search().is_none() && free.nth(MAX_OFFERED).is_some();
+    let choices = if is_long { (Vec::new(), true) } else { offered(cx, except) };
+    match choices {
         (_, true) => {
             Some(Field::lines("groups", "Groups").hint("Write one path on each line, such as /staff/night."))
         }
