@@ -158,7 +158,7 @@ impl Browser {
 }
 
 /// Builds a client's authorization request (RFC 6749 section 4.1.1, RFC 7636 section 4.3).
-fn request(target: &Target, client: Client) -> Url {
+pub(crate) fn request(target: &Target, client: Client) -> Url {
     let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(VERIFIER));
     let mut url = target.authorization.clone();
     url.query_pairs_mut().extend_pairs([
@@ -173,7 +173,8 @@ fn request(target: &Target, client: Client) -> Url {
     url
 }
 
-async fn redeem(http: &mut Http, target: &Target, client: Client, code: &str) -> Result<Value> {
+/// Redeems an authorization code and returns the tokens.
+pub(crate) async fn redeem(http: &mut Http, target: &Target, client: Client, code: &str) -> Result<Value> {
     let form = [
         ("grant_type", "authorization_code"),
         ("code", code),
@@ -187,7 +188,7 @@ async fn redeem(http: &mut Http, target: &Target, client: Client, code: &str) ->
 }
 
 /// Returns the action URL of a page's first form.
-fn form_action(page: &str) -> Option<String> {
+pub(crate) fn form_action(page: &str) -> Option<String> {
     let form = &page[page.find("<form")?..];
     let start = form.find("action=\"")? + "action=\"".len();
     let rest = &form[start..];

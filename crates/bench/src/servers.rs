@@ -21,6 +21,8 @@ const TIMEOUT: Duration = Duration::from_mins(2);
 /// The server processes, each with its URL. They are stopped and their folder is removed on drop.
 pub(crate) struct Servers {
     nodes: Vec<(Child, String)>,
+    /// The URLs of the nodes' management ports.
+    pub(crate) management: Vec<String>,
     folder: PathBuf,
 }
 
@@ -37,7 +39,7 @@ impl Servers {
         drop(held);
         let (peers, http_ports) = ports.split_at(3);
         let all: Vec<_> = peers.iter().map(|port| format!("127.0.0.1:{port}")).collect();
-        let mut servers = Self { nodes: Vec::new(), folder };
+        let mut servers = Self { nodes: Vec::new(), management: Vec::new(), folder };
         for index in 0..3 {
             let folder = servers.folder.join(index.to_string());
             std::fs::create_dir_all(&folder)?;
@@ -67,6 +69,7 @@ impl Servers {
                 .stderr(log)
                 .spawn()
                 .with_context(|| format!("cannot start {}", binary.display()))?;
+            servers.management.push(format!("http://127.0.0.1:{}", http_ports[2 * index + 1]));
             servers.nodes.push((node, format!("http://127.0.0.1:{}", http_ports[2 * index])));
         }
         servers.ready().await?;
