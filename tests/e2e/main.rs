@@ -85,6 +85,7 @@ mod offline;
 mod organizations;
 mod outage;
 mod outbound;
+mod overload;
 mod parameterized_scopes;
 mod passkeys;
 mod password_blacklist;

@@ -10,6 +10,7 @@ use std::{
 use anyhow::Result;
 use futures::future::BoxFuture;
 use keyraft::in_process::Server;
+use keyraft_crypto::password::Hasher;
 use keyraft_harness::{Child, Database, InProcess, Keyraft, many_files};
 use tokio::sync::Mutex;
 
@@ -38,6 +39,11 @@ pub(crate) async fn in_process(options: &[&str]) -> Result<Keyraft> {
     if options.is_empty() && env::var_os("KEYRAFT_TEST_URL").is_some() {
         return Keyraft::start(BINARY).await;
     }
+    Ok(with_hasher(options).await?.0)
+}
+
+/// Like [`in_process`], with the server's password hashing threads. It is never an external server.
+pub(crate) async fn with_hasher(options: &[&str]) -> Result<(Keyraft, Hasher)> {
     // Both ends of every connection are in this process.
     many_files()?;
     let (folder, database) = (Folder::new()?, Database::of_this_test()?);
@@ -48,7 +54,8 @@ pub(crate) async fn in_process(options: &[&str]) -> Result<Keyraft> {
         None => copy_first_start(&folder.0, &options).await?,
     }
     let server = Server::start(&folder.0, &options).await?;
-    Keyraft::in_process(Running { server, folder, _database: database })
+    let hasher = server.hasher();
+    Ok((Keyraft::in_process(Running { server, folder, _database: database })?, hasher))
 }
 
 /// A server in this process on SQLite in `data`, which outlives it.

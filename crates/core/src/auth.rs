@@ -15,6 +15,7 @@ pub mod eligibility;
 pub mod email_challenge;
 pub mod event_mail;
 pub mod forward_auth;
+mod hashing;
 pub(crate) mod hotp_counters;
 pub mod logout;
 pub(crate) mod new_user;

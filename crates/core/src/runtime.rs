@@ -1,4 +1,5 @@
-//! Spawns and supervises tasks.
+//! Spawns and supervises tasks, and reports overload.
 
+pub mod overload;
 pub mod spans;
 pub mod supervised_tasks;

@@ -281,6 +281,9 @@ pub(crate) fn build_core(
     keys: DataKeys,
 ) -> anyhow::Result<Core> {
     let hasher = Hasher::start().context("failed to start the password hashing threads")?;
+    // Each waiting login holds a connection, and other requests need some too. An import queues one hash per core.
+    let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
+    hasher.limit_waiting((config.http.max_connections / 4).max(u32::try_from(cores)?));
     let outbound =
         Outbound::with(config.outbound.guard(config.mode), config.outbound.recaptcha(), config.egress()?)
             .context("failed to create the client for outbound requests")?
@@ -363,6 +366,11 @@ impl App {
     /// Returns the router for all user-facing routes, including `config.http.relative_path` and the layers of `web`.
     pub(crate) fn router(&self) -> Router {
         self.router.clone()
+    }
+
+    /// Returns the password hashing threads.
+    pub(crate) fn hasher(&self) -> Hasher {
+        self.core.hasher.clone()
     }
 
     /// Returns the session cluster.

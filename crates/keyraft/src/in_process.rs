@@ -14,6 +14,7 @@ use std::{
 use anyhow::Context as _;
 use keyraft_cluster::{Cluster, OperatorHandle};
 use keyraft_core::runtime::supervised_tasks::SupervisedTasks;
+use keyraft_crypto::password::Hasher;
 use tokio::{
     runtime::{Builder, Handle},
     sync::oneshot,
@@ -37,6 +38,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(10);
 pub struct Server {
     port: u16,
     cluster: Cluster,
+    hasher: Hasher,
     log: LogBuffer,
     stop: Stop,
     thread: Option<JoinHandle<anyhow::Result<()>>>,
@@ -63,16 +65,21 @@ impl Server {
                 served
             }
         });
-        let Ok((port, cluster)) = started.await else {
+        let Ok((port, cluster, hasher)) = started.await else {
             let error = thread.join().ok().and_then(Result::err).context("the server panicked")?;
             return Err(error.context(format!("the server did not start:\n{}", log.text())));
         };
-        Ok(Self { port, cluster, log, stop, thread: Some(thread) })
+        Ok(Self { port, cluster, hasher, log, stop, thread: Some(thread) })
     }
 
     /// Returns the HTTP port.
     pub fn port(&self) -> u16 {
         self.port
+    }
+
+    /// Returns the password hashing threads, which a test can pause.
+    pub fn hasher(&self) -> Hasher {
+        self.hasher.clone()
     }
 
     /// Returns the log so far.
@@ -108,11 +115,15 @@ fn config(data: &Path, options: &[&str]) -> anyhow::Result<Config> {
     Ok(config)
 }
 
-async fn serve(config: &Config, ready: oneshot::Sender<(u16, Cluster)>, stop: Stop) -> anyhow::Result<()> {
+async fn serve(
+    config: &Config,
+    ready: oneshot::Sender<(u16, Cluster, Hasher)>,
+    stop: Stop,
+) -> anyhow::Result<()> {
     let (listener, _) = Listeners::bind(config).await?.main.into_iter().next().context("HTTP is disabled")?;
     let (operators, tasks) = (OperatorHandle::default(), SupervisedTasks::default());
     let app = assemble::open(config, false, operators, tasks, Handle::current()).await?;
-    if ready.send((listener.address()?.port(), app.cluster())).is_ok() {
+    if ready.send((listener.address()?.port(), app.cluster(), app.hasher())).is_ok() {
         listener.serve(app.router(), config.http.max_connections, stop, SHUTDOWN_TIMEOUT).await;
     }
     app.close().await

@@ -38,7 +38,7 @@ use keyraft_web::{guard, hostname::IpRange, layers::Encrypted};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::{TcpListener, TcpStream},
-    sync::Semaphore,
+    sync::{Notify, Semaphore},
 };
 use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt as _;
@@ -152,6 +152,8 @@ impl Listener {
                 timeouts: self.timeouts,
                 activity: Activity::new(self.timeouts),
                 protocols: Arc::clone(&self.protocols),
+                slots: Arc::clone(&slots),
+                max_connections,
             };
             tokio::spawn(async move {
                 connection.run(stream).await;
@@ -173,6 +175,9 @@ struct Connection {
     timeouts: Timeouts,
     activity: Activity,
     protocols: Arc<Protocols>,
+    /// The listener's free places for connections, out of `max_connections`.
+    slots: Arc<Semaphore>,
+    max_connections: u32,
 }
 
 impl Connection {
@@ -227,7 +232,9 @@ impl Connection {
         encrypted: bool,
         certificate: Option<ClientCertificate>,
     ) {
-        let Self { peer, router, stop, timeouts, activity, protocols } = self;
+        let Self { peer, router, stop, timeouts, activity, protocols, slots, max_connections } = self;
+        let shed = Arc::new(Notify::new());
+        let was_shed = Arc::clone(&shed);
         let (stream, requests) = (Metered { stream, activity: activity.clone() }, activity.clone());
         let service = hyper::service::service_fn(move |request: Request<Incoming>| {
             let in_progress = requests.begin_request();
@@ -251,15 +258,21 @@ impl Connection {
             if let Some(certificate) = &certificate {
                 request.extensions_mut().insert(certificate.clone());
             }
-            let router = router.clone();
+            let (router, slots, shed) = (router.clone(), Arc::clone(&slots), Arc::clone(&shed));
             async move {
                 let answered: Result<_, Infallible> =
                     if is_too_large { Ok(head_too_large()) } else { router.oneshot(request).await };
                 drop(in_progress);
                 answered.map(|mut response| {
+                    // The idle connections of clients that were turned away must not use up the limit.
+                    let is_shed = response.status() == StatusCode::SERVICE_UNAVAILABLE
+                        && slots.available_permits() < max_connections as usize / 2;
+                    if is_shed {
+                        shed.notify_one();
+                    }
                     // The connection closes after a response that was sent before its request was read. Without this
                     // header, a client might already have sent its next request on it.
-                    if version <= Version::HTTP_11 && !exchange.is_settled() {
+                    if version <= Version::HTTP_11 && (is_shed || !exchange.is_settled()) {
                         response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
                     }
                     response
@@ -279,6 +292,7 @@ impl Connection {
             biased;
             ended = &mut connection => return log_end(peer, ended),
             () = stop.triggered() => {}
+            () = was_shed.notified() => {}
             () = activity.timed_out() => tracing::debug!(%peer, "closing an idle connection"),
         }
         connection.as_mut().graceful_shutdown();

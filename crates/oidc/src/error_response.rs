@@ -106,6 +106,9 @@ pub(crate) fn no_store(mut response: Response) -> Response {
 
 /// Logs an internal error with its chain of causes.
 pub(crate) fn log(error: &keyraft_core::Error) {
+    if matches!(error, keyraft_core::Error::Busy) {
+        return keyraft_core::runtime::overload::warn();
+    }
     let mut chain = error.to_string();
     let mut next = error.source();
     while let Some(cause) = next {

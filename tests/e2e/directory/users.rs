@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use crate::shop::{Reply, Shop, claims, reply};
 
-/// A hash that costs no time. Every failed bind also computes one.
+/// A hash that costs no time. Every bind also computes one.
 const CHEAP_HASH: &str = "hashAlgorithm(pbkdf2-sha256) and hashIterations(1)";
 
 /// Starts a directory with these people, and a server. Returns `None` if the test cannot run here.

@@ -71,11 +71,23 @@ struct Request<'a> {
 }
 
 impl Core {
+    /// Refuses a self-registration if its limit is already reached, and counts nothing.
+    pub(super) async fn check_registration_limit(&self, realm: &RealmView, ip: IpAddr) -> Result<(), Error> {
+        let request = Request { action: Action::Registration, realm, ip, user: None };
+        if let Some(counter) = Counter::of(request, Limit::Registrations)
+            && counter.is_full(&self.sessions.view().await?)
+        {
+            self.report_refusal(request, counter.limit);
+            return Err(Error::RateLimited);
+        }
+        Ok(())
+    }
+
     /// Counts a self-registration whose form is valid. Call it before the account is created.
     ///
     /// # Errors
     /// [`Error::RateLimited`]; [`Error::Unavailable`].
-    pub async fn admit_registration(&self, realm: &RealmView, ip: IpAddr) -> Result<(), Error> {
+    pub(super) async fn admit_registration(&self, realm: &RealmView, ip: IpAddr) -> Result<(), Error> {
         let request = Request { action: Action::Registration, realm, ip, user: None };
         self.count_within(request, &[Limit::Registrations]).await?.then_some(()).ok_or(Error::RateLimited)
     }
@@ -150,6 +162,11 @@ impl Core {
     async fn count_within(&self, request: Request<'_>, limits: &[Limit]) -> Result<bool, Error> {
         let counters: Vec<_> = limits.iter().filter_map(|limit| Counter::of(request, *limit)).collect();
         let Some(limit) = Box::pin(self.count_all(&counters)).await? else { return Ok(true) };
+        self.report_refusal(request, limit);
+        Ok(false)
+    }
+
+    fn report_refusal(&self, request: Request<'_>, limit: Limit) {
         note_refusal(limit);
         self.events.emit(&Event {
             kind: request.action.event().to_string(),
@@ -160,7 +177,6 @@ impl Core {
             details: [("limit".to_owned(), limit.name().to_owned())].into_iter().collect(),
             ..Event::default()
         });
-        Ok(false)
     }
 
     /// Returns the limit that is reached, if any.

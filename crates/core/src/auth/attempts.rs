@@ -26,7 +26,50 @@ const MAX_RETRY_DELAY: Duration = Duration::from_millis(200);
 /// A reserved attempt, which must be settled.
 #[derive(Debug)]
 #[must_use = "an attempt that is not settled counts as failed"]
-pub struct Reservation(ReservedFor);
+pub struct Reservation(ReservedFor, ReleaseOnDrop);
+
+impl Reservation {
+    /// From now on, the attempt is released if its request is dropped, as when the client stops waiting.
+    ///
+    /// Prevents free guesses only if [`Self::count_if_abandoned`] follows before a delay can reveal a wrong credential.
+    pub(super) fn release_if_abandoned(&mut self, sessions: &Sessions) {
+        if let ReservedFor::User { realm, user, attempt, policy } = &self.0 {
+            let release = Command::SettleAttempt {
+                realm: realm.clone(),
+                user: user.clone(),
+                attempt: *attempt,
+                outcome: AttemptOutcome::Released,
+                policy: *policy,
+                ip_address: String::new(),
+            };
+            self.1.0 = Some(Box::new((sessions.clone(), release)));
+        }
+    }
+
+    /// Restores the default: the attempt counts as failed unless it is settled.
+    pub(super) fn count_if_abandoned(&mut self) {
+        self.1.0 = None;
+    }
+}
+
+/// The command that releases an abandoned attempt, if it may be released.
+#[derive(Debug)]
+struct ReleaseOnDrop(Option<Box<(Sessions, Command)>>);
+
+impl Drop for ReleaseOnDrop {
+    fn drop(&mut self) {
+        if let Some(release) = self.0.take()
+            && let Ok(runtime) = tokio::runtime::Handle::try_current()
+        {
+            let (sessions, command) = *release;
+            runtime.spawn(async move {
+                if let Err(error) = sessions.write(command).await {
+                    tracing::debug!(%error, "failed to release an abandoned login attempt");
+                }
+            });
+        }
+    }
+}
 
 #[derive(Debug)]
 enum ReservedFor {
@@ -55,6 +98,13 @@ impl SuccessfulAttempt {
     /// An attempt that consumes no OTP.
     pub(crate) fn of(reservation: Option<Reservation>) -> Self {
         Self { reservation, ..Self::default() }
+    }
+
+    /// Forgets an attempt that another command has settled.
+    pub(super) fn mark_settled(&mut self) {
+        if let Some(mut reservation) = std::mem::take(self).reservation {
+            reservation.count_if_abandoned();
+        }
     }
 
     /// Whether the attempt has verified an OTP.
@@ -91,7 +141,7 @@ impl SuccessfulAttempt {
     /// Returns the command that consumes the OTP and settles the attempt if it was reserved.
     fn take_step(&self) -> Option<Command> {
         let (key, lifespan) = self.step.as_deref()?.clone();
-        let Some(Reservation(ReservedFor::User { user, attempt, policy, .. })) = &self.reservation else {
+        let Some(Reservation(ReservedFor::User { user, attempt, policy, .. }, _)) = &self.reservation else {
             return Some(Command::TakeOnce { key, lifespan });
         };
         let then = AfterStep::Settle(user.clone(), *attempt, *policy);
@@ -101,8 +151,8 @@ impl SuccessfulAttempt {
     /// Returns the command that settles the attempt and starts the session.
     pub(crate) fn sign_in(&self, realm: &Realm, session: SessionStep) -> Command {
         let attempt = match self.reservation {
-            Some(Reservation(ReservedFor::User { attempt, .. })) => Some(attempt),
-            Some(Reservation(ReservedFor::UnknownUser)) | None => None,
+            Some(Reservation(ReservedFor::User { attempt, .. }, _)) => Some(attempt),
+            Some(Reservation(ReservedFor::UnknownUser, _)) | None => None,
         };
         let sign_in = SignIn { session, attempt, is_counted: policy(realm).is_some() };
         let Some((key, lifespan)) = self.step.as_deref().cloned() else { return Command::SignIn(sign_in) };
@@ -117,7 +167,10 @@ impl SuccessfulAttempt {
         realm: &Realm,
         user: &UserId,
     ) -> Result<Admission, Error> {
-        if self.reservation.is_some() && self.step.is_none() {
+        if let Some(reservation) = &mut self.reservation
+            && self.step.is_none()
+        {
+            reservation.count_if_abandoned();
             return Ok(Admission::Allowed(self.reservation));
         }
         self.settle(sessions).await?;
@@ -160,20 +213,21 @@ pub async fn reserve(sessions: &Sessions, realm: &Realm, user: Option<&UserId>) 
     let Some(policy) = policy(realm) else { return Ok(Admission::Allowed(None)) };
     let Some(user) = user else {
         simulate_command(sessions).await?;
-        return Ok(Admission::Allowed(Some(Reservation(ReservedFor::UnknownUser))));
+        return Ok(Admission::Allowed(Some(Reservation(ReservedFor::UnknownUser, ReleaseOnDrop(None)))));
     };
     let attempt = u64::from_be_bytes(random::bytes());
+    let whose = ReservedFor::User { realm: realm.id.clone(), user: user.clone(), attempt, policy };
+    let mut reservation = Reservation(whose, ReleaseOnDrop(None));
     let deadline = Instant::now() + MAX_WAIT;
     let mut pause = FIRST_RETRY_DELAY;
     loop {
         let command =
             Command::ReserveAttempt { realm: realm.id.clone(), user: user.clone(), attempt, policy };
-        match timed(sessions, command).await? {
-            Outcome::Attempt(Attempt::Reserved) => {
-                let (realm, user) = (realm.id.clone(), user.clone());
-                let whose = ReservedFor::User { realm, user, attempt, policy };
-                return Ok(Admission::Allowed(Some(Reservation(whose))));
-            }
+        reservation.release_if_abandoned(sessions);
+        let outcome = timed(sessions, command).await;
+        reservation.count_if_abandoned();
+        match outcome? {
+            Outcome::Attempt(Attempt::Reserved) => return Ok(Admission::Allowed(Some(reservation))),
             Outcome::Attempt(Attempt::Locked { .. }) => {
                 // There is nothing to settle, and timing must not reveal that either.
                 simulate_command(sessions).await?;
@@ -199,15 +253,11 @@ pub async fn settle(
     outcome: AttemptOutcome,
     ip_address: &str,
 ) -> Result<Lockout, Error> {
-    let (realm, user, attempt, policy) = match reservation {
-        None => return Ok(Lockout::None),
-        Some(Reservation(ReservedFor::UnknownUser)) => {
-            simulate_command(sessions).await?;
-            return Ok(Lockout::None);
-        }
-        Some(Reservation(ReservedFor::User { realm, user, attempt, policy })) => {
-            (realm, user, attempt, policy)
-        }
+    let Some(mut reservation) = reservation else { return Ok(Lockout::None) };
+    reservation.count_if_abandoned();
+    let ReservedFor::User { realm, user, attempt, policy } = reservation.0 else {
+        simulate_command(sessions).await?;
+        return Ok(Lockout::None);
     };
     let command =
         Command::SettleAttempt { realm, user, attempt, outcome, policy, ip_address: ip_address.to_owned() };

@@ -17,6 +17,7 @@ use crate::{
     Core, Error, RealmView, UserRecord,
     auth::{
         attempts::{self, Admission, OtpStep, SuccessfulAttempt},
+        hashing,
         sessions::predates_epoch,
     },
     realm::{federation, policies::password::PasswordPolicy},
@@ -81,13 +82,17 @@ impl Core {
         let user = user.filter(|user| !federation::is_entry_missing(&user.user));
         let is_possible = !password.is_empty() && password.expose().len() <= MAX_PASSWORD;
         let id = user.map(|user| &user.user.id);
-        let reservation = match attempts::reserve(&self.sessions, &realm.settings, id).await? {
+        let mut reservation = match attempts::reserve(&self.sessions, &realm.settings, id).await? {
             Admission::Allowed(reservation) => reservation,
             Admission::Locked => {
                 self.compare_decoy(realm, id, name, password, ip).await?;
                 return Ok(CredentialCheck::Locked);
             }
         };
+        // A client that gives up while its hash is queued has learnt nothing, and must not lock its user out.
+        if let Some(reservation) = &mut reservation {
+            reservation.release_if_abandoned(&self.sessions);
+        }
         // Any error from here on releases the attempt, so that an outage locks no user out.
         let result = async {
             let stored = match id {
@@ -95,31 +100,29 @@ impl Core {
                 None => Vec::new(),
             };
             let stored = stored.iter().find(|credential| credential.kind == credential_type::PASSWORD);
-            let answer = match (user.map(|user| &user.user).filter(|_| is_possible), stored) {
+            match (user.map(|user| &user.user).filter(|_| is_possible), stored) {
                 (Some(user), Some(credential)) => {
                     let is_valid = self.compare(realm, user, credential, password, ip).await?;
-                    return Ok(if is_valid { Bind::Valid } else { Bind::Invalid });
+                    Ok(if is_valid { Bind::Valid } else { Bind::Invalid })
                 }
                 (Some(user), None) if federation::password_credential(realm, user).is_some() => {
-                    Box::pin(self.check_federated_password(realm, user, &password)).await?
+                    // A bind is much faster than a hash. The decoy comes first, so that a 503 reveals nothing.
+                    self.compare_decoy(realm, id, name, password.clone(), ip).await?;
+                    // Prevents free guesses: a directory may take longer to refuse than to accept.
+                    if let Some(reservation) = &mut reservation {
+                        reservation.count_if_abandoned();
+                    }
+                    Box::pin(self.check_federated_password(realm, user, &password)).await
                 }
-                _ => Bind::Invalid,
-            };
-            // Also after a bind, which is much faster than a hash.
-            if answer == Bind::Invalid {
-                self.compare_decoy(realm, id, name, password, ip).await?;
+                _ => self.compare_decoy(realm, id, name, password, ip).await.map(|()| Bind::Invalid),
             }
-            Ok::<_, Error>(answer)
         }
         .await;
         let outcome = match &result {
             Ok(answer @ (Bind::Valid | Bind::MustChange)) => {
                 let must_change_password = *answer == Bind::MustChange;
-                return Ok(CredentialCheck::Valid(SuccessfulAttempt {
-                    reservation,
-                    step: None,
-                    must_change_password,
-                }));
+                let attempt = SuccessfulAttempt { reservation, step: None, must_change_password };
+                return Ok(CredentialCheck::Valid(attempt));
             }
             Ok(Bind::Invalid) => AttemptOutcome::Failure { secondary: false },
             Err(_) => AttemptOutcome::Released,
@@ -209,7 +212,7 @@ impl Core {
         let hash = Hash::from_keycloak(&credential.credential_data, &credential.secret_data)
             .map_err(|error| self.unusable(realm, user, credential, &error))?;
         let again = password.clone();
-        if !self.hasher.verify(ip, &hash, password).await.map_err(hashing)? {
+        if !hashing::verify_login(&self.hasher, &realm.settings, &hash, password, ip).await? {
             return Ok(false);
         }
         let policy = PasswordPolicy::of(realm.password_policy.as_deref());
@@ -258,7 +261,7 @@ impl Core {
         ip: &str,
     ) -> Result<(), Error> {
         let decoy = self.decoy(realm, user, name).await?;
-        self.hasher.verify(ip, &decoy, password).await.map(drop).map_err(hashing)
+        hashing::verify_login(&self.hasher, &realm.settings, &decoy, password, ip).await.map(drop)
     }
 
     /// Returns the decoy hash for a password that cannot be correct.
@@ -437,12 +440,5 @@ fn once_key(realm: &RealmView, user: &UserRecord, credential: &Credential, facto
         realm: realm.id.clone(),
         owner: user.user.id.to_string(),
         id: digest::sha256(format!("{}|{factor}", credential.id).as_bytes()),
-    }
-}
-
-fn hashing(error: keyraft_crypto::Error) -> Error {
-    match error {
-        keyraft_crypto::Error::Busy => Error::Busy,
-        other => Error::Internal(other.to_string()),
     }
 }

@@ -12,7 +12,7 @@ use keyraft_model::{
 };
 use keyraft_store::{Tx, credentials, users};
 
-use super::credential_check::MAX_PASSWORD;
+use super::{credential_check::MAX_PASSWORD, hashing};
 use crate::{
     Core, Error, RealmView, UserRecord,
     directory::passwords::is_policy_applied,
@@ -92,7 +92,7 @@ impl Core {
             let Ok(hash) = Hash::from_keycloak(&credential.credential_data, &credential.secret_data) else {
                 continue;
             };
-            if self.hasher.verify(ip, &hash, password.clone()).await.map_err(hashing)? {
+            if self.hasher.verify(ip, &hash, password.clone()).await.map_err(hashing::error)? {
                 return Ok(Err(policy.history().map_or_else(Violation::generic, Violation::history)));
             }
         }
@@ -117,7 +117,7 @@ impl Core {
                     field: "passwordPolicy".into(),
                     rule: error.to_string(),
                 })?;
-        let hash = self.hasher.hash(ip, wanted, password).await.map_err(hashing)?;
+        let hash = self.hasher.hash(ip, wanted, password).await.map_err(hashing::error)?;
         Ok(Credential {
             id: random::uuid().into(),
             kind: PASSWORD.into(),
@@ -163,6 +163,31 @@ impl Core {
         let NewPassword { password, temporary } = new;
         let now = self.sessions.view().await?.now();
         let credential = self.new_password(realm, password, now, ip).await?;
+        self.store_password(audit, realm, user, credential, temporary).await
+    }
+
+    /// Sets a permanent password from [`Self::new_password`], for a user whose password is not in a directory.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn set_hashed_password(
+        &self,
+        realm: &RealmView,
+        user: &UserId,
+        credential: Credential,
+    ) -> Result<(), Error> {
+        self.store_password(&Audit::default(), realm, user, credential, false).await
+    }
+
+    async fn store_password(
+        &self,
+        audit: &Audit,
+        realm: &RealmView,
+        user: &UserId,
+        credential: Credential,
+        temporary: bool,
+    ) -> Result<(), Error> {
+        let now = UnixMs(credential.created_date);
         let policy = PasswordPolicy::of(realm.password_policy.as_deref());
         let (id, unique_email) = (&realm.id, !realm.duplicate_emails_allowed);
         self.write_audited(audit, async |tx| {
@@ -255,13 +280,6 @@ fn history_to_check<'a>(
             *index < count || oldest.is_some_and(|oldest| credential.created_date >= oldest)
         })
         .map(|(_, credential)| credential)
-}
-
-fn hashing(error: keyraft_crypto::Error) -> Error {
-    match error {
-        keyraft_crypto::Error::Busy => Error::Busy,
-        other => Error::Internal(other.to_string()),
-    }
 }
 
 /// A password that an administrator sets.

@@ -1,5 +1,7 @@
 //! Validates and creates self-registered accounts.
 
+use std::net::IpAddr;
+
 use keyraft_crypto::Secret;
 use keyraft_model::{
     Conflict, EntityKind, Invitation, Membership, MultiAttributes, User, UserId, text, user_attribute,
@@ -107,15 +109,19 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Conflict`] (`email`, `username`) after a concurrent registration; [`Error::NotFound`] if the invitation
-    /// no longer exists or is for another email address; [`Error::Password`] if a directory refuses it; [`Error::Busy`].
+    /// no longer exists or is for another email address; [`Error::Password`] if a directory refuses it; [`Error::Busy`];
+    /// [`Error::RateLimited`] after too many registrations without an invitation from `ip`.
     pub async fn register(
         &self,
         realm: &RealmView,
         values: MultiAttributes,
         password: FirstPassword,
-        ip: &str,
+        ip: IpAddr,
         invitation: Option<&Invitation>,
     ) -> Result<User, Error> {
+        if invitation.is_none() {
+            self.check_registration_limit(realm, ip).await?;
+        }
         let now = self.sessions.view().await?.now();
 
         let mut user = User {
@@ -138,13 +144,19 @@ impl Core {
         let given =
             if let FirstPassword::Given(password) = &password { Some(password.clone()) } else { None };
         let held = match password {
-            FirstPassword::Given(password) => vec![self.new_password(realm, password, now, ip).await?],
+            FirstPassword::Given(password) => {
+                vec![self.new_password(realm, password, now, &ip.to_string()).await?]
+            }
             FirstPassword::Later => {
                 user.required_actions.push(Action::UpdatePassword.alias().to_owned());
                 Vec::new()
             }
             FirstPassword::None => Vec::new(),
         };
+        // After the hash, so that a registration that is shed does not count.
+        if invitation.is_none() {
+            self.admit_registration(realm, ip).await?;
+        }
         let record = UserRecord { user, ..UserRecord::default() };
         Box::pin(self.add_user(realm, Origin::Registration(invitation), record, held, given.as_ref())).await
     }

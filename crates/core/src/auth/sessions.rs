@@ -127,7 +127,7 @@ impl Sessions {
             outcome => started(outcome)?,
         };
         if matches!(started, Started::Started { .. }) {
-            *right = SuccessfulAttempt::default();
+            right.mark_settled();
         }
         Ok(started)
     }

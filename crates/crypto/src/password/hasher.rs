@@ -57,6 +57,9 @@ struct State {
     /// The number of threads that are running a job from `costly`.
     running_costly: u32,
     costs: Costs,
+    /// The least that a job is charged, which bounds the number of queued jobs.
+    min_cost: Duration,
+    paused: bool,
     stopped: bool,
 }
 
@@ -95,6 +98,19 @@ impl Hasher {
                 .map_err(|_| Error::HasherStopped)?;
         }
         Ok(hasher)
+    }
+
+    /// Limits each queue to `jobs`, at least one, however cheap they are.
+    pub fn limit_waiting(&self, jobs: u32) {
+        let shared = &self.0.0;
+        shared.lock().min_cost = MAX_WAIT * shared.threads / jobs.max(1);
+    }
+
+    /// Stops or resumes taking jobs from the queues, so that a test can fill them without load.
+    pub fn set_paused(&self, paused: bool) {
+        let shared = &self.0.0;
+        shared.lock().paused = paused;
+        shared.arrived.notify_all();
     }
 
     /// Whether `password` matches `hash`. `client` is the caller's IP address, or another key for fair queueing.
@@ -142,6 +158,8 @@ impl State {
             costly: Queue::new(MAX_WAIT * (threads - 1)),
             running_costly: 0,
             costs: Costs::default(),
+            min_cost: Duration::ZERO,
+            paused: false,
             stopped: false,
         }
     }
@@ -149,6 +167,9 @@ impl State {
     /// Takes the next job. Neither queue starves: costly jobs get one thread, and more only while nothing else is
     /// queued.
     fn pop(&mut self, threads: u32) -> Option<Job> {
+        if self.paused {
+            return None;
+        }
         let is_their_turn = self.running_costly == 0 || self.queue.waiting().is_zero();
         if is_their_turn
             && self.running_costly + 1 < threads
@@ -178,7 +199,7 @@ impl Shared {
             if state.stopped {
                 return Err(Error::HasherStopped);
             }
-            let cost = state.costs.estimate(job.hash.parameters());
+            let cost = state.costs.estimate(job.hash.parameters()).max(state.min_cost);
             let queue = if self.uses_costly_queue(&job) { &mut state.costly } else { &mut state.queue };
             queue.push(client, job, cost)
         };

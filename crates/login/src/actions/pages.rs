@@ -122,6 +122,7 @@ pub(super) fn update_password(cx: &AuthContext, user: &UserRecord, notice: &Noti
             };
             Some(layout::Notice::new(layout::Tone::Error, text).id(id))
         }
+        Notice::Problem(key) => Some(layout::Notice::new(layout::Tone::Error, t.get(key))),
         // A voluntary change needs no "you must change your password" warning.
         _ if may_cancel || cx.auth_session.link.is_some() => None,
         _ => Some(layout::Notice::new(layout::Tone::Warning, t.get("updatePasswordMessage"))),

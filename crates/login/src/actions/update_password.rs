@@ -16,7 +16,10 @@ use keyraft_model::{DurationMs, EventType, action_id, credential_type};
 use keyraft_web::Fields;
 
 use super::{ActionOutcome, Change, RequiredAction, end_others, pages};
-use crate::{auth_context::AuthContext, view::Notice};
+use crate::{
+    auth_context::AuthContext,
+    view::{self, Notice},
+};
 
 /// The time for which a form is remembered, so that replaying it changes nothing.
 const REPLAY_WINDOW: DurationMs = DurationMs::from_secs(43_200);
@@ -67,14 +70,30 @@ impl RequiredAction for UpdatePassword {
             id: digest::sha256(format!("{}|{}", cx.login_id(), cx.session_code()).as_bytes()),
         };
         let password = Secret::new(new);
-        if let Err(violation) = cx.core().validate_new_password(&realm, user, &password, &ip).await? {
-            return Ok(rejected(cx, &violation));
+        let is_remote = federation::edit_mode(&realm, &user.user) == Some(EditMode::Writable);
+        // All hashing comes before the link and the form are consumed, so that a request that is shed can be repeated.
+        let core = cx.core();
+        let hashed = async {
+            core.validate_new_password(&realm, user, &password, &ip).await?.map_err(Error::Password)?;
+            if is_remote {
+                return Ok(None);
+            }
+            let now = core.sessions.view().await?.now();
+            core.new_password(&realm, password.clone(), now, &ip).await.map(Some)
         }
+        .await;
+        let hashed = match hashed {
+            Err(Error::Password(violation)) => return Ok(rejected(cx, &violation)),
+            Err(Error::Busy) => {
+                let page = cx.action_page(Action::UpdatePassword, &Notice::Problem(view::OVERLOADED));
+                return Ok(ActionOutcome::Respond(Box::new(view::overloaded(page))));
+            }
+            other => other?,
+        };
         if !cx.take_link().await? {
             return Ok(ActionOutcome::Stale);
         }
         // A directory may still refuse, and the next try must not pass as a replay. Its form is consumed afterwards.
-        let is_remote = federation::edit_mode(&realm, &user.user) == Some(EditMode::Writable);
         let is_replay = if is_remote {
             cx.core().sessions.view().await?.is_taken(&key)
         } else {
@@ -83,7 +102,11 @@ impl RequiredAction for UpdatePassword {
         if is_replay {
             return Ok(ActionOutcome::Completed);
         }
-        match cx.core().set_password(&realm, &user.user.id, password, false, &ip).await {
+        let stored = match hashed {
+            Some(credential) => cx.core().set_hashed_password(&realm, &user.user.id, credential).await,
+            None => cx.core().set_password(&realm, &user.user.id, password, false, &ip).await,
+        };
+        match stored {
             Err(Error::Password(violation)) => return Ok(rejected(cx, &violation)),
             other => other?,
         }

@@ -96,6 +96,9 @@ pub(super) async fn check(
         Err(Error::Invalid { .. }) => {
             return Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, "credentialNotSupported")));
         }
+        Err(Error::Busy) => {
+            return Ok(Some(view::overloaded(cx.page(prompt, Notice::Problem(view::OVERLOADED)).await?)));
+        }
         Err(error) => return Err(error),
     };
     let (None, Some(user)) = (error, user.as_ref()) else {

@@ -21,7 +21,7 @@ use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
     flow::{Context, Facts, FlowFailure, Outcome, Prompt, tree::NodeId},
-    view::Notice,
+    view::{self, Notice},
 };
 pub(super) struct RegistrationForm;
 
@@ -61,12 +61,12 @@ impl Form for RegistrationForm {
             return Ok(Some(cx.refuse(&FlowFailure::NoAlternativeSucceeded).await));
         }
         let attributes = form_attributes(cx, form);
-        let ip = cx.browser.origin.client_ip.to_string();
+        let ip = cx.browser.origin.client_ip;
         // Checked first and reported alone, so that a bot cannot probe for usernames.
         let token = form.get("g-recaptcha-response").unwrap_or_default();
         for recaptcha in &parts.recaptchas {
             let message = match recaptcha {
-                Some(recaptcha) if recaptcha.accepts(&core, &realm, token, &ip).await => continue,
+                Some(recaptcha) if recaptcha.accepts(&core, &realm, token, &ip.to_string()).await => continue,
                 Some(_) => "recaptchaFailed",
                 None => "recaptchaNotConfigured",
             };
@@ -108,16 +108,13 @@ impl Form for RegistrationForm {
             return show_errors(cx, prompt, attributes, faults).await;
         }
         let invitation = cx.invited.as_ref().map(|invited| invited.invitation.clone());
-        if invitation.is_none() {
-            core.admit_registration(&realm, cx.browser.origin.client_ip).await?;
-        }
         let details = event_details(&attributes);
         let first_password = match parts.password {
             Password::OnForm => FirstPassword::Given(Secret::new(password.unwrap_or_default())),
             Password::AfterVerification => FirstPassword::Later,
             Password::None => FirstPassword::None,
         };
-        let made = match core.register(&realm, values, first_password, &ip, invitation.as_ref()).await {
+        let made = match core.register(&realm, values, first_password, ip, invitation.as_ref()).await {
             Ok(user) => user,
             // The invitation was used or revoked while the user filled in the form.
             Err(Error::NotFound(_)) => {
@@ -136,6 +133,7 @@ impl Form for RegistrationForm {
             Err(Error::Password(violation)) => {
                 return show_errors(cx, prompt, attributes, vec![fault("password", violation.key)]).await;
             }
+            Err(Error::Busy) => return show_overloaded(cx, prompt, attributes).await.map(Some),
             Err(error) => return Err(error),
         };
         let user = core.user(&realm, &made.id).await?;
@@ -207,6 +205,16 @@ fn event_details(attributes: &MultiAttributes) -> Vec<(&'static str, String)> {
     let typed =
         names.into_iter().filter_map(|(name, called)| Some((called, attributes.get(name)?.first()?.clone())));
     typed.chain([("register_method", "form".to_owned())]).collect()
+}
+
+/// Shows the form again with its values, because the password could not be hashed now.
+async fn show_overloaded(
+    cx: &mut AuthContext,
+    prompt: &Prompt,
+    attributes: MultiAttributes,
+) -> Result<Response, Error> {
+    let notice = Notice::Profile(attributes, vec![fault("", view::OVERLOADED)]);
+    cx.page(prompt, notice).await.map(view::overloaded)
 }
 
 fn fault(field: &str, message: &str) -> Fault {

@@ -110,6 +110,16 @@ pub(crate) fn page_expired(cx: &AuthContext, execution: &str) -> Response {
     cx.with_cookies(Page::new(&page, &t).into_response())
 }
 
+/// The message key for a request that was shed.
+pub(crate) const OVERLOADED: &str = "tooManyTries";
+
+/// Turns a form that shows [`OVERLOADED`] into a 503. The middleware adds `Retry-After`.
+pub(crate) fn overloaded(mut form: Response) -> Response {
+    keyraft_core::runtime::overload::warn();
+    *form.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
+    form
+}
+
 /// Renders a 503 with `Retry-After`. An outage is never reported as a denial.
 pub(crate) fn unavailable(browser: &Browser, error: &Error) -> Response {
     let t = super::messages(browser, None);
@@ -128,7 +138,7 @@ pub(crate) fn unavailable_without_realm(headers: &HeaderMap, at: UnixMs, error: 
 pub(crate) fn fail(t: &Messages, frame: &Frame<'_>, at: UnixMs, error: &Error) -> Response {
     let id = RequestId::current();
     let (status, key) = match error {
-        Error::Busy => (StatusCode::SERVICE_UNAVAILABLE, "tooManyTries"),
+        Error::Busy => (StatusCode::SERVICE_UNAVAILABLE, OVERLOADED),
         Error::RateLimited => (StatusCode::TOO_MANY_REQUESTS, "rateLimitedMessage"),
         _ if error.is_of_directory() => (StatusCode::SERVICE_UNAVAILABLE, "directoryUnavailableMessage"),
         Error::Unavailable(_) => (StatusCode::SERVICE_UNAVAILABLE, "tryAgainLater"),
@@ -143,7 +153,9 @@ pub(crate) fn fail(t: &Messages, frame: &Frame<'_>, at: UnixMs, error: &Error) -
         | Error::Internal(_) => (StatusCode::INTERNAL_SERVER_ERROR, "internalServerError"),
     };
     let source = std::error::Error::source(error).map(ToString::to_string);
-    if status.is_server_error() {
+    if matches!(error, Error::Busy) {
+        keyraft_core::runtime::overload::warn();
+    } else if status.is_server_error() {
         tracing::error!(%error, source, "login failed with an internal error");
     }
     let (sentence, advice) = (t.get(key), advice(t, key, ""));

@@ -103,7 +103,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
         return Err(GrantError::ConsentRequired);
     }
     let mut attempt = SuccessfulAttempt::default();
-    let authorization = sign_in(cx, &mut attempt).await;
+    let authorization = Box::pin(sign_in(cx, &mut attempt)).await;
     let settled = attempt.settle(&cx.oidc.core.sessions).await;
     match settled.map_err(GrantError::from).and(authorization) {
         Err(GrantError::Failure(Error::CodeUsed)) => Err(GrantError::Credentials),

@@ -67,7 +67,10 @@ impl GrantEvents<'_> {
         // Keycloak emits no event for a bearer-only client, or for the usual answers to a CIBA poll.
         let is_poll =
             matches!(error, TokenError::Grant(GrantError::Ciba(error)) if error.event_error().is_none());
-        if is_poll || matches!(error, TokenError::BearerOnly) {
+        // A login that was shed has not failed, and its user must get no email that says so.
+        let is_shed = self.kind() == EventType::Login
+            && matches!(error, TokenError::Grant(GrantError::Failure(keyraft_core::Error::Busy)));
+        if is_poll || is_shed || matches!(error, TokenError::BearerOnly) {
             return;
         }
         let mut details = self.details(client);

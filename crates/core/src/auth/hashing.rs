@@ -1,0 +1,60 @@
+//! Waits for the password hashing threads, and counts the requests that they have no capacity for.
+
+use std::time::Duration;
+
+use keyraft_crypto::{
+    Secret,
+    password::{Hash, Hasher},
+};
+use keyraft_model::Realm;
+
+use crate::Error;
+
+/// The longest that a reserved attempt waits for its hash. After ten seconds it would count as failed.
+///
+/// The queue is shorter than this, but other IP addresses overtake one that has many passwords in it.
+const MAX_RESERVED_WAIT: Duration = Duration::from_secs(8);
+
+/// Whether the password of a login matches a stored or decoy hash.
+pub(super) async fn verify_login(
+    hasher: &Hasher,
+    realm: &Realm,
+    hash: &Hash,
+    password: Secret,
+    ip: &str,
+) -> Result<bool, Error> {
+    let verified = hasher.verify(ip, hash, password);
+    if !realm.brute_force_protected {
+        return verified.await.map_err(error);
+    }
+    let in_time = Box::pin(tokio::time::timeout(MAX_RESERVED_WAIT, verified)).await;
+    in_time.unwrap_or(Err(keyraft_crypto::Error::Busy)).map_err(error)
+}
+
+/// Converts an error of the hasher.
+pub(super) fn error(error: keyraft_crypto::Error) -> Error {
+    match error {
+        keyraft_crypto::Error::Busy => {
+            metrics::counter!("keyraft_password_hashes_shed_total").increment(1);
+            Error::Busy
+        }
+        other => Error::Internal(other.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn overload_sheds_a_waiting_login_before_its_attempt_counts_as_failed() {
+        let hasher = Hasher::with_threads(1).expect("starts");
+        hasher.set_paused(true);
+        let realm = Realm { brute_force_protected: true, ..Realm::default() };
+        let hash = keyraft_crypto::password::decoy(b"seed", "alice", &[]);
+
+        let verified = verify_login(&hasher, &realm, &hash, Secret::new("x"), "192.0.2.7");
+
+        assert!(matches!(tokio::time::timeout(Duration::from_secs(9), verified).await, Ok(Err(Error::Busy))));
+    }
+}
