@@ -14,7 +14,7 @@ import time
 import traceback
 
 from cluster import NAMESPACE, Failed, all_ready, get, helm, is_ready, kubectl, node, pods, run, soon, status
-from people import Crowd, Refused, Service, Session
+from people import HOST, Crowd, Refused, Service, Session
 
 HERE = pathlib.Path(__file__).resolve().parent
 CHART = HERE.parents[1] / "helm" / "keyraft"
@@ -97,6 +97,25 @@ class Story:
     def test(self):
         """helm test: an administrator gets a token"""
         helm("test", "keyraft", "--timeout=2m")
+
+    def test_https(self):
+        """helm test over HTTPS: it accepts a certificate for the public name, but only from a trusted CA"""
+        self.certify(HOST)
+        https = f"--set=https.existingSecret={HOST}-tls"
+        try:
+            self.upgrade(https)
+            try:
+                self.test()
+            except Failed:
+                if "UnknownIssuer" not in kubectl("logs", "keyraft-sign-in"):
+                    raise
+            else:
+                raise Failed("a certificate from an unknown CA was accepted")
+            self.upgrade(https, f"--set=https.caSecret={HOST}-tls")
+            self.test()
+        finally:
+            self.upgrade()
+            kubectl("delete", "secret", f"{HOST}-tls")
 
     def change(self):
         """helm upgrade with another setting, under load: no failed request"""
@@ -246,7 +265,7 @@ class Story:
             raise Failed(f"{len(lost)} of {len(self.sessions)} were signed out")
 
     def steps(self):
-        yield from (self.install, self.log_in, self.test, self.change, self.change_back, self.broken)
+        yield from (self.install, self.log_in, self.test, self.test_https, self.change, self.change_back, self.broken)
         yield from (self.scale_by_chart, self.scale_by_hand, self.lose_pod, self.lose_claim)
         if "KEYRAFT_TEST_K8S" in os.environ:
             yield from (self.crash_node, self.cut_node)
