@@ -140,8 +140,10 @@ class Story:
     def scale_by_chart(self):
         """3 -> 5 -> 3 by the chart, under load: no failed request, no pod restarted"""
         before = {pod["metadata"]["uid"] for pod in pods()}
-        self.unnoticed(lambda: (self.upgrade("--set=replicas=5"), self.members(5)))
-        self.unnoticed(lambda: (self.upgrade(), self.members(3)))
+        try:
+            self.unnoticed(lambda: (self.upgrade("--set=replicas=5"), self.members(5)))
+        finally:
+            self.unnoticed(lambda: (self.upgrade(), self.members(3)))
         if {pod["metadata"]["uid"] for pod in pods()} != before:
             raise Failed("pods were restarted")
 
@@ -153,8 +155,10 @@ class Story:
             soon(f"{count} ready pods", lambda: all_ready(count))
             self.members(count)
 
-        self.unnoticed(lambda: scale(5))
-        self.unnoticed(lambda: scale(3))
+        try:
+            self.unnoticed(lambda: scale(5))
+        finally:
+            self.unnoticed(lambda: scale(3))
 
     def lose_pod(self):
         """A pod is deleted and comes back with another address"""

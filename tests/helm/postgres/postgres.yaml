@@ -19,6 +19,8 @@ spec:
         - name: postgres
           image: IMAGE
           imagePullPolicy: IfNotPresent
+          # Without a request, the database gets almost no CPU while a server on its machine is busy.
+          resources: {requests: {cpu: 50m}}
           readinessProbe: {tcpSocket: {port: 5432}, periodSeconds: 1}
           volumeMounts: [{name: data, mountPath: /data}, {name: tls, mountPath: /tls}]
       volumes:
