@@ -15,12 +15,18 @@
   annotations:
     summary: The loss of one more node would stop all sign-ins.
     description: "`keyraft cluster status` says which node is missing and why."
+# An outage need not fail a read or delay a session, because the caches answer. It always stops most background jobs.
 - alert: KeyraftDatabaseAway
-  expr: increase(keyraft_database_away_total{ {{- .nodes -}} }[5m]) > 0 and on () max(keyraft_cluster_flush_lag_seconds{ {{- .nodes -}} }) > 60
+  expr: |
+    count(
+      sum by (exported_job) (increase(keyraft_job_rounds_total{ {{- .nodes -}},outcome="failed"}[2m])) > 0
+      unless sum by (exported_job) (increase(keyraft_job_rounds_total{ {{- .nodes -}},outcome="done"}[2m])) > 0
+    ) >= 5
+    or (max(keyraft_cluster_flush_lag_seconds{ {{- .nodes -}} }) > 60 and on () increase(keyraft_database_away_total{ {{- .nodes -}} }[5m]) > 0)
   for: 2m
   labels: {severity: critical}
   annotations:
-    summary: Sessions have not reached the database for a minute.
+    summary: The database is unavailable.
     description: People who are signed in stay so. Administrators and people whom no node has met are refused until it answers.
 - alert: KeyraftRowsRefused
   expr: max(keyraft_cluster_rows_set_aside{ {{- .nodes -}} }) > 0
