@@ -111,6 +111,28 @@ async fn shed_password_grant_has_retry_after_and_is_no_failed_login() -> Result<
 }
 
 #[tokio::test]
+async fn login_after_an_overflow_is_shed_before_its_attempt_is_reserved() -> Result<()> {
+    let (keyraft, hasher) = with_hasher(&[]).await?;
+    let realm = keyraft.realm("early", strict()).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let mut agent = Agent::new(&keyraft);
+    let page = agent.open(&shop.authorize(&[])?).await?;
+    // From now on, a login that gets as far as the abuse limit is answered with 429.
+    grant(&realm, "nobody", "wrong").await?;
+
+    overloaded(&hasher, async {
+        assert_eq!(grant(&realm, "alice", &alice.password).await?.status(), 429);
+        assert!(hasher.hash("overflow", HashParameters::default(), Secret::new("x")).await.is_err());
+
+        assert_eq!(grant(&realm, "alice", &alice.password).await?.status(), 503);
+        let page = submit(&mut agent, &page, &[("username", "alice"), ("password", "x")]).await?;
+        assert!(page.status == 503 && page.body.contains(r#"value="alice""#), "{}", page.body);
+        Ok(())
+    })
+    .await
+}
+
+#[tokio::test]
 async fn login_whose_client_stops_waiting_is_no_failed_login() -> Result<()> {
     let (keyraft, hasher) = with_hasher(&[]).await?;
     let realm = keyraft.realm("gone", strict()).await?;

@@ -241,6 +241,9 @@ impl FlowRun<'_> {
     async fn username(&mut self) -> Result<(), GrantError> {
         let GrantContext { oidc, req, params, .. } = self.cx;
         let name = params.get("username").ok_or(GrantError::UsernameMissing)?;
+        if params.get("password").is_some() {
+            oidc.core.check_hashing_capacity(&req.ip())?;
+        }
         // Unlike on a login page, whitespace is not trimmed: from a program it means another username.
         let user = if name.trim() == name { oidc.core.find_user(&req.realm, name).await? } else { None };
         // Prevents impersonation: a username must not replace the user of a certificate.

@@ -8,12 +8,23 @@ use keyraft_crypto::{
 };
 use keyraft_model::Realm;
 
-use crate::Error;
+use crate::{Core, Error};
 
 /// The longest that a reserved attempt waits for its hash. After ten seconds it would count as failed.
 ///
 /// The queue is shorter than this, but other IP addresses overtake one that has many passwords in it.
 const MAX_RESERVED_WAIT: Duration = Duration::from_secs(8);
+
+impl Core {
+    /// Sheds a password login during an overload, before its user is read and its attempt is reserved. At several times
+    /// the capacity, those steps would cost more than the hashes and delay all other requests.
+    ///
+    /// # Errors
+    /// [`Error::Busy`].
+    pub fn check_hashing_capacity(&self, ip: &str) -> Result<(), Error> {
+        if self.hasher.sheds(ip) { Err(error(keyraft_crypto::Error::Busy)) } else { Ok(()) }
+    }
+}
 
 /// Whether the password of a login matches a stored or decoy hash.
 pub(super) async fn verify_login(

@@ -143,6 +143,11 @@ impl Hasher {
         shared.lock().queue.waiting() / shared.threads
     }
 
+    /// Whether a job of `client` would probably be rejected, so that the work that precedes it is wasted.
+    pub fn sheds(&self, client: &str) -> bool {
+        self.0.0.lock().queue.sheds(client)
+    }
+
     async fn derive(&self, client: &str, hash: Hash, password: Secret) -> Result<Zeroizing<Vec<u8>>, Error> {
         hash.parameters().check()?;
         let (reply, answer) = oneshot::channel();

@@ -7,6 +7,8 @@ use std::time::Duration;
 pub(super) struct Queue<J> {
     limit: Duration,
     waiting: Duration,
+    /// Whether a job was rejected and the queue has been more than three quarters full since.
+    is_overloaded: bool,
     turns: VecDeque<String>,
     clients: HashMap<String, Client<J>>,
 }
@@ -21,12 +23,24 @@ struct Client<J> {
 
 impl<J> Queue<J> {
     pub(super) fn new(limit: Duration) -> Self {
-        Self { limit, waiting: Duration::ZERO, turns: VecDeque::new(), clients: HashMap::new() }
+        Self {
+            limit,
+            waiting: Duration::ZERO,
+            is_overloaded: false,
+            turns: VecDeque::new(),
+            clients: HashMap::new(),
+        }
     }
 
     /// Returns the estimated work of all queued jobs.
     pub(super) fn waiting(&self) -> Duration {
         self.waiting
+    }
+
+    /// Whether `client` should not prepare a job: the queue is overloaded, and no other client would give way.
+    pub(super) fn sheds(&self, client: &str) -> bool {
+        let own = self.clients.get(client).map_or(0, |client| client.jobs.len());
+        self.is_overloaded && self.clients.values().all(|other| other.jobs.len() <= own + 1)
     }
 
     /// Enqueues `job` and returns the jobs that were rejected for lack of capacity: `job` itself or others.
@@ -37,6 +51,7 @@ impl<J> Queue<J> {
         let mut rejected = Vec::new();
         let own = self.clients.get(client).map_or(Duration::ZERO, |client| client.waiting) + cost;
         while !self.turns.is_empty() && self.waiting + cost > self.limit {
+            self.is_overloaded = true;
             let greediest = self.clients.iter().max_by_key(|(_, client)| client.waiting);
             let greediest = greediest.filter(|(name, greedy)| *name != client && greedy.waiting > own);
             let Some(name) = greediest.map(|(name, _)| name.clone()) else {
@@ -59,6 +74,7 @@ impl<J> Queue<J> {
     pub(super) fn pop(&mut self) -> Option<J> {
         let client = self.turns.front()?.clone();
         let job = self.take(&client, VecDeque::pop_front);
+        self.is_overloaded &= self.waiting > self.limit * 3 / 4;
         // A client with more jobs moves to the back.
         if self.clients.contains_key(&client) {
             self.turns.rotate_left(1);
@@ -102,6 +118,22 @@ mod tests {
         let order: Vec<&str> = std::iter::from_fn(|| queue.pop()).collect();
 
         assert_eq!(order, ["a1", "b1", "c1", "a2", "b2", "a3"]);
+    }
+
+    #[test]
+    fn overloaded_queue_sheds_its_greediest_client_until_a_quarter_is_free() {
+        let mut queue = queue(8);
+        for _ in 0..8 {
+            queue.push("a", "job", COST);
+        }
+        assert!(!queue.sheds("a"));
+
+        queue.push("a", "rejected", COST);
+        queue.pop();
+        assert_eq!((queue.sheds("a"), queue.sheds("b")), (true, false));
+
+        queue.pop();
+        assert!(!queue.sheds("a"));
     }
 
     #[test]

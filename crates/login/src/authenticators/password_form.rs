@@ -49,6 +49,9 @@ impl Form for PasswordForm {
     ) -> Result<Option<Response>, Error> {
         let name = view::name_of(cx).to_owned();
         cx.auth_session.attempted = name;
+        if is_shed(cx) {
+            return overloaded(cx, prompt).await;
+        }
         let user = cx.user.clone();
         check(cx, prompt, user, form, Notice::WrongPassword).await
     }
@@ -71,6 +74,16 @@ pub(super) fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
         providers: &providers,
     };
     Page::new(&page, form.t).into_response()
+}
+
+/// Whether the node has no capacity for this login's password hash.
+pub(super) fn is_shed(cx: &AuthContext) -> bool {
+    cx.core().check_hashing_capacity(&cx.browser.origin.client_ip.to_string()).is_err()
+}
+
+/// Shows the form of a shed login again.
+pub(super) async fn overloaded(cx: &mut AuthContext, prompt: &Prompt) -> Result<Option<Response>, Error> {
+    Ok(Some(view::overloaded(cx.page(prompt, Notice::Problem(view::OVERLOADED)).await?)))
 }
 
 /// Checks the posted password. An unknown user gets the same page after the same time as a wrong password.
@@ -96,9 +109,7 @@ pub(super) async fn check(
         Err(Error::Invalid { .. }) => {
             return Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, "credentialNotSupported")));
         }
-        Err(Error::Busy) => {
-            return Ok(Some(view::overloaded(cx.page(prompt, Notice::Problem(view::OVERLOADED)).await?)));
-        }
+        Err(Error::Busy) => return overloaded(cx, prompt).await,
         Err(error) => return Err(error),
     };
     let (None, Some(user)) = (error, user.as_ref()) else {

@@ -43,6 +43,9 @@ impl Form for UsernamePasswordForm {
             return password_form::PasswordForm.verify(cx, prompt, form).await;
         }
         let name = username_form::take_username(cx, form);
+        if password_form::is_shed(cx) {
+            return password_form::overloaded(cx, prompt).await;
+        }
         let user = cx.find_user(&name).await?;
         password_form::check(cx, prompt, user, form, Notice::WrongUserOrPassword).await
     }
