@@ -8,6 +8,7 @@ pub mod database_backing;
 pub mod disk_cache;
 pub(crate) mod images;
 pub(crate) mod load;
+pub mod migration;
 pub mod peers;
 pub mod read;
 pub mod registry;

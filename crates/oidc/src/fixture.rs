@@ -147,6 +147,7 @@ pub(crate) fn realm() -> Arc<RealmView> {
         settings: Arc::new(Realm { id: "r".into(), name: "tok".into(), enabled: true, ..Realm::default() }),
         ver: 1,
         position: None,
+        migration: None,
         flows: Vec::new(),
         configs: Vec::new(),
         required_actions: Vec::new(),

@@ -47,11 +47,13 @@ pub mod flows;
 pub mod groups;
 pub mod identity_providers;
 pub mod invitations;
+pub mod keycloak;
 pub mod leases;
 pub mod migrate;
 pub mod organizations;
 pub mod realm_journal;
 pub mod realm_lists;
+pub mod realm_migrations;
 pub mod realm_parts;
 pub mod realms;
 pub mod required_actions;
@@ -108,6 +110,7 @@ pub fn statements() -> Vec<Sql> {
         organizations::sweep::ALL,
         realm_journal::ALL,
         realm_lists::ALL,
+        realm_migrations::ALL,
         realm_parts::ALL,
         realms::ALL,
         required_actions::ALL,
@@ -121,6 +124,7 @@ pub fn statements() -> Vec<Sql> {
         users::ALL,
         users::holdings::ALL,
         users::federated_identities::ALL,
+        users::migrated::ALL,
         users::search::ALL,
         users::search::post_filter::ALL,
         users::search::prefixes::ALL,

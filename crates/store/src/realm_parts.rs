@@ -12,6 +12,7 @@ use keyraft_model::{
 use crate::{
     Error, Source, Sql, Tx, client_scopes, components, doc, flows, groups, organizations,
     realm_journal::Position,
+    realm_migrations::Phase,
     realms, required_actions, roles,
     source::{Row, args},
     sql::statements,
@@ -35,6 +36,7 @@ macro_rules! parts {
             "x.role_id, x.child_id, 0, 'composite', '', ''" "role_composite",
             "x.id, x.doc, 0, 'group', x.parent_id, x.name" "grp",
             "x.grp_id, x.role_id, 0, 'group-role', '', ''" "grp_role",
+            "'', x.phase, 0, 'migration', '', ''" "realm_migration",
             "x.id, x.doc, 0, 'organization', x.name, ''" "org")
     };
     ($condition:literal: $($columns:literal $table:literal),*) => {
@@ -62,6 +64,9 @@ pub struct RealmParts {
     /// Its place in the [journal](crate::realm_journal), if that has this version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub position: Option<Position>,
+    /// The phase of its [migration](crate::realm_migrations), if one wrote it. [`insert`] ignores it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub migration: Option<Phase>,
     /// Flows and sub-flows, by alias.
     pub flows: Vec<Flow>,
     /// Configurations of executions.
@@ -137,6 +142,7 @@ fn assemble(on: &impl Source, sql: Sql, rows: Vec<Row>) -> Result<Option<RealmPa
         client_scopes: rows.docs("scope")?,
         default_scopes: rows.list("default", |row| row.id(sql, 0))?,
         optional_scopes: rows.list("optional", |row| row.id(sql, 0))?,
+        migration: rows.list("migration", |row| Ok(Phase::parse(&row.text(sql, 1)?)))?.pop(),
         position: Position::of(found.ver, &step),
         realm: found.value,
         ver: found.ver,

@@ -6,7 +6,7 @@ use keyraft_model::{Realm, RealmId};
 use crate::{
     Db, Error, Isolation, Source, Tx, Versioned,
     changes::Kind,
-    doc, realm_journal,
+    doc, realm_journal, realm_migrations,
     source::{Row, args},
     sql::{Sql, statements},
 };
@@ -63,6 +63,7 @@ statements! {
     SWEEP_BRANDING_IMAGE = sweep!("branding_image", "id");
     SWEEP_BROKER_LOGIN = sweep!("broker_login", "id");
     SWEEP_WEBHOOK_MESSAGE = sweep!("webhook_message", "endpoint_id", "id");
+    SWEEP_MIGRATED_SESSION = sweep!("migrated_session", "sid");
     SWEEP_AUTHZ_SCOPE = sweep!("authz_scope", "client_id", "id");
     SWEEP_AUTHZ_RESOURCE = sweep!("authz_resource", "client_id", "id");
     SWEEP_AUTHZ_POLICY = sweep!("authz_policy", "client_id", "id");
@@ -78,7 +79,7 @@ statements! {
     SWEEP_COUNT = "DELETE FROM usr_count WHERE realm_id = $1";
 }
 
-const SWEEPS: [Sql; 35] = [
+const SWEEPS: [Sql; 36] = [
     SWEEP_AUTHZ_SERVER,
     SWEEP_AUTHZ_SCOPE,
     SWEEP_AUTHZ_RESOURCE,
@@ -114,6 +115,7 @@ const SWEEPS: [Sql; 35] = [
     SWEEP_BRANDING_IMAGE,
     SWEEP_BROKER_LOGIN,
     SWEEP_WEBHOOK_MESSAGE,
+    SWEEP_MIGRATED_SESSION,
 ];
 
 /// The number of rows that one statement of a sweep deletes, apart from those that cascade from a user.
@@ -202,6 +204,7 @@ pub fn invalidate(tx: &Tx, id: &RealmId) {
 /// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
     let is_gone = tx.exec(DELETE, args![id.as_str()]).await? > 0;
+    realm_migrations::delete(tx, id).await?;
     tx.exec(DOOM, args![id.as_str()]).await?;
     tx.changed(Kind::Whole, id.as_str(), id.as_str(), Some(Tx::first_ver()));
     Ok(is_gone)
@@ -222,6 +225,7 @@ pub async fn delete_with_rows(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
     }
     tx.exec(SWEEP_COUNT, args![id.as_str()]).await?;
     realm_journal::delete(tx, id.as_str()).await?;
+    realm_migrations::delete(tx, id).await?;
     tx.exec(UNDOOM, args![id.as_str()]).await?;
     tx.changed(Kind::Whole, id.as_str(), id.as_str(), Some(Tx::first_ver()));
     Ok(is_gone)

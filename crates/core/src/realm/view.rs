@@ -11,6 +11,7 @@ pub use keyraft_store::UserRecord;
 use keyraft_store::{
     RealmParts,
     realm_journal::{Delta, Position},
+    realm_migrations::Phase,
 };
 use tokio::sync::OnceCell;
 
@@ -36,6 +37,8 @@ pub struct RealmView {
     pub ver: i64,
     /// Its place in the realm's journal. Without one, the next change reloads the whole realm.
     pub position: Option<Position>,
+    /// The phase of its migration from Keycloak, if one wrote it.
+    pub migration: Option<Phase>,
     /// Its flows and sub-flows.
     pub flows: Vec<Flow>,
     /// Configurations of its executions.
@@ -98,6 +101,7 @@ impl RealmView {
             settings: Arc::new(parts.realm),
             ver: parts.ver,
             position: parts.position,
+            migration: parts.migration,
             earlier_management: None,
             flows: parts.flows,
             configs: parts.configs,
@@ -130,6 +134,7 @@ impl RealmView {
             settings,
             ver: delta.to.ver,
             position: Some(delta.to.clone()),
+            migration: self.migration,
             earlier_management: EarlierManagement::of(self, delta),
             flows: self.flows.clone(),
             configs: self.configs.clone(),
@@ -176,6 +181,16 @@ impl RealmView {
                     .any(|action| action.enabled && action.alias == action_id::UPDATE_EMAIL);
             profile
         })
+    }
+
+    /// Whether `keyraft migrate run` wrote it, so that it may have sessions of Keycloak.
+    pub fn is_migrated(&self) -> bool {
+        self.migration.is_some()
+    }
+
+    /// Whether a migration has closed it. Its data may then be incomplete.
+    pub fn is_closed(&self) -> bool {
+        self.migration.is_some_and(|phase| phase != Phase::Open)
     }
 
     /// Its enabled client policies.

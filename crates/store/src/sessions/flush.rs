@@ -1,10 +1,12 @@
 //! Writes a batch of rows and the log position in one transaction. A row is replaced only by a higher version.
 
-use std::sync::LazyLock;
+use std::{borrow::Cow, sync::LazyLock};
+
+use keyraft_model::RealmId;
 
 use super::{BUCKETS, DeliveryRow, FenceRow, SessionRow, SignIn, Version, bucket, fences, sign_ins};
 use crate::{
-    Db, Error, Source, Sql, Tx,
+    Db, Error, Source, Sql, Tx, realm_migrations,
     source::{Arg, args},
     sql::statements,
 };
@@ -22,6 +24,7 @@ statements! {
                     WHERE outbox.epoch < excluded.epoch \
                      OR (outbox.epoch = excluded.epoch AND outbox.idx < excluded.idx)";
     FIND_POSITION = "SELECT epoch, idx FROM flush_position WHERE name = $1";
+    LOCK_POSITION = "UPDATE flush_position SET idx = idx WHERE name = $1";
     PUT_POSITION = "INSERT INTO flush_position (name, epoch, idx) VALUES ($1, $2, $3) \
                     ON CONFLICT (name) DO UPDATE SET epoch = excluded.epoch, idx = excluded.idx \
                     WHERE flush_position.epoch < excluded.epoch \
@@ -56,7 +59,7 @@ pub struct Batch {
 /// The outcome of a flush.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flushed {
-    /// Every row was written, unless a later version was already stored.
+    /// Every row was written, unless a later version was already stored or a migration superseded it.
     Done,
     /// Nothing was written: the database is behind the last flush, so an older backup was restored.
     Behind(Version),
@@ -72,6 +75,8 @@ pub async fn flush(db: &Db, batch: &Batch) -> Result<Flushed, Error> {
         if found < batch.flushed {
             return Ok(Flushed::Behind(found));
         }
+        let kept = without_superseded(&tx, batch).await?;
+        let batch = kept.as_ref();
         for fence in &batch.fences {
             fences::put(&tx, fence).await?;
         }
@@ -86,6 +91,28 @@ pub async fn flush(db: &Db, batch: &Batch) -> Result<Flushed, Error> {
         Ok::<_, Error>(Flushed::Done)
     })
     .await
+}
+
+/// Drops the rows that do not exceed their realm's [floor](realm_migrations).
+async fn without_superseded<'a>(tx: &Tx, batch: &'a Batch) -> Result<Cow<'a, Batch>, Error> {
+    let lowest =
+        batch.sessions.iter().map(|row| row.version).chain(batch.fences.iter().map(|row| row.version)).min();
+    let Some(lowest) = lowest else { return Ok(Cow::Borrowed(batch)) };
+    let floors = realm_migrations::floors(tx, lowest).await?;
+    if floors.is_empty() {
+        return Ok(Cow::Borrowed(batch));
+    }
+    let is_later = |realm: &RealmId, version: Version| floors.get(realm).is_none_or(|floor| version > *floor);
+    let mut kept = batch.clone();
+    kept.sessions.retain(|row| is_later(&row.realm, row.version));
+    kept.fences.retain(|row| is_later(&row.realm, row.version));
+    kept.sign_ins.retain(|sign_in| kept.sessions.iter().any(|row| row.realm == sign_in.realm));
+    Ok(Cow::Owned(kept))
+}
+
+/// Orders a transaction among the flushes: each commits before it, or is retried and then sees its writes.
+pub(crate) async fn exclude_flushes(tx: &Tx) -> Result<(), Error> {
+    tx.exec(LOCK_POSITION, args![POSITION]).await.map(drop)
 }
 
 pub(super) async fn find_position(on: &impl Source) -> Result<Option<Version>, Error> {

@@ -13,11 +13,12 @@ pub(crate) mod sign_ins;
 
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 
+pub(crate) use self::flush::exclude_flushes;
 pub use self::{
     fences::fences_over,
     flush::{Batch, Flushed, flush},
     load::{Page, find, list_deliveries, list_of_client, list_of_realm, list_of_user, position, versions},
-    reap::{Reaped, reap},
+    reap::{Reaped, latest_expiry, reap},
     sign_ins::{SignIn, last_sign_ins},
 };
 use crate::{Error, Sql, source::Row};

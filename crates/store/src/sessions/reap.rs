@@ -12,6 +12,7 @@ use crate::{
 statements! {
     DUE = "SELECT sid, offline, expires_ms FROM user_session \
            WHERE bucket = $1 AND expires_ms < $2 ORDER BY bucket, expires_ms, sid, offline LIMIT $3";
+    LAST_DUE = "SELECT expires_ms FROM user_session WHERE bucket = $1 ORDER BY expires_ms DESC LIMIT 1";
     DELETE = "DELETE FROM user_session WHERE sid = $1 AND offline = $2 AND expires_ms = $3";
     DELETE_CLIENTS = "DELETE FROM user_session_client WHERE sid = $1 AND offline = $2 \
                       AND NOT EXISTS (SELECT 1 FROM user_session WHERE sid = $1 AND offline = $2)";
@@ -70,6 +71,20 @@ pub async fn reap(db: &Db, now: UnixMs, limit: i64) -> Result<Reaped, Error> {
     }
     reaped.fences = reap_fences(db, now.minus(FENCE_RETENTION), limit).await?;
     Ok(reaped)
+}
+
+/// Returns the time at which the last session row of any realm expires; 0 if there is none.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn latest_expiry(on: &impl Source) -> Result<UnixMs, Error> {
+    let mut latest = 0;
+    for bucket in 0..BUCKETS {
+        if let Some(row) = on.row(LAST_DUE, args![bucket]).await? {
+            latest = latest.max(row.int(LAST_DUE, 0)?);
+        }
+    }
+    Ok(UnixMs(latest))
 }
 
 /// Deletes fences that were set before `before` and apply to no row.

@@ -1,0 +1,169 @@
+//! Coordinates `keyraft migrate run` with the nodes, which it reaches only through the database.
+//!
+//! A run holds a lease ([`exclusively`]), closes a realm ([`begin`]), writes it, and hands it over ([`finish`]). The
+//! leader then reloads the realm's sessions and opens it; see `docs/decisions/0056-migration-hand-over.md`.
+
+use std::time::{Duration, Instant};
+
+use keyraft_crypto::random;
+use keyraft_model::RealmId;
+pub use keyraft_store::realm_migrations::{Migration, Phase, Run, find, finish, keep_closed, list_closed};
+use keyraft_store::{Db, Error as StoreError, leases, realm_migrations, realms, sessions};
+use tokio::{task::JoinSet, time::sleep};
+
+/// The time for which to wait for running nodes to open a realm, which covers an election.
+pub const OPENING_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The time within which running nodes apply a change that another process committed; see [`super::changes`].
+const PROPAGATION: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const LEASE: &str = "migrate-run";
+/// The time after which the lease of a killed run is free. A live run renews it five times as often.
+const LEASE_SPAN: Duration = Duration::from_secs(10);
+
+/// The reason that a run may not write.
+#[derive(Debug, thiserror::Error)]
+pub enum LeaseError {
+    /// Another run holds the lease.
+    #[error("another `keyraft migrate run` is writing to this database; wait until it ends")]
+    Taken,
+    /// The lease could not be taken or renewed.
+    #[error("failed to hold the lease that excludes a second `keyraft migrate run`")]
+    Unavailable(#[source] Box<dyn std::error::Error + Send + Sync>),
+}
+
+/// Runs `work` while no other run writes to this database. Waits up to 10 s for the lease of a killed run to expire.
+///
+/// # Errors
+/// [`LeaseError`] if the lease is not free, or is lost; `work` is then dropped.
+pub async fn exclusively<T>(db: &Db, work: impl Future<Output = T>) -> Result<T, LeaseError> {
+    Lease::new(db, LEASE_SPAN).hold_during(work).await
+}
+
+#[derive(Clone)]
+struct Lease {
+    db: Db,
+    holder: String,
+    span: Duration,
+}
+
+impl Lease {
+    fn new(db: &Db, span: Duration) -> Self {
+        Self { db: db.clone(), holder: random::uuid(), span }
+    }
+
+    async fn hold_during<T>(self, work: impl Future<Output = T>) -> Result<T, LeaseError> {
+        let fence = self.acquire().await?;
+        // A task of its own, so that long computations in `work` delay no renewal.
+        let mut renewal = JoinSet::new();
+        renewal.spawn(self.clone().renew(fence));
+        let outcome = tokio::select! {
+            biased;
+            Some(lost) = renewal.join_next() => Err(lost.unwrap_or_else(|error| LeaseError::Unavailable(error.into()))),
+            value = work => Ok(value),
+        };
+        renewal.shutdown().await;
+        if let Err(error) = leases::release(&self.db, LEASE, &self.holder).await {
+            tracing::debug!(%error, "failed to release the migration lease; it will expire");
+        }
+        outcome
+    }
+
+    async fn take(&self) -> Result<Option<i64>, LeaseError> {
+        let span = i64::try_from(self.span.as_millis()).unwrap_or(i64::MAX);
+        leases::take(&self.db, LEASE, &self.holder, span)
+            .await
+            .map_err(|error| LeaseError::Unavailable(error.into()))
+    }
+
+    async fn acquire(&self) -> Result<i64, LeaseError> {
+        let began = Instant::now();
+        loop {
+            let is_last = began.elapsed() > self.span;
+            match self.take().await? {
+                Some(fence) => return Ok(fence),
+                None if is_last => return Err(LeaseError::Taken),
+                None => sleep(POLL_INTERVAL).await,
+            }
+        }
+    }
+
+    /// Renews the lease until it is lost. A changed fencing token shows that another run had it in between.
+    async fn renew(self, fence: i64) -> LeaseError {
+        let mut renewed = Instant::now();
+        loop {
+            sleep(self.span / 5).await;
+            match self.take().await {
+                Ok(Some(held)) if held == fence => renewed = Instant::now(),
+                Ok(_) => return LeaseError::Taken,
+                Err(error) if renewed.elapsed() >= self.span => return error,
+                Err(error) => tracing::debug!(%error, "failed to renew the migration lease"),
+            }
+        }
+    }
+}
+
+/// Begins a run, and closes its realm, which need not exist yet. The realm stays closed until a run finishes.
+///
+/// Call [`wait_until_closed`] before reading what a request could still change.
+///
+/// # Errors
+/// [`StoreError::Unavailable`].
+pub async fn begin(db: &Db, realm: &RealmId, name: &str, is_final: bool) -> Result<Run, StoreError> {
+    // Frees the id of a deleted realm, whose purge would otherwise delete the new rows.
+    realms::sweep(db, realm).await?;
+    let run = Run { id: random::uuid(), realm: realm.clone(), name: name.to_owned(), is_final };
+    realm_migrations::begin(db, &run).await?;
+    Ok(run)
+}
+
+/// Waits until running nodes refuse the realms of all begun runs: 2 s, unless no node has ever run.
+///
+/// # Errors
+/// [`StoreError::Unavailable`].
+pub async fn wait_until_closed(db: &Db) -> Result<(), StoreError> {
+    if has_any_node_run(db).await? {
+        sleep(PROPAGATION).await;
+    }
+    Ok(())
+}
+
+/// Waits until running nodes serve the realms of all finished runs, and returns whether they do.
+///
+/// Gives up once no realm has opened for `timeout`, and at once if no node has ever run. The realms then open as soon
+/// as all members run, with a release that can migrate.
+///
+/// # Errors
+/// [`StoreError::Unavailable`].
+pub async fn wait_until_open(db: &Db, timeout: Duration) -> Result<bool, StoreError> {
+    let is_open = has_any_node_run(db).await? && wait_until_reloaded(db, timeout).await?;
+    if is_open {
+        sleep(PROPAGATION).await;
+    }
+    Ok(is_open)
+}
+
+/// Waits until no finished run awaits the leader. Returns `false` once no realm has opened for `timeout`.
+pub(crate) async fn wait_until_reloaded(db: &Db, timeout: Duration) -> Result<bool, StoreError> {
+    let (mut fewest, mut progressed) = (usize::MAX, Instant::now());
+    loop {
+        let left = list_written(db).await?.len();
+        if left < fewest {
+            (fewest, progressed) = (left, Instant::now());
+        }
+        if left == 0 || progressed.elapsed() >= timeout {
+            return Ok(left == 0);
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Returns the finished runs whose realms the cluster has yet to reload.
+pub(crate) async fn list_written(db: &Db) -> Result<Vec<Run>, StoreError> {
+    let closed = list_closed(db).await?.into_iter();
+    Ok(closed.filter(|migration| migration.phase == Phase::Written).map(|migration| migration.run).collect())
+}
+
+async fn has_any_node_run(db: &Db) -> Result<bool, StoreError> {
+    Ok(sessions::position(db).await?.is_some())
+}

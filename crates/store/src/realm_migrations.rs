@@ -1,0 +1,185 @@
+//! Stores the state of each realm that a migration from Keycloak wrote.
+//!
+//! A run writes session rows past the Raft log. The state therefore has a *floor*: a flush drops the realm's rows up to
+//! that version, so that nothing from before the run overwrites them. While the realm is closed, no version is higher.
+
+use std::collections::HashMap;
+
+use keyraft_model::RealmId;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Db, Error, Isolation, Source, Sql, Tx, realms,
+    sessions::{self, Version},
+    source::{Row, args},
+    sql::statements,
+};
+
+statements! {
+    FIND = "SELECT realm_id, name, run, phase, is_final FROM realm_migration WHERE realm_id = $1";
+    LIST_CLOSED = "SELECT realm_id, name, run, phase, is_final FROM realm_migration WHERE epoch = $1 ORDER BY name";
+    ANY_OPEN = "SELECT realm_id FROM realm_migration WHERE epoch < $1 LIMIT 1";
+    FLOORS = "SELECT realm_id, epoch, idx FROM realm_migration WHERE (epoch, idx) >= ($1, $2)";
+    CLOSE = "INSERT INTO realm_migration (realm_id, name, run, phase, is_final, epoch, idx) \
+             VALUES ($1, $2, $3, 'writing', $4, $5, 0) \
+             ON CONFLICT (realm_id) DO UPDATE SET name = excluded.name, run = excluded.run, phase = excluded.phase, \
+              is_final = excluded.is_final, epoch = excluded.epoch, idx = excluded.idx";
+    FINISH = "UPDATE realm_migration SET phase = 'written' WHERE realm_id = $1 AND run = $2 AND phase = 'writing'";
+    OPEN = "UPDATE realm_migration SET phase = 'open', epoch = $3, idx = $4 \
+            WHERE realm_id = $1 AND run = $2 AND phase = 'written'";
+    DELETE = "DELETE FROM realm_migration WHERE realm_id = $1";
+}
+
+/// The epoch of a closed realm's floor.
+const CLOSED: i64 = i64::MAX;
+
+/// The progress of a realm's last run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Phase {
+    /// The run is in progress, or was interrupted.
+    Writing,
+    /// The run has finished, and the cluster has yet to reload the realm's sessions.
+    Written,
+    /// The realm is served.
+    Open,
+}
+
+impl Phase {
+    /// Parses a stored phase. One that only a later release knows keeps the realm closed.
+    pub(crate) fn parse(text: &str) -> Self {
+        match text {
+            "open" => Self::Open,
+            "written" => Self::Written,
+            _ => Self::Writing,
+        }
+    }
+}
+
+/// One run of a realm's migration.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Run {
+    /// A random id.
+    pub id: String,
+    /// The realm's id.
+    pub realm: RealmId,
+    /// The realm's name.
+    pub name: String,
+    /// Whether it is the final run, rather than a rehearsal.
+    pub is_final: bool,
+}
+
+/// The state of a realm's migration.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Migration {
+    /// The last run.
+    pub run: Run,
+    /// Its progress.
+    pub phase: Phase,
+}
+
+impl Migration {
+    /// Whether a final run has finished, so that the realm may have changes that Keycloak lacks.
+    pub fn is_complete(&self) -> bool {
+        self.run.is_final && self.phase != Phase::Writing
+    }
+}
+
+/// Finds the state of a realm's migration; `None` if no migration wrote the realm.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn find(on: &impl Source, realm: &RealmId) -> Result<Option<Migration>, Error> {
+    on.row(FIND, args![realm.as_str()]).await?.map(|row| from_row(FIND, &row)).transpose()
+}
+
+/// Returns the migrations whose realms are closed, ordered by name.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn list_closed(on: &impl Source) -> Result<Vec<Migration>, Error> {
+    on.rows(LIST_CLOSED, args![CLOSED]).await?.iter().map(|row| from_row(LIST_CLOSED, row)).collect()
+}
+
+/// Whether any migrated realm is open.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn is_any_open(on: &impl Source) -> Result<bool, Error> {
+    Ok(on.row(ANY_OPEN, args![CLOSED]).await?.is_some())
+}
+
+/// Closes a realm, which need not exist yet. Once this returns, no flush writes a row of it.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn begin(db: &Db, run: &Run) -> Result<(), Error> {
+    db.write_long(Isolation::ReadCommitted, async |tx| {
+        keep_closed(&tx, run).await?;
+        sessions::exclude_flushes(&tx).await
+    })
+    .await
+}
+
+/// Writes the state of a begun run again, in a transaction that deleted its realm and with it that state.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn keep_closed(tx: &Tx, run: &Run) -> Result<(), Error> {
+    tx.exec(CLOSE, args![run.realm.as_str(), &run.name, &run.id, run.is_final, CLOSED]).await?;
+    realms::invalidate(tx, &run.realm);
+    Ok(())
+}
+
+/// Records that a run has written everything, which asks the cluster to reload and open the realm.
+///
+/// # Errors
+/// [`Error::Conflict`] if another run or an import has replaced the realm; [`Error::Unavailable`].
+pub async fn finish(db: &Db, run: &Run) -> Result<(), Error> {
+    db.write(async |tx| {
+        if tx.exec(FINISH, args![run.realm.as_str(), &run.id]).await? == 0 {
+            return Err(Error::stale(FINISH));
+        }
+        realms::invalidate(&tx, &run.realm);
+        Ok(())
+    })
+    .await
+}
+
+/// Opens a realm that the cluster reloaded at the version `floor`, and invalidates everything that is cached of it.
+/// Does nothing unless `run` is the realm's last run and awaits that.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn open(db: &Db, realm: &RealmId, run: &str, floor: Version) -> Result<(), Error> {
+    db.write(async |tx| {
+        if tx.exec(OPEN, args![realm.as_str(), run, floor.epoch, floor.index]).await? > 0 {
+            realms::invalidate(&tx, realm);
+        }
+        Ok(())
+    })
+    .await
+}
+
+/// Returns the floors that are at least `lowest`.
+pub(crate) async fn floors(tx: &Tx, lowest: Version) -> Result<HashMap<RealmId, Version>, Error> {
+    let rows = tx.rows(FLOORS, args![lowest.epoch, lowest.index]).await?;
+    let floor = |row: &Row| {
+        Ok((row.id(FLOORS, 0)?, Version { epoch: row.int(FLOORS, 1)?, index: row.int(FLOORS, 2)? }))
+    };
+    rows.iter().map(floor).collect()
+}
+
+/// Deletes the state with its realm.
+pub(crate) async fn delete(tx: &Tx, realm: &RealmId) -> Result<(), Error> {
+    tx.exec(DELETE, args![realm.as_str()]).await.map(drop)
+}
+
+fn from_row(sql: Sql, row: &Row) -> Result<Migration, Error> {
+    let run = Run {
+        realm: row.id(sql, 0)?,
+        name: row.text(sql, 1)?,
+        id: row.text(sql, 2)?,
+        is_final: row.bool(sql, 4)?,
+    };
+    Ok(Migration { run, phase: Phase::parse(&row.text(sql, 3)?) })
+}

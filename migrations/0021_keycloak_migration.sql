@@ -1,0 +1,24 @@
+-- The state of each realm that `keyraft migrate run` wrote. The realm is closed unless its phase is `open`.
+CREATE TABLE IF NOT EXISTS realm_migration (
+    realm_id TEXT    NOT NULL,
+    name     TEXT    NOT NULL, -- the realm's name in that run; its own row may not exist yet
+    run      TEXT    NOT NULL, -- a random id of the last run
+    phase    TEXT    NOT NULL, -- writing, written or open
+    is_final BOOLEAN NOT NULL, -- false: a rehearsal
+    epoch    BIGINT  NOT NULL, -- a flush drops the realm's rows up to this version; the largest number while it is closed
+    idx      BIGINT  NOT NULL,
+    CONSTRAINT realm_migration_pk PRIMARY KEY (realm_id)
+);
+CREATE INDEX IF NOT EXISTS realm_migration_by_version ON realm_migration (epoch, idx);
+
+-- Maps Keycloak's id of a migrated session to the internal id, and back.
+CREATE TABLE IF NOT EXISTS migrated_session (
+    realm_id     TEXT    NOT NULL,
+    sid          TEXT    NOT NULL,
+    keycloak_sid TEXT    NOT NULL,
+    check_ms     BIGINT  NOT NULL, -- when a job next checks whether the session still has a row
+    orphaned     BOOLEAN NOT NULL, -- the last check found none; the next one deletes this row
+    CONSTRAINT migrated_session_pk PRIMARY KEY (realm_id, sid)
+);
+CREATE INDEX IF NOT EXISTS migrated_session_by_keycloak ON migrated_session (realm_id, keycloak_sid, sid);
+CREATE INDEX IF NOT EXISTS migrated_session_by_check ON migrated_session (check_ms);
