@@ -35,6 +35,7 @@ mod load;
 mod login;
 mod members;
 mod metadata_documents;
+mod migration;
 mod mtls;
 mod names;
 mod operators;

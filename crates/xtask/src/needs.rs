@@ -104,6 +104,11 @@ pub(crate) static PYTHON: Prerequisite = Prerequisite {
         command.args(["-c", "import ensurepip"]).output().is_ok_and(|output| output.status.success())
     },
 };
+pub(crate) static DATEFUDGE: Prerequisite = Prerequisite {
+    description: "datefudge",
+    packages: &["datefudge"],
+    is_installed: || program("datefudge"),
+};
 pub(crate) static JAVA: Prerequisite = Prerequisite {
     description: "java and mvn",
     packages: &["default-jre-headless", "maven"],

@@ -69,7 +69,13 @@ impl<'a> Runner<'a> {
             }
         }
         match part.suite {
-            Suite::Unit | Suite::E2e | Suite::Cluster | Suite::Upgrade | Suite::Browser | Suite::Clients => {
+            Suite::Unit
+            | Suite::E2e
+            | Suite::Cluster
+            | Suite::Upgrade
+            | Suite::Migration
+            | Suite::Browser
+            | Suite::Clients => {
                 self.run_tests(part, table, tier, results)?;
             }
             Suite::Parity | Suite::Cockroach | Suite::Helm | Suite::Bugs => self.run_single(part, results)?,

@@ -16,6 +16,8 @@ pub(crate) enum Suite {
     Cluster,
     /// A rolling upgrade from the last release, and back (slow: it builds that release once).
     Upgrade,
+    /// A move from a recorded Keycloak, and with `--full` from live ones.
+    Migration,
     /// Responses recorded from Keycloak.
     Parity,
     /// A real browser.
@@ -40,7 +42,7 @@ pub(super) struct Part {
 }
 
 /// All parts, those that fail fastest first.
-pub(super) static PARTS: [Part; 17] = [
+pub(super) static PARTS: [Part; 18] = [
     Part::new("unit", Suite::Unit, None),
     Part::new("cockroach", Suite::Cockroach, None),
     Part::new("e2e", Suite::E2e, None),
@@ -55,6 +57,7 @@ pub(super) static PARTS: [Part; 17] = [
     Part::new("parity-cluster", Suite::Parity, Some("pg")),
     Part::new("browser", Suite::Browser, None),
     Part::new("clients", Suite::Clients, None),
+    Part::new("migration", Suite::Migration, Some("pg")),
     Part::new("upgrade", Suite::Upgrade, Some("pg")),
     Part::new("bugs", Suite::Bugs, None),
     Part::new("helm", Suite::Helm, None),
@@ -89,7 +92,7 @@ impl Part {
         match self.suite {
             Suite::Unit => &["integration", "features"],
             Suite::E2e => &["e2e"],
-            Suite::Cluster | Suite::Upgrade => &["cluster"],
+            Suite::Cluster | Suite::Upgrade | Suite::Migration => &["cluster"],
             Suite::Parity => &["parity"],
             Suite::Browser => &["browser"],
             Suite::Clients => &["clients"],
@@ -97,12 +100,14 @@ impl Part {
         }
     }
 
-    /// Whether a test of its targets is its own. The upgrade suite is a module of the cluster suite's target.
+    /// Whether a test of its targets is its own. The upgrade and migration suites are modules of the cluster suite's target.
     pub(super) fn includes(&self, test: &str) -> bool {
-        !matches!(
-            (self.suite, test.starts_with("upgrade::")),
-            (Suite::Cluster, true) | (Suite::Upgrade, false)
-        )
+        let owner = match test.split_once("::") {
+            Some(("upgrade", _)) => Suite::Upgrade,
+            Some(("migration", _)) => Suite::Migration,
+            _ => Suite::Cluster,
+        };
+        self.targets() != ["cluster"] || self.suite == owner
     }
 
     /// Returns the program, other than PostgreSQL, without which none of its tests can run.
@@ -120,8 +125,8 @@ impl Part {
     /// Returns the programs that its tests up to `tier` use. A test skips itself if its program is missing.
     pub(super) fn prerequisites(&self, tier: Tier, full: bool) -> Vec<&'static Prerequisite> {
         use needs::{
-            APACHE, CHROMIUM, CURL, DIRECTORY_SERVERS, GO, JAVA, KERBEROS, NGINX, NODE, OPENLDAP, PGBOUNCER,
-            POSTGRES, PROXIES, PYTHON, SAML_SERVERS, XMLSEC,
+            APACHE, CHROMIUM, CURL, DATEFUDGE, DIRECTORY_SERVERS, GO, JAVA, KERBEROS, NGINX, NODE, OPENLDAP,
+            PGBOUNCER, POSTGRES, PROXIES, PYTHON, SAML_SERVERS, XMLSEC,
         };
         let [quick, beyond_quick, with_full]: [&[&Prerequisite]; 3] = match (self.suite, self.database) {
             (Suite::Unit, _) => [&[&POSTGRES, &OPENLDAP], &[], &[&DIRECTORY_SERVERS, &KERBEROS]],
@@ -129,6 +134,9 @@ impl Part {
             (Suite::E2e, Some(_)) => [&[&POSTGRES, &PGBOUNCER, &OPENLDAP, &CURL], &[], &[]],
             (Suite::Cluster, _) => [&[&POSTGRES], &[&OPENLDAP, &CHROMIUM, &PYTHON, &XMLSEC], &[]],
             (Suite::Upgrade, _) => [&[&POSTGRES], &[], &[]],
+            (Suite::Migration, _) => {
+                [&[&POSTGRES, &PYTHON, &DATEFUDGE], &[], &[&JAVA, &NODE, &CHROMIUM, &SAML_SERVERS]]
+            }
             (Suite::Parity, None) => [&[&OPENLDAP], &[], &[]],
             (Suite::Parity, Some(_)) => [&[&POSTGRES, &OPENLDAP], &[], &[]],
             (Suite::Browser, _) => [&[&CHROMIUM, &NODE, &OPENLDAP], &[], &[]],
@@ -152,13 +160,14 @@ mod tests {
     use crate::command::{cargo, output};
 
     #[test]
-    fn upgrade_tests_run_only_in_their_own_part() {
+    fn upgrade_and_migration_tests_run_only_in_their_own_parts() {
         let parts_of = |test| {
             let parts = PARTS.iter().filter(|part| part.targets() == ["cluster"] && part.includes(test));
             parts.map(|part| part.name).collect::<Vec<_>>()
         };
 
         assert_eq!(parts_of("upgrade::a"), ["upgrade"]);
+        assert_eq!(parts_of("migration::a"), ["migration"]);
         assert_eq!(parts_of("login::a"), ["cluster", "cluster-crdb"]);
     }
 

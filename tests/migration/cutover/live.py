@@ -1,0 +1,61 @@
+"""Moves a running Keycloak to three nodes, as the runbook does."""
+
+from contextlib import ExitStack
+from pathlib import Path
+
+from recorder.client import ADMIN_PASSWORD
+from recorder.listeners import Listeners
+
+from . import applications, realms, rehearsal
+from .checks import Checks
+from .database import new_database
+from .keycloak import Keycloak
+from .keyraft import Keyraft
+from .network import LoadBalancer, LogoutReceiver, free_ports
+from .recording import Source
+from .scenario import Scenario
+from .verdicts import Verdicts, expect
+
+TWO_HOURS = 7200
+NAMES = [*realms.NAMES, applications.REALM]
+CREDENTIALS = {"KEYRAFT_MIGRATE_USERNAME": "admin", "KEYRAFT_MIGRATE_PASSWORD": ADMIN_PASSWORD}
+
+
+def move(verdicts: Verdicts, binary: Path, version: str, packages: Path, persistent_sessions: bool) -> None:
+    """Checks, rehearses, stops Keycloak, runs for the last time, and switches the load balancer."""
+    with ExitStack() as stack:
+        database, receiver = stack.enter_context(new_database()), LogoutReceiver()
+        keycloak = Keycloak(version, database, persistent_sessions)
+        keyraft = Keyraft(binary, stack.enter_context(new_database()))
+        front, mail = LoadBalancer([keycloak.port]), stack.enter_context(Listeners(free_ports(2)))
+        serving = stack.enter_context(ExitStack())
+        serving.enter_context(keycloak.running())
+        scenario = Scenario(keycloak.port, mail, receiver.url, TWO_HOURS)
+        visitor = stack.enter_context(applications.visitor(scenario.admin, front.port, packages))
+        admin_api = f"--keycloak-url={keycloak.url}"
+
+        def run(source: Source, *more: str) -> Checks:
+            keyraft.migrate(*source.arguments, *more, *([] if persistent_sessions else [admin_api]), **CREDENTIALS)
+            keyraft.wait_until_open(*NAMES)
+            return Checks(keyraft.port, source.held, receiver)
+
+        held = scenario.before_rehearsal()
+        with verdicts.check("nothing on the running Keycloak blocks the move"):
+            report = keyraft.migrate("check", admin_api, **CREDENTIALS)
+            expect(sorted(realm["realm"] for realm in report["realms"]), sorted(NAMES))
+        export = keycloak.export("rehearsal", "skip")
+        stack.enter_context(keyraft.running())
+        testers = rehearsal.use(run(Source(database, export, held)), verdicts)
+
+        held = scenario.after_rehearsal()
+        held["ended"] |= testers
+        export = keycloak.export("final", "skip")
+        with verdicts.check("Chromium: a user signs in to both applications at Keycloak"):
+            visitor.sign_in_to_both()
+        if persistent_sessions:
+            serving.close()
+        checks = run(Source(database, export, held), "--final")
+        serving.close()
+        front.switch_to(keyraft.ports)
+        checks.run(verdicts, "final")
+        visitor.check(verdicts)
