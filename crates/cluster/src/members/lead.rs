@@ -41,7 +41,7 @@ pub(super) const CHANGING: &str = "the membership is changing";
 pub(super) async fn lead(members: Arc<Members>) {
     let mut every = interval(CHECK_INTERVAL);
     let mut replicas = Replicas::default();
-    let mut leads_since = None;
+    let mut leadership = None;
     let mut written = 0;
     let mut lead = members.proposer.get().and_then(Weak::upgrade).map(|proposer| proposer.lead.clone());
     loop {
@@ -53,17 +53,17 @@ pub(super) async fn lead(members: Arc<Members>) {
         replicas.refresh(members.founding.replicas_file.as_deref()).await;
         let Some(metrics) = members.raft_metrics() else { continue };
         if metrics.state != ServerState::Leader {
-            leads_since = None;
+            leadership = None;
             let mut peer_table = lock(&members.peer_table);
             peer_table.moved.clear();
             peer_table.unwanted.clear();
             continue;
         }
-        let since = *leads_since.get_or_insert_with(Instant::now);
+        let leadership = leadership.get_or_insert_with(Leadership::begin);
         members.begin_epoch().await;
         members.follow_row(&metrics, &mut written).await;
         members.raise_version(&metrics).await;
-        if let Some(change) = members.next_change(&metrics, since, replicas.wanted) {
+        if let Some(change) = members.next_change(&metrics, leadership, replicas.wanted) {
             members.change(&metrics, change).await;
         }
     }
@@ -78,6 +78,28 @@ async fn changed(lead: &mut Option<watch::Receiver<LeaderInfo>>) {
     }
     // The engine has stopped, and this task is about to be aborted.
     std::future::pending::<()>().await;
+}
+
+/// The times from which a leader counts the silence of members.
+struct Leadership {
+    began: Instant,
+    /// The time at which this leader first saw each member.
+    known_since: BTreeMap<u64, Instant>,
+}
+
+impl Leadership {
+    fn begin() -> Self {
+        Self { began: Instant::now(), known_since: BTreeMap::new() }
+    }
+
+    /// Counts no silence from before a member's admission, which would remove it ahead of its first response.
+    fn limit_silence(&mut self, members: &mut [MemberView]) {
+        self.known_since.retain(|id, _| members.iter().any(|member| member.id == *id));
+        for member in members {
+            let known_since = self.known_since.entry(member.id).or_insert_with(Instant::now);
+            member.silent = member.silent.min(known_since.elapsed());
+        }
+    }
 }
 
 /// The contents of the replicas file.
@@ -112,10 +134,11 @@ impl Members {
     fn next_change(
         &self,
         metrics: &RaftMetrics<Types>,
-        since: Instant,
+        leadership: &mut Leadership,
         replicas: Option<u64>,
     ) -> Option<Change> {
-        let seen = Self::seen(metrics, since);
+        let mut seen = Self::seen(metrics, leadership.began);
+        leadership.limit_silence(&mut seen);
         let config = metrics.membership_config.membership();
         let peer_table = lock(&self.peer_table);
         let differs = |(id, member): &(&u64, &Member)| config.get_node(id).is_some_and(|now| now != *member);
@@ -300,5 +323,43 @@ impl Members {
             Ok(()) => *written = at,
             Err(error) => tracing::debug!(%error, "failed to update the cluster's database row"),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::MemberTimeouts;
+
+    /// Plans for the leader 1 and these learners, none of which has responded.
+    fn plan_with(leadership: &mut Leadership, learners: &[u64]) -> Option<Change> {
+        let silent = leadership.began.elapsed();
+        let view =
+            |&id: &u64| MemberView { id, name: format!("k-{id}"), is_voter: id == 1, silent, lag: None };
+        let mut members: Vec<_> = [1].iter().chain(learners).map(view).collect();
+        leadership.limit_silence(&mut members);
+        plan::next(&PlanInput {
+            me: 1,
+            is_joint: false,
+            members: &members,
+            moved: &BTreeMap::new(),
+            unwanted: &BTreeSet::new(),
+            replicas: None,
+            timeouts: MemberTimeouts::default(),
+            lost: Duration::from_secs(2),
+        })
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn silence_of_a_new_learner_counts_from_its_admission() {
+        let (mut leadership, timeout) = (Leadership::begin(), MemberTimeouts::default().remove);
+        assert_eq!(plan_with(&mut leadership, &[]), None);
+        tokio::time::advance(2 * timeout).await;
+
+        assert_eq!(plan_with(&mut leadership, &[2]), None);
+        tokio::time::advance(timeout).await;
+        assert_eq!(plan_with(&mut leadership, &[2, 3]), Some(Change::Forget([2].into())));
+        assert_eq!(plan_with(&mut leadership, &[3]), None);
+        assert_eq!(plan_with(&mut leadership, &[2, 3]), None, "admitted again");
     }
 }
