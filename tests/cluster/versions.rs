@@ -42,7 +42,7 @@ async fn cluster_version_rises_with_full_support_and_rejects_incompatible_nodes(
     upgrade(&mut nodes, 2, "1").await?;
     nodes.ready(2).await?;
     for place in 0..3 {
-        nodes.until(place, "the version has risen", |status| version(status) == Some(2)).await?;
+        nodes.until(place, "the version has risen", |status| version(status) == Some(3)).await?;
         all_stay_signed_in(&nodes, place, &tokens).await?;
     }
     let leader = nodes.leader().await?;
@@ -51,7 +51,7 @@ async fn cluster_version_rises_with_full_support_and_rejects_incompatible_nodes(
 
     let began = Instant::now();
     let late = (leader + 1) % 3;
-    for (ahead, why) in [("0", "the cluster has version 2"), ("3", "speaks protocols")] {
+    for (ahead, why) in [("0", "the cluster has version 3"), ("3", "speaks protocols")] {
         upgrade(&mut nodes, late, ahead).await?;
         until_logged(&nodes, late, why).await?;
         ensure!(!nodes.is_ready(late).await, "it serves all the same");
@@ -62,7 +62,7 @@ async fn cluster_version_rises_with_full_support_and_rejects_incompatible_nodes(
     nodes.wipe(late)?;
     nodes.set(late, AHEAD, "0");
     nodes.start_again(late)?;
-    until_logged(&nodes, late, "waiting for the cluster: the cluster has version 2").await?;
+    until_logged(&nodes, late, "waiting for the cluster: the cluster has version 3").await?;
     upgrade(&mut nodes, late, "1").await?;
     nodes.ready(late).await?;
     nodes.until(leader, "all are well", is_healthy).await?;

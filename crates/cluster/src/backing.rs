@@ -63,6 +63,17 @@ pub enum SessionOwner {
     Client(RealmId, ClientUuid),
 }
 
+/// The realms whose rows a migration wrote past the log.
+#[derive(Clone, Debug, Default)]
+pub struct Migrations {
+    /// The realms that await their reload, each with the id of the run that wrote it.
+    pub written: Vec<(RealmId, String)>,
+    /// An upper bound on the expiry of their rows.
+    pub stored_until: UnixMs,
+    /// Whether any realm was reloaded earlier, possibly by a lost log.
+    pub is_any_open: bool,
+}
+
 /// Storage of rows in one database.
 pub trait Backing: Send + Sync + fmt::Debug + 'static {
     /// Writes a batch in one transaction.
@@ -91,4 +102,16 @@ pub trait Backing: Send + Sync + fmt::Debug + 'static {
         after: Option<u64>,
         limit: usize,
     ) -> BoxFuture<'_, Result<Vec<Row>, BackingError>>;
+
+    /// Reads the state of migrated realms.
+    fn migrations(&self) -> BoxFuture<'_, Result<Migrations, BackingError>>;
+
+    /// Opens a realm that was reloaded for `run`, unless a later run has begun. No batch writes its rows before that, nor
+    /// afterwards those up to the version `floor`.
+    fn open_realm(
+        &self,
+        realm: RealmId,
+        run: String,
+        floor: Version,
+    ) -> BoxFuture<'_, Result<(), BackingError>>;
 }

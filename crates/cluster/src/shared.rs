@@ -4,7 +4,7 @@ use std::{
     io,
     sync::{
         Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicU32, AtomicU64, Ordering},
     },
 };
 
@@ -12,6 +12,7 @@ use crate::{
     command::Outcome,
     machine::{Entry, State, skips::Skips, usage::Map},
     time::{LeaderTime, LeadershipStart},
+    versions,
 };
 
 /// The applied state and the leader's time.
@@ -22,6 +23,7 @@ pub(crate) struct Shared {
     skips: Skips,
     changes_seq: AtomicU64,
     epoch: AtomicU64,
+    needed_version: AtomicU32,
 }
 
 impl Shared {
@@ -34,7 +36,14 @@ impl Shared {
     /// Like [`Shared::new`], with a time source provided by the caller.
     pub(crate) fn at(time: LeaderTime, state: State, skips: Skips) -> Self {
         let (changes_seq, epoch) = (AtomicU64::new(state.changes.seq()), AtomicU64::new(state.epoch.number));
-        Self { state: RwLock::new(state), time, skips, changes_seq, epoch }
+        Self {
+            state: RwLock::new(state),
+            time,
+            skips,
+            changes_seq,
+            epoch,
+            needed_version: versions::FIRST.into(),
+        }
     }
 
     /// Applies an entry.
@@ -86,6 +95,16 @@ impl Shared {
     /// Returns the sequence number of the last applied `Changed` without locking; see [`crate::View::changes_seq`].
     pub(crate) fn changes_seq(&self) -> u64 {
         self.changes_seq.load(Ordering::Acquire)
+    }
+
+    /// Returns the cluster version that this node, as leader, last found the database to need.
+    pub(crate) fn needed_version(&self) -> u32 {
+        self.needed_version.load(Ordering::Relaxed)
+    }
+
+    /// Sets the cluster version that `members` works towards.
+    pub(crate) fn set_needed_version(&self, version: u32) {
+        self.needed_version.store(version, Ordering::Relaxed);
     }
 
     /// Starts the leader's clock. `is_first` means that there has been no leader since this node started, so time may

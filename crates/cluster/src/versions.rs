@@ -1,12 +1,13 @@
 //! Compatibility between builds: which may connect to each other, and when a command may be proposed.
 //!
 //! There are two numbers. The *protocol* defines peer messages; each build supports a range of protocols. The *cluster
-//! version* defines what all members can apply; it is part of the state, rises by one when every member supports the
-//! next, and never falls. A command is proposed only once the cluster has the version that introduced it, so no older
-//! build ever finds it in the log; until then a release can be rolled back. A build that does not support the cluster's
-//! version is rejected at the handshake.
+//! version* defines what all members can apply; it is part of the state, rises when a later one is needed and every
+//! member supports it, and never falls. A command is proposed only once the cluster has the version that introduced it,
+//! so no older build ever finds it in the log; until then a release can be rolled back. A build that does not support
+//! the cluster's version is rejected at the handshake.
 
 use crate::{
+    command::Command,
     machine::Body,
     net::wire::{Hello, PROTOCOL, PROTOCOL_MIN, Rejection},
     test_hooks,
@@ -14,10 +15,14 @@ use crate::{
 
 /// The highest version of the replicated state that this build supports; raised by one when commands are added
 /// that an earlier build would not know.
-const CLUSTER_VERSION: u32 = 1;
+const CLUSTER_VERSION: u32 = MIGRATION;
 
 /// The initial cluster version.
 pub(crate) const FIRST: u32 = 1;
+
+/// The version that a realm migrated from Keycloak needs. It adds [`Command::Reload`] and its records in snapshots, and
+/// loads offline sessions that began before 2020.
+pub(crate) const MIGRATION: u32 = 2;
 
 /// Returns the highest cluster version that this build supports.
 pub(crate) fn supported() -> u32 {
@@ -32,18 +37,23 @@ pub(crate) fn protocols() -> (u16, u16) {
 /// Returns the cluster version that introduced an entry's operation.
 pub(crate) fn since(body: &Body) -> u32 {
     match body {
-        // All current commands belong to the first version; list later ones here.
+        Body::Command(command) if matches!(**command, Command::Reload(_)) => MIGRATION,
         Body::Command(_) | Body::Tick | Body::Bound(_) | Body::Version(_) => FIRST,
         Body::Unknown(_) => CLUSTER_VERSION + 1,
     }
 }
 
+/// Returns the version to reach, given the one that the cluster's data needs. A simulated later release wants its own.
+pub(crate) fn wanted(needed: u32) -> u32 {
+    if test_hooks::ahead() > 0 { supported() } else { needed }
+}
+
 /// Returns the next cluster version; `None` to keep the current one. `members` holds each member's supported version,
 /// if known.
-pub(crate) fn next(now: u32, members: &[Option<u32>]) -> Option<u32> {
+pub(crate) fn next(now: u32, wanted: u32, members: &[Option<u32>]) -> Option<u32> {
     let all = members.iter().copied().collect::<Option<Vec<_>>>()?;
     let least = all.into_iter().min()?;
-    (least > now).then_some(now + 1)
+    (wanted > now && least >= wanted).then_some(now + 1)
 }
 
 /// Checks that this node and `peer` are compatible, according to their handshake messages.
@@ -88,7 +98,8 @@ mod tests {
             (1, &[], None),
         ];
         for (now, members, expected) in table {
-            assert_eq!(next(now, members), expected, "{now} {members:?}");
+            assert_eq!(next(now, now + 1, members), expected, "{now} {members:?}");
+            assert_eq!(next(now, now, members), None, "not needed: {now} {members:?}");
         }
     }
 

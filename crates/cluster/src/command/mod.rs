@@ -26,7 +26,7 @@ pub use self::{
         ChangeRecord, ChangedEntity, DeviceDecision, DeviceRequest, LeaseState, PendingKind, Polled,
         PushRequest, PutPending, StartDevice,
     },
-    rows::{Durability, Load, Loading, MarkPersisted, MoveForward, Used},
+    rows::{Durability, Load, Loading, MarkPersisted, MoveForward, Reload, Reloading, Used},
     session::{
         AttachClient, Challenge, FenceScope, LoginTaken, NewClientSession, NewCode, OfflineGrant, RedeemCode,
         RevokeGrant, RevokedToken, RotateRefresh, SessionStep, SignIn, StartSession, Touch,
@@ -315,4 +315,7 @@ pub enum Command {
     /// Atomically runs [`Command::SignIn`] and approves the device with this user code in that session. Returns
     /// `Decided(false)` if no such request is pending.
     ApproveDevice(Box<SignIn>, Hash),
+    /// Forgets a realm's sessions, tombstones, fences, login failures and logout notifications, and makes the rows that a
+    /// migration wrote loadable, without a new epoch. Needs cluster version 2.
+    Reload(Reload),
 }

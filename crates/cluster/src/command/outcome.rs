@@ -3,7 +3,7 @@
 use keyraft_model::UnixMs;
 use serde::{Deserialize, Serialize};
 
-use super::{Attempt, LeaseState, Loading, Lockout, LogoutNotification, Polled};
+use super::{Attempt, LeaseState, Loading, Lockout, LogoutNotification, Polled, Reloading};
 use crate::{
     row::RowKey,
     session::{Notes, UserSession},
@@ -75,6 +75,8 @@ pub enum Outcome {
     Notifications(Vec<LogoutNotification>),
     /// `TakeLease`: the current lease on the job.
     Lease(LeaseState),
+    /// The result of reloading a realm.
+    Reloaded(Reloading),
 }
 
 /// The result of redeeming an authorization code.

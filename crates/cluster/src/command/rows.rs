@@ -1,6 +1,6 @@
 //! Parameters of the commands that move objects between memory and the database.
 
-use keyraft_model::{ClientUuid, UnixMs};
+use keyraft_model::{ClientUuid, RealmId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -97,4 +97,28 @@ pub struct MoveForward {
     pub used: Used,
     /// The token's chain and `jti`, where the realm revokes refresh tokens.
     pub chain: Option<(String, String)>,
+}
+
+/// See [`super::Command::Reload`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reload {
+    /// The realm, which serves no requests meanwhile.
+    pub realm: RealmId,
+    /// The id of the run that replaced its rows. A realm is reloaded once per run.
+    pub run: String,
+    /// An upper bound on the expiry of those rows.
+    pub stored_until: UnixMs,
+    /// The last entry applied before the database was read.
+    pub read_at: Version,
+}
+
+/// The result of a [`Reload`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Reloading {
+    /// The realm was reloaded for that run at this version. Its earlier changes must never be written.
+    Done(Version),
+    /// More is left to forget than one entry may: propose it again.
+    Partial,
+    /// The realm was reloaded for another run after the database was read. Nothing changed.
+    Refused,
 }

@@ -60,6 +60,11 @@ impl State {
                 self.persisted = position;
                 self.begin_resync();
             }
+            Change::Forget { sid, kind } => {
+                self.remove_session((sid, kind));
+                self.remove_tombstone((sid, kind));
+            }
+            Change::Reload(reload) => self.reload(*reload),
             Change::Epoch { number, over_rows } => self.begin_epoch(number, over_rows),
             Change::Pending { slot, key, pending } => {
                 self.charge(pending.as_ref().map(|new| (&new.realm, usage::of_pending(new))));
@@ -266,7 +271,7 @@ impl State {
         self.clock = UnixMs(self.clock.0.saturating_add(1));
     }
 
-    fn forget_dirty_fence(&mut self, key: &(FenceScope, Kind), version: crate::row::Version) {
+    pub(super) fn forget_dirty_fence(&mut self, key: &(FenceScope, Kind), version: crate::row::Version) {
         self.dirty.remove(Rank::End, version, DirtyKey::Fence(Box::new(key.clone())));
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use keyraft_model::{RealmId, UnixMs, UserId};
 
 use crate::{
-    command::{ChangedEntity, Durability, FenceScope, Hash, Outcome, PendingKind},
+    command::{ChangedEntity, Durability, FenceScope, Hash, Outcome, PendingKind, Reload},
     handle::Sid,
     machine::record::{Code, Device, Failures, Lease, OutboxEntry, Pending, Pushed, TakenKey},
     row::{RowKey, Version},
@@ -55,6 +55,10 @@ pub(crate) enum Change {
     Absent { sid: Sid, kind: Kind },
     /// The database is back at this version, so everything must be written again.
     Restored(Version),
+    /// Removes a session or its tombstone without writing its row.
+    Forget { sid: Sid, kind: Kind },
+    /// Removes a realm's fences and makes its rows loadable.
+    Reload(Box<Reload>),
     /// A new epoch begins.
     Epoch { number: u64, over_rows: bool },
     /// Stores or removes data of a login in progress.

@@ -93,6 +93,18 @@ impl Fences {
         oldest.is_some_and(|key| self.by_scope.remove(&key).is_some())
     }
 
+    /// Removes the fences of a realm with their sweeps, and returns them.
+    pub(crate) fn remove_of_realm(&mut self, realm: &RealmId) -> Vec<((FenceScope, Kind), Fence)> {
+        let of_realm = self.iter().filter(|((scope, _), _)| scope.realm() == realm);
+        let removed: Vec<_> = of_realm.map(|(key, fence)| (key.clone(), *fence)).collect();
+        for (key, fence) in &removed {
+            self.by_scope.remove(key);
+            self.by_time.remove(&fence.at);
+            self.sweeps.remove(key);
+        }
+        removed
+    }
+
     /// Whether a fence can be removed.
     pub(crate) fn is_due(&self, now: UnixMs) -> bool {
         self.oldest_done(now).is_some()

@@ -6,7 +6,10 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use keyraft_model::{RealmId, UnixMs, UserId};
-use serde::{Deserialize, Serialize};
+use serde::{
+    Deserialize, Deserializer, Serialize, Serializer,
+    de::{Error as _, SeqAccess, Visitor},
+};
 
 use crate::{
     command::{Durability, Hash, PendingKind},
@@ -21,6 +24,7 @@ use crate::{
         origins::Origins,
         packed::{Compact, RowMark},
         record::{Code, Device, Failures, Lease, OutboxEntry, Pending, Pushed, TakenKey, Tombstone},
+        reloads::Reloads,
         rows::Resync,
         slot::{SessionKey, Slot},
         state::Epoch,
@@ -29,6 +33,7 @@ use crate::{
     maps::single_use::half,
     row::Version,
     session::UserSession,
+    versions,
 };
 
 /// A state at one moment.
@@ -54,7 +59,53 @@ pub(crate) struct Globals {
     changes: Changes,
     fences: Arc<Fences>,
     origins: Origins,
+    tail: Tail,
+}
+
+/// The cluster version, followed by only the globals that this version has. Every release that may join a cluster thus
+/// reads its snapshots.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Tail {
     cluster_version: u32,
+    reloads: Reloads,
+}
+
+impl Serialize for Tail {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if self.cluster_version < versions::MIGRATION {
+            (self.cluster_version,).serialize(serializer)
+        } else {
+            (self.cluster_version, &self.reloads).serialize(serializer)
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for Tail {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        // postcard stores no length for a tuple, so the visitor may stop early.
+        deserializer.deserialize_tuple(2, TailVisitor)
+    }
+}
+
+struct TailVisitor;
+
+impl<'de> Visitor<'de> for TailVisitor {
+    type Value = Tail;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("a cluster version and its globals")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut fields: A) -> Result<Tail, A::Error> {
+        let cluster_version: u32 =
+            fields.next_element()?.ok_or_else(|| A::Error::missing_field("cluster_version"))?;
+        let reloads = if cluster_version < versions::MIGRATION {
+            Reloads::new()
+        } else {
+            fields.next_element()?.ok_or_else(|| A::Error::missing_field("reloads"))?
+        };
+        Ok(Tail { cluster_version, reloads })
+    }
 }
 
 /// One slot's objects.
@@ -168,7 +219,7 @@ impl State {
             changes: self.changes.shared(),
             fences: Arc::clone(&self.fences),
             origins: self.origins.clone(),
-            cluster_version: self.cluster_version,
+            tail: Tail { cluster_version: self.cluster_version, reloads: self.reloads.clone() },
         };
         Image { globals, slots: self.slots.clone(), names: self.names.clone() }
     }
@@ -188,13 +239,14 @@ impl State {
             changes,
             fences,
             origins,
-            cluster_version,
+            tail: Tail { cluster_version, reloads },
         } = globals;
         let mut state = Self {
             clock,
             applied,
             epoch,
             cluster_version,
+            reloads,
             bound,
             durable,
             persisted,

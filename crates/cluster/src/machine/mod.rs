@@ -19,6 +19,7 @@ pub(crate) mod origins;
 pub(crate) mod packed;
 mod postpone;
 pub(crate) mod record;
+mod reloads;
 pub(crate) mod rows;
 pub(crate) mod skips;
 pub(crate) mod slot;

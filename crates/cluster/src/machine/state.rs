@@ -23,6 +23,7 @@ use crate::{
         names::Names,
         origins::Origins,
         record::Lease,
+        reloads::Reloads,
         rows::Resync,
         slot::Slot,
         sweep,
@@ -51,8 +52,9 @@ pub(crate) struct State {
     pub(crate) persisted: Version,
     /// The resync in progress, if any.
     pub(crate) resync: Option<Resync>,
-    /// Realms of which sessions were evicted, with the latest expiry of their rows.
+    /// Realms of which sessions were evicted or migrated, with the latest expiry of their rows.
     pub(crate) stored_realms: BTreeMap<RealmId, UnixMs>,
+    pub(crate) reloads: Reloads,
     pub(crate) leases: BTreeMap<String, Lease>,
     pub(crate) changes: Changes,
     pub(crate) names: Names,
@@ -101,6 +103,7 @@ impl Default for State {
             persisted: Version::default(),
             resync: None,
             stored_realms: BTreeMap::new(),
+            reloads: Reloads::new(),
             leases: BTreeMap::new(),
             changes: Changes::default(),
             names: Names::default(),

@@ -14,6 +14,7 @@ pub(crate) mod login_failures;
 pub(crate) mod outbox;
 pub(crate) mod pending;
 pub(crate) mod pushed_requests;
+pub(crate) mod reloads;
 pub(crate) mod revocations;
 pub(crate) mod single_use;
 pub(crate) mod token_exchange;
@@ -100,6 +101,7 @@ pub(crate) fn decide(state: &State, command: &Command) -> Decision {
         Command::RevokeGrant(revoke) => token_exchange::revoke(state, revoke),
         Command::EndSessions { sessions, notify } => outbox::end_several(state, sessions, notify),
         Command::ApproveDevice(sign_in, user_code) => device_codes::approve(state, sign_in, user_code),
+        Command::Reload(reload) => reloads::decide(state, reload),
         Command::Changed { entries } => {
             let change = Change::Changed(entries.clone());
             Decision::with(Outcome::Done { now: state.clock }, change)

@@ -281,7 +281,7 @@ impl Members {
         }
     }
 
-    /// Raises the cluster version once every member supports the next one.
+    /// Raises the cluster version once a later one is wanted and every member supports it.
     async fn raise_version(&self, metrics: &RaftMetrics<Types>) {
         let Some(proposer) = self.proposer.get().and_then(Weak::upgrade) else { return };
         let supports: Vec<_> = {
@@ -295,7 +295,8 @@ impl Members {
             };
             metrics.membership_config.membership().nodes().map(|(id, _)| of(id)).collect()
         };
-        if let Some(next) = versions::next(self.cluster_version(), &supports) {
+        let wanted = versions::wanted(proposer.shared.needed_version());
+        if let Some(next) = versions::next(self.cluster_version(), wanted, &supports) {
             if let Err(error) = proposer.propose(Body::Version(next)).await {
                 tracing::warn!(%error, "failed to raise the cluster version; will retry");
             } else {

@@ -7,7 +7,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{ALONE, CHECK, GATHER, MARKED, PAUSE, bisector::Bisector};
+use super::{ALONE, CHECK, GATHER, MARKED, PAUSE, bisector::Bisector, hand_over::HandOver};
 use crate::{
     Error, View,
     backing::{Backing, BackingError, Batch, Flushed},
@@ -21,7 +21,7 @@ use crate::{
 /// Writes rows while this node is the leader.
 pub(super) struct Writer {
     pub(super) proposer: Arc<Proposer>,
-    shared: Arc<Shared>,
+    pub(super) shared: Arc<Shared>,
     pub(super) backing: Arc<dyn Backing>,
     bisector: Bisector,
     checked: Option<Instant>,
@@ -31,6 +31,7 @@ pub(super) struct Writer {
     pub(super) evicted_to: u16,
     /// Whether this leader has looked for logout notifications of a lost log.
     pub(super) has_adopted_notifications: bool,
+    pub(super) hand_over: HandOver,
 }
 
 /// The reason a round ended early. The next round retries.
@@ -63,6 +64,7 @@ impl Writer {
             behind: None,
             evicted_to: 0,
             has_adopted_notifications: false,
+            hand_over: HandOver::default(),
         }
     }
 
@@ -91,6 +93,7 @@ impl Writer {
                 // this wait.
                 (self.checked, self.behind, self.has_adopted_notifications) = (None, None, false);
                 unavailable_since = None;
+                self.hand_over = HandOver::Due;
                 self.bisector = Bisector::new();
                 metrics::gauge!("keyraft_cluster_rows_set_aside").set(0.0);
                 metrics::gauge!("keyraft_cluster_flush_lag_seconds").set(0.0);
@@ -140,6 +143,7 @@ impl Writer {
         }
         self.evict().await?;
         self.adopt_notifications().await?;
+        self.take_over_realms().await?;
         let mut due = self.due();
         if due.rows.is_empty() && self.checked.is_some_and(|at| at.elapsed() < CHECK) {
             return Ok(false);
@@ -154,6 +158,8 @@ impl Writer {
             }
             Ok(Some(found)) => {
                 self.bisector = Bisector::new();
+                // The backup may predate the opening of a realm, whose rows it would then drop.
+                self.hand_over = HandOver::Due;
                 self.restored(found, due.flushed).await?;
             }
             Err(RoundError::Database(BackingError::Refused(error))) => {

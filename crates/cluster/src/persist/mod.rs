@@ -7,6 +7,7 @@
 mod bisector;
 mod evict;
 mod flush;
+mod hand_over;
 mod load;
 mod notifications;
 

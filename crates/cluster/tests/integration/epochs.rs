@@ -11,11 +11,11 @@ use std::{
 use futures::future::BoxFuture;
 use keyraft_cluster::{
     Cluster, Settings,
-    backing::{Backing, BackingError, Batch, Flushed, FoundRows, SessionOwner},
+    backing::{Backing, BackingError, Batch, Flushed, FoundRows, Migrations, SessionOwner},
     row::{Row, Version},
     session::Kind,
 };
-use keyraft_model::{UnixMs, UserId};
+use keyraft_model::{RealmId, UnixMs, UserId};
 use tokio::time::sleep;
 
 use crate::common::{
@@ -69,6 +69,14 @@ impl Backing for Position {
 
     fn notifications(&self, _: Option<u64>, _: usize) -> BoxFuture<'_, Result<Vec<Row>, BackingError>> {
         Box::pin(async { Ok(Vec::new()) })
+    }
+
+    fn migrations(&self) -> BoxFuture<'_, Result<Migrations, BackingError>> {
+        Box::pin(async { Ok(Migrations::default()) })
+    }
+
+    fn open_realm(&self, _: RealmId, _: String, _: Version) -> BoxFuture<'_, Result<(), BackingError>> {
+        Box::pin(async { Ok(()) })
     }
 }
 

@@ -3,14 +3,14 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::future::BoxFuture;
 use keyraft_cluster::{
-    backing::{Backing, BackingError, Batch, Flushed, FoundRows, SessionOwner},
+    backing::{Backing, BackingError, Batch, Flushed, FoundRows, Migrations, SessionOwner},
     command::FenceScope,
     row::{LoadRow, Row, RowKey, Version},
     session::Kind,
 };
 use keyraft_model::{RealmId, UnixMs, UserId};
 use keyraft_store::{
-    Db, Source,
+    Db, Source, realm_migrations,
     sessions::{self, DeliveryRow, FenceRow, Page, SessionRow},
 };
 
@@ -105,6 +105,33 @@ impl Backing for DatabaseBacking {
             let limit = i64::try_from(limit).unwrap_or(i64::MAX);
             let rows = sessions::list_deliveries(&self.0, &after, limit).await.map_err(refused)?;
             Ok(rows.into_iter().map(waiting).collect())
+        })
+    }
+
+    fn migrations(&self) -> BoxFuture<'_, Result<Migrations, BackingError>> {
+        Box::pin(async move {
+            let runs = super::migration::list_written(&self.0).await.map_err(refused)?;
+            let stored_until = if runs.is_empty() {
+                UnixMs(0)
+            } else {
+                sessions::latest_expiry(&self.0).await.map_err(refused)?
+            };
+            Ok(Migrations {
+                written: runs.into_iter().map(|run| (run.realm, run.id)).collect(),
+                stored_until,
+                is_any_open: realm_migrations::is_any_open(&self.0).await.map_err(refused)?,
+            })
+        })
+    }
+
+    fn open_realm(
+        &self,
+        realm: RealmId,
+        run: String,
+        floor: Version,
+    ) -> BoxFuture<'_, Result<(), BackingError>> {
+        Box::pin(async move {
+            realm_migrations::open(&self.0, &realm, &run, of_version(floor)).await.map_err(refused)
         })
     }
 }

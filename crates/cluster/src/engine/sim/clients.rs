@@ -10,18 +10,20 @@ use std::{
 };
 
 use futures::future::join_all;
-use keyraft_model::{DurationMs, RealmId, UserId};
+use keyraft_model::{DurationMs, RealmId, UnixMs, UserId};
 
 use tokio::time::Instant;
 
 use super::world::{Running, World};
 use crate::{
     Error, View,
-    command::{Command, OnceKey, OnceKind, Outcome, StartSession},
+    command::{Command, OnceKey, OnceKind, Outcome, Reload, Reloading, StartSession},
     engine::leader_contact::CONTACT_TIMEOUT,
     handle,
     machine::Body,
+    row::Version,
     session::{Kind, Limits, Notes},
+    versions,
 };
 
 /// The number of single-use keys.
@@ -46,6 +48,8 @@ struct Facts {
     live: BTreeMap<String, Instant>,
     /// Sessions whose end was acknowledged, with the time.
     ended: BTreeMap<String, Instant>,
+    /// The version at which each migrated realm was reloaded.
+    reloads: BTreeMap<RealmId, Version>,
     violation: Option<String>,
 }
 
@@ -111,13 +115,14 @@ pub(super) async fn run(world: Arc<World>, history: Arc<History>) {
     while !history.is_over.load(Ordering::Relaxed) {
         tokio::time::sleep(world.rng.millis(1, 120)).await;
         let Some(node) = world.rng.pick(&world.running()) else { continue };
-        match world.rng.below(16) {
+        match world.rng.below(17) {
             0..4 => take(&world, &history, &node).await,
             4..8 => start(&world, &history, &node).await,
             8..12 => end(&world, &history, &node).await,
             // A burst, larger than the usual number of commands in flight.
             12 => drop(join_all((0..16).map(|_| take(&world, &history, &node))).await),
             13 => read_locally(&history, &node).await,
+            14 => reload(&world, &history, &node).await,
             _ => read(&world, &history, &node).await,
         }
     }
@@ -218,6 +223,29 @@ async fn end(world: &World, history: &History, node: &Running) {
     let command = Command::EndSession { sid: sid.clone(), kind: Kind::Online };
     if let Some(Outcome::Ended { .. }) = ask(world, history, node, command).await {
         history.lock().ended.insert(sid, Instant::now());
+    }
+}
+
+/// Reloads a realm beside that of the sessions, as any number of leaders may for one run.
+async fn reload(world: &World, history: &History, node: &Running) {
+    if node.shared.read().cluster_version < versions::MIGRATION {
+        drop(node.proposer.propose(Body::Version(versions::MIGRATION)).await);
+        return;
+    }
+    let realm = RealmId::from(format!("migrated-{}", world.rng.below(2)));
+    let reload = Reload {
+        realm: realm.clone(),
+        run: "final".into(),
+        stored_until: UnixMs(0),
+        read_at: Version::default(),
+    };
+    if let Some(Outcome::Reloaded(Reloading::Done(version))) =
+        ask(world, history, node, Command::Reload(reload)).await
+    {
+        let first = *history.lock().reloads.entry(realm).or_insert(version);
+        if first != version {
+            history.report_violation(format!("reloaded once: at {first:?} and at {version:?}"));
+        }
     }
 }
 

@@ -12,7 +12,7 @@ use crate::{
     command::{
         AttemptOutcome, ChangedEntity, Command, DeviceDecision, Durability, EndAndNotify, EndUser,
         FenceScope, Load, LoginTaken, MarkPersisted, MoveForward, NewNotification, NotificationTargets,
-        OnceKey, OnceKind, Outcome, PendingKind, PushRequest, PutPending, RevokeGrant, RevokedToken,
+        OnceKey, OnceKind, Outcome, PendingKind, PushRequest, PutPending, Reload, RevokeGrant, RevokedToken,
         RotateRefresh, SessionStep, Settled, SignIn, StartDevice, StartSession, Used,
     },
     machine::image::{Globals, SlotImage},
@@ -224,7 +224,7 @@ fn others() -> [Command; 14] {
 }
 
 /// Returns the commands added later, in enum order. They are not part of the state below.
-fn latest() -> [Command; 10] {
+fn latest() -> [Command; 11] {
     let notify = NotificationTargets { issuer: "https://id.test/lab".into(), clients: None };
     [
         Command::EndUser(EndUser { realm: lab(), user: alice(), notify: notify.clone() }),
@@ -252,7 +252,22 @@ fn latest() -> [Command; 10] {
             }),
             [3; 32],
         ),
+        reload(),
     ]
+}
+
+fn reload() -> Command {
+    let read_at = Version { epoch: 1, index: 300 };
+    Command::Reload(Reload { realm: lab(), run: "run".into(), stored_until: NOON, read_at })
+}
+
+#[test]
+fn globals_of_cluster_version_2_match_golden_bytes() {
+    let mut machine = TestMachine::default();
+    machine.apply(0, crate::machine::Body::Version(2));
+    machine.at(1, reload());
+
+    check::<Globals>("snapshot-globals-2.bin", &machine.state.image().globals);
 }
 
 /// A payload format must stay readable for as long as rows in that format may exist.

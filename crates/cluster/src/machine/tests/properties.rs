@@ -11,13 +11,14 @@ use crate::{
     command::{
         AttemptOutcome, ChangedEntity, Command, DeviceDecision, Durability, EndAndNotify, EndUser,
         FenceScope, Load, MarkPersisted, MoveForward, NewNotification, NotificationTargets, OnceKey,
-        OnceKind, PendingKind, PushRequest, PutPending, RevokeGrant, RevokedToken, RotateRefresh,
+        OnceKind, PendingKind, PushRequest, PutPending, Reload, RevokeGrant, RevokedToken, RotateRefresh,
         SessionStep, Settled, SignIn, StartDevice, Used,
     },
     handle::SLOTS,
     machine::{Body, Entry, State, image::Image, usage::Map},
     row::{LoadRow, RowKey, Version},
     session::{Kind, Limits, Notes},
+    versions,
 };
 
 /// Hashes everything that a snapshot of the state would hold.
@@ -35,7 +36,7 @@ fn hash_of(image: Image) -> [u8; 32] {
 }
 
 /// Returns the state as another node would restore it from a snapshot.
-fn through_snapshot(state: &State) -> State {
+pub(super) fn through_snapshot(state: &State) -> State {
     let image = state.image();
     let globals = postcard::from_bytes(&postcard::to_stdvec(&image.globals).unwrap()).unwrap();
     let mut copy = State::from_image(globals);
@@ -153,6 +154,11 @@ fn of_rows(which: u8, number: u8, kind: Kind, client: ClientUuid, small: u8) -> 
         5 if small > 1 => {
             let fence = RowKey::Fence { scope: FenceScope::User(lab(), user(number)), kind };
             Command::Postpone { keys: vec![key, fence] }
+        }
+        4 if small > 1 => {
+            let (run, stored_until) = (number.to_string(), UnixMs(NOON.0 + HOUR));
+            let read_at = Version { epoch: 1, index: u64::from(number) * 20 };
+            Command::Reload(Reload { realm: lab(), run, stored_until, read_at })
         }
         4 | 5 => Command::Evict { keys: vec![key] },
         6 | 7 => {
@@ -297,10 +303,15 @@ fn of_others(which: u8, number: u8, client: ClientUuid, small: u8) -> Command {
 fn log() -> impl Strategy<Value = Vec<Entry>> {
     prop::collection::vec((command(), -SECOND..20 * MINUTE, 0_u8..10), 1..120).prop_map(|steps| {
         let (mut now, mut log) = (NOON.0, Vec::new());
+        let mut version = versions::FIRST;
         for (sequence, (command, step, chance)) in (0_u64..).zip(steps) {
             now += if chance < 7 { step / 1_000 } else { step };
             let oldest = sequence.saturating_sub(3);
-            let body = if chance == 0 { Body::Tick } else { Body::Command(Box::new(command)) };
+            let mut body = if chance == 0 { Body::Tick } else { Body::Command(Box::new(command)) };
+            if versions::since(&body) > version || (chance == 0 && step % 4 == 0) {
+                version = versions::MIGRATION;
+                body = Body::Version(version);
+            }
             let entry = Entry { time: UnixMs(now), origin: 1, boot: 1, sequence, oldest, body };
             if chance == 1 {
                 log.push(entry.clone());
@@ -312,7 +323,7 @@ fn log() -> impl Strategy<Value = Vec<Entry>> {
 }
 
 /// Checks that every index, counter, size and order can be derived from the objects.
-fn check_derived(state: &State) {
+pub(super) fn check_derived(state: &State) {
     let copy = through_snapshot(state);
     assert_eq!(hash(&copy), hash(state), "a state read back differs from the one written");
     assert_eq!((&copy.dirty, &copy.due), (&state.dirty, &state.due));

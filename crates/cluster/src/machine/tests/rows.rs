@@ -1,6 +1,7 @@
 //! Persistence of sessions: regressions for two faults of an older stack, and the rules of each command.
 
 mod epochs;
+mod reloads;
 
 use keyraft_model::{DurationMs, UnixMs};
 

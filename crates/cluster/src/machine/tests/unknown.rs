@@ -56,12 +56,12 @@ fn an_unknown_command_stops_the_node_and_changes_nothing() {
 #[test]
 fn unsupported_cluster_version_stops_the_node_and_cannot_be_skipped() {
     let mut state = State::default();
-    let next = state.cluster_version + 1;
+    let next = crate::versions::supported() + 1;
 
     let refused = state.apply(7, &TestMachine::entry(0, 1, Body::Version(next))).unwrap_err();
 
-    assert_eq!((refused.name(), state.cluster_version, state.applied), (None, next - 1, 0));
-    assert!(refused.to_string().contains("the cluster has version 2"), "{refused}");
+    assert_eq!((refused.name(), state.cluster_version, state.applied), (None, 1, 0));
+    assert!(refused.to_string().contains("the cluster has version 3"), "{refused}");
     assert!(state.apply(7, &TestMachine::entry(0, 1, Body::Version(1))).is_ok());
 }
 

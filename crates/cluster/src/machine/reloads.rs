@@ -1,0 +1,48 @@
+//! The last reload of each migrated realm, and the effect of a reload on fences and loads.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use keyraft_model::RealmId;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    command::Reload,
+    handle::SLOTS,
+    machine::{
+        State,
+        usage::{self, Map},
+    },
+    row::Version,
+};
+
+/// The last reload of each realm that ever had one.
+pub(crate) type Reloads = BTreeMap<RealmId, LastReload>;
+
+/// A completed reload.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LastReload {
+    /// The run that wrote the rows.
+    pub(crate) run: String,
+    /// The entry that completed it.
+    pub(crate) version: Version,
+}
+
+impl State {
+    /// Completes the reload of a realm whose sessions are forgotten.
+    pub(super) fn reload(&mut self, reload: Reload) {
+        let Reload { realm, run, stored_until, .. } = reload;
+        for (key, fence) in Arc::make_mut(&mut self.fences).remove_of_realm(&realm) {
+            self.usage.remove(Map::Fences, usage::of_fence());
+            if fence.is_dirty {
+                self.forget_dirty_fence(&key, fence.version);
+            }
+        }
+        // The rows count as evicted now, which also refuses the loads that are in flight.
+        for index in 0..SLOTS {
+            self.in_slot(index, |slot| slot.stored_until = slot.stored_until.max(stored_until));
+            self.mark_slot(index);
+        }
+        self.stored_realms.insert(realm.clone(), stored_until);
+        self.reloads.insert(realm, LastReload { run, version: self.version() });
+    }
+}

@@ -1,0 +1,50 @@
+//! Decides the reload of a realm whose rows a migration replaced.
+//!
+//! A reload forgets unwritten logouts, so it must never hit a realm that is served again. The state therefore keeps each
+//! realm's last reload, and a command that is repeated or comes from a deposed leader changes nothing.
+
+use keyraft_model::RealmId;
+
+use crate::{
+    command::{Outcome, Reload, Reloading, Settled},
+    machine::{
+        State,
+        change::{Change, Decision},
+    },
+    maps::outbox,
+};
+
+/// The number of a realm's sessions and tombstones that one entry forgets, so that other realms do not wait for it.
+pub(crate) const FORGOTTEN_PER_ENTRY: usize = 4_096;
+
+/// Decides `Reload`.
+pub(crate) fn decide(state: &State, reload: &Reload) -> Decision {
+    let unchanged = |reloading| Decision::only(Outcome::Reloaded(reloading));
+    match state.reloads.get(&reload.realm) {
+        Some(last) if last.run == reload.run => return unchanged(Reloading::Done(last.version)),
+        Some(last) if last.version > reload.read_at => return unchanged(Reloading::Refused),
+        _ => {}
+    }
+    let mut changes = forget_sessions(state, &reload.realm);
+    if changes.len() == FORGOTTEN_PER_ENTRY {
+        return Decision { outcome: Outcome::Reloaded(Reloading::Partial), changes };
+    }
+    // An absence marker names no realm, and may hide a new row.
+    let tombstones = state.slots.iter().flat_map(|slot| slot.tombstones.iter());
+    let markers = tombstones.filter(|(_, tombstone)| tombstone.is_absence_marker());
+    changes.extend(markers.map(|(&(sid, kind), _)| Change::Forget { sid, kind }));
+    // A logout during a rehearsal must not reach applications once its session is live again.
+    let pending = state.slot(0).outbox.iter().filter(|(_, entry)| entry.notification.realm == reload.realm);
+    let given_up: Vec<_> = pending.map(|(id, _)| (*id, Settled::GivenUp)).collect();
+    changes.extend(outbox::settle(state, &given_up).changes);
+    changes.extend([Change::ForgetFailures(reload.realm.clone()), Change::Reload(Box::new(reload.clone()))]);
+    Decision { outcome: Outcome::Reloaded(Reloading::Done(state.version())), changes }
+}
+
+fn forget_sessions(state: &State, realm: &RealmId) -> Vec<Change> {
+    let Some(realm) = state.names.find(realm.as_str()) else { return Vec::new() };
+    let sessions = state.slots.iter().flat_map(|slot| slot.sessions_of_realm(realm));
+    let tombstones = state.slots.iter().flat_map(|slot| slot.tombstones.iter());
+    let ended = tombstones.filter(|(_, tombstone)| tombstone.realm == realm).map(|(key, _)| *key);
+    sessions.chain(ended).take(FORGOTTEN_PER_ENTRY).map(|(sid, kind)| Change::Forget { sid, kind }).collect()
+}

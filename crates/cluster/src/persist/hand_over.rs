@@ -1,0 +1,83 @@
+//! Takes over the realms that a migration wrote: raises the cluster version, reloads each realm and opens it.
+//!
+//! Every step may be repeated, so a new leader starts again from what the database says. This runs before the batch of a
+//! round, because the database drops a closed realm's rows.
+
+use std::time::Instant;
+
+use super::{
+    CHECK,
+    flush::{RoundError, Writer},
+};
+use crate::{
+    Error,
+    backing::Migrations,
+    command::{Command, Outcome, Reload, Reloading},
+    machine::Body,
+    row::Version,
+    versions,
+};
+
+/// A leader's progress with the hand-over.
+#[derive(Debug, Default)]
+pub(super) enum HandOver {
+    /// The next round reads the database.
+    #[default]
+    Due,
+    /// Realms wait for the cluster version.
+    Blocked,
+    /// No realm waited at this time and number of entity changes. A run that finishes publishes a change.
+    Checked(Instant, u64),
+}
+
+impl Writer {
+    /// Reloads and opens the realms of finished runs, as far as the cluster version allows.
+    pub(super) async fn take_over_realms(&mut self) -> Result<(), RoundError> {
+        let changes = self.shared.changes_seq();
+        if matches!(self.hand_over, HandOver::Checked(at, seen) if seen == changes && at.elapsed() < CHECK) {
+            return Ok(());
+        }
+        let read_at = self.view().position();
+        let Migrations { written, stored_until, is_any_open } = self.backing.migrations().await?;
+        let needed = if written.is_empty() && !is_any_open { versions::FIRST } else { versions::MIGRATION };
+        if !self.reach_version(needed).await? && !written.is_empty() {
+            if !matches!(self.hand_over, HandOver::Blocked) {
+                tracing::info!(
+                    "migrated realms open once every member is up and supports cluster version {needed}"
+                );
+            }
+            self.hand_over = HandOver::Blocked;
+            return Ok(());
+        }
+        for (realm, run) in written {
+            let reload = Reload { realm, run, stored_until, read_at };
+            let Some(floor) = self.reload(&reload).await? else { return Ok(()) };
+            self.backing.open_realm(reload.realm.clone(), reload.run, floor).await?;
+            tracing::info!(realm = %reload.realm, "reloaded the sessions of a migrated realm");
+        }
+        self.hand_over = HandOver::Checked(Instant::now(), changes);
+        Ok(())
+    }
+
+    /// Asks for a cluster version, and returns whether the cluster has it.
+    async fn reach_version(&self, needed: u32) -> Result<bool, Error> {
+        self.shared.set_needed_version(needed);
+        let is_reached = || self.shared.read().cluster_version >= needed;
+        // In a group, `members` knows what each member supports, and raises it.
+        if self.proposer.peers.is_none() && !is_reached() {
+            self.proposer.propose(Body::Version(needed)).await?;
+        }
+        Ok(is_reached())
+    }
+
+    /// Returns the version at which a realm was reloaded; `None` if the database must be read again.
+    async fn reload(&self, reload: &Reload) -> Result<Option<Version>, Error> {
+        loop {
+            match self.propose(Command::Reload(reload.clone())).await? {
+                Outcome::Reloaded(Reloading::Done(version)) => return Ok(Some(version)),
+                Outcome::Reloaded(Reloading::Partial) => {}
+                _ => return Ok(None),
+            }
+        }
+    }
+}
