@@ -22,3 +22,13 @@ CREATE TABLE IF NOT EXISTS migrated_session (
 );
 CREATE INDEX IF NOT EXISTS migrated_session_by_keycloak ON migrated_session (realm_id, keycloak_sid, sid);
 CREATE INDEX IF NOT EXISTS migrated_session_by_check ON migrated_session (check_ms);
+
+-- The state in which a migration wrote a user. A repeated run leaves them alone while both values hold.
+CREATE TABLE IF NOT EXISTS migrated_user (
+    realm_id TEXT   NOT NULL,
+    usr_id   TEXT   NOT NULL,
+    digest   TEXT   NOT NULL, -- keyed, of what Keycloak had
+    ver      BIGINT NOT NULL, -- of the user's row
+    CONSTRAINT migrated_user_pk PRIMARY KEY (realm_id, usr_id),
+    CONSTRAINT migrated_user_usr FOREIGN KEY (realm_id, usr_id) REFERENCES usr (realm_id, id) ON DELETE CASCADE
+);

@@ -56,6 +56,18 @@ pub enum Error {
     Internal(String),
 }
 
+/// The cause of an [`Error::Unavailable`] for a realm that a migration has closed.
+#[derive(Debug, thiserror::Error)]
+#[error("the realm {0} is closed until its migration from Keycloak has finished")]
+pub(crate) struct RealmClosed(pub(crate) String);
+
+impl Error {
+    /// Whether a realm is unavailable because a migration has closed it.
+    pub fn is_realm_closed(&self) -> bool {
+        matches!(self, Self::Unavailable(cause) if cause.is::<RealmClosed>())
+    }
+}
+
 macro_rules! fields {
     ($($variant:ident = $name:literal,)*) => {
         /// The subject of an [`Error::Invalid`]. A field by which a caller chooses its response has a variant.

@@ -23,7 +23,7 @@ use keyraft_core::{
     storage::{
         database_backing::DatabaseBacking,
         disk_cache::DiskCache,
-        seal,
+        migration, seal,
         seal::{OpenError, Opened},
     },
     transfer::bootstrap,
@@ -94,7 +94,12 @@ pub(crate) async fn open(
         (false, Some(DeferredStart::spawn(&loops, &core, config, import).await))
     } else {
         crate::commands::warn_of_lockout(&core.store).await?;
-        (crate::commands::first_start(&core, config, import, cluster_time(&core).await?).await?, None)
+        let now = cluster_time(&core).await?;
+        // A node that starts after a migration serves its realms from the first request on.
+        if !migration::wait_until_reloaded(&core.store, migration::OPENING_TIMEOUT).await? {
+            tracing::warn!("migrated realms stay closed until every member is up and runs this release");
+        }
+        (crate::commands::first_start(&core, config, import, now).await?, None)
     };
     // These tasks end when the store is closed.
     spawn_task(&loops, "changes", &core, keyraft_core::storage::changes::follow);
@@ -347,6 +352,10 @@ struct Realms(Core);
 impl RealmSource for Realms {
     async fn realm(&self, name: &str) -> Option<Arc<Realm>> {
         self.0.realm(name).await.ok().flatten().map(|view| Arc::clone(&view.settings))
+    }
+
+    fn is_closed(&self, name: &str) -> bool {
+        self.0.is_realm_closed(name)
     }
 
     fn is_informed(&self) -> bool {

@@ -109,9 +109,11 @@ impl<S: AsRef<Core> + Send + Sync> FromRequestParts<S> for RealmRequest {
     }
 }
 
-/// Logs the error and responds with 503.
+/// Logs an unexpected error, and responds with 503.
 fn unavailable(error: &keyraft_core::Error, parts: &Parts, id: Option<RequestId>) -> Response {
-    tracing::error!(error = error as &dyn std::error::Error, "request failed with an internal error");
+    if !error.is_realm_closed() {
+        tracing::error!(error = error as &dyn std::error::Error, "request failed with an internal error");
+    }
     let mut response = failure::internal(&parts.headers, id);
     *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
     response

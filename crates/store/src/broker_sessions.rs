@@ -27,7 +27,10 @@ statements! {
                    WHERE realm_id = $1 AND alias = $2 AND upstream_sid = $3 AND sid > $4 ORDER BY sid LIMIT $5";
     OF_PROVIDER = "SELECT realm_id, usr_id, sid, alias FROM broker_session \
                    WHERE realm_id = $1 AND alias = $2 ORDER BY subject, sid LIMIT $3";
-    DUE = "SELECT realm_id, usr_id, sid, alias FROM broker_session WHERE check_ms < $1 ORDER BY check_ms LIMIT $2";
+    /// The sessions of a realm that a migration has closed cannot be looked up yet, and would seem ended.
+    DUE = "SELECT realm_id, usr_id, sid, alias FROM broker_session WHERE check_ms < $1 \
+           AND realm_id NOT IN (SELECT realm_id FROM realm_migration WHERE phase <> 'open') \
+           ORDER BY check_ms LIMIT $2";
     POSTPONE = "UPDATE broker_session SET check_ms = $5 \
                 WHERE realm_id = $1 AND usr_id = $2 AND sid = $3 AND alias = $4";
     DELETE = "DELETE FROM broker_session WHERE realm_id = $1 AND usr_id = $2 AND sid = $3 AND alias = $4";

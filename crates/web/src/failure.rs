@@ -61,10 +61,18 @@ pub fn internal(request_headers: &HeaderMap, id: Option<RequestId>) -> Response 
 
 /// Responds with 503: this node cannot serve the request now, but another node or a retry may.
 pub(crate) fn unavailable(request_headers: &HeaderMap, id: RequestId) -> Response {
+    retry_later(request_headers, id, "This node has lost touch with its cluster; try again in a moment")
+}
+
+/// Responds with 503 for a realm that a migration has closed.
+pub(crate) fn realm_closed(request_headers: &HeaderMap, id: RequestId) -> Response {
+    retry_later(request_headers, id, "This realm is closed until its migration has finished")
+}
+
+fn retry_later(request_headers: &HeaderMap, id: RequestId, description: &str) -> Response {
     let mut response = if accept::names_html(request_headers) {
         page(request_headers, StatusCode::SERVICE_UNAVAILABLE, "tryAgainLater", Some(id))
     } else {
-        let description = "This node has lost touch with its cluster; try again in a moment";
         let body = json!({ "error": "temporarily_unavailable", "error_description": description });
         json(StatusCode::SERVICE_UNAVAILABLE, &body)
     };

@@ -48,6 +48,11 @@ pub trait RealmSource: Clone + Send + Sync + 'static {
     /// Returns the realm with this name; `None` if it does not exist or cannot be loaded now.
     fn realm(&self, name: &str) -> impl Future<Output = Option<Arc<Realm>>> + Send;
 
+    /// Whether a migration has closed the realm with this name, which is then the reason that its requests fail.
+    fn is_closed(&self, _name: &str) -> bool {
+        false
+    }
+
     /// Whether this node has recent leader contact. Without it, sessions, clients and keys may be stale, so it serves
     /// only public documents.
     fn is_informed(&self) -> bool;
@@ -213,6 +218,10 @@ where
             };
             if response.extensions().get::<Panicked>().is_some() {
                 response = failure::internal(&wishes, Some(id));
+            } else if response.status().is_server_error()
+                && realm.as_deref().is_some_and(|name| kit.realms.is_closed(name))
+            {
+                response = failure::realm_closed(&wishes, id);
             }
             kit.put_headers(realm, asked, &mut response).await;
             if is_for_application {

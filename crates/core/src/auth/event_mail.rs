@@ -59,7 +59,8 @@ async fn send(
     realm: &RealmId,
     notice: &Notice,
 ) -> Result<(), Error> {
-    let Some(realm) = core.realm_by_id(realm).await?.filter(|view| notices::is_on(&view.settings)) else {
+    let Some(realm) = core.realm_unless_closed(realm).await?.filter(|view| notices::is_on(&view.settings))
+    else {
         return Ok(());
     };
     let Some(record) = core.user(&realm, &notice.user).await? else { return Ok(()) };

@@ -144,7 +144,10 @@ pub async fn wait_until_open(db: &Db, timeout: Duration) -> Result<bool, StoreEr
 }
 
 /// Waits until no finished run awaits the leader. Returns `false` once no realm has opened for `timeout`.
-pub(crate) async fn wait_until_reloaded(db: &Db, timeout: Duration) -> Result<bool, StoreError> {
+///
+/// # Errors
+/// [`StoreError::Unavailable`].
+pub async fn wait_until_reloaded(db: &Db, timeout: Duration) -> Result<bool, StoreError> {
     let (mut fewest, mut progressed) = (usize::MAX, Instant::now());
     loop {
         let left = list_written(db).await?.len();
@@ -166,4 +169,34 @@ pub(crate) async fn list_written(db: &Db) -> Result<Vec<Run>, StoreError> {
 
 async fn has_any_node_run(db: &Db) -> Result<bool, StoreError> {
     Ok(sessions::position(db).await?.is_some())
+}
+
+#[cfg(test)]
+mod tests {
+    use keyraft_crypto::seal::MasterKeys;
+    use keyraft_store::Settings;
+
+    use super::*;
+    use crate::storage::seal;
+
+    #[tokio::test]
+    async fn migration_lease_excludes_a_live_run_and_outlasts_no_killed_one() {
+        let folder = std::env::temp_dir().join(format!("keyraft-lease-{}", random::uuid()));
+        let settings = Settings::new(format!("sqlite:{}", folder.join("k.db").display()));
+        let masters = MasterKeys::parse(["a passphrase of more than 32 characters"]).unwrap();
+        let (db, _) = seal::open_store(&settings, &masters, "test").await.unwrap();
+        let brief = || Lease::new(&db, Duration::from_millis(200));
+
+        let second = exclusively(&db, brief().hold_during(async {})).await.unwrap();
+        assert!(matches!(second, Err(LeaseError::Taken)));
+
+        assert!(brief().take().await.unwrap().is_some(), "it was released");
+        assert_eq!(exclusively(&db, async { 7 }).await.unwrap(), 7, "the killed run's lease expires");
+
+        let stalled = brief();
+        let fence = stalled.acquire().await.unwrap();
+        exclusively(&db, async {}).await.unwrap();
+        assert!(matches!(stalled.renew(fence).await, LeaseError::Taken), "another run wrote in between");
+        std::fs::remove_dir_all(folder).unwrap();
+    }
 }

@@ -9,7 +9,8 @@ use keyraft_store::{credentials, realm_lists, realm_lists::RealmSummary, realms,
 
 use crate::{
     ClientView, Core, Error, RealmView, UserRecord,
-    storage::{disk_cache::Key, load::ClientKey, unavailable::or_cached},
+    error::RealmClosed,
+    storage::{disk_cache::Key, load::ClientKey, migration, unavailable::or_cached},
 };
 
 /// Whether a name contains NUL, which no database can store. No entity has such a name, and a query would fail.
@@ -17,19 +18,27 @@ pub(crate) fn is_unstorable(name: &str) -> bool {
     name.contains('\0')
 }
 
+/// Refuses a realm that a migration has closed, so that no operation sees or changes half of it.
+fn if_open(view: Option<Arc<RealmView>>) -> Result<Option<Arc<RealmView>>, Error> {
+    match view {
+        Some(view) if view.is_closed() => Err(Error::Unavailable(Box::new(RealmClosed(view.name.clone())))),
+        view => Ok(view),
+    }
+}
+
 impl Core {
     /// Returns a realm by name.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
+    /// [`Error::Unavailable`], also while a migration has closed it.
     pub async fn realm(&self, name: &str) -> Result<Option<Arc<RealmView>>, Error> {
         if let Some(view) = self.caches.realm(name) {
-            return Ok(Some(view));
+            return if_open(Some(view));
         }
         if is_unstorable(name) {
             return Ok(None);
         }
-        self.load_realm(name).await
+        if_open(self.load_realm(name).await?)
     }
 
     /// Reads a realm that is not cached.
@@ -44,12 +53,27 @@ impl Core {
     /// Returns a realm by id.
     ///
     /// # Errors
-    /// [`Error::Unavailable`].
+    /// As [`Core::realm`].
     pub async fn realm_by_id(&self, id: &RealmId) -> Result<Option<Arc<RealmView>>, Error> {
         if let Some(view) = self.caches.realm_by_id(id) {
-            return Ok(Some(view));
+            return if_open(Some(view));
         }
-        self.load_realm_by_id(id).await
+        if_open(self.load_realm_by_id(id).await?)
+    }
+
+    /// As [`Core::realm_by_id`], but a closed realm is `None`, for work that must go on with other realms.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn realm_unless_closed(&self, id: &RealmId) -> Result<Option<Arc<RealmView>>, Error> {
+        self.realm_by_id(id)
+            .await
+            .or_else(|error| if error.is_realm_closed() { Ok(None) } else { Err(error) })
+    }
+
+    /// Whether this node's memory has a realm of that name that a migration has closed.
+    pub fn is_realm_closed(&self, name: &str) -> bool {
+        self.caches.realm(name).is_some_and(|view| view.is_closed())
     }
 
     /// Reads a realm that is not cached, by its id.
@@ -272,9 +296,12 @@ impl Core {
         }))
     }
 
-    /// The realms whose stored settings may contain `text`, by name.
+    /// The realms whose stored settings may contain `text`, by name, for background jobs. Closed ones are left out.
     pub(crate) async fn list_realms_mentioning(&self, text: &str) -> Result<Vec<Realm>, Error> {
-        Ok(realms::list_mentioning(&self.store, text).await?.into_iter().map(|found| found.value).collect())
+        let found = realms::list_mentioning(&self.store, text).await?;
+        let closed = migration::list_closed(&self.store).await?;
+        let is_open = |realm: &Realm| closed.iter().all(|closed| closed.run.realm != realm.id);
+        Ok(found.into_iter().map(|found| found.value).filter(is_open).collect())
     }
 
     /// The summaries of all realms, by name.

@@ -124,7 +124,7 @@ impl Authors {
             return Ok(name.clone());
         }
         let mut name = Text::from("The user ") + Text::id(&by.user_id);
-        if let Some(realm) = cx.core.realm_by_id(&by.realm_id).await?
+        if let Some(realm) = cx.core.realm_unless_closed(&by.realm_id).await?
             && cx.actor_in(&realm).await?.has(Permission::ViewUsers)
             && let Some(record) = cx.core.user(&realm, &by.user_id).await?
         {

@@ -55,7 +55,7 @@ fn due(
 async fn round(core: Core, permits: Arc<Semaphore>) -> Result<(), Error> {
     let mut waiting = Vec::new();
     for (realm, id, ver) in directory_syncs::providers(&core.store, USER_STORAGE).await? {
-        let Some(view) = core.realm_by_id(&realm).await? else { continue };
+        let Some(view) = core.realm_unless_closed(&realm).await? else { continue };
         let periods =
             view.components.iter().find(|provider| provider.id == id).map(periods).unwrap_or_default();
         if periods == [None, None] {

@@ -101,7 +101,7 @@ async fn prepare_batch(core: &Core, next: Vec<(Instant, Event)>) -> Result<Vec<R
     let now = core.sessions.view().await?.now();
     let mut batch = Vec::with_capacity(next.len());
     for (came, mut event) in next {
-        let view = core.realm_by_id(&event.realm_id).await?;
+        let view = core.realm_unless_closed(&event.realm_id).await?;
         if let Some(view) = view.filter(|view| is_written(view, &event)) {
             if event.time.0 == 0 {
                 let waited = i64::try_from(came.elapsed().as_millis()).unwrap_or(i64::MAX);

@@ -1,10 +1,13 @@
-//! Reports a missing `master` realm, and the settings that protect less than they seem to.
+//! Reports a missing `master` realm, closed realms, and the settings that protect less than they seem to.
 
 use keyraft_core::{
     admin::access_warnings::{self, AccessWarning},
     features::Features,
     realm::admin_roles::MASTER,
-    storage::seal,
+    storage::{
+        migration::{self, Migration, Phase},
+        seal,
+    },
 };
 use keyraft_store::{Db, realms};
 
@@ -44,7 +47,7 @@ pub(super) async fn of_realms(config: &Config) -> Vec<Finding> {
 }
 
 async fn examine(db: &Db, features: Features) -> anyhow::Result<Vec<Finding>> {
-    let mut findings = Vec::new();
+    let mut findings: Vec<_> = migration::list_closed(db).await?.iter().map(of_closed_realm).collect();
     let all = realms::list(db).await?;
     if !all.iter().any(|stored| stored.value.name == MASTER) {
         let remedy = "`start` creates it; if a node is running, its log says why it has not. If this database had realms, restore it.";
@@ -61,4 +64,14 @@ async fn examine(db: &Db, features: Features) -> anyhow::Result<Vec<Finding>> {
         }
     }
     Ok(findings)
+}
+
+fn of_closed_realm(migration: &Migration) -> Finding {
+    let name = &migration.run.name;
+    if migration.phase == Phase::Writing {
+        let message = format!("realm {name} is closed: its migration from Keycloak is unfinished");
+        return Finding::error(AREA, message, "If no `keyraft migrate run` is in progress, repeat it.");
+    }
+    let message = format!("realm {name} is closed: it was migrated, but no node has opened it yet");
+    Finding::warning(AREA, message, "It opens once every member is up and runs this release.")
 }

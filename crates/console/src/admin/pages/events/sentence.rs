@@ -76,7 +76,7 @@ impl Names {
             return Ok(known.clone());
         }
         let mut link = None;
-        if let Some(view) = cx.core.realm_by_id(realm).await?
+        if let Some(view) = cx.core.realm_unless_closed(realm).await?
             && cx.actor_in(&view).await?.has(Permission::ViewUsers)
             && let Some(record) = cx.core.user(&view, &id.into()).await?
         {
