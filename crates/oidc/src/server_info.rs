@@ -34,6 +34,8 @@ const USER_DEFINED: [&str; 6] =
 pub struct Feature {
     /// Whether Keyraft has it, and it is switched on.
     pub is_enabled: bool,
+    /// Whether the operator can switch it.
+    pub is_switchable: bool,
     /// Keycloak's name, such as `DEVICE_FLOW`.
     pub name: &'static str,
     /// Keycloak's type, such as `PREVIEW`.
@@ -52,7 +54,8 @@ pub fn features(switches: Features) -> impl Iterator<Item = Feature> {
         let (name, source, kind) = (words.next()?, words.next()?, words.next()?);
         let is_enabled =
             switch(switches, name).unwrap_or_else(|| source == "+" || providers.contains(&(source, true)));
-        Some(Feature { is_enabled, name, kind, dependencies: words.collect() })
+        let is_switchable = source == "switch";
+        Some(Feature { is_enabled, is_switchable, name, kind, dependencies: words.collect() })
     })
 }
 

@@ -51,6 +51,14 @@ pub(crate) fn without_json(client: &Client) -> Cow<'_, Client> {
     Cow::Owned(client)
 }
 
+fn json_of(client: &Client) -> Option<&Value> {
+    client.extra.get(FIELD).filter(|json| !json.is_null())
+}
+
+fn parse(json: &Value) -> Result<ResourceServerInput, Error> {
+    ResourceServerInput::deserialize(json).map_err(|error| invalid(FIELD, error.to_string()))
+}
+
 /// The result of a conversion.
 struct Conversion {
     server: ResourceServer,
@@ -77,21 +85,35 @@ impl Conversion {
         json: &Value,
         mode: ImportMode,
     ) -> Result<Self, Error> {
-        let input =
-            ResourceServerInput::deserialize(json).map_err(|error| invalid(FIELD, error.to_string()))?;
+        let input = parse(json)?;
         let names = names_in(tx, &realm.id, mentioned(realm, &input).and_client(client)).await?;
+        Self::with_names(realm, client, &names, &input, mode)
+    }
+
+    fn with_names(
+        realm: &RealmView,
+        client: &ClientUuid,
+        names: &Names,
+        input: &ResourceServerInput,
+        mode: ImportMode,
+    ) -> Result<Self, Error> {
         let mut edit = Edit::of(&PolicySet::new(Self::empty(client).server));
-        let problems = representation::import(&mut edit, realm, &names, &input, mode)?;
+        let problems = representation::import(&mut edit, realm, names, input, mode)?;
         let (set, changes) = edit.finish();
         let problems = problems.iter().map(ToString::to_string).collect();
         Ok(Self { server: set.server, entities: changes.put, problems, is_converted: true })
     }
 
-    /// Converts what it can. Settings that cannot be converted give a resource server that denies everything.
+    /// Converts what it can.
     async fn leniently(tx: &Tx, realm: &RealmView, client: &Client) -> Result<Self, Error> {
-        let mut empty = Self::empty(&client.id);
-        let Some(json) = client.extra.get(FIELD).filter(|json| !json.is_null()) else { return Ok(empty) };
-        match Self::of(tx, realm, &client.id, json, ImportMode::Lenient).await {
+        let Some(json) = json_of(client) else { return Ok(Self::empty(&client.id)) };
+        Self::or_denying(Self::of(tx, realm, &client.id, json, ImportMode::Lenient).await, &client.id)
+    }
+
+    /// Turns settings that cannot be converted into a resource server that denies everything.
+    fn or_denying(converted: Result<Self, Error>, client: &ClientUuid) -> Result<Self, Error> {
+        let mut empty = Self::empty(client);
+        match converted {
             Err(cause @ (Error::Invalid { .. } | Error::Conflict { .. })) => {
                 empty.server.allow_remote_resource_management = false;
                 let problem = format!(
@@ -225,6 +247,26 @@ pub(crate) fn install_imported<'a>(
         }
         Ok(lines)
     })
+}
+
+/// Returns the lines of [`install_imported`] without a database. Every user that a policy names is taken to exist.
+pub(crate) fn preview_imported(realm: &RealmView, imported: &[ClientData]) -> Result<Vec<String>, Error> {
+    let (mut names, mut lines) = (Names::default(), Vec::new());
+    for ClientData { client, .. } in imported {
+        names.add_client(&client.id, &client.client_id);
+    }
+    for ClientData { client, .. } in imported {
+        let Some(json) = json_of(client).filter(|_| is_enabled(client)) else { continue };
+        let converted = parse(json).and_then(|input| {
+            for user in mentioned(realm, &input).users {
+                names.add_user(&UserId::from(user.as_str()), &user);
+            }
+            Conversion::with_names(realm, &client.id, &names, &input, ImportMode::Lenient)
+        });
+        let problems = Conversion::or_denying(converted, &client.id)?.problems;
+        lines.extend(problems.iter().map(|problem| format!("client {:?}: {problem}", client.client_id)));
+    }
+    Ok(lines)
 }
 
 /// Sets the field of each client to be exported. Settings that have not been converted are exported as they came.

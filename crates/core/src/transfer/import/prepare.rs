@@ -10,7 +10,7 @@ use super::{
     files::{Section, Source},
     hash_passwords, literals, masked,
     members::Members,
-    report::Findings,
+    report::{Findings, remedy},
     stream::UserStream,
 };
 use crate::{
@@ -93,12 +93,15 @@ pub(super) async fn prepare(
     let mut report = Report::of(&data, findings, completion);
     report.masked = masked;
     report.add_unbuilt(unresolved.unwrap_or_default());
+    report.advise(remedy::VAULT);
     if let Err(problem) = PasswordPolicy::of(policy.as_deref()).check_files().await {
         report
             .unbuilt
             .push(format!("passwordPolicy: {problem}; no new password is accepted until that is fixed"));
     }
+    report.advise(remedy::BLACKLIST);
     report.unbuilt.extend(unusable_keys);
+    report.advise(remedy::KEYSTORE);
     Ok(Prepared { data, report, stream: (stream.count() > 0).then(|| Arc::new(stream)), is_export })
 }
 

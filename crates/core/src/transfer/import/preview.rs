@@ -1,4 +1,4 @@
-//! Validates a realm's representation without a database, for `keyraft apply`.
+//! Validates a realm's representation without a database, for `keyraft apply` and `keyraft migrate check`.
 //!
 //! A preview runs the checks of an import. It then reports whether the admin API, which is stricter than an import in a
 //! few places, would accept a request for that realm.
@@ -7,11 +7,12 @@ use keyraft_crypto::{Secret, password::Hasher};
 use keyraft_model::{JsonObject, UnixMs, User, component::KEY_PROVIDER};
 use serde_json::{Value, json};
 
-use super::{Progress, Report};
+use super::{Prepared, Progress, Report, files::Source, prepare, report::remedy};
 use crate::{
     Error, RealmView,
     admin::{clients, identity_providers},
     auth::passwords,
+    authorization::resource_servers::settings::preview_imported,
     realm::policies::password::PasswordPolicy,
     representation::merge::{invalid, objects, text},
     transfer::{realm_data::Representation, realm_defaults},
@@ -34,6 +35,28 @@ impl Preview {
         let (data, report) =
             Box::pin(super::build_realm(hasher, representation, now, &Progress::default())).await?;
         Ok(Self { report, view: RealmView::of(data.parts) })
+    }
+
+    /// Builds the realm of an export, whose report also covers resource servers and the users that are still in files.
+    ///
+    /// # Errors
+    /// As [`Self::of`].
+    pub async fn of_export(hasher: &Hasher, mut source: Source, now: UnixMs) -> Result<Self, Error> {
+        skip_costly_parts(&mut source.representation);
+        let Prepared { data, mut report, stream, .. } =
+            Box::pin(prepare(hasher, source, now, &Progress::default())).await?;
+        if let Some(stream) = stream {
+            report.add_streamed(&data, stream.findings().await?);
+        }
+        let view = RealmView::of(data.parts);
+        report.add_unbuilt(preview_imported(&view, &data.clients)?);
+        report.advise(remedy::AUTHORIZATION);
+        Ok(Self { report, view })
+    }
+
+    /// Returns the realm without its clients and users.
+    pub fn realm(&self) -> &RealmView {
+        &self.view
     }
 
     /// Checks a complete client, except for its flow overrides.

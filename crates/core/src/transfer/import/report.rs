@@ -7,6 +7,7 @@ mod integrations;
 mod mappers;
 mod policies;
 mod profile;
+pub(super) mod remedy;
 mod settings;
 mod unread;
 mod users;
@@ -89,6 +90,8 @@ pub struct Report {
     /// Policies that are configured but not built in this release, by JSON path or name. They fail closed: requests
     /// that depend on one are refused.
     pub unbuilt: Vec<String>,
+    /// The remedy for each line of `unbuilt`, up to the last call of `advise`.
+    remedies: Vec<&'static str>,
     /// Settings that are configured but not built, and cause no refusal. Each line states the effect.
     pub ignored: Vec<String>,
     /// The changes that were made because an older Keycloak wrote the file.
@@ -116,24 +119,45 @@ impl Report {
         findings.users.report_linked(data, &mut report);
         integrations::keys_and_listeners(data, &mut report.ignored);
         settings::client_attributes(data, &mut report.unbuilt, &mut report.ignored);
+        report.advise(remedy::CLIENT);
         policies::client_policies(data, &mut report.unbuilt);
+        report.advise(remedy::POLICY);
         unread::unread(data, &mut report.kept);
         report.add(data, findings);
-        let (mut unbuilt, mut ignored) = (report.unbuilt, report.ignored);
-        flows::flows(data, &mut unbuilt, &mut ignored);
-        actions::actions(data, &mut unbuilt, &mut ignored);
-        clients::clients(data, &mut unbuilt);
-        clients::access(data, &mut unbuilt);
-        integrations::providers(data, &mut unbuilt);
-        integrations::unverified_providers(data, &mut ignored);
-        policies::password_policies(data, &mut unbuilt);
-        policies::hash_algorithm(data, &mut ignored);
-        policies::registration_policies(data, &mut unbuilt);
-        profile::profile(data, &mut unbuilt);
-        mappers::mappers(data, &mut unbuilt, &mut ignored);
-        settings::realm(data, &completion.contradicting, &mut unbuilt, &mut ignored);
-        ignored.extend(completion.ignored);
-        Self { unbuilt, ignored, migrated: completion.migrated, ..report }
+        flows::flows(data, &mut report.unbuilt, &mut report.ignored);
+        report.advise(remedy::FLOW);
+        actions::actions(data, &mut report.unbuilt, &mut report.ignored);
+        report.advise(remedy::ACTION);
+        clients::clients(data, &mut report.unbuilt);
+        clients::access(data, &mut report.unbuilt);
+        report.advise(remedy::CLIENT);
+        integrations::providers(data, &mut report.unbuilt);
+        integrations::unverified_providers(data, &mut report.ignored);
+        report.advise(remedy::PROVIDER);
+        policies::password_policies(data, &mut report.unbuilt);
+        policies::hash_algorithm(data, &mut report.ignored);
+        policies::registration_policies(data, &mut report.unbuilt);
+        report.advise(remedy::POLICY);
+        profile::profile(data, &mut report.unbuilt);
+        report.advise(remedy::PROFILE);
+        mappers::mappers(data, &mut report.unbuilt, &mut report.ignored);
+        report.advise(remedy::MAPPER);
+        settings::realm(data, &completion.contradicting, &mut report.unbuilt, &mut report.ignored);
+        report.advise(remedy::SETTING);
+        integrations::workflows(data, &mut report.ignored);
+        report.ignored.extend(completion.ignored);
+        Self { migrated: completion.migrated, ..report }
+    }
+
+    /// Sets the remedy for the lines of `unbuilt` that have none yet.
+    pub(super) fn advise(&mut self, remedy: &'static str) {
+        self.remedies.resize(self.unbuilt.len(), remedy);
+    }
+
+    /// Returns the lines of `unbuilt`, each with its remedy.
+    pub fn unbuilt_with_remedies(&self) -> impl Iterator<Item = (&str, &'static str)> {
+        let remedies = self.remedies.iter().copied().chain(std::iter::repeat(remedy::SETTING));
+        self.unbuilt.iter().map(String::as_str).zip(remedies)
     }
 
     /// Adds the findings about the users that were streamed.
@@ -151,6 +175,7 @@ impl Report {
 
     fn add(&mut self, data: &RealmData, findings: Findings) {
         findings.unbuilt.append_to(&mut self.unbuilt);
+        self.advise(remedy::ENTRY);
         findings.kept.append_to(&mut self.kept);
         findings.literals.append_to(&mut self.literals);
         findings.masked.append_to(&mut self.masked);
@@ -172,6 +197,7 @@ impl Report {
             realm: realm.to_owned(),
             outcome: Outcome::Skipped,
             unbuilt: Vec::new(),
+            remedies: Vec::new(),
             ignored: Vec::new(),
             migrated: Vec::new(),
             masked: Vec::new(),

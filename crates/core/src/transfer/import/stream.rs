@@ -87,6 +87,14 @@ impl UserStream {
         reader.await.map_err(|error| Error::Internal(format!("reading users failed: {error}")))?
     }
 
+    /// Reads the users only for the findings about them.
+    pub(super) async fn findings(self: Arc<Self>) -> Result<Findings, Error> {
+        let (sender, mut batches) = mpsc::channel(1);
+        let reader = tokio::task::spawn_blocking(move || self.read(&sender));
+        while batches.recv().await.is_some() {}
+        reader.await.map_err(|error| Error::Internal(format!("reading users failed: {error}")))?
+    }
+
     fn read(&self, sender: &mpsc::Sender<UserBatch>) -> Result<Findings, Error> {
         let (mut names, mut matched) = (self.names.without_findings(), self.matched.clone());
         let send =

@@ -22,6 +22,9 @@ use crate::{
     transfer::realm_data::RealmData,
 };
 
+/// The type of the components in which Keycloak stores workflows.
+const WORKFLOW: &str = "org.keycloak.models.workflow.WorkflowProvider";
+
 /// The effect of a federation provider that is not built.
 const DIRECTORY: &str = "its users sign in only with a password stored here, and get no password reset email";
 
@@ -142,5 +145,12 @@ pub(super) fn keys_and_listeners(data: &RealmData, ignored: &mut Vec<String>) {
         data.parts.realm.events_listeners.iter().filter(|name| !LISTENERS.contains(&name.as_str()))
     {
         ignored.push(format!("eventsListeners: {listener:?} is not built; it receives no events"));
+    }
+}
+
+pub(super) fn workflows(data: &RealmData, ignored: &mut Vec<String>) {
+    for workflow in data.parts.components.iter().filter(|component| component.provider_type == WORKFLOW) {
+        let name = workflow.name.as_deref().or_else(|| workflow.config("name")).unwrap_or_default();
+        ignored.push(format!("workflow {name:?} is not built; its steps never run"));
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use keyraft_model::credential_type;
 
-use super::{FEW, Report, actions, integrations};
+use super::{FEW, Report, actions, integrations, remedy};
 use crate::{
     realm::{federation, required_actions::Action},
     transfer::realm_data::{RealmData, UserData},
@@ -100,6 +100,7 @@ impl Tally {
             &mut report.unbuilt,
             &mut report.ignored,
         );
+        report.advise(remedy::LINKED_USERS);
     }
 
     /// Reports everything else.
@@ -110,7 +111,9 @@ impl Tally {
                 "credentials of kind {kind:?} are not built and cannot be used to sign in: {owners}"
             ));
         }
+        report.advise(remedy::CREDENTIAL);
         actions::owed(data, &self.actions, &mut report.unbuilt);
+        report.advise(remedy::ACTION);
         report.kept.extend(self.unknown.iter().map(|(path, owners)| format!("$.users[*].{path} ({owners})")));
     }
 }
