@@ -24,7 +24,6 @@ mod providers;
 mod roles;
 mod schema;
 mod scopes;
-mod server;
 mod settings;
 mod users;
 mod validation;
@@ -45,9 +44,11 @@ use self::{
     objects::{Object as _, Realm},
     pass::{Job, Mode, Pass},
     plan::Plan,
-    server::{Login, Server},
 };
-use super::bootstrap_admin::read;
+use super::{
+    admin_client::{Address, Login, Server},
+    bootstrap_admin::read,
+};
 use crate::cli::{Apply, print_error, print_line};
 
 /// A realm that has passed validation.
@@ -61,7 +62,13 @@ struct Checked {
 /// Runs `keyraft apply`.
 pub(super) fn run(options: &Apply) -> anyhow::Result<()> {
     let realms = read_realms(options)?;
-    let mut server = Server::new(&options.server, options.connect_to.as_deref(), login(options)?)?;
+    let address = Address {
+        url: &options.server,
+        option: "--server",
+        connect_to: options.connect_to.as_deref(),
+        roots: &[],
+    };
+    let mut server = Server::new(&address, login(options)?)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(Box::pin(apply_all(&mut server, realms, options)))
 }

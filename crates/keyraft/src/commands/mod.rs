@@ -1,5 +1,6 @@
 //! The commands, one module each.
 
+mod admin_client;
 mod apply;
 mod bootstrap_admin;
 mod build;

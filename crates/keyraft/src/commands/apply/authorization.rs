@@ -14,8 +14,8 @@ use super::{
     diff,
     objects::{Client, Entity, List, ResourceServer},
     pass::Pass,
-    server::{has_status, segment},
 };
+use crate::commands::admin_client::{has_status, segment};
 
 /// The field of a client.
 pub(super) const FIELD: &str = "authorizationSettings";

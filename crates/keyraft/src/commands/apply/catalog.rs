@@ -8,8 +8,8 @@ use serde_json::Value;
 use super::{
     objects::{Client, Entry, Lists, Object, ServerInfo, find},
     pass::Pass,
-    server::segment,
 };
+use crate::commands::admin_client::segment;
 
 /// The server's objects that a pass has read or created.
 #[derive(Default)]

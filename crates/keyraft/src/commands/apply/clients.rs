@@ -17,8 +17,8 @@ use super::{
     pass::{Mode, PLANNED, Pass},
     roles, schema,
     scopes::{self, Assignment},
-    server::{has_status, segment},
 };
+use crate::commands::admin_client::{has_status, segment};
 
 /// The field with a client's own flow bindings.
 pub(super) const OVERRIDES: &str = "authenticationFlowBindingOverrides";

@@ -20,8 +20,8 @@ use super::{
     diff,
     objects::{Component, Object as _, Realm},
     pass::{PLANNED, Pass},
-    server::segment,
 };
+use crate::commands::admin_client::segment;
 
 /// The setting that holds the user profile as JSON.
 pub(super) const PROFILE_DOCUMENT: &str = "kc.user.profile.config";

@@ -11,8 +11,8 @@ use super::{
     clients::OVERRIDES,
     desired::{Desired, list_mut},
     objects::Realm,
-    server::{Server, has_status},
 };
+use crate::commands::admin_client::{Server, has_status};
 
 /// The size in bytes above which users are sent separately. Keycloak accepts 10 MiB in a request.
 const MAX_BODY: usize = 8 * 1024 * 1024;

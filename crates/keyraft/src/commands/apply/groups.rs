@@ -11,8 +11,8 @@ use super::{
     objects::{Group, find},
     pass::Pass,
     roles::{self, Grants},
-    server::segment,
 };
+use crate::commands::admin_client::segment;
 
 /// Fields that follow from the tree or have endpoints of their own.
 const SEPARATE: [&str; 8] =

@@ -9,16 +9,11 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::{
-    actions, authorization,
-    catalog::Catalog,
-    clients, components,
-    desired::Desired,
-    diff, flows, groups, localization, organizations,
-    plan::Plan,
-    policies, providers, roles, schema, scopes,
-    server::{Server, has_status, segment},
-    settings, users, webhooks,
+    actions, authorization, catalog::Catalog, clients, components, desired::Desired, diff, flows, groups,
+    localization, organizations, plan::Plan, policies, providers, roles, schema, scopes, settings, users,
+    webhooks,
 };
+use crate::commands::admin_client::{Server, has_status, segment};
 
 /// The ID of an object that a dry pass would have created. Reading below it finds nothing.
 pub(super) const PLANNED: &str = "\0";

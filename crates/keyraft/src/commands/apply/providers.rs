@@ -11,8 +11,8 @@ use super::{
     diff, flows,
     objects::{IdentityProvider, Object as _, ProviderMapper, find},
     pass::{PLANNED, Pass},
-    server::has_status,
 };
+use crate::commands::admin_client::has_status;
 
 /// The path of the identity providers.
 pub(super) const PROVIDERS: &str = "identity-provider/instances";

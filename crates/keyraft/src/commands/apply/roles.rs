@@ -12,8 +12,8 @@ use super::{
     desired::{Desired, without},
     objects::{List, Realm, Role, find},
     pass::{Mode, PLANNED, Pass},
-    server::segment,
 };
+use crate::commands::admin_client::segment;
 
 /// Fields of a role that the server derives, or that [`composites`] handles.
 pub(super) const DERIVED: [&str; 6] =

@@ -21,9 +21,9 @@ use super::{
     pass::{Mode, PLANNED, Pass},
     providers,
     roles::{self, Grants},
-    server::{has_status, segment},
     settings,
 };
+use crate::commands::admin_client::{has_status, segment};
 
 /// The number of users that one request creates.
 const BATCH: usize = 100;

@@ -29,7 +29,7 @@ pub(super) async fn all(pass: &mut Pass<'_>) -> anyhow::Result<Vec<Flow>> {
         let mut steps = head.authentication_executions.iter();
         let is_flat = steps.all(|step| step.flow_alias.is_none() && step.authenticator_config.is_none());
         if !is_flat && export.is_none() {
-            export = Some(pass.server.export().await?);
+            export = Some(pass.server.export("").await?);
         }
         let alone = from_value(json!({ "authenticationFlows": [head.json] }))?;
         flows.push(Flow::parse(export.as_ref().unwrap_or(&alone), &head.alias, &|_| None, 0)?);

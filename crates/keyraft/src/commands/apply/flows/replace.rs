@@ -21,12 +21,12 @@ use super::{
         objects::{Client, Config, IdentityProvider},
         pass::Pass,
         providers::{self, FLOW_FIELDS, PROVIDERS},
-        server::{has_status, segment},
         settings::{self, BINDINGS},
     },
     CONFIGS, FLOWS, read,
     tree::{Differences, Flow, Step},
 };
+use crate::commands::admin_client::{has_status, segment};
 
 /// The suffix of a top-level flow that is being built.
 const DRAFT: &str = "~draft";

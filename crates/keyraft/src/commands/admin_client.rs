@@ -1,18 +1,18 @@
 //! Calls the admin API of a running server as an administrator.
 
 use std::{
+    collections::HashMap,
     net::ToSocketAddrs as _,
     time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use http::{Method, StatusCode};
 use keyraft_crypto::Secret;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use serde::Deserialize;
+use rustls::pki_types::CertificateDer;
+use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
-
-use super::objects::Realm;
 
 /// The age at which a token is replaced. Admin tokens are valid for a minute by default.
 const TOKEN_AGE: Duration = Duration::from_secs(20);
@@ -20,11 +20,25 @@ const TOKEN_AGE: Duration = Duration::from_secs(20);
 const TIMEOUT: Duration = Duration::from_mins(10);
 /// The page size of lists.
 const PAGE: usize = 200;
+/// The maximum size of a response in MiB.
+const MAX_RESPONSE_MIB: usize = 512;
 const KEPT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
 /// Percent-encodes a path segment or query value.
 pub(super) fn segment(text: &str) -> String {
     utf8_percent_encode(text, KEPT).to_string()
+}
+
+/// The location of a server.
+pub(super) struct Address<'a> {
+    /// The base URL.
+    pub(super) url: &'a str,
+    /// The option that sets it, for messages.
+    pub(super) option: &'static str,
+    /// The host to connect to instead of the URL's.
+    pub(super) connect_to: Option<&'a str>,
+    /// CAs to trust in addition to the system's.
+    pub(super) roots: &'a [CertificateDer<'static>],
 }
 
 /// The administrator's credentials.
@@ -36,10 +50,23 @@ pub(super) struct Login {
     pub(super) is_client: bool,
 }
 
+impl Login {
+    /// Returns the parameters that identify the client.
+    fn client(&self) -> Vec<(&str, &str)> {
+        if self.is_client {
+            vec![("client_id", self.name.as_str()), ("client_secret", self.secret.expose())]
+        } else {
+            vec![("client_id", "admin-cli")]
+        }
+    }
+}
+
 /// The body of a token response or of an error response.
 #[derive(Default, Deserialize)]
 struct Reply {
     access_token: Option<String>,
+    refresh_token: Option<String>,
+    session_state: Option<String>,
     error: Option<String>,
     error_description: Option<String>,
     #[serde(rename = "errorMessage")]
@@ -64,18 +91,22 @@ pub(super) fn has_status<T>(result: &anyhow::Result<T>, status: StatusCode) -> b
 /// A server and the realm that relative paths refer to.
 pub(super) struct Server {
     base: String,
+    option: &'static str,
     realm: String,
     http: reqwest::Client,
     login: Login,
     token: Option<(String, Instant)>,
+    /// The sessions that signing in has created, by id, each with its refresh token until it is ended.
+    sessions: HashMap<String, Option<String>>,
 }
 
 impl Server {
-    /// Creates a client for the server at `base`, which it reaches at the host `connect_to` if there is one.
+    /// Creates a client that signs in with its first request.
     ///
     /// # Errors
-    /// Fails if that host is unknown or the HTTP client cannot be created.
-    pub(super) fn new(base: &str, connect_to: Option<&str>, login: Login) -> anyhow::Result<Self> {
+    /// Fails if the host to connect to is unknown or the HTTP client cannot be created.
+    pub(super) fn new(address: &Address<'_>, login: Login) -> anyhow::Result<Self> {
+        let Address { url: base, option, connect_to, roots } = *address;
         #[expect(clippy::disallowed_methods, reason = "the URL comes from the operator's command line")]
         let mut http = reqwest::Client::builder().connect_timeout(Duration::from_mins(1)).timeout(TIMEOUT);
         if let Some(host) = connect_to {
@@ -84,9 +115,39 @@ impl Server {
             let found = (host, 0).to_socket_addrs().with_context(|| format!("failed to resolve {host}"))?;
             http = http.no_proxy().resolve_to_addrs(name, &found.collect::<Vec<_>>());
         }
-        let http = http.build()?;
+        let roots: Result<Vec<_>, _> =
+            roots.iter().map(|root| reqwest::Certificate::from_der(root)).collect();
+        let http = http.tls_certs_merge(roots?).build()?;
         let base = base.trim_end_matches('/').to_owned();
-        Ok(Self { base, realm: String::new(), http, login, token: None })
+        Ok(Self { base, option, realm: String::new(), http, login, token: None, sessions: HashMap::new() })
+    }
+
+    /// Returns the base URL without a trailing slash.
+    pub(super) fn url(&self) -> &str {
+        &self.base
+    }
+
+    /// Whether this client's own sign-in created a session.
+    pub(super) fn owns_session(&self, id: &str) -> bool {
+        self.sessions.contains_key(id)
+    }
+
+    /// Ends this client's own sessions. A later request signs in again.
+    pub(super) async fn sign_out(&mut self) {
+        self.token = None;
+        let url = self.endpoint("logout");
+        for token in self.sessions.values_mut().filter_map(Option::take) {
+            let mut form = self.login.client();
+            form.push(("refresh_token", &token));
+            // A session that stays behind expires, and nobody has its tokens.
+            if self.http.post(&url).timeout(TOKEN_AGE).form(&form).send().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    fn endpoint(&self, name: &str) -> String {
+        format!("{}/realms/{}/protocol/openid-connect/{name}", self.base, segment(&self.login.realm))
     }
 
     /// Selects the realm for the following requests.
@@ -106,29 +167,26 @@ impl Server {
             return Ok(token.clone());
         }
         let Login { realm, name, secret, is_client } = &self.login;
-        let form = if *is_client {
-            vec![
-                ("grant_type", "client_credentials"),
-                ("client_id", name),
-                ("client_secret", secret.expose()),
-            ]
+        let mut form = self.login.client();
+        if *is_client {
+            form.push(("grant_type", "client_credentials"));
         } else {
-            vec![
+            form.extend([
                 ("grant_type", "password"),
-                ("client_id", "admin-cli"),
-                ("username", name),
+                ("username", name.as_str()),
                 ("password", secret.expose()),
-            ]
-        };
-        let url = format!("{}/realms/{}/protocol/openid-connect/token", self.base, segment(realm));
-        let response = self.http.post(&url).form(&form).send().await;
-        let response = response.with_context(|| format!("no response from {}; check --server", self.base))?;
+            ]);
+        }
+        let response = self.http.post(self.endpoint("token")).form(&form).send().await;
+        let response =
+            response.with_context(|| format!("no response from {}; check {}", self.base, self.option))?;
         let status = response.status();
-        let reply: Reply = response.json().await.unwrap_or_default();
+        let reply: Reply = json(response).await.unwrap_or_default();
         let Some(token) = reply.access_token else {
             let why = reply.error_description.or(reply.error).unwrap_or_else(|| "no reason".to_owned());
             bail!("{name} cannot sign in at the realm {realm}: {status}, {why}");
         };
+        self.sessions.extend(reply.session_state.map(|id| (id, reply.refresh_token)));
         self.token = Some((token.clone(), Instant::now()));
         Ok(token)
     }
@@ -163,7 +221,16 @@ impl Server {
             return Ok(None);
         }
         let response = accepted(response, "GET", path).await?;
-        Ok(Some(response.json().await.with_context(|| format!("GET {path}: no JSON"))?))
+        Ok(Some(json(response).await.with_context(|| format!("GET {path}"))?))
+    }
+
+    /// Reads a resource that must exist.
+    ///
+    /// # Errors
+    /// As [`Self::read`], and for a response of another shape.
+    pub(super) async fn get<T: DeserializeOwned>(&mut self, path: &str) -> anyhow::Result<T> {
+        let response = self.send(Method::GET, path, None).await?;
+        json(accepted(response, "GET", path).await?).await.with_context(|| format!("GET {path}"))
     }
 
     /// Reads all pages of a list. A missing list is empty.
@@ -199,10 +266,10 @@ impl Server {
         Ok(location.and_then(|location| location.rsplit('/').next()).unwrap_or_default().to_owned())
     }
 
-    /// Reads the selected realm's settings and flows in export format. This is a POST that changes nothing.
-    pub(super) async fn export(&mut self) -> anyhow::Result<Realm> {
-        let response = self.send(Method::POST, "partial-export", None).await?;
-        Ok(accepted(response, "POST", "partial-export").await?.json().await?)
+    /// Reads the selected realm's settings and flows in export format, and what `query` adds. This POST changes nothing.
+    pub(super) async fn export<T: DeserializeOwned>(&mut self, query: &str) -> anyhow::Result<T> {
+        let response = self.send(Method::POST, &format!("partial-export{query}"), None).await?;
+        json(accepted(response, "POST", "partial-export").await?).await
     }
 
     /// Whether the administrator signs in to the selected realm as that client or user.
@@ -221,8 +288,20 @@ async fn accepted(
     if status.is_success() {
         return Ok(response);
     }
-    let reply: Reply = response.json().await.unwrap_or_default();
+    let reply: Reply = json(response).await.unwrap_or_default();
     let reason = reply.error_message.or(reply.error_description).or(reply.error);
     let reason = reason.unwrap_or_else(|| "no reason given".to_owned());
     Err(Rejected { request: format!("{method} {path}"), status, reason }.into())
+}
+
+async fn json<T: DeserializeOwned>(mut response: reqwest::Response) -> anyhow::Result<T> {
+    let mut body = Vec::new();
+    while let Some(chunk) = response.chunk().await? {
+        ensure!(
+            body.len() + chunk.len() <= MAX_RESPONSE_MIB << 20,
+            "the response exceeds {MAX_RESPONSE_MIB} MiB"
+        );
+        body.extend_from_slice(&chunk);
+    }
+    serde_json::from_slice(&body).context("no JSON of the expected shape")
 }
