@@ -149,15 +149,10 @@ fn load_one(state: &State, load: &LoadRow, of: &Load) -> Result<Change, Loading>
 
 /// Validates a row and decodes its session.
 fn readable(state: &State, load: &LoadRow) -> Result<UserSession, &'static str> {
-    let row = &load.row;
-    row.check(state.clock).map_err(|_| "times")?;
-    if row.version > state.version() {
+    if load.row.version > state.version() {
         return Err("version");
     }
-    let session = row.session().map_err(|_| "payload")?;
-    let slot = crate::handle::slot_of_user(&session.realm, &session.user);
-    let is_at_home = crate::handle::slot_of_sid(&session.sid) == Some(slot);
-    is_at_home.then_some(session).ok_or("slot")
+    load.row.loadable(state.clock)
 }
 
 /// Removes the parts of a session that a fence in the state or the database ends, and returns whether the session

@@ -104,7 +104,7 @@ impl Row {
     pub const EARLIEST: UnixMs = UnixMs(1_577_836_800_000);
 
     /// Builds the row of a live session.
-    pub(crate) fn of_session(session: &UserSession, version: Version, now: UnixMs) -> Self {
+    pub fn of_session(session: &UserSession, version: Version, now: UnixMs) -> Self {
         Self {
             key: RowKey::Session { sid: session.sid.clone(), kind: session.kind },
             realm: session.realm.clone(),
@@ -172,6 +172,18 @@ impl Row {
         let notification = payload::notification(&self.payload)?;
         let is_same = self.key == RowKey::Outbox { id: notification.id } && notification.realm == self.realm;
         if is_same { Ok(notification) } else { Err(RowError::Mismatch) }
+    }
+
+    /// Validates a live row as a load does, and decodes its session.
+    ///
+    /// # Errors
+    /// The part that is invalid: `times`, `payload` or `slot`.
+    pub fn loadable(&self, now: UnixMs) -> Result<UserSession, &'static str> {
+        self.check(now).map_err(|_| "times")?;
+        let session = self.session().map_err(|_| "payload")?;
+        let slot = crate::handle::slot_of_user(&session.realm, &session.user);
+        let is_at_home = crate::handle::slot_of_sid(&session.sid) == Some(slot);
+        is_at_home.then_some(session).ok_or("slot")
     }
 
     /// Validates the row's times.
