@@ -48,6 +48,12 @@ pub fn jobs() -> Vec<Job> {
             round: Arc::new(|core| Box::pin(crate::broker::sessions::prune(core))),
         },
         Job {
+            name: "migrated sessions",
+            every: Duration::from_mins(1),
+            hurries: false,
+            round: Arc::new(|core| Box::pin(prune_migrated_sessions(core))),
+        },
+        Job {
             name: "unused images",
             every: Duration::from_hours(1),
             hurries: false,
@@ -79,6 +85,11 @@ async fn reap(core: Core) -> Result<(), Error> {
     let reaped = keyraft_store::sessions::reap(&core.store, now, REAP_BATCH).await?;
     metrics::counter!("keyraft_rows_reaped_total").increment(reaped.sessions);
     Ok(())
+}
+
+async fn prune_migrated_sessions(core: Core) -> Result<(), Error> {
+    let now = core.cluster.view().await?.now();
+    Ok(keyraft_store::migrated_sessions::prune(&core.store, now).await?)
 }
 
 async fn sweep(core: Core) -> Result<(), Error> {

@@ -50,6 +50,7 @@ pub mod invitations;
 pub mod keycloak;
 pub mod leases;
 pub mod migrate;
+pub mod migrated_sessions;
 pub mod organizations;
 pub mod realm_journal;
 pub mod realm_lists;
@@ -105,6 +106,8 @@ pub fn statements() -> Vec<Sql> {
         invitations::ALL,
         leases::ALL,
         migrate::ALL,
+        migrated_sessions::ALL,
+        migrated_sessions::rows::ALL,
         change_set::ALL,
         organizations::ALL,
         organizations::sweep::ALL,

@@ -155,7 +155,7 @@ async fn put_or_delete(tx: &Tx, rows: &[SessionRow]) -> Result<(), Error> {
     Ok(())
 }
 
-fn session_args(row: &SessionRow) -> Vec<Arg> {
+pub(crate) fn session_args(row: &SessionRow) -> Vec<Arg> {
     let SessionRow { sid, offline, realm, user, started, expires, doc, version, .. } = row;
     let (ended, bucket) = (doc.is_none(), bucket(sid));
     debug_assert!((0..BUCKETS).contains(&bucket), "a remainder is below its divisor");

@@ -14,6 +14,7 @@ pub(crate) mod sign_ins;
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 
 pub(crate) use self::flush::exclude_flushes;
+pub(crate) use self::flush::session_args;
 pub use self::{
     fences::fences_over,
     flush::{Batch, Flushed, flush},
@@ -103,8 +104,8 @@ const BUCKETS: i64 = 16;
 
 /// Returns the bucket of a session id.
 fn bucket(sid: &str) -> i64 {
-    // The last characters are random; the first ones identify the owner.
-    i64::from(sid.bytes().next_back().unwrap_or_default()) % BUCKETS
+    // No single character will do: the first ones identify the owner, and migrated sessions share the last ones.
+    sid.bytes().map(i64::from).sum::<i64>() % BUCKETS
 }
 
 fn version(sql: Sql, row: &Row, column: usize) -> Result<Version, Error> {

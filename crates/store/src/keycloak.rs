@@ -1,0 +1,136 @@
+//! Reads Keycloak's own database, for a migration.
+//!
+//! The statements here run on PostgreSQL and CockroachDB, against the schema of Keycloak 26. They turn NULL into a
+//! value with `COALESCE`, and cast every integer to `BIGINT`. Pages follow that database's collation, so the key of the
+//! next page is that of the last row, and keys are never compared here.
+
+use std::{fmt, io, time::Duration};
+
+use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
+use tokio::{sync::Mutex, time::timeout};
+
+use crate::{
+    Error, Settings, Sql,
+    address::Address,
+    endpoint,
+    erased::BoxFuture,
+    source::{self, Arg, Row},
+};
+
+pub mod server;
+pub mod sessions;
+pub mod settings;
+pub mod users;
+
+pub use server::Version;
+
+/// The time that one host has to accept the connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
+/// The time that one statement may take.
+const STATEMENT_TIMEOUT: Duration = Duration::from_mins(10);
+/// The snapshot is idle while Keyraft's database is written. Without row security, a policy fails a statement instead
+/// of hiding rows.
+const BEGIN: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; \
+                     SET LOCAL idle_in_transaction_session_timeout = 0; SET LOCAL row_security = off; ";
+
+/// Returns every statement on Keycloak's database, for tests that parse them.
+pub fn statements() -> Vec<Sql> {
+    let families: &[&[Sql]] = &[server::ALL, sessions::ALL, settings::ALL, users::ALL];
+    families.concat()
+}
+
+/// One read-only transaction on Keycloak's database. It is never retried, because a new one would see other rows.
+pub struct Snapshot {
+    connection: Mutex<PgConnection>,
+    version: Version,
+}
+
+impl Snapshot {
+    /// Connects to the first host of a `postgres://` or JDBC URL that is not a standby, and checks the schema version.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] with a message that contains no secret.
+    pub fn open(settings: &Settings) -> BoxFuture<'_, Result<Self, Error>> {
+        Box::pin(async move {
+            let address = Address::parse(settings).map_err(refused)?;
+            let mut connected = connect(&address, 0).await;
+            for host in 1..address.hosts.len() {
+                if connected.is_err() {
+                    connected = connect(&address, host).await.or(connected);
+                }
+            }
+            let connection = connected.map_err(|error| refused(format!("failed to connect: {error}")))?;
+            let mut snapshot = Self { connection: Mutex::new(connection), version: Version::OLDEST };
+            snapshot.version = server::version(&snapshot).await?;
+            Ok(snapshot)
+        })
+    }
+
+    /// Returns the release of Keycloak that last migrated the schema.
+    pub fn version(&self) -> Version {
+        self.version
+    }
+
+    /// Ends the transaction and closes the connection.
+    pub async fn close(self) {
+        // Nothing was written, so a failure loses nothing.
+        drop(timeout(CONNECT_TIMEOUT, self.connection.into_inner().close()).await);
+    }
+
+    /// Runs a statement. A failure ends the snapshot.
+    pub(crate) fn rows(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<Vec<Row>, Error>> {
+        Box::pin(self.run(sql, args, None))
+    }
+
+    /// Runs a statement whose last parameter is a list, as in `id = ANY($2)`.
+    pub(crate) fn rows_among<'a>(
+        &'a self,
+        sql: Sql,
+        args: Vec<Arg>,
+        list: &'a [String],
+    ) -> BoxFuture<'a, Result<Vec<Row>, Error>> {
+        Box::pin(self.run(sql, args, Some(list)))
+    }
+
+    async fn run(&self, sql: Sql, args: Vec<Arg>, list: Option<&[String]>) -> Result<Vec<Row>, Error> {
+        source::check(&args)?;
+        // A generic plan knows neither a page's limit nor the size of its realm.
+        let mut query = source::bound!(sql.uncached(), args);
+        if let Some(list) = list {
+            query = query.bind(list);
+        }
+        let mut connection = self.connection.lock().await;
+        let rows = within(STATEMENT_TIMEOUT, query.fetch_all(&mut *connection)).await;
+        let rows = rows.map_err(|error| refused(format!("{} failed: {error}", sql.name)))?;
+        Ok(rows.into_iter().map(Row::Pg).collect())
+    }
+}
+
+impl fmt::Debug for Snapshot {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Snapshot").field("version", &self.version).finish_non_exhaustive()
+    }
+}
+
+async fn connect(address: &Address, host: usize) -> Result<PgConnection, sqlx::Error> {
+    let begun = async {
+        let profile = endpoint::inspect(address, host).await?.profile;
+        let mut connection = PgConnection::connect_with(&profile.options(address)).await?;
+        let begin = format!("{BEGIN}{}", profile.local_settings());
+        sqlx::raw_sql(AssertSqlSafe(begin)).execute(&mut connection).await?;
+        Ok(connection)
+    };
+    within(CONNECT_TIMEOUT, begun).await
+}
+
+async fn within<T>(
+    limit: Duration,
+    work: impl Future<Output = Result<T, sqlx::Error>>,
+) -> Result<T, sqlx::Error> {
+    timeout(limit, work).await.unwrap_or_else(|_| Err(io::Error::from(io::ErrorKind::TimedOut).into()))
+}
+
+/// Names the database in an error, because a migration has two.
+fn refused(reason: impl fmt::Display) -> Error {
+    Error::Refused(format!("Keycloak's database: {reason}"))
+}

@@ -1,0 +1,188 @@
+//! Reads Keycloak's sessions. Despite their names, both tables hold online sessions too.
+
+use std::{collections::HashMap, fmt};
+
+use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
+
+use super::Snapshot;
+use crate::{
+    Error, Sql,
+    source::{Row, args},
+    sql::statements,
+};
+
+statements! {
+    PAGE = "SELECT user_session_id, offline_flag, user_id, CAST(created_on AS BIGINT), \
+             CAST(last_session_refresh AS BIGINT), CASE WHEN octet_length(data) <= $2 THEN data ELSE '' END \
+            FROM offline_user_session WHERE realm_id = $1 AND (user_session_id, offline_flag) > ($3, $4) \
+            ORDER BY user_session_id, offline_flag LIMIT $5";
+    ONLINE = "SELECT user_session_id, offline_flag, user_id, CAST(created_on AS BIGINT), \
+               CAST(last_session_refresh AS BIGINT), CASE WHEN octet_length(data) <= $2 THEN data ELSE '' END \
+              FROM offline_user_session WHERE realm_id = $1 AND offline_flag = '0' AND user_session_id = ANY($3)";
+    CLIENTS = "SELECT user_session_id, offline_flag, client_id, CAST(COALESCE(\"timestamp\", 0) AS BIGINT), \
+                CASE WHEN octet_length(data) <= $1 THEN data ELSE '' END \
+               FROM offline_client_session WHERE user_session_id = ANY($2)";
+    ISSUERS = "SELECT issuer, CAST(count(*) AS BIGINT) FROM ( \
+                SELECT left(split_part(split_part(c.data, '\"iss\":\"', 2), '\"', 1), 2000) AS issuer \
+                FROM (SELECT user_session_id, offline_flag FROM offline_user_session WHERE realm_id = $1 \
+                      ORDER BY last_session_refresh DESC LIMIT $2) AS s JOIN offline_client_session AS c \
+                 ON c.user_session_id = s.user_session_id AND c.offline_flag = s.offline_flag) AS noted \
+               WHERE issuer <> '' GROUP BY issuer ORDER BY 2 DESC, 1 LIMIT 5";
+    EXECUTIONS = "SELECT e.id, COALESCE(f.alias, ''), e.authenticator, CAST(COALESCE(e.priority, 0) AS BIGINT) \
+                  FROM authentication_execution AS e JOIN authentication_flow AS f ON f.id = e.flow_id \
+                  WHERE e.realm_id = $1 AND e.authenticator IS NOT NULL";
+}
+
+/// The most bytes of a row's `data` that are read.
+const MAX_DATA: i64 = 256 << 10;
+/// The number of sessions in a page.
+const PAGE_SIZE: i64 = 500;
+/// The number of sessions whose issuers are counted.
+const ISSUER_SAMPLE: i64 = 10_000;
+/// The values of `offline_flag`.
+const ONLINE_FLAG: &str = "0";
+const OFFLINE_FLAG: &str = "1";
+
+/// The JSON of a session, which can hold credentials. Empty if it is missing or larger than 256 KiB.
+#[derive(Clone, Default)]
+pub struct Data(pub String);
+
+impl fmt::Debug for Data {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Data")
+    }
+}
+
+/// A user session.
+#[derive(Clone, Debug)]
+pub struct Session {
+    /// Its id, which an online and an offline session can share.
+    pub id: String,
+    /// Whether it is an offline session.
+    pub offline: bool,
+    /// The signed-in user.
+    pub user: UserId,
+    /// The start time.
+    pub started: UnixMs,
+    /// The time of the last use.
+    pub last_use: UnixMs,
+    /// Its state and notes.
+    pub data: Data,
+    /// Its client sessions, in no particular order.
+    pub clients: Vec<ClientSession>,
+}
+
+/// A client session.
+#[derive(Clone, Debug)]
+pub struct ClientSession {
+    /// The client's internal id.
+    pub client: ClientUuid,
+    /// The time of the last use.
+    pub last_use: UnixMs,
+    /// Its state and notes.
+    pub data: Data,
+}
+
+/// An execution of an authenticator. Sessions name it by its id, which exports omit.
+#[derive(Clone, Debug)]
+pub struct Execution {
+    /// Its id.
+    pub id: String,
+    /// The alias of its flow.
+    pub flow: String,
+    /// The provider id.
+    pub authenticator: String,
+    /// Its position in the flow.
+    pub priority: i64,
+}
+
+/// Returns the page of a realm's sessions that follows `after`. An online session precedes its offline one.
+///
+/// # Errors
+/// [`Error::Refused`].
+pub async fn page(
+    snapshot: &Snapshot,
+    realm: &RealmId,
+    after: Option<&Session>,
+) -> Result<Vec<Session>, Error> {
+    let (id, flag) = after
+        .map_or(("", ""), |last| (last.id.as_str(), if last.offline { OFFLINE_FLAG } else { ONLINE_FLAG }));
+    let rows = snapshot.rows(PAGE, args![realm.as_str(), MAX_DATA, id, flag, PAGE_SIZE]).await?;
+    with_clients(snapshot, PAGE, rows).await
+}
+
+/// Returns the online sessions with these ids.
+///
+/// # Errors
+/// [`Error::Refused`].
+pub async fn online_among(
+    snapshot: &Snapshot,
+    realm: &RealmId,
+    ids: &[String],
+) -> Result<Vec<Session>, Error> {
+    let rows = snapshot.rows_among(ONLINE, args![realm.as_str(), MAX_DATA], ids).await?;
+    with_clients(snapshot, ONLINE, rows).await
+}
+
+/// Returns the five most frequent issuers in the 10,000 sessions that were used last, with their numbers of client
+/// sessions, most frequent first.
+///
+/// # Errors
+/// [`Error::Refused`].
+pub async fn issuers(snapshot: &Snapshot, realm: &RealmId) -> Result<Vec<(String, i64)>, Error> {
+    let rows = snapshot.rows(ISSUERS, args![realm.as_str(), ISSUER_SAMPLE]).await?;
+    rows.iter().map(|row| Ok((row.text(ISSUERS, 0)?, row.int(ISSUERS, 1)?))).collect()
+}
+
+/// Returns a realm's executions of authenticators.
+///
+/// # Errors
+/// [`Error::Refused`].
+pub async fn executions(snapshot: &Snapshot, realm: &RealmId) -> Result<Vec<Execution>, Error> {
+    let rows = snapshot.rows(EXECUTIONS, args![realm.as_str()]).await?;
+    let execution = |row: &Row| {
+        let text = |column| row.text(EXECUTIONS, column);
+        Ok(Execution {
+            id: text(0)?,
+            flow: text(1)?,
+            authenticator: text(2)?,
+            priority: row.int(EXECUTIONS, 3)?,
+        })
+    };
+    rows.iter().map(execution).collect()
+}
+
+async fn with_clients(snapshot: &Snapshot, sql: Sql, rows: Vec<Row>) -> Result<Vec<Session>, Error> {
+    let ids = rows.iter().map(|row| row.text(sql, 0)).collect::<Result<Vec<_>, _>>()?;
+    let mut clients: HashMap<_, Vec<_>> = HashMap::new();
+    for row in snapshot.rows_among(CLIENTS, args![MAX_DATA], &ids).await? {
+        clients.entry(key(CLIENTS, &row)?).or_default().push(ClientSession {
+            client: row.id(CLIENTS, 2)?,
+            last_use: UnixMs::from_secs(row.int(CLIENTS, 3)?),
+            data: Data(row.text(CLIENTS, 4)?),
+        });
+    }
+    let session = |row: Row| {
+        let key = key(sql, &row)?;
+        Ok(Session {
+            clients: clients.remove(&key).unwrap_or_default(),
+            id: key.0,
+            offline: key.1,
+            user: row.id(sql, 2)?,
+            started: UnixMs::from_secs(row.int(sql, 3)?),
+            last_use: UnixMs::from_secs(row.int(sql, 4)?),
+            data: Data(row.text(sql, 5)?),
+        })
+    };
+    rows.into_iter().map(session).collect()
+}
+
+/// Reads the id of a row's user session, and whether that is offline.
+fn key(sql: Sql, row: &Row) -> Result<(String, bool), Error> {
+    let flag = row.text(sql, 1)?;
+    // Paging would never get past another value.
+    if flag != ONLINE_FLAG && flag != OFFLINE_FLAG {
+        return Err(super::refused(format!("a session has the unknown offline_flag {flag:?}")));
+    }
+    Ok((row.text(sql, 0)?, flag == OFFLINE_FLAG))
+}

@@ -1,0 +1,247 @@
+//! Compares, replaces and deletes the session rows of a realm in bulk.
+//!
+//! These writes ignore versions. They are safe only while a migration has closed the realm, so that nothing flushes.
+
+use std::collections::{HashMap, HashSet};
+
+use keyraft_model::{RealmId, UnixMs, UserId};
+use serde::Deserialize;
+
+use super::lists::among;
+use crate::{
+    Db, Error, Flavor, Isolation, Source as _, Sql, Tx,
+    broker_sessions::Key,
+    bulk, doc,
+    sessions::{self, SessionRow},
+    source::{Arg, Row, args},
+    sql::statements,
+};
+
+statements! {
+    USERS = "SELECT id, doc FROM usr WHERE realm_id = $1 AND id IN ($2)";
+    DOCS = "SELECT doc FROM user_session WHERE sid IN ($1) AND epoch = 0 AND idx = 0";
+    PUT = "INSERT INTO user_session (sid, offline, realm_id, user_id, ended, started_ms, expires_ms, bucket, \
+            doc, epoch, idx) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11) \
+           ON CONFLICT (sid, offline) DO UPDATE SET user_id = excluded.user_id, ended = excluded.ended, \
+            started_ms = excluded.started_ms, expires_ms = excluded.expires_ms, doc = excluded.doc, \
+            epoch = excluded.epoch, idx = excluded.idx";
+    PUT_CLIENT = "INSERT INTO user_session_client (realm_id, client_id, offline, sid) VALUES ($1, $2, $3, $4) \
+                  ON CONFLICT (realm_id, client_id, offline, sid) DO NOTHING";
+    KEYS = "SELECT user_id, sid FROM user_session WHERE realm_id = $1 AND offline = $2 \
+             AND (user_id, sid) > ($3, $4) ORDER BY user_id, sid LIMIT $5";
+    DELETE = "DELETE FROM user_session WHERE offline = $1 AND sid IN ($2)";
+    DELETE_CLIENTS = "DELETE FROM user_session_client WHERE offline = $1 AND sid IN ($2)";
+    DELETE_FENCES = "DELETE FROM session_fence WHERE realm_id = $1";
+    DELETE_DELIVERY = "DELETE FROM outbox WHERE id = $1";
+    /// `|| ''` keeps the database from probing the index for every combination of the two lists.
+    BROKERED = "SELECT b.realm_id, b.usr_id, b.sid, b.alias, b.subject, b.upstream_sid, b.sealed, COALESCE(t.sealed, '') \
+                FROM broker_session b LEFT JOIN broker_session_token t \
+                 ON t.realm_id = b.realm_id AND t.usr_id = b.usr_id AND t.sid = b.sid AND t.alias = b.alias \
+                WHERE b.realm_id = $1 AND b.usr_id IN ($2) AND b.sid || '' IN ($3)";
+    BROKERED_KEYS = "SELECT realm_id, usr_id, sid, alias FROM broker_session WHERE realm_id = $1 \
+                      AND (usr_id, sid, alias) > ($2, $3, $4) ORDER BY usr_id, sid, alias LIMIT $5";
+    DELETE_BROKERED = "DELETE FROM broker_session WHERE realm_id = $1 AND alias || '' = $2 AND usr_id IN ($3) \
+                        AND sid || '' IN ($4)";
+    PUT_BROKERED = "INSERT INTO broker_session (realm_id, usr_id, sid, alias, subject, upstream_sid, sealed, check_ms) \
+                    VALUES ($1, $2, $3, $4, $5, $6, $7, $8)";
+    PUT_TOKENS = "INSERT INTO broker_session_token (realm_id, usr_id, sid, alias, sealed) VALUES ($1, $2, $3, $4, $5)";
+}
+
+const ANALYZE: Sql = Sql::new(
+    "keyraft_store::migrated_sessions::rows::ANALYZE",
+    "ANALYZE (SKIP_LOCKED) usr (realm_id, id), user_session (sid, offline, realm_id, user_id, epoch, idx), \
+     user_session_client, migrated_session, broker_session, broker_session_token",
+);
+
+/// The number of keys in a page.
+const KEYS_PAGE: i64 = 2_000;
+
+/// A row of [`crate::broker_sessions`] with its tokens.
+#[derive(Clone, Debug)]
+pub struct Brokered {
+    /// Its key.
+    pub key: Key,
+    /// The user's id at the provider.
+    pub subject: String,
+    /// The session's id at the provider, or an empty string.
+    pub upstream_sid: String,
+    /// The sealed ID token, or an empty string.
+    pub id_token: String,
+    /// The sealed token response, or an empty string.
+    pub tokens: String,
+}
+
+/// Returns the not-before time, in seconds, of those of `users` who exist.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn not_before(db: &Db, realm: &RealmId, users: &[&UserId]) -> Result<HashMap<UserId, i64>, Error> {
+    #[derive(Deserialize)]
+    struct User {
+        #[serde(default, rename = "notBefore")]
+        not_before: i64,
+    }
+    let ids: Vec<_> = users.iter().map(|user| [user.as_str()]).collect();
+    let rows = read(db, among(USERS, &[realm.as_str().into()], &ids)).await?;
+    rows.iter().map(|row| Ok((row.id(USERS, 0)?, doc::read::<User>(USERS, row, 1)?.not_before))).collect()
+}
+
+/// Returns the documents that a migration has stored under the ids of `sessions`, unless a flush has replaced them.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn docs(db: &Db, sessions: &[SessionRow]) -> Result<HashSet<String>, Error> {
+    let sids: Vec<_> = sessions.iter().map(|row| [row.sid.as_str()]).collect();
+    read(db, among(DOCS, &[], &sids)).await?.iter().map(|row| row.text(DOCS, 0)).collect()
+}
+
+/// Inserts or replaces sessions. No two may have the same `sid` and kind.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn put(tx: &Tx, rows: &[SessionRow]) -> Result<(), Error> {
+    let (mut sessions, mut clients) = (Vec::new(), Vec::new());
+    for row in rows {
+        sessions.push(sessions::session_args(row));
+        clients.extend(
+            row.clients.iter().map(|id| args![row.realm.as_str(), id.as_str(), row.offline, &row.sid]),
+        );
+    }
+    bulk::insert(tx, PUT, sessions).await?;
+    bulk::insert(tx, PUT_CLIENT, clients).await
+}
+
+/// Returns the user and `sid` of a page of a realm's rows, including ended and expired ones.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn keys(
+    db: &Db,
+    realm: &RealmId,
+    offline: bool,
+    after: &(String, String),
+) -> Result<Vec<(String, String)>, Error> {
+    let rows =
+        db.rows(KEYS.uncached(), args![realm.as_str(), offline, &after.0, &after.1, KEYS_PAGE]).await?;
+    rows.iter().map(|row| Ok((row.text(KEYS, 0)?, row.text(KEYS, 1)?))).collect()
+}
+
+/// Deletes sessions, and Keycloak's ids of those that have no session of the other kind.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete(tx: &Tx, realm: &RealmId, offline: bool, sids: &[&str]) -> Result<(), Error> {
+    let sids: Vec<_> = sids.iter().map(|sid| [*sid]).collect();
+    write(tx, among(DELETE, &[offline.into()], &sids)).await?;
+    write(tx, among(DELETE_CLIENTS, &[offline.into()], &sids)).await?;
+    write(tx, among(super::DELETE, &[realm.as_str().into(), true.into()], &sids)).await
+}
+
+/// Deletes a realm's fences.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete_fences(tx: &Tx, realm: &RealmId) -> Result<(), Error> {
+    tx.exec(DELETE_FENCES, args![realm.as_str()]).await.map(drop)
+}
+
+/// Deletes a logout notification.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete_delivery(tx: &Tx, id: &str) -> Result<(), Error> {
+    tx.exec(DELETE_DELIVERY, args![id]).await.map(drop)
+}
+
+/// Returns the brokered sessions with the users and ids of these keys, of any provider.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn brokered(db: &Db, realm: &RealmId, keys: &[&Key]) -> Result<Vec<Brokered>, Error> {
+    let keys: Vec<_> = keys.iter().map(|key| [key.user.as_str(), key.sid.as_str()]).collect();
+    let rows = read(db, among(BROKERED, &[realm.as_str().into()], &keys)).await?;
+    let brokered = |row: &Row| {
+        let (key, text) = (brokered_key(BROKERED, row)?, |column| row.text(BROKERED, column));
+        Ok(Brokered { key, subject: text(4)?, upstream_sid: text(5)?, id_token: text(6)?, tokens: text(7)? })
+    };
+    rows.iter().map(brokered).collect()
+}
+
+/// Inserts or replaces brokered sessions, each with the time of its first check. No two may have the same key.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn put_brokered(tx: &Tx, realm: &RealmId, rows: &[(Brokered, UnixMs)]) -> Result<(), Error> {
+    let (mut keys, mut sessions, mut tokens) = (Vec::new(), Vec::new(), Vec::new());
+    for (row, check) in rows {
+        let key = args![realm.as_str(), row.key.user.as_str(), &row.key.sid, &row.key.alias];
+        if !row.tokens.is_empty() {
+            tokens.push([key.clone(), args![&row.tokens]].concat());
+        }
+        sessions.push([key, args![&row.subject, &row.upstream_sid, &row.id_token, check.0]].concat());
+        keys.push(&row.key);
+    }
+    delete_brokered(tx, realm, &keys).await?;
+    bulk::insert(tx, PUT_BROKERED, sessions).await?;
+    bulk::insert(tx, PUT_TOKENS, tokens).await
+}
+
+/// Returns a page of the keys of a realm's brokered sessions.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn brokered_keys(db: &Db, realm: &RealmId, after: Option<&Key>) -> Result<Vec<Key>, Error> {
+    let [user, sid, alias] = after.map_or([""; 3], |key| [key.user.as_str(), &key.sid, &key.alias]);
+    let rows = db.rows(BROKERED_KEYS.uncached(), args![realm.as_str(), user, sid, alias, KEYS_PAGE]).await?;
+    rows.iter().map(|row| brokered_key(BROKERED_KEYS, row)).collect()
+}
+
+/// Deletes brokered sessions with their tokens.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete_brokered(tx: &Tx, realm: &RealmId, keys: &[&Key]) -> Result<(), Error> {
+    let mut by_alias: HashMap<&str, Vec<_>> = HashMap::new();
+    for key in keys {
+        by_alias.entry(&key.alias).or_default().push([key.user.as_str(), key.sid.as_str()]);
+    }
+    for (alias, keys) in by_alias {
+        write(tx, among(DELETE_BROKERED, &[realm.as_str().into(), alias.into()], &keys)).await?;
+    }
+    Ok(())
+}
+
+/// Refreshes PostgreSQL's statistics, without which it scans a table that has just grown to find a list of keys.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn refresh_statistics(db: &Db) -> Result<(), Error> {
+    if db.flavor() != Flavor::Postgres {
+        return Ok(());
+    }
+    db.write_long(Isolation::Serializable, async |tx| tx.exec(ANALYZE, Vec::new()).await.map(drop)).await
+}
+
+fn brokered_key(sql: Sql, row: &Row) -> Result<Key, Error> {
+    Ok(Key {
+        realm: row.id(sql, 0)?,
+        user: row.id(sql, 1)?,
+        sid: row.text(sql, 2)?,
+        alias: row.text(sql, 3)?,
+    })
+}
+
+async fn read(db: &Db, executions: Vec<(Sql, Vec<Arg>)>) -> Result<Vec<Row>, Error> {
+    let mut rows = Vec::new();
+    for (sql, args) in executions {
+        rows.extend(db.rows(sql, args).await?);
+    }
+    Ok(rows)
+}
+
+async fn write(tx: &Tx, executions: Vec<(Sql, Vec<Arg>)>) -> Result<(), Error> {
+    for (sql, args) in executions {
+        tx.exec(sql, args).await?;
+    }
+    Ok(())
+}
