@@ -12,6 +12,7 @@ pub mod group_index;
 mod index;
 pub(crate) mod key_providers;
 pub mod keys;
+pub mod level_names;
 pub mod limits;
 pub mod organization_index;
 pub mod policies;

@@ -6,7 +6,7 @@ mod requirement;
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     Error,
-    auth::email_challenge::Recipient,
+    auth::{email_challenge::Recipient, notes::given as note_name},
     realm::flows::{providers, providers::EMAIL_FACTOR},
 };
 use keyraft_model::{Requirement, UserId, credential_type};
@@ -29,12 +29,6 @@ pub const GUARDED: [&str; 5] = [
 
 /// The proofs that flows accept in place of a second factor.
 const SUBSTITUTES: [&str; 3] = [providers::KERBEROS, providers::CERTIFICATE, credential_type::TRUSTED_DEVICE];
-
-/// The note of a session in which a credential of this type was verified. A flow without levels leaves no other record
-/// of that.
-fn note_name(kind: &str) -> String {
-    format!("{kind}-given")
-}
 
 /// Whether a login with this progress verified a credential of this type.
 pub(crate) fn is_verified(progress: &Progress, kind: &str) -> bool {

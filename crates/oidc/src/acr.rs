@@ -4,49 +4,13 @@
 //! number.
 
 use keyraft_cluster::session::UserSession;
-use keyraft_core::auth::forward_auth;
+use keyraft_core::{auth::forward_auth, realm::level_names::LevelNames};
 use keyraft_login::protocol::Finished;
 use keyraft_model::{Client, Realm, client_attribute, levels};
 use keyraft_wire::oauth::AuthorizationRequest;
 use serde::Deserialize;
 
 use crate::{authorize::checks::AuthorizeError, live::ActiveToken, notes, tokens::verify::Token};
-
-/// The names of levels, in their configured order.
-struct LevelNames(levels::LevelMap);
-
-impl LevelNames {
-    /// Returns the client's names, or else the realm's.
-    fn of(realm: &Realm, client: &Client) -> Self {
-        Self(levels::acr_values(realm, client))
-    }
-
-    /// Returns the level with this name; a number stands for itself.
-    fn level(&self, name: &str) -> Option<i64> {
-        self.0.get(name).copied().or_else(|| name.parse().ok())
-    }
-
-    /// Returns the first of these names for the highest level that is not above `level`.
-    fn best<'a>(&self, names: impl Iterator<Item = &'a String>, level: i64) -> Option<&'a String> {
-        let mut best: Option<(&String, i64)> = None;
-        for name in names {
-            let found = self.level(name).filter(|found| (0..=level).contains(found));
-            if let Some(found) = found.filter(|found| best.is_none_or(|(_, so_far)| *found > so_far)) {
-                best = Some((name, found));
-            }
-        }
-        best.map(|(name, _)| name)
-    }
-
-    /// Returns the `acr` of a level: a requested name, or else any name, or else the number.
-    fn name_of(&self, level: i64, requested: &[String]) -> String {
-        if self.0.is_empty() {
-            return level.to_string();
-        }
-        let name = self.best(requested.iter(), level).or_else(|| self.best(self.0.keys(), level));
-        name.cloned().unwrap_or_else(|| level.to_string())
-    }
-}
 
 /// Returns a realm's `acr` values for its discovery document: `0`, `1`, the named levels and those in `of_flow`.
 pub(crate) fn known(realm: &Realm, of_flow: &[String]) -> Vec<String> {

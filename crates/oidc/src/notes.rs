@@ -1,12 +1,9 @@
 //! The names of the notes that this crate stores in sessions and codes.
 
 use keyraft_cluster::session::Notes;
+pub(crate) use keyraft_core::auth::notes::{ACR, REQUESTED_CLAIMS};
 use keyraft_model::UnixMs;
 
-/// Client session: the `acr` value for tokens.
-pub(crate) const ACR: &str = "acr";
-/// Client session: the parts of the `claims` parameter that mappers read.
-pub(crate) const REQUESTED_CLAIMS: &str = "requested_claims";
 /// Code: `resource` of the authorization request (RFC 8707).
 pub(crate) const RESOURCE: &str = "resource";
 /// Code: the granted scope.

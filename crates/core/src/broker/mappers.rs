@@ -196,9 +196,11 @@ pub fn session_notes(
 }
 
 /// Whether the server bases decisions on a session note, such as the level or the time of authentication.
-fn is_server_note(name: &str) -> bool {
-    ["", "AUTH_TIME", "loa-map", "device"].contains(&name)
-        || ["IMPERSONATOR_", "identity_provider", "SAML_"].iter().any(|prefix| name.starts_with(prefix))
+pub(crate) fn is_server_note(name: &str) -> bool {
+    ["", "AUTH_TIME", "loa-map", "device", crate::auth::migrated::SID_NOTE].contains(&name)
+        || ["IMPERSONATOR_", "identity_provider", "SAML_", "exchanged "]
+            .iter()
+            .any(|prefix| name.starts_with(prefix))
         || name.starts_with(crate::realm::flows::providers::COMPLETED_NOTE)
         || name.ends_with("-given")
 }

@@ -7,6 +7,7 @@ mod outbound;
 mod saml;
 
 use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_crypto::seal::DataKeys;
 use keyraft_federation::{
     identity::{BrokeredIdentity, Tokens},
     saml::is_saml,
@@ -19,11 +20,11 @@ use super::tokens::{Row, succeed};
 use crate::{Core, Error, RealmView};
 
 /// The session note that names the provider of a brokered session.
-const PROVIDER_NOTE: &str = "identity_provider";
+pub(crate) const PROVIDER_NOTE: &str = "identity_provider";
 /// The purpose of the key that seals ID tokens.
 const PURPOSE: &str = "broker session";
 /// The most bytes of a `NameID` by which sessions are indexed.
-const MAX_NAME: usize = 1024;
+pub(crate) const MAX_NAME: usize = 1024;
 const BOTH_KINDS: [Kind; 2] = [Kind::Online, Kind::Offline];
 /// The shortest and the longest time between two checks of a row.
 const MIN_CHECK: DurationMs = DurationMs::from_secs(60);
@@ -62,7 +63,7 @@ impl Core {
         let key = &key_of(session, &provider.alias);
         let is_sent = provider.setting(broker_config::SEND_ID_TOKEN_ON_LOGOUT);
         let id_token = identity.tokens.get("id_token").filter(|_| is_sent);
-        let sealed = id_token.map(|token| self.keys.derive(PURPOSE, "").seal(&aad(key), token.as_bytes()));
+        let sealed = id_token.map(|token| seal_id_token(&self.keys, key, token));
         // A SAML provider's logout names the `NameID`, even if an attribute identifies the user.
         let named =
             SamlSession::of(session).filter(|named| is_saml(provider) && named.name().len() <= MAX_NAME);
@@ -157,13 +158,21 @@ pub(crate) async fn prune(core: Core) -> Result<(), Error> {
 }
 
 /// Returns the time at which to check a session that expires then, unless it is used again.
-fn next_check(now: UnixMs, expires: UnixMs) -> UnixMs {
+pub(crate) fn next_check(now: UnixMs, expires: UnixMs) -> UnixMs {
     expires.clamp(now.plus(MIN_CHECK), now.plus(MAX_CHECK))
 }
 
-pub(super) fn key_of(session: &UserSession, alias: &str) -> Key {
+pub(crate) fn key_of(session: &UserSession, alias: &str) -> Key {
     let (realm, user) = (session.realm.clone(), session.user.clone());
     Key { realm, user, sid: session.sid.clone(), alias: alias.to_owned() }
+}
+
+pub(crate) fn seal_id_token(keys: &DataKeys, key: &Key, token: &str) -> String {
+    keys.derive(PURPOSE, "").seal(&aad(key), token.as_bytes())
+}
+
+pub(crate) fn open_id_token(keys: &DataKeys, key: &Key, sealed: &str) -> Option<String> {
+    String::from_utf8(keys.derive(PURPOSE, "").open(&aad(key), sealed).ok()?).ok()
 }
 
 /// Binds a sealed ID token to its row.

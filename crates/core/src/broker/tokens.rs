@@ -24,7 +24,7 @@ use crate::{Core, Error, RealmView};
 /// The purpose of the key that seals the tokens.
 const PURPOSE: &str = "broker token";
 /// Keycloak's member for the Unix time at which the access token expires.
-pub(super) const EXPIRATION: &str = "accessTokenExpiration";
+pub(crate) const EXPIRATION: &str = "accessTokenExpiration";
 /// The time for which one request alone may refresh a row. It exceeds the deadline of the request to the provider.
 const REFRESH_LEASE: DurationMs = DurationMs::from_secs(15);
 /// The longest wait for another request's refresh, and the interval at which its result is looked for.

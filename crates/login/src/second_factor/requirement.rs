@@ -4,7 +4,7 @@
 
 use keyraft_core::{
     Error, UserRecord,
-    auth::{second_factor, second_factor::CREDENTIALS},
+    auth::{notes::ONLY_FACTOR, second_factor, second_factor::CREDENTIALS},
     realm::{
         flows::providers::{Authenticator, CERTIFICATE, EMAIL_FACTOR, NEW_ACCOUNT},
         required_actions::Action,
@@ -38,8 +38,6 @@ const ENROLMENTS: [Action; 3] =
     [Action::ConfigureTotp, Action::WebAuthnRegister, Action::WebAuthnRegisterPasswordless];
 /// The note of a login with the id of the user whom a passkey has verified.
 const USER_VERIFIED: &str = "uv";
-/// The note of a session that rests on one possession, which must not count again as its second factor.
-const ONLY_FACTOR: &str = "only-factor-given";
 
 impl AuthContext {
     /// Returns the step that follows a successful flow. The credentials must be loaded.

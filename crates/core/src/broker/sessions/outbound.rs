@@ -14,7 +14,7 @@ use keyraft_model::{HasSettings as _, IdentityProvider, setting::broker_config};
 use keyraft_store::broker_sessions;
 use serde::{Deserialize, Serialize};
 
-use super::{PROVIDER_NOTE, PURPOSE, SamlSession, aad, key_of};
+use super::{PROVIDER_NOTE, SamlSession, key_of, open_id_token};
 use crate::{
     Core, RealmView,
     services::outbound::{OutboundError, UrlSource},
@@ -123,8 +123,7 @@ impl Core {
         let found = broker_sessions::id_token(&self.store, &key).await;
         let found = found
             .inspect_err(|error| tracing::warn!(%error, "failed to read the upstream ID token for a logout"));
-        let opened = self.keys.derive(PURPOSE, "").open(&aad(&key), &found.ok()??);
-        String::from_utf8(opened.ok()?).ok()
+        open_id_token(&self.keys, &key, &found.ok()??)
     }
 }
 
