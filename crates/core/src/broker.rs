@@ -10,7 +10,7 @@ pub mod mappers;
 pub mod organizations;
 pub mod saml;
 pub(crate) mod sessions;
-mod tokens;
+pub(crate) mod tokens;
 pub(crate) mod upstream;
 pub mod users;
 

@@ -3,9 +3,9 @@
 use keyraft_model::{AdminEvent, RealmId, UnixMs};
 
 use crate::{
-    Db, Error, Source, Tx, doc,
+    Db, Error, Source, Tx, bulk, doc,
     events::{self, Cursor},
-    source::args,
+    source::{Arg, args},
     sql::statements,
 };
 
@@ -26,9 +26,20 @@ statements! {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn insert(tx: &Tx, event: &AdminEvent) -> Result<(), Error> {
-    let doc = doc::write(event)?;
-    let args = args![event.realm_id.as_str(), &event.id, event.time.0, events::next_pos(), doc];
-    tx.exec(INSERT, args).await.map(|_| ())
+    tx.exec(INSERT, columns(event)?).await.map(|_| ())
+}
+
+/// Inserts many events, and returns the number that did not exist.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn import(tx: &Tx, events: &[AdminEvent]) -> Result<u64, Error> {
+    let rows = events.iter().map(columns).collect::<Result<_, _>>()?;
+    bulk::insert_counting(tx, INSERT, rows).await
+}
+
+fn columns(event: &AdminEvent) -> Result<Vec<Arg>, Error> {
+    Ok(args![event.realm_id.as_str(), &event.id, event.time.0, events::next_pos(), doc::write(event)?])
 }
 
 /// Returns the page after `after` of a realm's events between two times (Unix milliseconds, inclusive), and the next

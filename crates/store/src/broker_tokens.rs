@@ -3,8 +3,8 @@
 use keyraft_model::{RealmId, UserId};
 
 use crate::{
-    Error, Source, Tx,
-    source::{Arg, args},
+    Error, Source, Sql, Tx,
+    source::{Arg, Row, args},
     sql::statements,
 };
 
@@ -16,6 +16,9 @@ statements! {
     FIND = "SELECT sealed FROM broker_token WHERE realm_id = $1 AND usr_id = $2 AND alias = $3 AND subject = $4";
     REPLACE = "UPDATE broker_token SET sealed = $6 \
                WHERE realm_id = $1 AND usr_id = $2 AND alias = $3 AND subject = $4 AND sealed = $5";
+    PAGE = "SELECT usr_id, alias, subject, sealed FROM broker_token WHERE realm_id = $1 AND (usr_id, alias) > ($2, $3) \
+            ORDER BY usr_id, alias LIMIT 200";
+    DELETE = "DELETE FROM broker_token WHERE realm_id = $1 AND usr_id = $2 AND alias = $3 AND subject = $4";
     DELETE_UNLINKED = "DELETE FROM broker_token WHERE realm_id = $1 AND usr_id = $2 AND NOT EXISTS \
                        (SELECT 1 FROM usr_link WHERE usr_link.realm_id = $1 AND usr_link.usr_id = $2 \
                         AND usr_link.alias = broker_token.alias AND usr_link.subject = broker_token.subject)";
@@ -35,6 +38,16 @@ pub struct Link {
 }
 
 impl Link {
+    /// Reads a row that begins with the user, alias and subject.
+    pub(crate) fn read(realm: &RealmId, sql: Sql, row: &Row) -> Result<Self, Error> {
+        Ok(Self {
+            realm: realm.clone(),
+            user: row.id(sql, 0)?,
+            alias: row.text(sql, 1)?,
+            subject: row.text(sql, 2)?,
+        })
+    }
+
     fn args(&self, more: &[&str]) -> Vec<Arg> {
         let mut args = args![self.realm.as_str(), self.user.as_str(), &self.alias, &self.subject];
         args.extend(more.iter().copied().map(Arg::from));
@@ -42,12 +55,34 @@ impl Link {
     }
 }
 
-/// Stores the tokens of a link, unless the link has been removed.
+/// Stores the tokens of a link, unless the link has been removed. Returns whether it did.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn put(tx: &Tx, link: &Link, sealed: &str) -> Result<(), Error> {
-    tx.exec(PUT, link.args(&[sealed])).await.map(drop)
+pub async fn put(tx: &Tx, link: &Link, sealed: &str) -> Result<bool, Error> {
+    Ok(tx.exec(PUT, link.args(&[sealed])).await? > 0)
+}
+
+/// Returns a page of a realm's links after `after`, each with its sealed tokens.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn page(
+    on: &impl Source,
+    realm: &RealmId,
+    after: Option<&Link>,
+) -> Result<Vec<(Link, String)>, Error> {
+    let (user, alias) = after.map_or(("", ""), |link| (link.user.as_str(), link.alias.as_str()));
+    let rows = on.rows(PAGE, args![realm.as_str(), user, alias]).await?;
+    rows.iter().map(|row| Ok((Link::read(realm, PAGE, row)?, row.text(PAGE, 3)?))).collect()
+}
+
+/// Deletes the tokens of a link.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete(tx: &Tx, link: &Link) -> Result<(), Error> {
+    tx.exec(DELETE, link.args(&[])).await.map(drop)
 }
 
 /// Returns the sealed tokens of a link.

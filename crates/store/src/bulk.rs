@@ -25,9 +25,14 @@ static WIDE: LazyLock<RwLock<HashMap<Shape, &'static str>>> = LazyLock::new(RwLo
 /// # Errors
 /// The errors of the statement.
 pub(crate) async fn insert(tx: &Tx, sql: Sql, rows: Vec<Vec<Arg>>) -> Result<(), Error> {
+    insert_counting(tx, sql, rows).await.map(drop)
+}
+
+/// Like [`insert`], and returns the number of rows that were written.
+pub(crate) async fn insert_counting(tx: &Tx, sql: Sql, rows: Vec<Vec<Arg>>) -> Result<u64, Error> {
     // SQLite finds each `$n` by a linear search, both to prepare and to bind it, which costs more than the insertion.
     let is_numbered = tx.flavor() != Flavor::Sqlite;
-    let mut rows = rows.into_iter();
+    let (mut rows, mut written) = (rows.into_iter(), 0);
     while rows.len() > 0 {
         let count = fitting(rows.as_slice());
         let statement = match count {
@@ -36,9 +41,9 @@ pub(crate) async fn insert(tx: &Tx, sql: Sql, rows: Vec<Vec<Arg>>) -> Result<(),
             // The many other widths would push frequent statements out of a connection's cache.
             _ => wide(sql, count, is_numbered).uncached(),
         };
-        tx.exec(statement, rows.by_ref().take(count).flatten().collect()).await?;
+        written += tx.exec(statement, rows.by_ref().take(count).flatten().collect()).await?;
     }
-    Ok(())
+    Ok(written)
 }
 
 /// Returns the number of leading rows that fit into one statement.

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use keyraft_model::{Event, RealmId, UnixMs};
 
 use crate::{
-    Db, Error, Source, Sql, Tx, doc,
-    source::{Row, args},
+    Db, Error, Source, Sql, Tx, bulk, doc,
+    source::{Arg, Row, args},
     sql::statements,
     webhook_messages::{self, Message},
 };
@@ -139,32 +139,44 @@ pub(crate) fn next_pos() -> i64 {
 pub async fn insert(db: &Db, events: &[Stored], messages: &[Message]) -> Result<(), Error> {
     db.write(async |tx: Tx| {
         for stored in events {
-            let event = &stored.event;
-            // Unauthenticated callers control some of these values, and index entries have a size limit. The document
-            // has the full values.
-            let text = |text: &Option<String>| -> String {
-                text.iter()
-                    .flat_map(|text| text.chars())
-                    .map(|c| if c == '\0' { '\u{fffd}' } else { c })
-                    .take(255)
-                    .collect()
-            };
-            let args = args![
-                event.realm_id.as_str(),
-                &stored.id,
-                event.time.0,
-                next_pos(),
-                &event.kind,
-                text(&event.client_id),
-                text(&event.user_id),
-                text(&event.ip_address),
-                doc::write(event)?,
-            ];
-            tx.exec(INSERT, args).await?;
+            tx.exec(INSERT, columns(stored)?).await?;
         }
         webhook_messages::insert(&tx, messages).await
     })
     .await
+}
+
+/// Inserts many events without webhook messages, and returns the number that did not exist.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn import(tx: &Tx, events: &[Stored]) -> Result<u64, Error> {
+    let rows = events.iter().map(columns).collect::<Result<_, _>>()?;
+    bulk::insert_counting(tx, INSERT, rows).await
+}
+
+fn columns(stored: &Stored) -> Result<Vec<Arg>, Error> {
+    let event = &stored.event;
+    // Unauthenticated callers control some of these values, and index entries have a size limit. The document
+    // has the full values.
+    let text = |text: &Option<String>| -> String {
+        text.iter()
+            .flat_map(|text| text.chars())
+            .map(|c| if c == '\0' { '\u{fffd}' } else { c })
+            .take(255)
+            .collect()
+    };
+    Ok(args![
+        event.realm_id.as_str(),
+        &stored.id,
+        event.time.0,
+        next_pos(),
+        &event.kind,
+        text(&event.client_id),
+        text(&event.user_id),
+        text(&event.ip_address),
+        doc::write(event)?,
+    ])
 }
 
 /// Returns the page of events after `after`, and the next cursor; `None` at the end.

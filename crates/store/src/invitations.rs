@@ -12,6 +12,7 @@ statements! {
             AND ($3 = '' OR email = $3) AND ($4 = '' OR first_key = $4) AND ($5 = '' OR last_key = $5) \
             AND ($6 = '' OR email LIKE $6 ESCAPE '!' OR first_key LIKE $6 ESCAPE '!' OR last_key LIKE $6 ESCAPE '!') \
             AND expires_ms > $7 AND expires_ms <= $8 ORDER BY id LIMIT $9 OFFSET $10";
+    PAGE = "SELECT doc FROM org_invitation WHERE realm_id = $1 AND id > $2 ORDER BY id LIMIT 200";
     INSERT = "INSERT INTO org_invitation (realm_id, id, org_id, email, first_key, last_key, expires_ms, doc) \
               VALUES ($1, $2, $3, $4, $5, $6, $7, $8)";
     DELETE = "DELETE FROM org_invitation WHERE realm_id = $1 AND org_id = $2 AND id = $3";
@@ -86,6 +87,15 @@ pub async fn list(
     ];
     let rows = on.rows(LIST.uncached(), args).await?;
     rows.iter().map(|row| doc::read(LIST, row, 0)).collect()
+}
+
+/// Returns a page of the invitations to all organizations of a realm, after an id.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn page(on: &impl Source, realm: &RealmId, after: &InvitationId) -> Result<Vec<Invitation>, Error> {
+    let rows = on.rows(PAGE, args![realm.as_str(), after.as_str()]).await?;
+    rows.iter().map(|row| doc::read(PAGE, row, 0)).collect()
 }
 
 /// Inserts an invitation.

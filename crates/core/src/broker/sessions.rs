@@ -75,7 +75,7 @@ impl Core {
         let check = next_check(session.last_use, session.expires);
         let tokens = &keeps_tokens.then(|| {
             let tokens = succeed(&Tokens::default(), identity.tokens.clone(), session.last_use);
-            self.seal_tokens(&Row::Session(key.clone()), tokens)
+            Row::Session(key.clone()).seal(&self.keys, tokens)
         });
         self.write(async |tx| {
             broker_sessions::put(&tx, key, upstream, check).await?;

@@ -18,11 +18,9 @@ use keyraft_store::broker_tokens::{self, Link};
 use serde_json::Value;
 use tokio::time::Instant;
 
-pub(super) use self::row::Row;
+pub(crate) use self::row::Row;
 use crate::{Core, Error, RealmView};
 
-/// The purpose of the key that seals the tokens.
-const PURPOSE: &str = "broker token";
 /// Keycloak's member for the Unix time at which the access token expires.
 pub(crate) const EXPIRATION: &str = "accessTokenExpiration";
 /// The time for which one request alone may refresh a row. It exceeds the deadline of the request to the provider.
@@ -71,9 +69,9 @@ impl Core {
         let now = self.sessions.view().await?.now();
         self.write(async |tx| {
             let previous = broker_tokens::find(&tx, link).await?;
-            let previous = previous.and_then(|sealed| self.open_tokens(row, &sealed)).unwrap_or_default();
+            let previous = previous.and_then(|sealed| row.open(&self.keys, &sealed)).unwrap_or_default();
             let tokens = succeed(&previous, identity.tokens.clone(), now);
-            broker_tokens::put(&tx, link, &self.seal_tokens(row, tokens)).await
+            broker_tokens::put(&tx, link, &row.seal(&self.keys, tokens)).await
         })
         .await?;
         Ok(())
@@ -112,7 +110,7 @@ impl Core {
         while Instant::now() < deadline {
             let sealed = row.find(&self.store).await.map_err(Error::from)?;
             let sealed = sealed.ok_or(BrokerTokenError::Missing)?;
-            let tokens = self.open_tokens(&row, &sealed).ok_or(BrokerTokenError::Missing)?;
+            let tokens = row.open(&self.keys, &sealed).ok_or(BrokerTokenError::Missing)?;
             if !needs_refresh(&tokens, self.sessions.view().await?.now(), validity) {
                 return Ok(tokens);
             }
@@ -141,20 +139,9 @@ impl Core {
         let refresh_token = tokens.get("refresh_token").unwrap_or_default();
         let answer = self.refresh_upstream_tokens(realm, provider, refresh_token).await;
         let answer = answer.map(|new| succeed(&tokens, new, now));
-        let next = &self.seal_tokens(row, answer.clone().unwrap_or(tokens));
+        let next = &row.seal(&self.keys, answer.clone().unwrap_or(tokens));
         self.write(async |tx| row.replace(&tx, sealed, next).await).await.map_err(Error::from)?;
         answer.map_err(BrokerTokenError::Refresh)
-    }
-
-    pub(super) fn seal_tokens(&self, row: &Row, tokens: Tokens) -> String {
-        self.keys.derive(PURPOSE, "").seal(&row.aad(), Value::Object(tokens.0).to_string().as_bytes())
-    }
-
-    fn open_tokens(&self, row: &Row, sealed: &str) -> Option<Tokens> {
-        let opened = self.keys.derive(PURPOSE, "").open(&row.aad(), sealed);
-        let opened =
-            opened.inspect_err(|error| tracing::warn!(%error, "failed to open stored broker tokens"));
-        serde_json::from_slice(&opened.ok()?).ok()
     }
 }
 

@@ -1,12 +1,16 @@
 //! The two places in which a provider's tokens are stored.
 
 use keyraft_cluster::command::{OnceKey, OnceKind};
-use keyraft_crypto::digest;
+use keyraft_crypto::{digest, seal::DataKeys};
+use keyraft_federation::identity::Tokens;
 use keyraft_store::{Db, Error, Tx, broker_sessions, broker_tokens};
-use serde_json::json;
+use serde_json::{Value, json};
+
+/// The purpose of the key that seals the tokens.
+const PURPOSE: &str = "broker token";
 
 /// The key of stored tokens.
-pub(in crate::broker) enum Row {
+pub(crate) enum Row {
     /// They live as long as a federated identity.
     Link(broker_tokens::Link),
     /// They live as long as a session.
@@ -28,8 +32,19 @@ impl Row {
         }
     }
 
+    pub(crate) fn seal(&self, keys: &DataKeys, tokens: Tokens) -> String {
+        keys.derive(PURPOSE, "").seal(&self.aad(), Value::Object(tokens.0).to_string().as_bytes())
+    }
+
+    pub(crate) fn open(&self, keys: &DataKeys, sealed: &str) -> Option<Tokens> {
+        let opened = keys.derive(PURPOSE, "").open(&self.aad(), sealed);
+        let opened =
+            opened.inspect_err(|error| tracing::warn!(%error, "failed to open stored broker tokens"));
+        serde_json::from_slice(&opened.ok()?).ok()
+    }
+
     /// Binds sealed tokens to their row.
-    pub(super) fn aad(&self) -> Vec<u8> {
+    fn aad(&self) -> Vec<u8> {
         let columns = match self {
             Self::Link(link) => json!([link.realm, link.user, link.alias, link.subject]),
             Self::Session(key) => json!(["session", key.realm, key.user, key.sid, key.alias]),

@@ -1,0 +1,53 @@
+//! Reads the tokens that Keycloak keeps for identity providers with `storeToken`.
+
+use keyraft_model::RealmId;
+
+use super::Snapshot;
+use crate::{Error, broker_tokens::Link, source::args, sql::statements};
+
+macro_rules! page {
+    ($table:literal, $subject:literal) => {
+        concat!(
+            "SELECT user_id, identity_provider, COALESCE(",
+            $subject,
+            ", ''), \
+             CASE WHEN octet_length(token) <= 1048576 THEN token ELSE '' END FROM ",
+            $table,
+            " WHERE realm_id = $1 AND (identity_provider, user_id) > ($2, $3) AND token <> '' \
+             ORDER BY identity_provider, user_id LIMIT 200"
+        )
+    };
+}
+
+statements! {
+    OF_STORED_USERS = page!("federated_identity", "federated_user_id");
+    OF_FEDERATED_USERS = page!("broker_link", "broker_user_id");
+}
+
+/// The users whose links are read.
+#[derive(Clone, Copy, Debug)]
+pub enum Users {
+    /// Those with a row in Keycloak's database.
+    Stored,
+    /// Those of a directory that does not import them.
+    Federated,
+}
+
+/// Returns the links after `after`, each with the provider's response. A response of more than 1 MiB is empty.
+///
+/// # Errors
+/// [`Error::Refused`].
+pub async fn page(
+    snapshot: &Snapshot,
+    realm: &RealmId,
+    users: Users,
+    after: Option<&Link>,
+) -> Result<Vec<(Link, String)>, Error> {
+    let sql = match users {
+        Users::Stored => OF_STORED_USERS,
+        Users::Federated => OF_FEDERATED_USERS,
+    };
+    let (alias, user) = after.map_or(("", ""), |link| (link.alias.as_str(), link.user.as_str()));
+    let rows = snapshot.rows(sql, args![realm.as_str(), alias, user]).await?;
+    rows.iter().map(|row| Ok((Link::read(realm, sql, row)?, row.text(sql, 3)?))).collect()
+}

@@ -1,0 +1,135 @@
+//! Reads whole resource servers. An export has neither their ids, nor their tickets and user-managed permissions.
+
+use std::collections::HashMap;
+
+use keyraft_model::{
+    ClientUuid,
+    authorization::{Policy, Resource, ResourceServer, Scope, Ticket},
+};
+use serde::de::DeserializeOwned;
+
+use super::Snapshot;
+use crate::{Error, Sql, doc, source::args, sql::statements};
+
+statements! {
+    SERVER = "SELECT CAST(jsonb_build_object('id', id, 'allowRemoteResourceManagement', allow_rs_remote_mgmt, \
+        'policyEnforcementMode', CASE policy_enforce_mode WHEN 1 THEN 'PERMISSIVE' WHEN 2 THEN 'DISABLED' ELSE 'ENFORCING' END, \
+        'decisionStrategy', CASE decision_strategy WHEN 0 THEN 'AFFIRMATIVE' WHEN 2 THEN 'CONSENSUS' ELSE 'UNANIMOUS' END) \
+        AS TEXT) FROM resource_server WHERE id = $1 LIMIT $2";
+    SCOPES = "SELECT CAST(jsonb_build_object('id', id, 'name', name, 'displayName', display_name, 'iconUri', icon_uri) \
+        AS TEXT) FROM resource_server_scope WHERE resource_server_id = $1 LIMIT $2";
+    RESOURCES = "SELECT CAST(jsonb_build_object('id', id, 'name', name, 'displayName', display_name, 'iconUri', icon_uri, \
+        'type', NULLIF(type, ''), 'owner', NULLIF(owner, resource_server_id), 'ownerManagedAccess', owner_managed_access) \
+        AS TEXT) FROM resource_server_resource WHERE resource_server_id = $1 LIMIT $2";
+    POLICIES = "SELECT CAST(jsonb_build_object('id', id, 'name', name, 'description', description, 'owner', owner, \
+        'rule', jsonb_build_object('type', 'other', 'provider', type), \
+        'logic', CASE logic WHEN 1 THEN 'NEGATIVE' ELSE 'POSITIVE' END, \
+        'decisionStrategy', CASE decision_strategy WHEN 0 THEN 'AFFIRMATIVE' WHEN 2 THEN 'CONSENSUS' ELSE 'UNANIMOUS' END) \
+        AS TEXT) FROM resource_server_policy WHERE resource_server_id = $1 LIMIT $2";
+    TICKETS = "SELECT CAST(jsonb_build_object('id', id, 'resource', resource_id, 'scope', scope_id, 'requester', requester, \
+        'created', created_timestamp, 'granted', granted_timestamp, 'policy', policy_id) AS TEXT) \
+        FROM resource_server_perm_ticket WHERE resource_server_id = $1 LIMIT $2";
+    RESOURCE_PARTS = "SELECT r.id, x.part, x.name, x.value FROM resource_server_resource r JOIN (\
+        SELECT resource_id, 'attribute' AS part, name, COALESCE(value, '') AS value FROM resource_attribute \
+        UNION ALL SELECT resource_id, 'uri', '', value FROM resource_uris \
+        UNION ALL SELECT resource_id, 'scope', '', scope_id FROM resource_scope) AS x ON x.resource_id = r.id \
+        WHERE r.resource_server_id = $1 ORDER BY x.name, x.value LIMIT $2";
+    POLICY_PARTS = "SELECT p.id, x.part, x.name, x.value FROM resource_server_policy p JOIN (\
+        SELECT policy_id, 'config' AS part, name, value FROM policy_config WHERE value IS NOT NULL \
+        UNION ALL SELECT policy_id, 'resource', '', resource_id FROM resource_policy \
+        UNION ALL SELECT policy_id, 'scope', '', scope_id FROM scope_policy \
+        UNION ALL SELECT policy_id, 'policy', '', associated_policy_id FROM associated_policy) AS x ON x.policy_id = p.id \
+        WHERE p.resource_server_id = $1 ORDER BY x.name, x.value LIMIT $2";
+    ROLES = "SELECT id FROM keycloak_role WHERE id = ANY($1)";
+}
+
+/// The most entities of each kind. A resource server is held in memory.
+const MAX_ENTITIES: usize = 500_000;
+/// The most URIs, attributes, settings and references of all resources, and of all policies.
+const MAX_PARTS: usize = 5_000_000;
+
+/// A resource server as Keycloak stores it.
+#[derive(Debug)]
+pub struct Contents {
+    /// Its settings.
+    pub server: ResourceServer,
+    /// Its scopes.
+    pub scopes: Vec<Scope>,
+    /// Its resources.
+    pub resources: Vec<Resource>,
+    /// Its policies and permissions, unparsed: `rule` has only the type, and `extra` is Keycloak's `config`.
+    pub policies: Vec<Policy>,
+    /// Its permission tickets.
+    pub tickets: Vec<Ticket>,
+}
+
+/// Reads a client's resource server, if it has one.
+///
+/// # Errors
+/// [`Error::Refused`], also if it is too large.
+pub async fn read(snapshot: &Snapshot, client: &ClientUuid) -> Result<Option<Contents>, Error> {
+    let Some(server) = entities(snapshot, SERVER, client).await?.pop() else { return Ok(None) };
+    let mut resources: Vec<Resource> = entities(snapshot, RESOURCES, client).await?;
+    let mut found = parts(snapshot, RESOURCE_PARTS, client).await?;
+    for resource in &mut resources {
+        for [part, name, value] in found.remove(resource.id.as_str()).unwrap_or_default() {
+            match part.as_str() {
+                "uri" => resource.uris.push(value),
+                "scope" => resource.scopes.push(value.into()),
+                _ => resource.attributes.entry(name).or_default().push(value),
+            }
+        }
+    }
+    let mut policies: Vec<Policy> = entities(snapshot, POLICIES, client).await?;
+    let mut found = parts(snapshot, POLICY_PARTS, client).await?;
+    for policy in &mut policies {
+        for [part, name, value] in found.remove(policy.id.as_str()).unwrap_or_default() {
+            match part.as_str() {
+                "resource" => policy.resources.push(value.into()),
+                "scope" => policy.scopes.push(value.into()),
+                "policy" => policy.policies.push(value.into()),
+                _ => drop(policy.extra.insert(name, value)),
+            }
+        }
+    }
+    let scopes = entities(snapshot, SCOPES, client).await?;
+    let tickets = entities(snapshot, TICKETS, client).await?;
+    Ok(Some(Contents { server, scopes, resources, policies, tickets }))
+}
+
+/// Returns those of these role ids that exist. Keycloak leaves a deleted role in its policies.
+///
+/// # Errors
+/// [`Error::Refused`].
+pub async fn existing_roles(snapshot: &Snapshot, ids: &[String]) -> Result<Vec<String>, Error> {
+    snapshot.rows_among(ROLES, Vec::new(), ids).await?.iter().map(|row| row.text(ROLES, 0)).collect()
+}
+
+async fn entities<T: DeserializeOwned>(
+    snapshot: &Snapshot,
+    sql: Sql,
+    client: &ClientUuid,
+) -> Result<Vec<T>, Error> {
+    let rows = snapshot
+        .at_most(sql, args![client.as_str()], MAX_ENTITIES, "entities in one resource server")
+        .await?;
+    rows.into_iter().map(|row| doc::read(sql, &row, 0)).collect()
+}
+
+/// Returns the kind, name and value of each part, by the id of its entity.
+async fn parts(
+    snapshot: &Snapshot,
+    sql: Sql,
+    client: &ClientUuid,
+) -> Result<HashMap<String, Vec<[String; 3]>>, Error> {
+    let mut found: HashMap<_, Vec<_>> = HashMap::new();
+    let what = "attributes and references in one resource server";
+    for row in snapshot.at_most(sql, args![client.as_str()], MAX_PARTS, what).await? {
+        found.entry(row.text(sql, 0)?).or_default().push([
+            row.text(sql, 1)?,
+            row.text(sql, 2)?,
+            row.text(sql, 3)?,
+        ]);
+    }
+    Ok(found)
+}
