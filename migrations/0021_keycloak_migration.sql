@@ -32,3 +32,11 @@ CREATE TABLE IF NOT EXISTS migrated_user (
     CONSTRAINT migrated_user_pk PRIMARY KEY (realm_id, usr_id),
     CONSTRAINT migrated_user_usr FOREIGN KEY (realm_id, usr_id) REFERENCES usr (realm_id, id) ON DELETE CASCADE
 );
+
+-- The tokens that Keycloak had revoked, and the links that it had seen used. As there, they belong to no realm.
+CREATE TABLE IF NOT EXISTS migrated_revocation (
+    id         TEXT   NOT NULL, -- the SHA-256 digest of Keycloak's id
+    expires_ms BIGINT NOT NULL,
+    CONSTRAINT migrated_revocation_pk PRIMARY KEY (id)
+);
+CREATE INDEX IF NOT EXISTS migrated_revocation_by_expiry ON migrated_revocation (expires_ms);

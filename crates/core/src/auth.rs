@@ -10,6 +10,7 @@ pub mod conditional_otp;
 pub mod conditions;
 pub mod consent_screen;
 pub mod credential_check;
+pub mod cut_off;
 pub(crate) mod devices;
 pub mod eligibility;
 pub mod email_challenge;

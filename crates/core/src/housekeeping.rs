@@ -71,6 +71,12 @@ pub fn jobs() -> Vec<Job> {
             hurries: false,
             round: Arc::new(|core| Box::pin(crate::services::key_rotation::round(core))),
         },
+        Job {
+            name: "migrated revocations",
+            every: Duration::from_mins(10),
+            hurries: false,
+            round: Arc::new(|core| Box::pin(crate::auth::cut_off::reap_round(core))),
+        },
         crate::directory::sync::schedule::job(),
         crate::services::webhooks::delivery::job(),
         crate::services::webhooks::retention::job(),

@@ -3,6 +3,7 @@
 
 use http::{HeaderName, Method};
 use keyraft_cluster::command::{OnceKey, OnceKind};
+use keyraft_core::auth::cut_off;
 use keyraft_crypto::{
     digest, encoding, jose,
     keys::{Algorithm, VerifyingKey},
@@ -151,7 +152,10 @@ pub(crate) async fn proof_at(
     };
     let usable_from = UnixMs::from_secs(issued - SKEW_SECS);
     let lifespan = DurationMs::from_secs(LIFETIME_SECS + 2 * SKEW_SECS);
-    if !oidc.core.sessions.take_issued(key, usable_from, lifespan).await? {
+    let made = UnixMs::from_secs(issued);
+    if cut_off::may_be_replayed(&req.realm, made..=made)
+        || !oidc.core.sessions.take_issued(key, usable_from, lifespan).await?
+    {
         return Err(ProofError::Reused);
     }
     Ok(Some(thumbprint))

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use keyraft_cluster::View;
 use keyraft_core::{
     ClientView, Error, RealmView, UserRecord,
-    auth::{admission, eligibility, eligibility::Ineligible},
+    auth::{admission, cut_off::Void, eligibility, eligibility::Ineligible},
     identity::actor::{Actor, Resource},
     realm::admin_roles::Permission,
 };
@@ -70,6 +70,8 @@ pub enum Refusal {
     Revoked,
     #[error("it was issued before the cluster lost its log, which held the revocations")]
     LostEpoch,
+    #[error("it was issued before the realm was imported without its revocations")]
+    Imported,
     #[error("it was issued before the not-before time of the realm, the client or the user")]
     NotBefore,
     #[error("the user's consent no longer covers it")]
@@ -106,7 +108,7 @@ pub async fn inspect(
         field: "token".into(),
         rule: format!("This is not a signed JWT ({error}). Paste all three parts."),
     })?;
-    let token = Token { claims: decoded.claims };
+    let token = Token::from(decoded.claims);
     let view = oidc.core.sessions.view().await?;
     let kind = Kind::named_by(&token);
     // A cache of its own keeps the token out of the server's.
@@ -114,6 +116,7 @@ pub async fn inspect(
         Signatures::default().verify(kind.unwrap_or(Kind::Access), realm, issuer, presented, view.now());
     let is_signed = !matches!(verified, Err(Invalid::Signature(_)));
     let is_own = matches!(verified, Ok(_) | Err(Invalid::NotActive));
+    let token = verified.as_deref().map_or(token, Token::clone);
     let mut refusals = Vec::from_iter(verified.err().map(|invalid| refusal(&invalid, &token, view.now())));
     if !is_signed && token.text("iss") != Some(issuer) {
         refusals.insert(0, Refusal::Issuer);
@@ -169,8 +172,8 @@ async fn check_state(
     found: &mut Inspection,
 ) -> Result<(), Error> {
     let token = &found.token;
-    if let Some(sid) = token.text("sid") {
-        let session = match live::find(oidc, realm, view, client, token, sid).await {
+    if let Some(named) = token.session() {
+        let session = match live::find(oidc, realm, view, client, token, named).await {
             Err(Inactive::Failure(error)) => return Err(error),
             session => session.ok(),
         };
@@ -190,8 +193,11 @@ async fn check_state(
         }
         Err(Inactive::Failure(error)) => return Err(error),
         Err(Inactive::Revoked(Revocation::NoClient)) => Some(Refusal::NoClient),
-        Err(Inactive::Revoked(Revocation::TokenId)) => Some(Refusal::Revoked),
-        Err(Inactive::Revoked(Revocation::LostEpoch)) => Some(Refusal::LostEpoch),
+        Err(Inactive::Revoked(Revocation::TokenId | Revocation::Void(Void::Revoked))) => {
+            Some(Refusal::Revoked)
+        }
+        Err(Inactive::Revoked(Revocation::Void(Void::LostEpoch))) => Some(Refusal::LostEpoch),
+        Err(Inactive::Revoked(Revocation::Void(Void::Imported))) => Some(Refusal::Imported),
         Err(Inactive::Revoked(Revocation::NotBefore)) => Some(Refusal::NotBefore),
         Err(Inactive::Revoked(Revocation::Consent)) => Some(Refusal::Consent),
         Err(Inactive::RealmDisabled) => Some(Ineligible::RealmDisabled.into()),

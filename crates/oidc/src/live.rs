@@ -9,7 +9,7 @@ use std::sync::Arc;
 use keyraft_cluster::{
     View,
     command::Used,
-    session::{ClientSession, Kind, UserSession},
+    session::{ClientSession, UserSession},
 };
 use keyraft_core::{
     ClientView, Error, RealmView, UserRecord,
@@ -17,7 +17,9 @@ use keyraft_core::{
     auth::{
         admission::{Admitted, Evidence, Path, Refusal, SecondFactor},
         consent_screen,
+        cut_off::{Signed, Void},
         eligibility::{self, Ineligible},
+        migrated::{self, NamedSession},
         sessions::{self, ChainedToken},
     },
     realm::limits,
@@ -73,8 +75,8 @@ pub(crate) enum Revocation {
     NoClient,
     /// Its `jti` is revoked, or it has none.
     TokenId,
-    /// It predates the cluster's current epoch.
-    LostEpoch,
+    /// It predates the cluster's current epoch or the realm's cut-off.
+    Void(Void),
     /// It predates a `notBefore`.
     NotBefore,
     /// The user's consent no longer covers it.
@@ -100,7 +102,7 @@ pub(crate) fn chained<'a>(
     let jti = token.text("jti")?;
     // A token from before rotation was enabled starts a chain under its own id. With a new id each time, it could be
     // reused forever.
-    let reuse_id = token.text("reuse_id").unwrap_or(jti);
+    let reuse_id = token.text("reuse_id").or(migrated::unnamed_chain(held)).unwrap_or(jti);
     Some(ChainedToken { reuse_id, jti, issued: UnixMs::from_secs(token.issued()), held, epoch_began })
 }
 
@@ -146,15 +148,20 @@ pub(crate) async fn check(
     let client = oidc.core.client(realm, azp).await?.ok_or(Inactive::Revoked(Revocation::NoClient))?;
     eligibility::check_client(realm, &client)?;
     let jti = token.text("jti").ok_or(Inactive::Revoked(Revocation::TokenId))?;
-    if is_of_lost_epoch(view, token) {
-        return Err(Inactive::Revoked(Revocation::LostEpoch));
+    // Prevents the revival of a revoked token. The client can get a new one with its refresh token.
+    if matches!(token.text("typ"), Some("Bearer" | "bearer" | "DPoP")) {
+        let signed =
+            Signed::AccessToken { jti, iat: token.issued(), has_session: token.text("sid").is_some() };
+        if let Some(void) = oidc.core.void_reason(realm, view, signed).await? {
+            return Err(Inactive::Revoked(Revocation::Void(void)));
+        }
     }
     if view.is_revoked(&realm.id, jti) {
         return Err(Inactive::Revoked(Revocation::TokenId));
     }
-    let (user, session) = match token.text("sid") {
-        Some(sid) => {
-            let session = find(oidc, realm, view, &client, token, sid).await?;
+    let (user, session) = match token.session() {
+        Some(named) => {
+            let session = find(oidc, realm, view, &client, token, named).await?;
             (session.user.clone(), Some(session))
         }
         // An exchange or a JWT authorization grant issued it without a session; this server wrote its `sub`.
@@ -212,44 +219,32 @@ pub(crate) async fn find(
     view: &View,
     client: &ClientView,
     token: &Token,
-    sid: &str,
+    named: NamedSession<'_>,
 ) -> Result<Arc<UserSession>, Inactive> {
-    // An ID token does not say which of the two sessions of its `sid` it came with.
-    let kinds: &[Kind] = match token.text("typ") {
-        _ if token.is_offline() => &[Kind::Offline],
-        Some("ID") => &[Kind::Online, Kind::Offline],
-        _ => &[Kind::Online],
-    };
     let mut session = None;
-    for kind in kinds {
+    for kind in token.session_kinds() {
         // Most sessions are in memory and visible in the current view.
-        session = match sessions::find_in(view, realm, sid, *kind) {
+        session = match sessions::find_in(view, realm, named, *kind) {
             None if matches!(token.text("typ"), Some("Refresh" | "Offline")) => {
                 let used = Used { client: client.client.id.clone(), at: UnixMs::from_secs(token.issued()) };
-                Box::pin(oidc.core.sessions.find_used(realm, sid, *kind, used)).await?
+                Box::pin(oidc.core.sessions.find_used(realm, named, *kind, used)).await?
             }
-            None => oidc.core.sessions.find(realm, sid, *kind).await?,
+            None => oidc.core.sessions.find_named(realm, named, *kind).await?,
             found => found,
-        };
+        }
+        .filter(|session| token.may_belong_to(session, &client.client.id));
         if session.is_some() {
             break;
         }
     }
     let session = session.ok_or(Inactive::NoSession)?;
     if token.is_guest() {
-        let is_of_it = token.issued() >= session.started.secs();
+        let is_of_it = token.is_issued_since(session.started);
         return if is_of_it { Ok(session) } else { Err(Inactive::NoSession) };
     }
     let held = session.clients.get(&client.client.id).ok_or(Inactive::NoSession)?;
     let is_alive = view.now() < limits::client_session_end(&realm.settings, &client.client, &session, held);
-    if is_alive && token.issued() >= held.started.secs() { Ok(session) } else { Err(Inactive::NoSession) }
-}
-
-/// Whether the token predates the current epoch, so that its revocation may have been lost with the old log. The client
-/// can get a new one with its refresh token.
-fn is_of_lost_epoch(view: &View, token: &Token) -> bool {
-    matches!(token.text("typ"), Some("Bearer" | "bearer" | "DPoP"))
-        && view.epoch_began().is_some_and(|began| token.issued() <= began.secs())
+    if is_alive && token.is_issued_since(held.started) { Ok(session) } else { Err(Inactive::NoSession) }
 }
 
 /// Returns the user of a token without a session, which can only be the client's service account.

@@ -17,6 +17,7 @@ use crate::{
     source::{self, Arg, Row},
 };
 
+pub mod revocations;
 pub mod server;
 pub mod sessions;
 pub mod settings;
@@ -35,7 +36,7 @@ const BEGIN: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; \
 
 /// Returns every statement on Keycloak's database, for tests that parse them.
 pub fn statements() -> Vec<Sql> {
-    let families: &[&[Sql]] = &[server::ALL, sessions::ALL, settings::ALL, users::ALL];
+    let families: &[&[Sql]] = &[revocations::ALL, server::ALL, sessions::ALL, settings::ALL, users::ALL];
     families.concat()
 }
 

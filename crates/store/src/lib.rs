@@ -50,6 +50,7 @@ pub mod invitations;
 pub mod keycloak;
 pub mod leases;
 pub mod migrate;
+pub mod migrated_revocations;
 pub mod migrated_sessions;
 pub mod organizations;
 pub mod realm_journal;
@@ -109,6 +110,7 @@ pub fn statements() -> Vec<Sql> {
         migrated_sessions::ALL,
         migrated_sessions::rows::ALL,
         change_set::ALL,
+        migrated_revocations::ALL,
         organizations::ALL,
         organizations::sweep::ALL,
         realm_journal::ALL,

@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use super::{Administration, linked_users::Users};
 use crate::{
     Error, Field, RealmView,
+    auth::cut_off::keys::{Arrival, brings_key},
     directory::kerberos::executions as spnego,
     identity::{
         actor::{Actor, Resource},
@@ -124,13 +125,16 @@ impl Administration<'_> {
             ..Component::default()
         };
         component.config.retain(|_, values| !values.iter().any(|value| value == MASKED));
-        self.prepare(realm, &mut component, None).await?;
+        let arrival = &self.prepare(realm, &mut component, None).await?;
         crate::directory::log_defects(realm, &component);
         let audit = actor.audit(realm, Operation::Create, ResourceType::Component, "components");
         let audit = audit.created(&component.id).input(input);
         let (of, stored) = (&realm.id, &component);
         let written = self
             .write_audited(&audit, async |tx| {
+                if let Some(arrival) = arrival {
+                    arrival.store(&tx, realm).await?;
+                }
                 components::insert(&tx, of, stored).await?;
                 ldap::follow(&tx, of, None, Some(stored)).await?;
                 spnego::follow(&tx, of, None, Some(stored)).await
@@ -192,14 +196,19 @@ impl Administration<'_> {
         if keeps_secret && component.config(BIND_SECRET).is_some() {
             check_secret_destination(&component, &was)?;
         }
-        if is_known || component != was {
-            self.prepare(realm, &mut component, Some(&was)).await?;
-        }
+        let arrival = &if is_known || component != was {
+            self.prepare(realm, &mut component, Some(&was)).await?
+        } else {
+            None
+        };
         crate::directory::log_defects(realm, &component);
         let audit = audit(actor, realm, Operation::Update, id).input(input);
         let (stored, was) = (&component, &was);
         let written = self
             .write_audited(&audit, async |tx| {
+                if let Some(arrival) = arrival {
+                    arrival.store(&tx, realm).await?;
+                }
                 components::update(&tx, of, stored, found.ver).await?;
                 ldap::follow(&tx, of, Some(was), Some(stored)).await?;
                 spnego::follow(&tx, of, Some(was), Some(stored)).await
@@ -245,13 +254,13 @@ impl Administration<'_> {
         .await
     }
 
-    /// Validates a component, and generates or parses its key.
+    /// Validates a component, and generates or parses its key. Returns the arrival of a key from elsewhere.
     async fn prepare(
         &self,
         realm: &RealmView,
         component: &mut Component,
         was: Option<&Component>,
-    ) -> Result<(), Error> {
+    ) -> Result<Option<Arrival>, Error> {
         fits("id", component.id.as_str(), 36)?;
         fits("name", component.name.as_deref().unwrap_or_default(), 255)?;
         fits("parentId", &component.parent_id, 36)?;
@@ -259,16 +268,20 @@ impl Administration<'_> {
             KEY_PROVIDER => {
                 key_providers::check(component)?;
                 let now = self.sessions.view().await?.now();
+                let is_foreign = brings_key(component);
                 if key_providers::java_keystore::provides(component) {
-                    return self.keystores().prepare(component, was, &realm.name, now).await;
+                    self.keystores().prepare(component, was, &realm.name, now).await?;
+                } else {
+                    key_providers::prepare(component, was, &realm.name, now).await?;
                 }
-                key_providers::prepare(component, was, &realm.name, now).await
+                return Ok(if is_foreign { Arrival::of(realm, component, now) } else { None });
             }
-            USER_PROFILE => check_profile(realm, component),
-            LDAP_MAPPER => self.check_ldap_mapper(realm, component).await,
-            _ if is_ldap(component) => ldap::prepare_provider(component, was.is_none()),
-            _ => policy(component),
+            USER_PROFILE => check_profile(realm, component)?,
+            LDAP_MAPPER => self.check_ldap_mapper(realm, component).await?,
+            _ if is_ldap(component) => ldap::prepare_provider(component, was.is_none())?,
+            _ => policy(component)?,
         }
+        Ok(None)
     }
 }
 

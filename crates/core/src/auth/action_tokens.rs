@@ -16,7 +16,10 @@ use keyraft_model::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{Core, Error, RealmView, auth::sessions::predates_epoch};
+use crate::{
+    Core, Error, RealmView,
+    auth::cut_off::{Signed, keys::predates_key},
+};
 
 /// Time for which the single-use marker outlives its token.
 const MARKER_GRACE_SECS: i64 = 86_400;
@@ -258,13 +261,16 @@ impl ActionToken {
     pub fn read(realm: &RealmView, issuer: &str, key: &str, now: UnixMs) -> Result<Self, ActionTokenError> {
         let keys = realm.keys.verifying(Algorithm::HS512);
         let verified = jose::verify(keys, &[Algorithm::HS512], key).map_err(|_| ActionTokenError::Invalid)?;
+        let kid = verified.header.kid().map(str::to_owned);
         let token: Self = verified.into_claims().map_err(|_| ActionTokenError::Invalid)?;
         // Check the type first to prevent token confusion: identity cookies are signed with the same key.
         let is_ours = Purpose::parse(&token.typ).is_some() && token.iss == issuer && token.aud == issuer;
         if !is_ours {
             return Err(ActionTokenError::Invalid);
         }
-        if now.secs() >= token.exp { Err(ActionTokenError::Expired(Box::new(token))) } else { Ok(token) }
+        // Prevents replay of a link that was used on the key's previous server.
+        let is_expired = now.secs() >= token.exp || predates_key(realm, kid.as_deref(), token.iat);
+        if is_expired { Err(ActionTokenError::Expired(Box::new(token))) } else { Ok(token) }
     }
 
     /// Returns the ticket that is consumed when the token is used.
@@ -308,7 +314,7 @@ impl Ticket {
 }
 
 impl Core {
-    /// Whether a link was used, was superseded by a password change, or was issued before the Raft log was lost.
+    /// Whether a link was used, was superseded by a password change, or is [void](Core::void_reason).
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -319,7 +325,7 @@ impl Core {
         }
         let (view, user) = (self.sessions.view().await?, UserId::from(token.sub.as_str()));
         if view.is_taken(&token.ticket().once_key(realm, &user))
-            || predates_epoch(&view, UnixMs::from_secs(token.iat))
+            || self.void_reason(realm, &view, Signed::Link(token)).await?.is_some()
         {
             return Ok(true);
         }

@@ -17,7 +17,7 @@ use crate::{
     Core, Error, RealmView, UserRecord,
     auth::{
         attempts::{self, Admission, OtpStep, SuccessfulAttempt},
-        hashing,
+        cut_off, hashing,
         sessions::predates_epoch,
     },
     realm::{federation, policies::password::PasswordPolicy},
@@ -347,8 +347,11 @@ impl Core {
                 let now_secs = view.now().secs().unsigned_abs();
                 let Some(step) = otp.matched_step(&code, now_secs, window) else { return Ok(None) };
                 let to_take = step_to_take(realm, user, credential, &otp, step);
-                // Prevents replay: the step's marker may have been lost with the Raft log.
-                if to_take.is_some() && predates_epoch(&view, accepted_from(&otp, step, window)) {
+                let (from, step_end) = (accepted_from(&otp, step, window), accepted_from(&otp, step + 1, 0));
+                // Prevents replay: the step's marker may have been lost with the Raft log, or be on another server.
+                if to_take.is_some()
+                    && (predates_epoch(&view, from) || cut_off::may_be_replayed(realm, from..=step_end))
+                {
                     return Ok(None);
                 }
                 to_take

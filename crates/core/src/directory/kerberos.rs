@@ -19,6 +19,7 @@ use keyraft_model::{
 use super::providers::log_failure;
 use crate::{
     Core, Error, RealmView, UserRecord,
+    auth::cut_off,
     realm::{federation, federation::USER_STORAGE},
 };
 
@@ -107,7 +108,7 @@ impl Core {
                         continue;
                     }
                 };
-            if verified.is_none() && !self.take_authenticator(&accepted).await? {
+            if verified.is_none() && !self.take_authenticator(realm, &accepted).await? {
                 return Ok(Negotiated::Refused(KerberosError::Refused("the authenticator was used before")));
             }
             let found = if provider.provider_id != PROVIDER {
@@ -137,7 +138,10 @@ impl Core {
     }
 
     /// Prevents replay. The marker belongs to no realm, because realms on one host share a service principal.
-    async fn take_authenticator(&self, accepted: &Accepted) -> Result<bool, Error> {
+    async fn take_authenticator(&self, realm: &RealmView, accepted: &Accepted) -> Result<bool, Error> {
+        if cut_off::may_be_replayed(realm, accepted.issued..=accepted.issued) {
+            return Ok(false);
+        }
         let key = OnceKey {
             kind: OnceKind::ClientAssertion,
             realm: RealmId::from("kerberos"),

@@ -92,7 +92,7 @@ pub(crate) async fn create_realm_with(
     now: UnixMs,
 ) -> Result<(RealmId, Report), Error> {
     let progress = Progress::default();
-    let prepared = prepare(hasher, source, now, &progress).await?;
+    let prepared = prepare(hasher, source, now, &progress).await?.with_cut_off(now);
     let id = prepared.data.parts.realm.id.clone();
     let name = prepared.data.parts.realm.name.clone();
     purge_deleted_realm(store, &prepared).await?;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_core::{
     ClientView,
+    auth::cut_off,
     realm::client_secrets::{Generation, SecretError},
 };
 use keyraft_crypto::{
@@ -175,7 +176,8 @@ pub(super) async fn authenticate(
         owner: client.client.id.to_string(),
         id: digest::sha256(jti.as_bytes()),
     };
-    if !oidc.core.sessions.take_issued(key, usable_from(&client.client, &claims), lifespan).await? {
+    let from = usable_from(&client.client, &claims);
+    if may_be_replayed(req, &claims, from) || !oidc.core.sessions.take_issued(key, from, lifespan).await? {
         return Err(AssertionError::Reused.into());
     }
     Ok(client)
@@ -286,6 +288,12 @@ fn check_times<'c>(
 fn max_lifespan_secs(client: &Client) -> i64 {
     let most = client.setting(client_attribute::TOKEN_ENDPOINT_AUTH_SIGNING_MAX_EXP).filter(|secs| *secs > 0);
     most.map_or(MAX_LIFESPAN_SECS, |most| most.saturating_add(SKEW_SECS).min(MAX_LIFESPAN_SECS))
+}
+
+/// Whether the realm's previous server may have accepted an assertion that is usable `from` that time.
+pub(super) fn may_be_replayed(req: &RealmRequest, claims: &Map<String, Value>, from: UnixMs) -> bool {
+    let issued = Times::of(claims).and_then(|times| times.iat).map(UnixMs::from_secs);
+    cut_off::may_be_replayed(&req.realm, issued.map_or(from..=UnixMs(i64::MAX), |at| at..=at))
 }
 
 /// The earliest time at which [`check_times`] accepts the assertion. `iat` and `nbf` are optional, so `exp` counts too.

@@ -97,6 +97,9 @@ impl Validity {
         if usage.rules(provider).is_reusable {
             return Ok(true);
         }
+        if super::assertion::may_be_replayed(req, claims, UnixMs::from_secs(self.from)) {
+            return Ok(false);
+        }
         let prefix = match usage {
             AssertionUse::Grant => "grant",
             AssertionUse::Client => "client",

@@ -7,10 +7,19 @@
 
 use std::sync::{Arc, Weak};
 
-use keyraft_core::RealmView;
-use keyraft_crypto::keys::{Algorithm, VerifyingKey};
+use keyraft_cluster::session::{Kind as SessionKind, UserSession};
+use keyraft_core::{
+    RealmView,
+    admin::mappers::pairwise,
+    auth::{
+        cut_off::keys::predates_key,
+        migrated::{self, InternalToken, NamedSession},
+    },
+};
+use keyraft_crypto::keys::Algorithm;
 use keyraft_crypto::{digest, jose};
-use keyraft_model::UnixMs;
+use keyraft_model::{ClientUuid, UnixMs};
+use keyraft_wire::oauth::scope;
 use quick_cache::sync::Cache;
 use serde_json::{Map, Value};
 
@@ -36,9 +45,6 @@ pub enum Kind {
 /// The `typ` claim of a permission ticket.
 pub(crate) const PERMISSION_TICKET: &str = "Permission-Ticket";
 
-const REALM_KEYS: [Algorithm; 13] = Algorithm::ALL;
-const HMAC: [Algorithm; 1] = [Algorithm::HS512];
-
 impl Kind {
     /// The kind that a token claims to be. Only the inspector may ask: an endpoint knows the kind that it expects.
     pub(crate) fn named_by(token: &Token) -> Option<Self> {
@@ -46,13 +52,6 @@ impl Kind {
         [Self::Access, Self::BoundAccess, Self::Id, Self::Refresh]
             .into_iter()
             .find(|kind| kind.types().contains(&typ))
-    }
-
-    const fn algorithms(self) -> &'static [Algorithm] {
-        match self {
-            Self::Access | Self::BoundAccess | Self::Id | Self::IdHint => &REALM_KEYS,
-            Self::Refresh | Self::RefreshHint | Self::PermissionTicket => &HMAC,
-        }
     }
 
     const fn header_types(self) -> &'static [&'static str] {
@@ -95,10 +94,29 @@ pub enum Invalid {
 }
 
 /// A token whose signature and kind are verified.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Token {
     /// Its claims.
     pub claims: Map<String, Value>,
+    origin: Origin,
+}
+
+/// The server that issued a token, as far as it matters for reading it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Origin {
+    Keyraft,
+    /// Keycloak, before the realm was migrated.
+    Keycloak,
+    /// A release of Keycloak whose refresh tokens had another form.
+    OutdatedRefresh,
+    /// Keycloak before 26.2, whose access tokens do not mark their kind of session in `jti`.
+    UnmarkedAccess,
+}
+
+impl From<Map<String, Value>> for Token {
+    fn from(claims: Map<String, Value>) -> Self {
+        Self { claims, origin: Origin::Keyraft }
+    }
 }
 
 /// A cache of verified signatures.
@@ -158,17 +176,42 @@ impl Signatures {
 }
 
 fn check(kind: Kind, realm: &RealmView, token: &str) -> Result<Token, Invalid> {
-    let keys: Vec<&VerifyingKey> = match kind {
-        Kind::Refresh | Kind::RefreshHint | Kind::PermissionTicket => {
-            realm.keys.verifying(Algorithm::HS512).collect()
+    let current = |verified| InternalToken { verified, is_outdated: false };
+    let signed = match kind {
+        Kind::Refresh | Kind::RefreshHint => migrated::verify_internal(realm, token),
+        Kind::PermissionTicket => {
+            jose::verify(realm.keys.verifying(Algorithm::HS512), &[Algorithm::HS512], token).map(current)
         }
-        Kind::Access | Kind::BoundAccess | Kind::Id | Kind::IdHint => realm.keys.all_verifying().collect(),
+        Kind::Access | Kind::BoundAccess | Kind::Id | Kind::IdHint => {
+            jose::verify(realm.keys.all_verifying(), &Algorithm::ALL, token).map(current)
+        }
     };
-    let verified = jose::verify(keys, kind.algorithms(), token).map_err(Invalid::Signature)?;
-    let token = Token { claims: verified.claims };
+    let InternalToken { verified, is_outdated } = signed.map_err(Invalid::Signature)?;
+    let mut token = Token::from(verified.claims);
+    let is_unmarked = || {
+        matches!(kind, Kind::Access | Kind::BoundAccess)
+            && token.text("jti").is_some_and(|jti| !jti.contains(':'))
+    };
+    token.origin = if is_outdated {
+        // Only its migrated session vouches for an outdated token.
+        token.text("sid").map(|_| Origin::OutdatedRefresh).ok_or(Invalid::Type)?
+    } else if realm.is_migrated() && is_unmarked() {
+        Origin::UnmarkedAccess
+    } else if migrated::is_from_keycloak(realm, token.issued()) {
+        Origin::Keycloak
+    } else {
+        Origin::Keyraft
+    };
     let is_header = verified.header.typ().is_some_and(|typ| kind.header_types().contains(&typ));
     let is_claim = token.text("typ").is_some_and(|typ| kind.types().contains(&typ));
-    if is_header && is_claim { Ok(token) } else { Err(Invalid::Type) }
+    if !(is_header && is_claim) {
+        return Err(Invalid::Type);
+    }
+    // Prevents the revival of a token that the key's previous server revoked. Its sessions do not exist here.
+    let is_foreign = matches!(kind, Kind::Access | Kind::BoundAccess)
+        && token.text("sid").is_none()
+        && predates_key(realm, verified.header.kid(), token.issued());
+    if is_foreign { Err(Invalid::NotActive) } else { Ok(token) }
 }
 
 impl Token {
@@ -201,10 +244,48 @@ impl Token {
         self.number("iat").unwrap_or(i64::MIN)
     }
 
+    /// Returns the session that it names.
+    pub(crate) fn session(&self) -> Option<NamedSession<'_>> {
+        Some(NamedSession {
+            sid: self.text("sid")?,
+            user: self.text("sub").filter(|sub| !pairwise::is_subject(sub)),
+            must_be_migrated: matches!(self.origin, Origin::OutdatedRefresh | Origin::UnmarkedAccess),
+        })
+    }
+
+    /// Returns the kinds of session that it can have come with, the likelier one first.
+    pub(crate) fn session_kinds(&self) -> &'static [SessionKind] {
+        // These do not say which of the two sessions of their `sid` they came with.
+        let is_open = self.origin == Origin::UnmarkedAccess || self.text("typ") == Some("ID");
+        match (self.is_offline(), is_open) {
+            (false, false) => &[SessionKind::Online],
+            (false, true) => &[SessionKind::Online, SessionKind::Offline],
+            (true, false) => &[SessionKind::Offline],
+            (true, true) => &[SessionKind::Offline, SessionKind::Online],
+        }
+    }
+
+    /// Whether the search through [`Self::session_kinds`] ends at this session.
+    pub(crate) fn may_belong_to(&self, session: &UserSession, client: &ClientUuid) -> bool {
+        self.origin != Origin::UnmarkedAccess || session.clients.contains_key(client)
+    }
+
+    /// Whether it was issued in a session that started then. Keycloak may record the start a second after `iat`.
+    pub(crate) fn is_issued_since(&self, started: UnixMs) -> bool {
+        self.issued() >= started.secs() - i64::from(self.is_from_keycloak())
+    }
+
+    /// Whether Keycloak issued it before the realm was migrated.
+    pub(crate) fn is_from_keycloak(&self) -> bool {
+        self.origin != Origin::Keyraft
+    }
+
     /// Whether it is an offline token.
     pub fn is_offline(&self) -> bool {
         self.text("typ") == Some("Offline")
             || self.text("jti").is_some_and(|jti| jti.starts_with("of") || jti.starts_with("ft"))
+            || (self.origin == Origin::UnmarkedAccess
+                && scope::contains(self.text("scope").unwrap_or_default(), "offline_access"))
     }
 
     /// Whether it came from an exchange, and its client has no client session.

@@ -19,7 +19,7 @@ use keyraft_wire::saml::{
 };
 
 use super::{decryption_keys, signer};
-use crate::{Core, Error, RealmView, broker::mappers};
+use crate::{Core, Error, RealmView, auth::cut_off, broker::mappers};
 
 /// A provider's answer as the browser brings it.
 #[derive(Clone, Copy, Debug)]
@@ -76,9 +76,10 @@ impl Core {
             identity.tokens = tokens_of(&encoded);
         }
         // Prevents replay. The marker is written last, so that a forged or misdirected assertion consumes nothing.
-        if !self
-            .take_saml_id(&realm.id, &provider.alias, &assertion.id, validity(settings, &assertion))
-            .await?
+        if cut_off::may_be_replayed(realm, assertion.issue_instant..=assertion.issue_instant)
+            || !self
+                .take_saml_id(&realm.id, &provider.alias, &assertion.id, validity(settings, &assertion))
+                .await?
         {
             return Ok(Verdict::Refused(Check::Replay.failed("the assertion has already been used")));
         }

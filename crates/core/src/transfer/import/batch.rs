@@ -60,7 +60,8 @@ impl<'a> Batch<'a> {
                 _ => {
                     let origin = source.origin.take();
                     let prepared = prepare(hasher, source, now, progress).await.and_then(|mut prepared| {
-                        users::check_emails(&mut prepared.data, prepared.is_export).map(|()| prepared)
+                        users::check_emails(&mut prepared.data, prepared.is_export)
+                            .map(|()| prepared.with_cut_off(now))
                     });
                     realms.push(Ok(prepared.map_err(|error| match &origin {
                         Some(origin) => origin.locate(error),

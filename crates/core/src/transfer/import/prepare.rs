@@ -16,6 +16,7 @@ use super::{
 use crate::{
     Error,
     admin::realms::check::check_own_attributes,
+    auth::cut_off::{CutOff, Revocations, Route, keys::brings_key},
     realm::{branding, key_providers, policies::password::PasswordPolicy},
     representation::json,
     services::keystores::{Keystores, load_imported},
@@ -32,6 +33,20 @@ pub(super) struct Prepared {
     pub(super) stream: Option<Arc<UserStream>>,
     /// Whether a server wrote the representation.
     pub(super) is_export: bool,
+    /// Whether the representation has a key, which another server may have used.
+    has_foreign_keys: bool,
+}
+
+impl Prepared {
+    /// Voids what the realm's keys have signed so far, because a file does not say what was spent or revoked.
+    pub(super) fn with_cut_off(mut self, at: UnixMs) -> Self {
+        if self.has_foreign_keys {
+            let route = if self.is_export { Route::Export } else { Route::File };
+            CutOff { at, route, revocations: Revocations::Missing }.store_in(&mut self.data.parts.realm);
+            self.report.has_cut_off = true;
+        }
+        self
+    }
 }
 
 /// Prepares a realm.
@@ -74,6 +89,7 @@ pub(super) async fn prepare(
         stream.members.report_unmatched(&stream.matched, &mut findings);
     }
 
+    let has_foreign_keys = data.parts.components.iter().any(brings_key);
     if completion.lacks_keys {
         let realm = &data.parts.realm;
         let secs = u64::try_from(now.secs()).unwrap_or(0);
@@ -102,7 +118,13 @@ pub(super) async fn prepare(
     report.advise(remedy::BLACKLIST);
     report.unbuilt.extend(unusable_keys);
     report.advise(remedy::KEYSTORE);
-    Ok(Prepared { data, report, stream: (stream.count() > 0).then(|| Arc::new(stream)), is_export })
+    Ok(Prepared {
+        data,
+        report,
+        stream: (stream.count() > 0).then(|| Arc::new(stream)),
+        is_export,
+        has_foreign_keys,
+    })
 }
 
 /// Adds the members that are still in files.

@@ -110,9 +110,15 @@ pub struct Report {
     pub clients: usize,
     /// The number of users.
     pub users: usize,
+    /// Whether the file has keys, so that [`Self::CUT_OFF`] applies.
+    pub has_cut_off: bool,
 }
 
 impl Report {
+    /// The effect of importing keys.
+    pub const CUT_OFF: &str = "Emailed links and service account tokens from before this import are refused, because \
+                               a file does not say which were used or revoked.";
+
     pub(super) fn of(data: &RealmData, findings: Findings, completion: Completion) -> Self {
         let mut report = Self::skipped(&data.parts.realm.name);
         (report.outcome, report.clients) = (Outcome::Created, data.clients.len());
@@ -207,6 +213,7 @@ impl Report {
             kept: Vec::new(),
             clients: 0,
             users: 0,
+            has_cut_off: false,
         }
     }
 }
@@ -240,6 +247,9 @@ impl fmt::Display for Report {
             for line in lines {
                 writeln!(f, "    {line}")?;
             }
+        }
+        if self.has_cut_off {
+            writeln!(f, "  {}", Self::CUT_OFF)?;
         }
         Ok(())
     }

@@ -1,0 +1,218 @@
+//! Decides whether something from the past may have been spent or revoked without this cluster's knowledge.
+//!
+//! Revocations and single-use markers live in the Raft log. They are missing for the time before a lost log, and for
+//! the time when another server had the realm's keys. A realm therefore stores a *cut-off*: when it received them, and
+//! which revocations came along. `iat` counts whole seconds, and the second of the cut-off belongs to this server.
+
+pub mod keys;
+#[cfg(test)]
+mod tests;
+
+use std::ops::RangeInclusive;
+
+use keyraft_cluster::View;
+use keyraft_crypto::{digest, encoding};
+use keyraft_model::{DurationMs, Realm, UnixMs};
+use keyraft_store::migrated_revocations;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::action_tokens::{ActionToken, Purpose};
+use crate::{Core, Error, RealmView};
+
+/// The realm's field for the cut-off. The underscore keeps it out of representations, updates and exports.
+const FIELD: &str = "_cutOff";
+
+/// The time for which a migrated revocation outlives its token, in case clocks differ.
+const GRACE: DurationMs = DurationMs::from_secs(3600);
+/// The most expired revocations that one round deletes.
+const REAP_BATCH: i64 = 2_000;
+
+/// The moment at which a realm arrived with keys that another server has used.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CutOff {
+    /// The start of the import or of the migration's run.
+    pub at: UnixMs,
+    /// The way in which the realm arrived.
+    pub route: Route,
+    /// The records that came with it.
+    pub revocations: Revocations,
+}
+
+/// The way in which a realm arrived.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Route {
+    /// An import of a hand-written file.
+    File,
+    /// An import of a server's export.
+    Export,
+    /// A migration while Keycloak still serves.
+    Rehearsal,
+    /// The last run of a migration. A route that only a later release knows is as strict.
+    #[serde(other)]
+    FinalRun,
+}
+
+/// The records of the other server that this one has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Revocations {
+    /// The revoked tokens.
+    Tokens,
+    /// The revoked tokens and the used links.
+    TokensAndLinks,
+    /// None.
+    #[serde(other)]
+    Missing,
+}
+
+impl CutOff {
+    /// Returns the cut-off of a realm, if it has one.
+    pub fn of(realm: &Realm) -> Option<Self> {
+        Self::deserialize(realm.extra.get(FIELD)?).ok()
+    }
+
+    /// Replaces the cut-off of a realm.
+    pub fn store_in(self, realm: &mut Realm) {
+        realm.extra.insert(FIELD.to_owned(), json!(self));
+    }
+
+    /// Whether this server can tell if the other one spent or revoked it.
+    fn covers(self, signed: Signed<'_>) -> bool {
+        let has_database = self.revocations != Revocations::Missing;
+        let Signed::Link(link) = signed else { return has_database };
+        match link.purpose() {
+            Purpose::ResetCredentials | Purpose::ExecuteActions => {
+                self.revocations == Revocations::TokensAndLinks
+            }
+            // Keycloak keeps no marker for these. The user or the invitation shows their use, and both were migrated.
+            Purpose::VerifyEmail | Purpose::UpdateEmail | Purpose::JoinOrganization => has_database,
+            // Only the login in progress shows its use.
+            Purpose::LinkIdentityProvider => false,
+        }
+    }
+}
+
+/// Something that the realm's keys have signed, and that can be spent or revoked.
+#[derive(Clone, Copy, Debug)]
+pub enum Signed<'a> {
+    /// An access token.
+    AccessToken {
+        /// Its id.
+        jti: &'a str,
+        /// Its issue time in Unix seconds.
+        iat: i64,
+        /// Whether it is valid only together with a session.
+        has_session: bool,
+    },
+    /// An emailed link.
+    Link(&'a ActionToken),
+}
+
+impl Signed<'_> {
+    fn iat(self) -> i64 {
+        match self {
+            Self::AccessToken { iat, .. } => iat,
+            Self::Link(link) => link.iat,
+        }
+    }
+
+    /// The id under which Keycloak's table `revoked_token` would list it.
+    fn keycloak_id(self) -> String {
+        match self {
+            Self::AccessToken { jti, .. } => jti.to_owned(),
+            Self::Link(ActionToken { sub, exp, nonce, typ, .. }) => {
+                format!("{}.{exp}.{nonce}.{typ}", encoding::base64(sub.as_bytes()))
+            }
+        }
+    }
+}
+
+/// The reason why a token or link from the past is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Void {
+    /// The log that would hold its revocation was lost.
+    LostEpoch,
+    /// The realm's keys arrived without the revocations.
+    Imported,
+    /// Keycloak had revoked it, or seen it used.
+    Revoked,
+}
+
+/// The place that has any revocation of a token or link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Records {
+    Log,
+    LogAndMigrated,
+}
+
+/// The part of the past that the Raft log covers.
+#[derive(Clone, Copy, Debug)]
+struct Log {
+    epoch_began: Option<UnixMs>,
+    /// Whether the migrated realm opened in this epoch, so that no lost log has served it since the run.
+    opened_realm: bool,
+}
+
+fn records(cut_off: Option<CutOff>, log: Log, signed: Signed<'_>) -> Result<Records, Void> {
+    if let Some(cut_off) = cut_off.filter(|cut_off| signed.iat() <= cut_off.at.secs()) {
+        if cut_off.covers(signed) {
+            return if log.opened_realm { Ok(Records::LogAndMigrated) } else { Err(Void::LostEpoch) };
+        }
+        // An import brings no session, so a token whose session exists was issued here.
+        let is_own = matches!(cut_off.route, Route::File | Route::Export)
+            && matches!(signed, Signed::AccessToken { has_session: true, .. });
+        if !is_own && signed.iat() < cut_off.at.secs() {
+            return Err(Void::Imported);
+        }
+    }
+    let is_lost = log.epoch_began.is_some_and(|began| signed.iat() <= began.secs());
+    if is_lost { Err(Void::LostEpoch) } else { Ok(Records::Log) }
+}
+
+impl Core {
+    /// Returns why a token or link is refused although the current log does not list it as spent or revoked.
+    ///
+    /// Only one that Keycloak issued before a migration costs a read of the database.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn void_reason(
+        &self,
+        realm: &RealmView,
+        view: &View,
+        signed: Signed<'_>,
+    ) -> Result<Option<Void>, Error> {
+        let opened_realm = realm.opened_epoch.is_some_and(|epoch| epoch == view.epoch());
+        match records(CutOff::of(realm), Log { epoch_began: view.epoch_began(), opened_realm }, signed) {
+            Ok(Records::Log) => Ok(None),
+            Ok(Records::LogAndMigrated) => {
+                let id = revocation_id(&signed.keycloak_id());
+                Ok(Box::pin(migrated_revocations::contains(&self.store, &id)).await?.then_some(Void::Revoked))
+            }
+            Err(void) => Ok(Some(void)),
+        }
+    }
+}
+
+/// Whether the realm's previous server may have accepted an OTP, an assertion or a proof. It was `made` in that period.
+///
+/// A migration's final run refuses what may be older than itself. An import refuses only what is certainly older,
+/// because its callers use the realm at once.
+pub fn may_be_replayed(realm: &Realm, made: RangeInclusive<UnixMs>) -> bool {
+    CutOff::of(realm).is_some_and(|cut_off| match cut_off.route {
+        Route::File => false,
+        Route::Export | Route::Rehearsal => made.end().secs() < cut_off.at.secs(),
+        Route::FinalRun => *made.start() <= cut_off.at,
+    })
+}
+
+/// Returns the id under which a revocation of Keycloak is stored. It has a fixed length, and names no user.
+pub fn revocation_id(keycloak_id: &str) -> String {
+    encoding::base64url(&digest::sha256(keycloak_id.as_bytes()))
+}
+
+/// Deletes migrated revocations whose tokens have expired.
+pub(crate) async fn reap_round(core: Core) -> Result<(), Error> {
+    let before = core.sessions.view().await?.now().minus(GRACE);
+    Ok(migrated_revocations::reap(&core.store, before, REAP_BATCH).await?)
+}

@@ -1,0 +1,99 @@
+use keyraft_model::User;
+
+use super::*;
+
+const AT: UnixMs = UnixMs(100_500);
+const FIRST_EPOCH: Log = Log { epoch_began: None, opened_realm: true };
+
+fn token(iat: i64, has_session: bool) -> Signed<'static> {
+    Signed::AccessToken { jti: "id", iat, has_session }
+}
+
+fn link(purpose: Purpose) -> ActionToken {
+    let user = User { id: "alice".into(), ..User::default() };
+    let link = ActionToken::new(purpose, "iss", &user, "shop", UnixMs(99_000), DurationMs(60_000));
+    ActionToken { nonce: "nonce".into(), ..link }
+}
+
+#[test]
+fn earlier_access_tokens_need_their_revocations() {
+    for (route, revocations, signed, expected) in [
+        (Route::File, Revocations::Missing, token(99, false), Err(Void::Imported)),
+        (Route::Export, Revocations::Missing, token(99, false), Err(Void::Imported)),
+        (Route::Export, Revocations::Missing, token(100, false), Ok(Records::Log)),
+        (Route::Export, Revocations::Missing, token(99, true), Ok(Records::Log)),
+        (Route::FinalRun, Revocations::Missing, token(99, true), Err(Void::Imported)),
+        (Route::FinalRun, Revocations::Tokens, token(100, true), Ok(Records::LogAndMigrated)),
+        (Route::FinalRun, Revocations::Tokens, token(101, true), Ok(Records::Log)),
+    ] {
+        let cut_off = CutOff { at: AT, route, revocations };
+        assert_eq!(records(Some(cut_off), FIRST_EPOCH, signed), expected, "{cut_off:?} {signed:?}");
+    }
+}
+
+#[test]
+fn migrated_tokens_outlive_only_a_log_that_was_lost_before_the_realm_opened() {
+    let cut_off = Some(CutOff { at: AT, route: Route::FinalRun, revocations: Revocations::Tokens });
+    let log = |opened_realm| Log { epoch_began: Some(UnixMs(200_000)), opened_realm };
+
+    assert_eq!(records(cut_off, log(true), token(99, true)), Ok(Records::LogAndMigrated));
+    assert_eq!(records(cut_off, log(false), token(99, true)), Err(Void::LostEpoch));
+    assert_eq!(records(cut_off, log(false), token(200, true)), Err(Void::LostEpoch));
+    assert_eq!(records(cut_off, log(false), token(201, true)), Ok(Records::Log));
+}
+
+#[test]
+fn earlier_links_work_only_if_their_use_was_migrated() {
+    for (purpose, expected) in [
+        (Purpose::ResetCredentials, [false, false, true]),
+        (Purpose::ExecuteActions, [false, false, true]),
+        (Purpose::VerifyEmail, [false, true, true]),
+        (Purpose::UpdateEmail, [false, true, true]),
+        (Purpose::LinkIdentityProvider, [false, false, false]),
+    ] {
+        let works =
+            [Revocations::Missing, Revocations::Tokens, Revocations::TokensAndLinks].map(|revocations| {
+                let cut_off = CutOff { at: AT, route: Route::FinalRun, revocations };
+                records(Some(cut_off), FIRST_EPOCH, Signed::Link(&link(purpose))).is_ok()
+            });
+        assert_eq!(works, expected, "{purpose:?}");
+    }
+}
+
+#[test]
+fn a_used_link_is_looked_up_under_keycloaks_id() {
+    assert_eq!(
+        Signed::Link(&link(Purpose::ExecuteActions)).keycloak_id(),
+        "YWxpY2U=.159.nonce.execute-actions"
+    );
+}
+
+#[test]
+fn only_a_final_run_refuses_a_proof_that_may_be_newer() {
+    for (route, expected) in [
+        (Route::File, [false, false, false, false]),
+        (Route::Export, [true, false, false, false]),
+        (Route::Rehearsal, [true, false, false, false]),
+        (Route::FinalRun, [true, true, true, false]),
+    ] {
+        let mut realm = Realm::default();
+        CutOff { at: AT, route, revocations: Revocations::Missing }.store_in(&mut realm);
+        let refused = [(99, 99), (100, 100), (90, 120), (101, 101)]
+            .map(|(from, to)| may_be_replayed(&realm, UnixMs::from_secs(from)..=UnixMs::from_secs(to)));
+        assert_eq!(refused, expected, "{route:?}");
+    }
+}
+
+#[test]
+fn stored_cut_off_keeps_its_form_and_unknown_values_are_strict() {
+    for (stored, route, revocations) in [
+        (["Export", "TokensAndLinks"], Route::Export, Revocations::TokensAndLinks),
+        (["Later", "Later"], Route::FinalRun, Revocations::Missing),
+    ] {
+        let mut realm = Realm::default();
+        realm
+            .extra
+            .insert("_cutOff".into(), json!({"at": 100_500, "route": stored[0], "revocations": stored[1]}));
+        assert_eq!(CutOff::of(&realm), Some(CutOff { at: AT, route, revocations }));
+    }
+}

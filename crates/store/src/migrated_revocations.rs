@@ -1,0 +1,50 @@
+//! Stores the revocations that a migration read from Keycloak. As there, they belong to no realm and only expire.
+
+use keyraft_model::UnixMs;
+
+use crate::{Db, Error, Isolation, Source, bulk, source::args, sql::statements};
+
+statements! {
+    INSERT = "INSERT INTO migrated_revocation (id, expires_ms) VALUES ($1, $2) ON CONFLICT (id) DO NOTHING";
+    FIND = "SELECT id FROM migrated_revocation WHERE id = $1";
+    COUNT = "SELECT count(*) FROM migrated_revocation WHERE expires_ms > $1";
+    ANY_EXPIRED = "SELECT id FROM migrated_revocation WHERE expires_ms <= $1 LIMIT 1";
+    REAP = "DELETE FROM migrated_revocation WHERE id IN \
+            (SELECT id FROM migrated_revocation WHERE expires_ms <= $1 ORDER BY expires_ms LIMIT $2)";
+}
+
+/// Inserts the revocations that are not stored yet, each with its expiry, in one transaction.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn insert_missing(db: &Db, revocations: &[(String, UnixMs)]) -> Result<(), Error> {
+    let rows = || revocations.iter().map(|(id, expires)| args![id.as_str(), expires.0]).collect();
+    db.write_long(Isolation::ReadCommitted, async |tx| bulk::insert(&tx, INSERT, rows()).await).await
+}
+
+/// Whether a revocation is stored.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn contains(db: &Db, id: &str) -> Result<bool, Error> {
+    Ok(db.row(FIND, args![id]).await?.is_some())
+}
+
+/// Counts the revocations that have not expired.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn count(db: &Db, now: UnixMs) -> Result<i64, Error> {
+    db.row(COUNT, args![now.0]).await?.map_or(Ok(0), |row| row.int(COUNT, 0))
+}
+
+/// Deletes at most `limit` revocations that had expired by then. Without any, it only reads.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn reap(db: &Db, by: UnixMs, limit: i64) -> Result<(), Error> {
+    if db.row(ANY_EXPIRED, args![by.0]).await?.is_some() {
+        db.exec_autocommit(REAP, args![by.0, limit]).await?;
+    }
+    Ok(())
+}
