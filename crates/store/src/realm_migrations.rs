@@ -16,8 +16,9 @@ use crate::{
 };
 
 statements! {
-    FIND = "SELECT realm_id, name, run, phase, is_final FROM realm_migration WHERE realm_id = $1";
-    LIST_CLOSED = "SELECT realm_id, name, run, phase, is_final FROM realm_migration WHERE epoch = $1 ORDER BY name";
+    FIND = "SELECT realm_id, name, run, phase, is_final, epoch FROM realm_migration WHERE realm_id = $1";
+    LIST_CLOSED = "SELECT realm_id, name, run, phase, is_final, epoch FROM realm_migration \
+                   WHERE epoch = $1 ORDER BY name";
     ANY_OPEN = "SELECT realm_id FROM realm_migration WHERE epoch < $1 LIMIT 1";
     FLOORS = "SELECT realm_id, epoch, idx FROM realm_migration WHERE (epoch, idx) >= ($1, $2)";
     CLOSE = "INSERT INTO realm_migration (realm_id, name, run, phase, is_final, epoch, idx) \
@@ -41,14 +42,17 @@ pub enum Phase {
     /// The run has finished, and the cluster has yet to reload the realm's sessions.
     Written,
     /// The realm is served.
-    Open,
+    Open {
+        /// The cluster's epoch at the reload.
+        epoch: u64,
+    },
 }
 
 impl Phase {
     /// Parses a stored phase. One that only a later release knows keeps the realm closed.
-    pub(crate) fn parse(text: &str) -> Self {
+    pub(crate) fn parse(text: &str, epoch: i64) -> Self {
         match text {
-            "open" => Self::Open,
+            "open" => Self::Open { epoch: epoch.unsigned_abs() },
             "written" => Self::Written,
             _ => Self::Writing,
         }
@@ -181,5 +185,5 @@ fn from_row(sql: Sql, row: &Row) -> Result<Migration, Error> {
         id: row.text(sql, 2)?,
         is_final: row.bool(sql, 4)?,
     };
-    Ok(Migration { run, phase: Phase::parse(&row.text(sql, 3)?) })
+    Ok(Migration { run, phase: Phase::parse(&row.text(sql, 3)?, row.int(sql, 5)?) })
 }

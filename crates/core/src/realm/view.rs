@@ -194,7 +194,15 @@ impl RealmView {
 
     /// Whether a migration has closed it. Its data may then be incomplete.
     pub fn is_closed(&self) -> bool {
-        self.migration.is_some_and(|phase| phase != Phase::Open)
+        self.is_migrated() && self.opened_in_epoch().is_none()
+    }
+
+    /// Returns the cluster's epoch in which it opened after its last migration.
+    pub fn opened_in_epoch(&self) -> Option<u64> {
+        match self.migration? {
+            Phase::Open { epoch } => Some(epoch),
+            Phase::Writing | Phase::Written => None,
+        }
     }
 
     /// Its enabled client policies.

@@ -159,7 +159,7 @@ async fn managed_members_are_found_across_pages() {
 }
 
 /// Tables and their rows. In `role_composite`, more than a batch share the first key column.
-const OF_REALM: [(&str, &str); 10] = [
+const OF_REALM: [(&str, &str); 11] = [
     ("usr_role", "u, 'x'"),
     ("usr_naming", "u, n, '', '', ''"),
     ("role_composite", "'x', u"),
@@ -167,6 +167,7 @@ const OF_REALM: [(&str, &str); 10] = [
     ("event", "u, n % 2, n, 'LOGIN', '', '', '', '{}'"),
     ("admin_event", "u, n % 2, n, '{}'"),
     ("branding_image", "u, '', 1, n, ''"),
+    ("migrated_session", "u, u, n, false"),
     ("broker_login", "u, n, ''"),
     ("webhook_message", "'x', u, '', 'pending', n, n, '{}', ''"),
     ("revision", "u, 'users/', u, 0, u, n % 2, n, '{}'"),
