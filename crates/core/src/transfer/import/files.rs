@@ -3,6 +3,7 @@
 //! Values are checked and coerced by [`crate::representation::json`], as those of the admin API are. An error names the file, the line,
 //! the JSON path and the cause.
 
+mod authors;
 mod input;
 mod kubernetes;
 mod placeholders;
@@ -20,6 +21,7 @@ use std::{
     sync::Arc,
 };
 
+pub(super) use authors::{Author, is_export};
 use input::{Input, of_file};
 pub(super) use placeholders::is_variable;
 pub use placeholders::{Placeholders, escape_placeholders};
@@ -104,7 +106,7 @@ fn sources(
         let realm = realm
             .ok_or_else(|| of_file(&path, &format!("there is no file of the realm {name:?} beside it")))?;
         for document in documents(&path, progress)? {
-            realm.append_users(Source::read(&Arc::new(document), String::new(), placeholders.as_ref())?);
+            realm.append_users(&Arc::new(document), placeholders.as_ref())?;
         }
     }
     Ok(sources)

@@ -3,34 +3,48 @@
 use keyraft_model::JsonObject;
 use serde_json::Value;
 
-use super::files::is_variable;
+use super::files::{Author, is_export, is_variable};
+use crate::representation::json::file::{self, Step};
 
-/// Each such placeholder of an object, with its path below `root`. Message keys such as `${client_account}` are none.
-pub(super) fn remaining(object: &JsonObject, root: &str) -> Vec<String> {
-    in_fields(object).into_iter().map(|line| format!("{root}{line}")).collect()
+/// Each such placeholder of a realm, with its path. Message keys are none, and neither is text that a user wrote.
+pub(super) fn in_realm(realm: &JsonObject) -> Vec<String> {
+    remaining(realm, "$", |path| !is_export(realm) || Author::in_realm(realm, path).is_trusted())
 }
 
-fn in_fields(object: &JsonObject) -> Vec<String> {
-    let mut found = Vec::new();
-    for (name, value) in object {
-        for line in in_value(value) {
-            found.push(format!(".{}{line}", name.escape_debug()));
-        }
+/// As [`in_realm`], for a user at the path `root`.
+pub(super) fn in_user(user: &JsonObject, root: &str, of_export: bool) -> Vec<String> {
+    remaining(user, root, |path| !of_export || Author::in_user(user, path).is_trusted())
+}
+
+fn remaining(object: &JsonObject, root: &str, is_listed: impl Fn(&[Step]) -> bool) -> Vec<String> {
+    let listed = in_fields(object).into_iter().filter(|(path, _)| is_listed(path));
+    listed.map(|(path, name)| format!("{}: ${{{name}}}", file::path(root, &path))).collect()
+}
+
+/// Paths, each with the name of its first variable.
+type Found<'a> = Vec<(Vec<Step>, &'a str)>;
+
+fn in_fields(object: &JsonObject) -> Found<'_> {
+    object.iter().flat_map(|(name, value)| below(value, || Step::Field(name.clone()))).collect()
+}
+
+fn below(value: &Value, step: impl Fn() -> Step) -> Found<'_> {
+    let mut found = in_value(value);
+    for (path, _) in &mut found {
+        path.insert(0, step());
     }
     found
 }
 
-fn in_value(value: &Value) -> Vec<String> {
+fn in_value(value: &Value) -> Found<'_> {
     match value {
         Value::String(text) if text.as_bytes().contains(&b'$') => {
             let mut names =
                 text.split("${").skip(1).filter_map(|rest| rest.split_once('}')?.0.split(':').next());
-            names.find(|name| is_variable(name)).map(|name| format!(": ${{{name}}}")).into_iter().collect()
+            names.find(|name| is_variable(name)).map(|name| (Vec::new(), name)).into_iter().collect()
         }
         Value::Array(items) => {
-            let lines =
-                |(index, item)| in_value(item).into_iter().map(move |line| format!("[{index}]{line}"));
-            items.iter().enumerate().flat_map(lines).collect()
+            items.iter().enumerate().flat_map(|(index, item)| below(item, || Step::Index(index))).collect()
         }
         Value::Object(object) => in_fields(object),
         _ => Vec::new(),
@@ -48,7 +62,7 @@ mod tests {
         let representation =
             json!({"clients": [{"name": "${client_account}", "rootUrl": "https://${APP_HOST}/"}]});
 
-        let found = remaining(representation.as_object().expect("an object"), "$");
+        let found = in_realm(representation.as_object().expect("an object"));
 
         assert_eq!(found, ["$.clients[0].rootUrl: ${APP_HOST}"]);
     }

@@ -7,7 +7,7 @@ use keyraft_model::UnixMs;
 
 use super::{
     Progress, Report, build, complete,
-    files::{Section, Source},
+    files::{Section, Source, is_export},
     hash_passwords, literals, masked,
     members::Members,
     report::{Findings, remedy},
@@ -62,8 +62,8 @@ pub(super) async fn prepare(
     let Source { mut representation, users: sections, members: unread, masked_secrets, vault, .. } = source;
     let keystores = vault.clone().map(|vault| Keystores { folder: source.keystores_folder, vault });
     json::strip_nulls(&mut representation);
-    let is_export = representation.contains_key("keycloakVersion");
-    let literals = literals::remaining(&representation, "$");
+    let is_export = is_export(&representation);
+    let literals = literals::in_realm(&representation);
     let name = representation.get("realm").and_then(serde_json::Value::as_str).unwrap_or_default();
     let unresolved = vault.map(|vault| super::vault::unresolved(&vault, name, &representation));
     let masked = masked::in_realm(&mut representation, masked_secrets);
@@ -108,6 +108,8 @@ pub(super) async fn prepare(
     findings.literals.extend(literals);
     let mut report = Report::of(&data, findings, completion);
     report.masked = masked;
+    // In an export, such text is more likely a stored value.
+    report.expects_variables = source.is_substituted && !is_export;
     report.add_unbuilt(unresolved.unwrap_or_default());
     report.advise(remedy::VAULT);
     if let Err(problem) = PasswordPolicy::of(policy.as_deref()).check_files().await {

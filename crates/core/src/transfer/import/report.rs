@@ -100,6 +100,8 @@ pub struct Report {
     pub masked: Vec<String>,
     /// Placeholders that were not substituted and were imported literally, by path.
     pub literals: Vec<String>,
+    /// Whether the remedy for [`Self::literals`] is to set variables.
+    pub expects_variables: bool,
     /// References to something that does not exist, which were omitted.
     pub dropped: Vec<String>,
     /// Roles that were created because they are mapped but not defined.
@@ -208,6 +210,7 @@ impl Report {
             migrated: Vec::new(),
             masked: Vec::new(),
             literals: Vec::new(),
+            expects_variables: false,
             dropped: Vec::new(),
             made: Vec::new(),
             kept: Vec::new(),
@@ -228,15 +231,17 @@ impl fmt::Display for Report {
             Outcome::Replaced => write!(f, "realm {:?}: replaced", self.realm)?,
         }
         writeln!(f, " with {} clients and {} users", self.clients, self.users)?;
+        let literals = if self.expects_variables {
+            "  placeholders kept as text; set the variables, and list the server's own in KEYRAFT_IMPORT_VARIABLES:"
+        } else {
+            "  placeholders kept as text:"
+        };
         for (title, lines) in [
             ("  NOT BUILT in this release; requests that depend on it are refused:", &self.unbuilt),
             ("  NOT BUILT in this release; ignored, and no request is refused:", &self.ignored),
             ("  migrated, because an older Keycloak wrote the file:", &self.migrated),
             ("  secrets that are masked in the file:", &self.masked),
-            (
-                "  placeholders kept as text; set the variables, and list the server's own in KEYRAFT_IMPORT_VARIABLES:",
-                &self.literals,
-            ),
+            (literals, &self.literals),
             ("  omitted, because it refers to something that does not exist:", &self.dropped),
             ("  created, because it is mapped but not defined:", &self.made),
             ("  kept and exported again, but not read:", &self.kept),

@@ -42,10 +42,10 @@ pub(super) struct UserStream {
 }
 
 #[derive(Default)]
-struct UserBatch {
-    users: Vec<UserData>,
+pub(super) struct UserBatch {
+    pub(super) users: Vec<UserData>,
     /// The roles that these users are the first to name.
-    roles: Vec<Role>,
+    pub(super) roles: Vec<Role>,
     bytes: usize,
 }
 
@@ -95,14 +95,14 @@ impl UserStream {
         reader.await.map_err(|error| Error::Internal(format!("reading users failed: {error}")))?
     }
 
-    fn read(&self, sender: &mpsc::Sender<UserBatch>) -> Result<Findings, Error> {
+    pub(super) fn read(&self, sender: &mpsc::Sender<UserBatch>) -> Result<Findings, Error> {
         let (mut names, mut matched) = (self.names.without_findings(), self.matched.clone());
         let send =
             |batch| sender.blocking_send(batch).map_err(|_| Error::Internal("the import has ended".into()));
         let mut batch = UserBatch::default();
         for section in &self.sections {
             section.each(false, |Item { mut fields, place, size }| {
-                names.findings.literals.extend(literals::remaining(&fields, &place));
+                names.findings.literals.extend(literals::in_user(&fields, &place, self.is_export));
                 names.findings.masked.extend(masked::in_user(&mut fields, &place, self.masked_secrets));
                 let mut data = users::user(fields, &place, &mut names, self.now)?;
                 data.place = Some(place);

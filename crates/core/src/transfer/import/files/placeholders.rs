@@ -15,6 +15,7 @@ use keyraft_model::{
     secrets::{takes_vault, vault_key},
 };
 
+use super::Author;
 use crate::representation::json::file::{Step, placeholder_len};
 
 /// The remedy for text that only looks like a placeholder.
@@ -62,7 +63,7 @@ pub struct Placeholders {
     withheld: HashSet<String>,
     /// Names that a `KeycloakRealmImport` declares and that have no value.
     missing: HashSet<String>,
-    /// Names whose default has been logged.
+    /// The subjects of the warnings that have been logged.
     warned: Arc<Mutex<HashSet<String>>>,
 }
 
@@ -86,8 +87,7 @@ impl Placeholders {
         // With `KC_DB_PASSWORD='${POSTGRES_PASSWORD}'`, the second variable is a secret of the server too.
         let of_server = variables.iter().filter(|(name, _)| is_server_variable(name));
         let referenced: HashSet<_> = of_server
-            .flat_map(|(_, value)| value.split("${").skip(1))
-            .filter_map(|rest| rest.split([':', '}']).next())
+            .flat_map(|(_, value)| names(value))
             .map(|name| name.to_ascii_uppercase().replace(['.', '-'], "_"))
             .collect();
         let is_withheld =
@@ -107,16 +107,49 @@ impl Placeholders {
         }
     }
 
-    /// Replaces the placeholders of the string at `path`. `place` names it in a warning.
+    /// As [`Self::replace`], but keeps the text of an author who must not read the environment.
     ///
     /// # Errors
-    /// The cause, if a placeholder without a value would become a secret, or a default would hide a withheld value.
-    pub(super) fn replace(
+    /// As [`Self::replace`]; the cause, if a self-registered client's secret is a placeholder.
+    pub(super) fn replace_by(
         &self,
+        author: Author,
         text: &str,
         path: &[Step],
         place: &dyn Fn() -> String,
     ) -> Result<String, String> {
+        if author == Author::Client
+            && is_secret(path)
+            && names(text).any(|name| is_name(name) && !name.starts_with("vault."))
+        {
+            return Err(format!(
+                "a client that registered itself is never substituted, so the placeholder would become its secret: \
+                 write the secret; {LITERALLY}"
+            ));
+        }
+        let mut all = names(text).map(|name| name.strip_prefix("env.").unwrap_or(name));
+        match (author, all.find(|name| self.values.contains_key(*name))) {
+            (Author::Unknown, Some(name)) => tracing::warn!(
+                "{}: uses the variable {name}; if the client wrote that itself, it can read the value; {LITERALLY}",
+                place()
+            ),
+            (Author::User | Author::Client, Some(name)) if self.is_first(format!("kept {name}")) => {
+                tracing::warn!("{}: kept as text, because a user or client may have written it", place());
+            }
+            _ => {}
+        }
+        if author.is_trusted() { self.replace(text, path, place) } else { Ok(text.to_owned()) }
+    }
+
+    fn is_first(&self, warning: String) -> bool {
+        self.warned.lock().unwrap_or_else(PoisonError::into_inner).insert(warning)
+    }
+
+    /// Replaces the placeholders of the string at `path`. `place` names it in a warning.
+    ///
+    /// # Errors
+    /// The cause, if a placeholder without a value would become a secret, or a default would hide a withheld value.
+    fn replace(&self, text: &str, path: &[Step], place: &dyn Fn() -> String) -> Result<String, String> {
         self.replace_nested(text, path, place, 0)
     }
 
@@ -155,7 +188,7 @@ impl Placeholders {
             } else if let Some(value) = self.values.get(name) {
                 out.push_str(value);
             } else if let Some(default) = default.filter(|_| !self.withheld.contains(name)) {
-                if self.warned.lock().unwrap_or_else(PoisonError::into_inner).insert(name.to_owned()) {
+                if self.is_first(name.to_owned()) {
                     tracing::warn!("{}: {name} is not set, so its default is used; {LITERALLY}", place());
                 }
                 out.push_str(&self.replace_nested(default, path, place, depth + 1)?);
@@ -195,6 +228,11 @@ pub fn escape_placeholders(line: &str) -> Cow<'_, str> {
         return line.into();
     }
     line.replace("${", "\\u0024{").into()
+}
+
+/// The name after each `${`.
+fn names(text: &str) -> impl Iterator<Item = &str> {
+    text.split("${").skip(1).filter_map(|rest| rest.split([':', '}']).next())
 }
 
 fn is_server_variable(name: &str) -> bool {

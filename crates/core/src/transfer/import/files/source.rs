@@ -1,13 +1,14 @@
 //! A realm to import, whose users may still be in their files.
 
-use std::sync::Arc;
+use std::{cell::LazyCell, sync::Arc};
 
 use keyraft_model::{JsonObject, Realm};
 use serde_json::{Value, json};
 
 use super::{
-    Placeholders,
+    Author, Placeholders,
     input::Input,
+    is_export,
     split::{Document, Element, LIST, List, Splitter, line_breaks},
 };
 use crate::{
@@ -36,6 +37,8 @@ pub struct Source {
     pub(in crate::transfer::import) users: Vec<Section>,
     /// The members that are still in files, each list with the index of its organization.
     pub(in crate::transfer::import) members: Vec<(usize, Section)>,
+    /// Whether its placeholders were substituted.
+    pub(in crate::transfer::import) is_substituted: bool,
     /// The treatment of secrets that are `**********`.
     pub masked_secrets: MaskedSecrets,
     /// The vault against which the report checks expressions; `None` if the realm is for another server.
@@ -57,18 +60,38 @@ impl Source {
         inner: String,
         placeholders: Option<&Arc<Placeholders>>,
     ) -> Result<Self, Error> {
+        Self::read_part(document, inner, placeholders, false)
+    }
+
+    /// As [`Self::read`]. `of_export` is set for the users file of an export, which does not show that itself.
+    fn read_part(
+        document: &Arc<Document>,
+        inner: String,
+        placeholders: Option<&Arc<Placeholders>>,
+        of_export: bool,
+    ) -> Result<Self, Error> {
         let (input, root) = (&document.input, format!("{}{inner}", document.root));
         let at = if inner.is_empty() { 0 } else { file::locate(&document.text, 0, &inner) };
         let text = Text { input, bytes: &document.text, at, path: &root, placeholders };
-        let realm = text.read("RealmRepresentation").map_err(|fault| {
+        let author = |realm: &JsonObject, path: &[Step]| {
+            if of_export || is_export(realm) { Author::in_realm(realm, path) } else { Author::Operator }
+        };
+        let realm = text.read("RealmRepresentation", &author).map_err(|fault| {
             invalid_at(&input.place(document.line(fault.at), &file::path(&root, &fault.path)), &fault.cause)
         })?;
         let mut representation =
             realm.ok_or_else(|| invalid_at(&input.place(document.line(at), &root), "expected a realm"))?;
+        let of_export = of_export || is_export(&representation);
         let section = |object: &mut JsonObject, class| {
             let list =
                 document.lists.get(usize::try_from(object.shift_remove(LIST)?.as_u64()?).ok()?)?.clone();
-            Some(Section { input: Arc::clone(input), list, class, placeholders: placeholders.cloned() })
+            Some(Section {
+                input: Arc::clone(input),
+                list,
+                class,
+                placeholders: placeholders.cloned(),
+                of_export,
+            })
         };
         let users = section(&mut representation, "UserRepresentation").into_iter().collect();
         let organizations = representation.get_mut("organizations").and_then(Value::as_array_mut);
@@ -79,7 +102,14 @@ impl Source {
             .filter_map(|(index, one)| Some((index, section(one.as_object_mut()?, "MemberRepresentation")?)))
             .collect();
         let origin = Some(Origin { document: Arc::clone(document), inner, at });
-        Ok(Self { representation, origin, users, members, ..Self::default() })
+        Ok(Self {
+            representation,
+            origin,
+            users,
+            members,
+            is_substituted: placeholders.is_some(),
+            ..Self::default()
+        })
     }
 
     /// The realm's name, if it has one.
@@ -88,13 +118,20 @@ impl Source {
     }
 
     /// Adds the users of a users file.
-    pub(super) fn append_users(&mut self, mut other: Self) {
+    pub(super) fn append_users(
+        &mut self,
+        document: &Arc<Document>,
+        placeholders: Option<&Arc<Placeholders>>,
+    ) -> Result<(), Error> {
+        let mut other =
+            Self::read_part(document, String::new(), placeholders, is_export(&self.representation))?;
         self.users.append(&mut other.users);
         for field in ["users", Realm::FEDERATED_USERS] {
             if let Some(Value::Array(users)) = other.representation.shift_remove(field) {
                 append(&mut self.representation, field, users);
             }
         }
+        Ok(())
     }
 
     /// The number of users and members that are still in files, and their size in bytes.
@@ -175,6 +212,7 @@ pub(in crate::transfer::import) struct Section {
     list: List,
     class: &'static str,
     placeholders: Option<Arc<Placeholders>>,
+    of_export: bool,
 }
 
 /// One user or member of a file.
@@ -230,7 +268,10 @@ impl Section {
         let (input, bytes) = (&*self.input, element.text.as_slice());
         let path = format!("{}[{}]", self.list.path, element.index);
         let text = Text { input, bytes, at: 0, path: &path, placeholders: self.placeholders.as_ref() };
-        let fields = text.read(self.class).map_err(|fault| {
+        let author = |user: &JsonObject, path: &[Step]| {
+            if self.of_export { Author::in_user(user, path) } else { Author::Operator }
+        };
+        let fields = text.read(self.class, &author).map_err(|fault| {
             let line = element.line + line_breaks(&bytes[..fault.at]);
             let place = input.place(line, &file::path(&path, &fault.path));
             let user = file::read(bytes, 0, &Shape::Any, Dialect::default()).unwrap_or_default();
@@ -252,11 +293,24 @@ struct Text<'a> {
 
 impl Text<'_> {
     /// Reads it as `class`, with placeholders replaced and without nulls; `None` if it is `null`.
-    fn read(&self, class: &'static str) -> Result<Option<JsonObject>, Misread> {
+    fn read(
+        &self,
+        class: &'static str,
+        author: &dyn Fn(&JsonObject, &[Step]) -> Author,
+    ) -> Result<Option<JsonObject>, Misread> {
+        // The fields that tell a string's author may follow it.
+        let written = LazyCell::new(|| file::read(self.bytes, self.at, &Shape::Any, Dialect::default()));
         let substitute = |text: &str, steps: &[Step]| {
+            let Some(values) = self.placeholders else { return Ok(text.to_owned()) };
+            // A text that cannot be read as written fails below too.
+            let written = written.as_ref().ok().and_then(Value::as_object);
             let place = || format!("{}: {}", self.input.path.display(), file::path(self.path, steps));
-            self.placeholders
-                .map_or_else(|| Ok(text.to_owned()), |values| values.replace(text, steps, &place))
+            values.replace_by(
+                written.map_or(Author::Operator, |written| author(written, steps)),
+                text,
+                steps,
+                &place,
+            )
         };
         let dialect = Dialect { is_yaml: self.input.is_yaml, substitute: Some(&substitute) };
         let Value::Object(mut object) = file::read(self.bytes, self.at, &Shape::Class(class), dialect)?

@@ -159,3 +159,64 @@ fn users_files_name_their_realm() {
     assert_eq!(users_of("my-realm"), None);
     assert_eq!(users_of("my-users-x"), None);
 }
+
+const UUID: &str = "6b0a34a1-d8b7-4c75-b6b1-6e6a5563c4b2";
+
+/// A realm with `typed` wherever a user or a self-registered client can write, and `edited` in the operator's places.
+fn authored(typed: &str, edited: &str) -> Value {
+    let password = json!([{"type": "password", "value": edited}]);
+    json!({
+        "realm": "r", "displayName": edited,
+        "users": [
+            {"username": typed, "attributes": {typed: [typed], "secret": [typed], "groups": [typed]},
+             "credentials": [{"userLabel": typed, "secretData": typed}], "realmRoles": [edited]},
+            {"lastName": typed, "credentials": password, "createdTimestamp": 1},
+            {"username": edited, "credentials": password},
+            {"username": edited, "serviceAccountClientId": edited},
+        ],
+        "federatedUsers": [{"attributes": {"a": [typed]}}],
+        "organizations": [{"name": edited, "members": [{"username": typed}]}],
+        "clients": [
+            {"name": typed, "id": UUID, "clientId": UUID},
+            {"name": typed, "attributes": {"cimd.cache.expiry.time.in.sec": "1"}},
+            {"secret": edited, "authorizationSettings": {
+                "resources": [{"name": typed, "owner": {"name": typed}}, {"name": edited}],
+                "policies": [{"name": edited, "config": {"users": typed}}],
+            }},
+        ],
+    })
+}
+
+#[test]
+fn only_an_export_keeps_what_users_and_registered_clients_wrote() {
+    let typed = "${LIFE} ${X:y}";
+    let (mut given, mut wanted) = (authored(typed, "${LIFE}"), authored(typed, "90"));
+    assert_eq!(read_all(&[("r.json", given.to_string().as_bytes())]), Ok(json!([authored("90 y", "90")])));
+
+    for realm in [&mut given, &mut wanted] {
+        realm["keycloakVersion"] = json!("26.7.3");
+    }
+    let wanted = Ok(json!([wanted]));
+    let resource = json!({"apiVersion": "v1", "kind": "KeycloakRealmImport", "spec": {"realm": given}});
+    for (name, file) in [("r.json", &given), ("r.yaml", &given), ("resource.json", &resource)] {
+        assert_eq!(read_all(&[(name, file.to_string().as_bytes())]), wanted, "{name}");
+    }
+    let [users, federated] =
+        ["users", "federatedUsers"].map(|list| json!({list: given[list].take()}).to_string());
+    let found = read_all(&[
+        ("r-realm.json", given.to_string().as_bytes()),
+        ("r-users-0.json", users.as_bytes()),
+        ("r-federated-users-0.json", federated.as_bytes()),
+    ]);
+    assert_eq!(found, wanted);
+}
+
+#[test]
+fn a_placeholder_never_becomes_the_secret_of_a_registered_client() {
+    let clients = json!([{"id": UUID, "clientId": UUID, "secret": "${LIFE}"}]);
+    let given = json!({"realm": "r", "clients": clients, "keycloakVersion": "26.7.3"}).to_string();
+
+    let error = read_all(&[("r.json", given.as_bytes())]).expect_err("is refused");
+
+    assert!(error.contains("$.clients[0].secret") && error.contains("registered itself"), "{error}");
+}
