@@ -26,6 +26,7 @@ mod ciba;
 mod client_jwts;
 mod client_policies;
 mod client_registration;
+mod closed_realms;
 mod code;
 mod commands;
 mod conditions;

@@ -25,10 +25,14 @@ use crate::common::{
 
 /// A database that stores the position and no rows.
 #[derive(Debug, Default)]
-struct Position {
+pub struct Position {
     stored: Mutex<Option<Version>>,
     /// Whether the next read waits until a position has been written.
     delays_next_read: AtomicBool,
+    /// The realms that await their reload. Opening them has no effect, as if each leader crashed before it.
+    pub written: Mutex<Vec<(RealmId, String)>>,
+    /// The floor of each attempt to open a realm.
+    pub floors: Mutex<Vec<Version>>,
 }
 
 impl Position {
@@ -72,10 +76,12 @@ impl Backing for Position {
     }
 
     fn migrations(&self) -> BoxFuture<'_, Result<Migrations, BackingError>> {
-        Box::pin(async { Ok(Migrations::default()) })
+        let written = self.written.lock().unwrap().clone();
+        Box::pin(async { Ok(Migrations { written, ..Migrations::default() }) })
     }
 
-    fn open_realm(&self, _: RealmId, _: String, _: Version) -> BoxFuture<'_, Result<(), BackingError>> {
+    fn open_realm(&self, _: RealmId, _: String, floor: Version) -> BoxFuture<'_, Result<(), BackingError>> {
+        self.floors.lock().unwrap().push(floor);
         Box::pin(async { Ok(()) })
     }
 }

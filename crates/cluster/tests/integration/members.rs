@@ -1,5 +1,6 @@
 //! Cluster formation and membership changes.
 
+mod hand_over;
 mod lab;
 
 use std::{collections::BTreeSet, time::Duration};

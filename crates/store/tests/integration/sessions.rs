@@ -4,7 +4,9 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use keyraft_model::UnixMs;
 use keyraft_store::{
-    Db, Settings,
+    Db, Error, Settings,
+    realm_migrations::{self, Phase, Run},
+    realms,
     sessions::{self, Batch, DeliveryRow, FenceRow, Flushed, Page, Reaped, SessionRow, Version},
 };
 
@@ -288,5 +290,92 @@ async fn ended_session_counts_as_a_sign_in_only_if_it_was_never_flushed() {
 
         put(db, &[ended("brief", 3)]).await;
         assert_eq!(alice().await, Some(NOON));
+    }
+}
+
+fn run(id: &str) -> Run {
+    Run { id: id.into(), realm: "lab".into(), name: "lab".into(), is_final: false }
+}
+
+#[tokio::test]
+async fn migration_drops_flushed_rows_up_to_the_reload_of_its_realm() {
+    for fresh in support::each().await {
+        let (db, run) = (&fresh.db, &run("first"));
+        let flush = async |index| {
+            let fence = FenceRow {
+                realm: "lab".into(),
+                user: None,
+                client: None,
+                offline: false,
+                at: NOON,
+                version: at(index),
+            };
+            let rows = vec![alices("a", index), SessionRow { realm: "other".into(), ..alices("b", index) }];
+            let batch =
+                Batch { fences: vec![fence], sessions: rows, position: at(index), ..Batch::default() };
+            assert_eq!(sessions::flush(db, &batch).await.expect("flushes"), Flushed::Done);
+            assert_eq!(doc_of(db, "b").await, Some(format!("b@{index}")));
+            let fences = sessions::fences_over(db, &run.realm, &"alice".into()).await.expect("reads");
+            (sessions::find(db, "a", false).await.expect("reads").is_some(), fences.len())
+        };
+
+        realm_migrations::begin(db, run).await.expect("begins");
+        assert_eq!(flush(5).await, (false, 0));
+        realm_migrations::finish(db, run).await.expect("finishes");
+        assert_eq!(flush(6).await, (false, 0));
+        realm_migrations::open(db, &run.realm, &run.id, at(7)).await.expect("opens");
+        assert_eq!(flush(7).await, (false, 0), "a deposed leader's");
+        assert_eq!(flush(8).await, (true, 1));
+    }
+}
+
+#[tokio::test]
+async fn migration_drops_the_rows_of_a_flush_that_was_under_way() {
+    use sqlx::Connection as _;
+    let Some(fresh) = support::postgres().await else { return };
+    let (db, late) = (&fresh.db, [ended("a", 6)]);
+    put(db, &[alices("a", 5)]).await;
+    let mut blocker = sqlx::PgConnection::connect(&fresh.url).await.expect("connects");
+    sqlx::raw_sql("BEGIN; LOCK TABLE user_session").execute(&mut blocker).await.expect("locks");
+    let begin = async {
+        let waiting = "SELECT 1 FROM pg_locks l JOIN pg_database d ON d.oid = l.database \
+                       WHERE NOT granted AND datname = current_database()";
+        while sqlx::query(waiting).fetch_optional(&mut blocker).await.expect("reads").is_none() {}
+        realm_migrations::begin(db, &run("first")).await.expect("begins");
+        blocker.close().await.expect("unlocks");
+    };
+
+    tokio::join!(put(db, &late), begin);
+
+    assert_eq!(doc_of(db, "a").await.as_deref(), Some("a@5"));
+}
+
+#[tokio::test]
+async fn migration_state_follows_only_the_last_run_and_goes_with_its_realm() {
+    for fresh in support::each().await {
+        let (db, old, new) = (&fresh.db, &run("old"), &Run { is_final: true, ..run("new") });
+        let state = async || {
+            let found = realm_migrations::find(db, &new.realm).await.expect("reads");
+            found.map(|found| (found.phase, found.is_complete()))
+        };
+        let open =
+            async |run: &Run| realm_migrations::open(db, &run.realm, &run.id, at(7)).await.expect("answers");
+        realm_migrations::begin(db, old).await.expect("begins");
+        realm_migrations::begin(db, new).await.expect("begins");
+
+        assert!(matches!(realm_migrations::finish(db, old).await, Err(Error::Conflict { .. })));
+        open(new).await;
+        assert_eq!(state().await, Some((Phase::Writing, false)));
+        realm_migrations::finish(db, new).await.expect("finishes");
+        open(old).await;
+        assert_eq!(state().await, Some((Phase::Written, true)));
+        open(new).await;
+        assert_eq!(state().await, Some((Phase::Open { epoch: 1 }, true)));
+
+        db.write(async |tx| realms::delete(&tx, &new.realm).await).await.expect("deletes");
+        assert_eq!(state().await, None);
+        realm_migrations::begin(db, new).await.expect("begins");
+        db.write(async |tx| realms::delete_with_rows(&tx, &new.realm).await).await.expect("deletes");
+        assert_eq!(state().await, None);
     }
 }

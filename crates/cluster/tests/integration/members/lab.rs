@@ -97,6 +97,8 @@ pub struct Lab {
     pub nodes: Vec<Node>,
     /// The time after which an unresponsive node is removed if there is no replicas file.
     pub remove_after: Duration,
+    /// The storage of session rows, if any.
+    pub backing: Option<Arc<dyn keyraft_cluster::backing::Backing>>,
     folder: PathBuf,
     ports: Vec<u16>,
 }
@@ -139,7 +141,14 @@ impl Lab {
             cluster: None,
         };
         let nodes = (0..count).map(node).collect();
-        Self { database: Arc::default(), nodes, remove_after: Duration::from_mins(10), folder, ports }
+        Self {
+            database: Arc::default(),
+            nodes,
+            remove_after: Duration::from_mins(10),
+            backing: None,
+            folder,
+            ports,
+        }
     }
 
     /// Returns a port that no node has used.
@@ -160,6 +169,7 @@ impl Lab {
             operators: node.operators.clone(),
         };
         let mut settings = Settings::new(&node.dir);
+        settings.backing.clone_from(&self.backing);
         settings.timing = crate::common::group::relaxed_timing();
         settings.group = Group::Network(Box::new(NetworkSettings {
             cluster: "lab".to_owned(),
