@@ -17,6 +17,12 @@ use crate::{
     source::{self, Arg, Row},
 };
 
+pub mod events;
+pub mod invitations;
+pub mod left_behind;
+pub mod provider_tokens;
+pub mod registration;
+pub mod resource_servers;
 pub mod revocations;
 pub mod server;
 pub mod sessions;
@@ -36,7 +42,19 @@ const BEGIN: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; \
 
 /// Returns every statement on Keycloak's database, for tests that parse them.
 pub fn statements() -> Vec<Sql> {
-    let families: &[&[Sql]] = &[revocations::ALL, server::ALL, sessions::ALL, settings::ALL, users::ALL];
+    let families: &[&[Sql]] = &[
+        revocations::ALL,
+        events::ALL,
+        invitations::ALL,
+        left_behind::ALL,
+        provider_tokens::ALL,
+        registration::ALL,
+        resource_servers::ALL,
+        server::ALL,
+        sessions::ALL,
+        settings::ALL,
+        users::ALL,
+    ];
     families.concat()
 }
 
@@ -91,6 +109,22 @@ impl Snapshot {
         list: &'a [String],
     ) -> BoxFuture<'a, Result<Vec<Row>, Error>> {
         Box::pin(self.run(sql, args, Some(list)))
+    }
+
+    /// Runs a statement whose last parameter is its `LIMIT`, and refuses more than `most` rows of `what`.
+    async fn at_most(
+        &self,
+        sql: Sql,
+        mut args: Vec<Arg>,
+        most: usize,
+        what: &str,
+    ) -> Result<Vec<Row>, Error> {
+        args.push(i64::try_from(most + 1).unwrap_or(i64::MAX).into());
+        let rows = self.rows(sql, args).await?;
+        if rows.len() > most {
+            return Err(refused(format!("there are more than {most} {what}; delete some")));
+        }
+        Ok(rows)
     }
 
     async fn run(&self, sql: Sql, args: Vec<Arg>, list: Option<&[String]>) -> Result<Vec<Row>, Error> {

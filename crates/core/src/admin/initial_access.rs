@@ -3,7 +3,7 @@
 //! A realm stores the remaining uses of each initial access token. The token itself is signed, and only its id is
 //! stored.
 
-use keyraft_crypto::{jose, keys::Algorithm, random};
+use keyraft_crypto::{jose, random};
 use keyraft_model::{Client, InitialAccess, Operation, ResourceType};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -11,6 +11,7 @@ use serde_json::Value;
 use super::{Administration, clients, clients::ClientInput};
 use crate::{
     Error, Field, RealmView,
+    auth::migrated::{InternalToken, verify_internal},
     identity::{
         actor::{
             Actor, Resource,
@@ -29,7 +30,7 @@ use crate::{
 const PATH: &str = "clients-initial-access";
 
 /// The most initial access tokens per realm.
-const MAX_TOKENS: usize = 1_000;
+pub(crate) const MAX_TOKENS: usize = 1_000;
 
 #[derive(Serialize)]
 struct Claims<'a> {
@@ -73,8 +74,7 @@ impl Administration<'_> {
         token: &str,
     ) -> Result<Option<RegistrationToken>, Error> {
         let now = self.sessions.view().await?.now().secs();
-        let keys = view.keys.verifying(Algorithm::HS512);
-        let Ok(verified) = jose::verify(keys, &[Algorithm::HS512], token) else { return Ok(None) };
+        let Ok(InternalToken { verified, .. }) = verify_internal(view, token) else { return Ok(None) };
         let text = |name: &str| verified.claims.get(name).and_then(Value::as_str).unwrap_or_default();
         let end = verified.claims.get("exp").and_then(jose::numeric_date).unwrap_or(0);
         if text("iss") != issuer || (end != 0 && end <= now) {

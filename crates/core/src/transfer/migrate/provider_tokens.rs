@@ -58,8 +58,7 @@ async fn write(
     cx.progress.advance(page.len());
     let (mut changed, mut counts) = (Vec::new(), Counts::default());
     for (link, response) in page {
-        let provider = cx.realm.identity_providers().find(|provider| provider.alias == link.alias);
-        let Some(provider) = provider else {
+        let Some(provider) = cx.realm.identity_provider(&link.alias) else {
             counts.skip("unknown identity provider");
             continue;
         };

@@ -19,7 +19,7 @@ pub(super) async fn sync_tokens(cx: &Context<'_>) -> Result<Counts, Error> {
     if !tokens.is_empty() {
         cx.note(
             "Clients with a registration access token can change their own URLs, so Keyraft calls their back-channel \
-             logout and JWKS URLs only at public addresses, unless the server's outbound settings allow more.",
+             logout and JWKS URLs only at public addresses, or in outbound.allowed_networks.",
         );
     }
     for id in cx.clients.keys() {
