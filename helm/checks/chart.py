@@ -61,7 +61,7 @@ class Chart:
     def render(values: dict, **more) -> dict[str, str]:
         """Every template's text."""
         with helm_python.Chart.load(FOLDER) as chart:
-            return chart.render(values, **{"name": "id", "namespace": "identity", **more})
+            return chart.render(values, **{"name": "id", "namespace": "identity", "revision": 1, **more})
 
     def release(self, name: str) -> Release:
         """The release of a file."""

@@ -14,7 +14,8 @@ def selectors(release: Release):
     for kind in ("PodDisruptionBudget", "StatefulSet"):
         yield kind, release.one(kind)["spec"]["selector"]["matchLabels"]
     for policy in release.of("NetworkPolicy"):
-        yield "NetworkPolicy", policy["spec"]["podSelector"]["matchLabels"]
+        if not policy["metadata"]["name"].endswith("-from-keycloak"):
+            yield "NetworkPolicy", policy["spec"]["podSelector"]["matchLabels"]
     for spread in release.pod["spec"]["topologySpreadConstraints"]:
         yield "topologySpreadConstraints", spread["labelSelector"]["matchLabels"]
     for kind in release.pod["spec"].get("affinity", {}).values():

@@ -108,8 +108,52 @@ cluster:
 # -- Additional server settings by section, such as `{log: {format: json}, threads: 2}`. They override the values above. `keyraft config reference` lists them.
 settings: {}
 
-# -- Realms to import at startup unless they exist: `[{configMap: NAME}, {secret: NAME}]`. Each key is a file of a Keycloak export.
+# -- Realms to import at startup unless they exist: `[{configMap: NAME}, {secret: NAME}]`. Each key is a file of a Keycloak export. For more than 1 MiB, give one entry with any volume source that all pods can mount: `[{volume: {persistentVolumeClaim: {claimName: NAME}}}]`.
 realmImport: []
+
+keycloakMigration:
+  # -- Release revision in which a Job [runs `keyraft migrate run`](../../docs/kubernetes.md#migrate-from-keycloak). No other revision runs it. 0: never.
+  revision: 0
+  # -- Make it the final run instead of a rehearsal. Stop Keycloak first.
+  final: false
+  # -- Also overwrite realms that had their final run, or that no migration made.
+  replace: false
+  # -- Also copy user and admin events.
+  events: false
+  # -- Realms to move. Empty: all in the export.
+  realms: []
+  # -- Any volume source with the files of `kc.sh export`, such as `{persistentVolumeClaim: {claimName: NAME}}`.
+  export: {}
+  database:
+    # -- Keycloak's database as a `postgres://` or JDBC URL without credentials.
+    url: ""
+    # -- Database user. It only needs to read.
+    username: keycloak
+    password:
+      # -- Secret with that user's password.
+      existingSecret: ""
+      # -- Key in that secret.
+      key: password
+    # -- Secret whose files the URL names, as in `?sslrootcert=/run/secrets/keycloak/ca.crt`.
+    tlsSecret: ""
+  adminApi:
+    # -- Keycloak's base URL, for sessions that are not in a PostgreSQL database.
+    url: ""
+    # -- Administrator in Keycloak's `master` realm.
+    username: admin
+    # -- Client whose service account is used instead of that administrator.
+    clientId: ""
+    password:
+      # -- Secret with the administrator's password or the client's secret.
+      existingSecret: ""
+      # -- Key in that secret.
+      key: password
+  # -- NetworkPolicy egress rules of the Job, besides DNS and Keyraft's database. Default: the ports 5432, 26257, 443, 8080 and 8443.
+  egress: [{ports: [{port: 5432}, {port: 26257}, {port: 443}, {port: 8080}, {port: 8443}]}]
+  # -- Init containers of the Job, for example to fill the volume `export`.
+  initContainers: []
+  # -- Resources of the Job. Empty: those of a node.
+  resources: {}
 
 # -- Themes by name, each with any volume source: `{acme: {configMap: {name: NAME, items: [{key: KEY, path: login/footer.html}]}}}`. Pods read them at startup.
 themes: {}

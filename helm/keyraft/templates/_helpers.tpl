@@ -9,6 +9,11 @@
 {{ include "keyraft.name" . }}-nodes
 {{- end -}}
 
+{{/* The pod of `keyraft migrate run`. Its Job appends the revision, and may have 63 characters. */}}
+{{- define "keyraft.keycloakMigration" -}}
+{{ include "keyraft.name" . | trunc 43 | trimSuffix "-" }}-from-keycloak
+{{- end -}}
+
 {{/* What never changes in a release: selectors may hold nothing else. */}}
 {{- define "keyraft.selector" -}}
 app.kubernetes.io/name: {{ .Chart.Name }}

@@ -161,6 +161,9 @@ spec:
         {{- end }}
         {{- with $values.realmImport }}
         - name: realms
+          {{- if (first .).volume }}
+          {{- toYaml (first .).volume | nindent 10 }}
+          {{- else }}
           projected:
             sources:
               {{- range . }}
@@ -170,6 +173,7 @@ spec:
               - secret: {name: {{ .secret }}}
               {{- end }}
               {{- end }}
+          {{- end }}
         {{- end }}
         {{- range $index, $name := keys $values.themes | sortAlpha }}
         - name: theme-{{ $index }}
