@@ -28,7 +28,7 @@ impl<'a> Holder<'a> {
     }
 
     /// A proof for a request, with other claims where the test wants them.
-    fn proof(&self, method: &str, endpoint: &str, other: &Value) -> Result<String> {
+    pub(crate) fn proof(&self, method: &str, endpoint: &str, other: &Value) -> Result<String> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH)?;
         let mut claims = json!({
             "jti": format!("proof-{}", now.as_nanos()), "htm": method, "htu": self.realm.endpoint(endpoint),
@@ -42,7 +42,7 @@ impl<'a> Holder<'a> {
     }
 
     /// Asks for tokens with a proof.
-    async fn token(&self, client: &str, proof: &str, form: &[(&str, &str)]) -> Result<Reply> {
+    pub(crate) async fn token(&self, client: &str, proof: &str, form: &[(&str, &str)]) -> Result<Reply> {
         let request = self.realm.keyraft().http().post(self.realm.endpoint("token")).header("DPoP", proof);
         reply(request.basic_auth(client, Some(SECRET)).form(form)).await
     }

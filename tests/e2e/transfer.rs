@@ -1,6 +1,7 @@
 //! Import and export of realm files.
 
 mod backups;
+mod cut_off;
 mod files;
 mod secrets;
 pub(crate) mod site;

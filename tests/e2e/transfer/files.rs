@@ -40,6 +40,58 @@ fn placeholder_default_is_reported_and_used_only_for_an_unset_variable() -> Resu
 }
 
 #[test]
+fn users_of_an_export_are_not_substituted_and_get_no_advice() -> Result<()> {
+    // The larger number is streamed.
+    for count in [1, 2_001] {
+        let site = Site::new()?;
+        let user = |n| json!({ "username": format!("mia{n}"), "firstName": "${x:y} Ltd", "lastName": "${SHOP_SECRET}" });
+        let realm = json!({ "realm": "shop", "displayName": "${TITLE}", "keycloakVersion": "26.7.3" });
+        site.write("in/shop-realm.json", &realm)?;
+        site.write("in/shop-users-0.json", &json!({ "users": (0..count).map(user).collect::<Vec<_>>() }))?;
+
+        let said = site.ends(0, "import --dir in", &[("SHOP_SECRET", "operator-only"), ("TITLE", "Shop")])?;
+
+        let back = site.export("shop")?;
+        let mia = &back["users"][0];
+        assert_eq!(
+            [&back["displayName"], &mia["firstName"], &mia["lastName"]],
+            ["Shop", "${x:y} Ltd", "${SHOP_SECRET}"]
+        );
+        assert!(!said.contains("SHOP_SECRET") && !said.contains("set the variables"), "{said}");
+    }
+    Ok(())
+}
+
+#[test]
+fn a_literal_import_does_not_advise_setting_variables() -> Result<()> {
+    let site = Site::new()?;
+
+    let substituted = site.import(&json!({ "realm": "shop", "displayName": "${TITLE}" }))?;
+    let literal = site.run("import --file in.json --import-literally=true")?;
+
+    assert!(substituted.contains("set the variables"), "{substituted}");
+    assert!(
+        literal.contains("$.displayName: ${TITLE}") && !literal.contains("set the variables"),
+        "{literal}"
+    );
+    Ok(())
+}
+
+#[test]
+fn an_export_warns_of_protections_that_keycloak_ignores() -> Result<()> {
+    let site = Site::new()?;
+    let clients = json!([{ "clientId": "till", "attributes": { "keyraft.access.groups": "/staff" } }]);
+    site.import(&json!({ "realm": "shop", "groups": [{ "name": "staff" }], "clients": clients }))?;
+
+    let said = site.run("export --dir out")?;
+
+    let warnings: Vec<_> = said.lines().filter(|line| line.contains("warning: realm")).collect();
+    let expected = r#"realm "shop": Keycloak ignores keyraft.access.groups: it admits every user ("till")"#;
+    assert!(matches!(warnings[..], [only] if only.ends_with(expected)), "{said}");
+    Ok(())
+}
+
+#[test]
 fn backup_is_restored_exactly() -> Result<()> {
     let site = Site::new()?;
     let clients = json!([{ "clientId": "till", "secret": "ab${cd}e" }]);

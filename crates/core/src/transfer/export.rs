@@ -25,10 +25,12 @@ mod clients;
 mod labels;
 mod pages;
 mod parts;
+mod protections;
 mod users;
 
 use labels::Labels;
 pub use pages::Pages;
+pub use protections::ignored_by_keycloak;
 
 /// The Keycloak version whose export format is written.
 pub const VERSION: &str = "26.7.3";

@@ -56,6 +56,7 @@ use files::Source;
 pub use masked::MaskedSecrets;
 use prepare::{Prepared, prepare};
 pub use progress::Progress;
+pub(super) use report::few;
 pub use report::{Outcome, Report};
 
 /// The treatment of a realm whose name is taken.

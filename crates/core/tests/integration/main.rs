@@ -2,6 +2,7 @@
 
 mod audit;
 mod branding_images;
+mod cut_off;
 mod deletion;
 mod entities;
 mod exports;

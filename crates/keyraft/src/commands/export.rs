@@ -10,7 +10,7 @@ use std::{
     collections::HashSet,
     fs,
     path::{Path, PathBuf},
-    sync::atomic::AtomicBool,
+    sync::{Mutex, PoisonError, atomic::AtomicBool},
 };
 
 use anyhow::{Context as _, bail, ensure};
@@ -36,7 +36,7 @@ pub(super) fn run(options: Export) -> anyhow::Result<()> {
         // Opening would create an empty database, whose export could be mistaken for a backup.
         ensure!(file.exists(), "nothing to export: there is no database {}", file.display());
     }
-    let (names, staged) = terminal::with_progress(|progress| {
+    let Written { names, staged, warnings } = terminal::with_progress(|progress| {
         super::runtime(&config)?.block_on(async {
             let (store, _) = offline::open(&config).await?;
             let mut signals = Signals::listen()?;
@@ -57,6 +57,9 @@ pub(super) fn run(options: Export) -> anyhow::Result<()> {
         print_line(&path.display().to_string());
         written.insert(path);
     }
+    for warning in warnings {
+        print_error(&format!("warning: {warning}"));
+    }
     if let Destination::Folder(folder) = &destination {
         remove_stale(folder, &names, &written)?;
         if realm.is_none() {
@@ -66,7 +69,15 @@ pub(super) fn run(options: Export) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Writes one realm or all from one snapshot, and returns their names and their unpublished files.
+/// An export whose files are not published yet.
+struct Written {
+    /// The names of its realms.
+    names: Vec<String>,
+    staged: Vec<Staged>,
+    warnings: Vec<String>,
+}
+
+/// Writes one realm or all from one snapshot.
 async fn write(
     store: &Db,
     destination: &Destination,
@@ -74,7 +85,7 @@ async fn write(
     layout: Option<Users>,
     per_file: usize,
     progress: &Progress,
-) -> anyhow::Result<(Vec<String>, Vec<Staged>)> {
+) -> anyhow::Result<Written> {
     let mut names = Vec::new();
     for (id, name) in realms::names(store).await? {
         if only.is_none_or(|only| only == name) {
@@ -92,7 +103,9 @@ async fn write(
     let is_spoiled = AtomicBool::new(false);
     let staged = store.read(async |tx| {
         progress.begin_writing();
-        let writer = |usual| Writer { tx: &tx, progress, users: layout.unwrap_or(usual) };
+        let warnings = Mutex::default();
+        let writer =
+            |usual| Writer { tx: &tx, progress, users: layout.unwrap_or(usual), warnings: &warnings };
         let mut staged = Vec::new();
         match destination {
             Destination::File(path) => {
@@ -107,10 +120,10 @@ async fn write(
                 }
             }
         }
-        anyhow::Ok(staged)
+        anyhow::Ok((staged, warnings.into_inner().unwrap_or_else(PoisonError::into_inner)))
     });
-    let staged = staged.await?;
-    Ok((names, staged))
+    let (staged, warnings) = staged.await?;
+    Ok(Written { names, staged, warnings })
 }
 
 /// The destination of an export.

@@ -81,7 +81,7 @@ section! {
 
         /// Import files without substituting `${…}` placeholders, even in secrets.
         ///
-        /// Use it to restore an export, where such text is user data. If a file does use a placeholder for a
+        /// Use it for an export to which you added no placeholder. If a file does use a placeholder for a
         /// secret, the placeholder text itself becomes the secret.
         ///
         /// Default `false`. Env `KEYRAFT_IMPORT_LITERALLY`.

@@ -260,7 +260,8 @@ impl fmt::Display for Report {
     }
 }
 
-fn few(names: &[String]) -> String {
+/// Quotes the first names, and counts the rest.
+pub(in crate::transfer) fn few(names: &[String]) -> String {
     let shown = names.iter().take(FEW).map(|name| format!("{name:?}")).collect::<Vec<_>>().join(", ");
     match names.len().saturating_sub(FEW) {
         0 => shown,

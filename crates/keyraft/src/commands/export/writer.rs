@@ -2,7 +2,10 @@
 
 use std::{
     path::Path,
-    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    sync::{
+        Mutex, PoisonError,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
 };
 
 use anyhow::{Context as _, ensure};
@@ -13,7 +16,7 @@ use keyraft_core::transfer::{
     realm_data::{RealmData, Representation},
 };
 use keyraft_model::Realm;
-use keyraft_store::Tx;
+use keyraft_store::{Tx, realm_migrations::Phase};
 use serde_json::Value;
 
 use super::output::{Output, Staged};
@@ -27,6 +30,8 @@ pub(super) struct Writer<'a> {
     pub(super) tx: &'a Tx,
     pub(super) progress: &'a Progress,
     pub(super) users: Users,
+    /// The warnings about the realms written so far.
+    pub(super) warnings: &'a Mutex<Vec<String>>,
 }
 
 impl Writer<'_> {
@@ -106,6 +111,12 @@ impl Writer<'_> {
         } else {
             export::outline(&image)?
         };
+        let mut warnings = export::ignored_by_keycloak(&realm);
+        if image.parts.migration == Some(Phase::Writing) {
+            warnings.push("its migration has not finished, so the export may be incomplete".to_owned());
+        }
+        let warnings = warnings.into_iter().map(|line| format!("realm {name:?}: {line}"));
+        self.warnings.lock().unwrap_or_else(PoisonError::into_inner).extend(warnings);
         Ok((image, realm))
     }
 

@@ -90,7 +90,8 @@ pub(super) async fn export(cx: Context) -> Result<Reply, Error> {
                 "This is not a backup: secrets are masked, and users, organizations and private keys ",
             ) + "are left out. For a whole backup, run "
                 + Text::code("keyraft export")
-                + " on the server.",
+                + " on the server. It also lists the protections that Keycloak would ignore, such as a client's \
+                   admitted users.",
         ));
     let clients = Field::toggle(CLIENTS_FIELD, "Include clients").hint("With their service accounts.");
     let parts = |body: &Value| PartialExport {
