@@ -148,7 +148,6 @@ pub(crate) fn realm() -> Arc<RealmView> {
         ver: 1,
         position: None,
         migration: None,
-        opened_epoch: None,
         flows: Vec::new(),
         configs: Vec::new(),
         required_actions: Vec::new(),

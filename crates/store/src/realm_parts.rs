@@ -36,7 +36,7 @@ macro_rules! parts {
             "x.role_id, x.child_id, 0, 'composite', '', ''" "role_composite",
             "x.id, x.doc, 0, 'group', x.parent_id, x.name" "grp",
             "x.grp_id, x.role_id, 0, 'group-role', '', ''" "grp_role",
-            "'', x.phase, x.epoch, 'migration', '', ''" "realm_migration",
+            "'', x.phase, 0, 'migration', '', ''" "realm_migration",
             "x.id, x.doc, 0, 'organization', x.name, ''" "org")
     };
     ($condition:literal: $($columns:literal $table:literal),*) => {
@@ -67,9 +67,6 @@ pub struct RealmParts {
     /// The phase of its [migration](crate::realm_migrations), if one wrote it. [`insert`] ignores it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub migration: Option<Phase>,
-    /// The epoch in which the cluster opened it after that migration. [`insert`] ignores it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub opened_epoch: Option<u64>,
     /// Flows and sub-flows, by alias.
     pub flows: Vec<Flow>,
     /// Configurations of executions.
@@ -137,8 +134,6 @@ fn assemble(on: &impl Source, sql: Sql, rows: Vec<Row>) -> Result<Option<RealmPa
         return Ok(None);
     };
     let id = &found.value.id;
-    let migration =
-        rows.list("migration", |row| Ok((Phase::parse(&row.text(sql, 1)?), row.int(sql, 2)?)))?.pop();
     let mut parts = RealmParts {
         flows: rows.docs("flow")?,
         configs: rows.list("config", |row| flows::open_config(on, id, sql, row))?,
@@ -147,9 +142,7 @@ fn assemble(on: &impl Source, sql: Sql, rows: Vec<Row>) -> Result<Option<RealmPa
         client_scopes: rows.docs("scope")?,
         default_scopes: rows.list("default", |row| row.id(sql, 0))?,
         optional_scopes: rows.list("optional", |row| row.id(sql, 0))?,
-        migration: migration.map(|(phase, _)| phase),
-        opened_epoch: migration
-            .and_then(|(phase, epoch)| (phase == Phase::Open).then_some(epoch.unsigned_abs())),
+        migration: rows.list("migration", |row| Ok(Phase::parse(&row.text(sql, 1)?)))?.pop(),
         position: Position::of(found.ver, &step),
         realm: found.value,
         ver: found.ver,

@@ -182,7 +182,7 @@ impl Core {
         view: &View,
         signed: Signed<'_>,
     ) -> Result<Option<Void>, Error> {
-        let opened_realm = realm.opened_epoch.is_some_and(|epoch| epoch == view.epoch());
+        let opened_realm = realm.opened_in_epoch().is_some_and(|epoch| epoch == view.epoch());
         match records(CutOff::of(realm), Log { epoch_began: view.epoch_began(), opened_realm }, signed) {
             Ok(Records::Log) => Ok(None),
             Ok(Records::LogAndMigrated) => {

@@ -39,8 +39,6 @@ pub struct RealmView {
     pub position: Option<Position>,
     /// The phase of its migration from Keycloak, if one wrote it.
     pub migration: Option<Phase>,
-    /// The epoch in which the cluster opened it after its migration.
-    pub opened_epoch: Option<u64>,
     /// Its flows and sub-flows.
     pub flows: Vec<Flow>,
     /// Configurations of its executions.
@@ -104,7 +102,6 @@ impl RealmView {
             ver: parts.ver,
             position: parts.position,
             migration: parts.migration,
-            opened_epoch: parts.opened_epoch,
             earlier_management: None,
             flows: parts.flows,
             configs: parts.configs,
@@ -138,7 +135,6 @@ impl RealmView {
             ver: delta.to.ver,
             position: Some(delta.to.clone()),
             migration: self.migration,
-            opened_epoch: self.opened_epoch,
             earlier_management: EarlierManagement::of(self, delta),
             flows: self.flows.clone(),
             configs: self.configs.clone(),
