@@ -29,6 +29,7 @@ CREATE TABLE IF NOT EXISTS migrated_user (
     usr_id   TEXT   NOT NULL,
     digest   TEXT   NOT NULL, -- keyed, of what Keycloak had
     ver      BIGINT NOT NULL, -- of the user's row
+    parts    BIGINT NOT NULL, -- the number of their credentials, roles, groups, consents and organizations
     CONSTRAINT migrated_user_pk PRIMARY KEY (realm_id, usr_id),
     CONSTRAINT migrated_user_usr FOREIGN KEY (realm_id, usr_id) REFERENCES usr (realm_id, id) ON DELETE CASCADE
 );

@@ -80,6 +80,7 @@ mod mail;
 mod mappers;
 mod matrix;
 mod metadata_documents;
+mod migrate_run;
 mod mtls;
 mod new_entities;
 mod offline;

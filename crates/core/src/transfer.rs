@@ -3,6 +3,7 @@
 pub mod bootstrap;
 pub mod export;
 pub mod import;
+pub mod migrate;
 pub mod new_realm;
 pub mod realm_data;
 pub mod realm_defaults;

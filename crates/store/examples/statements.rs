@@ -5,7 +5,7 @@ use std::io::Write;
 
 fn main() -> std::io::Result<()> {
     let mut out = std::io::stdout().lock();
-    for statement in keyraft_store::statements() {
+    for statement in keyraft_store::statements().into_iter().chain(keyraft_store::keycloak::statements()) {
         writeln!(out, "{}", serde_json::json!({"name": statement.name, "text": statement.text}))?;
     }
     for step in keyraft_store::migrate::steps() {

@@ -66,9 +66,9 @@ pub async fn insert(tx: &Tx, realm: &RealmId, user: &UserId, credential: &Creden
 pub(crate) async fn insert_all<'a>(
     tx: &Tx,
     realm: &RealmId,
+    ver: i64,
     users: impl Iterator<Item = (&'a UserId, &'a [Credential])>,
 ) -> Result<(), Error> {
-    let ver = Tx::first_ver();
     let mut rows = Vec::new();
     for (user, credentials) in users {
         for (position, credential) in (1..).zip(credentials) {

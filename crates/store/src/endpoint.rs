@@ -64,6 +64,11 @@ impl Profile {
             if self.is_pooled || address.unprepared { options.statement_cache_capacity(0) } else { options };
         if self.is_pooled { options } else { options.options([MARKER]) }
     }
+
+    /// Returns the statements that apply the settings to one transaction.
+    pub(crate) fn local_settings(&self) -> String {
+        statements("SET LOCAL", &self.settings)
+    }
 }
 
 /// The result of [`inspect`].
@@ -188,7 +193,7 @@ impl Endpoint {
     pub(crate) fn open(address: &Address, profile: Profile, pool: PgPoolOptions) -> Self {
         let options = profile.options(address);
         let (session, preamble) = if profile.is_pooled {
-            (String::new(), statements("SET LOCAL", &profile.settings))
+            (String::new(), profile.local_settings())
         } else {
             (statements("SET", &profile.settings), String::new())
         };

@@ -139,11 +139,21 @@ pub async fn keep_closed(tx: &Tx, run: &Run) -> Result<(), Error> {
 /// # Errors
 /// [`Error::Conflict`] if another run or an import has replaced the realm; [`Error::Unavailable`].
 pub async fn finish(db: &Db, run: &Run) -> Result<(), Error> {
-    db.write(async |tx| {
-        if tx.exec(FINISH, args![run.realm.as_str(), &run.id]).await? == 0 {
-            return Err(Error::stale(FINISH));
+    finish_all(db, std::slice::from_ref(run)).await
+}
+
+/// Like [`finish`], for all of these runs or none.
+///
+/// # Errors
+/// As [`finish`].
+pub async fn finish_all(db: &Db, runs: &[Run]) -> Result<(), Error> {
+    db.write(|tx| async move {
+        for run in runs {
+            if tx.exec(FINISH, args![run.realm.as_str(), &run.id]).await? == 0 {
+                return Err(Error::stale(FINISH));
+            }
+            realms::invalidate(&tx, &run.realm);
         }
-        realms::invalidate(&tx, &run.realm);
         Ok(())
     })
     .await

@@ -30,6 +30,7 @@ statements! {
     FIND_BY_NAME = "SELECT id, doc, ver FROM realm WHERE name = $1";
     INSERT = "INSERT INTO realm (id, name, doc, ver) VALUES ($1, $2, $3, $4)";
     UPDATE = "UPDATE realm SET name = $3, doc = $4, ver = ver + 1 WHERE id = $1 AND ver = $2 RETURNING ver";
+    RAISE = "UPDATE realm SET ver = $2 WHERE id = $1 AND ver < $2";
     DELETE = "DELETE FROM realm WHERE id = $1";
     DOOM = "INSERT INTO doomed_realm (id) VALUES ($1) ON CONFLICT (id) DO NOTHING";
     IS_DOOMED = "SELECT id FROM doomed_realm WHERE id = $1";
@@ -115,6 +116,24 @@ const SWEEPS: [Sql; 36] = [
     SWEEP_BRANDING_IMAGE,
     SWEEP_BROKER_LOGIN,
     SWEEP_WEBHOOK_MESSAGE,
+    SWEEP_MIGRATED_SESSION,
+];
+
+/// The sweeps that [`delete_settings`] leaves out.
+const BESIDE_SETTINGS: &[Sql] = &[
+    SWEEP_AUTHZ_SCOPE,
+    SWEEP_AUTHZ_RESOURCE,
+    SWEEP_AUTHZ_POLICY,
+    SWEEP_AUTHZ_TICKET,
+    SWEEP_AUTHZ_REMOVAL,
+    SWEEP_AUTHZ_CLEANUP,
+    SWEEP_USER,
+    SWEEP_SHORTLIST,
+    SWEEP_NAMING,
+    SWEEP_SIGN_IN,
+    SWEEP_ORG_INVITATION,
+    SWEEP_EVENT,
+    SWEEP_ADMIN_EVENT,
     SWEEP_MIGRATED_SESSION,
 ];
 
@@ -218,10 +237,7 @@ pub async fn delete(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
 pub async fn delete_with_rows(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
     let is_gone = tx.exec(DELETE, args![id.as_str()]).await? > 0;
     for sql in SWEEPS {
-        let mut next = Some(String::new());
-        while let Some(from) = next {
-            next = delete_batch(tx, sql, id.as_str(), &from).await?;
-        }
+        delete_all(tx, sql, id).await?;
     }
     tx.exec(SWEEP_COUNT, args![id.as_str()]).await?;
     realm_journal::delete(tx, id.as_str()).await?;
@@ -229,6 +245,39 @@ pub async fn delete_with_rows(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
     tx.exec(UNDOOM, args![id.as_str()]).await?;
     tx.changed(Kind::Whole, id.as_str(), id.as_str(), Some(Tx::first_ver()));
     Ok(is_gone)
+}
+
+/// Deletes a realm with its parts and clients, for a transaction that inserts them again.
+///
+/// Its users, sessions, invitations and events stay, as does the state of its migration. So do the entities of its
+/// resource servers, which the caller must [reattach](crate::resource_servers::reattach).
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete_settings(tx: &Tx, id: &RealmId) -> Result<(), Error> {
+    tx.exec(DELETE, args![id.as_str()]).await?;
+    for sql in SWEEPS {
+        if BESIDE_SETTINGS.iter().all(|kept| kept.name != sql.name) {
+            delete_all(tx, sql, id).await?;
+        }
+    }
+    realm_journal::delete(tx, id.as_str()).await
+}
+
+/// Raises a reinserted realm's version above its earlier one, which a clock ahead of this one may have set.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn raise_above(tx: &Tx, id: &RealmId, earlier: i64) -> Result<(), Error> {
+    tx.exec(RAISE, args![id.as_str(), earlier.saturating_add(1)]).await.map(drop)
+}
+
+async fn delete_all(tx: &Tx, sql: Sql, id: &RealmId) -> Result<(), Error> {
+    let mut next = Some(String::new());
+    while let Some(from) = next {
+        next = delete_batch(tx, sql, id.as_str(), &from).await?;
+    }
+    Ok(())
 }
 
 /// Returns the deleted realms that still have rows.

@@ -20,6 +20,7 @@ statements! {
               SELECT realm_id, id, CAST($3 AS TEXT), CAST($4 AS BIGINT), CAST($5 AS BOOLEAN), CAST($6 AS TEXT) \
               FROM client WHERE realm_id = $1 AND id = $2";
     UPDATE = "UPDATE authz_server SET rev = $5, doc = $6 WHERE realm_id = $1 AND id = $2 AND epoch = $3 AND rev = $4";
+    CLIENTS = "SELECT id FROM authz_server WHERE realm_id = $1";
     DELETE = "DELETE FROM authz_server WHERE realm_id = $1 AND id = $2";
 }
 
@@ -89,17 +90,42 @@ pub async fn replace(tx: &Tx, realm: &RealmId, head: &Head, contents: &[Entity])
     tx.exec(DELETE, args![realm.as_str(), client.as_str()]).await?;
     // An earlier release that deleted a client with this id has left its entities.
     entities::purge(tx, realm, client).await?;
-    let doc = doc::write(&head.server)?;
-    if tx
-        .exec(INSERT, args![realm.as_str(), client.as_str(), &head.epoch, head.rev, head.is_converted, doc])
-        .await?
-        == 0
-    {
-        return Err(Error::stale(INSERT));
-    }
+    insert(tx, realm, head).await?;
     entities::put(tx, realm, client, head.rev, contents).await?;
     touch(tx, realm, client);
     Ok(())
+}
+
+/// Returns a realm's resource servers.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<Head>, Error> {
+    let mut heads = Vec::new();
+    for row in on.rows(CLIENTS, args![realm.as_str()]).await? {
+        heads.extend(find(on, realm, &row.id(CLIENTS, 0)?).await?.map(|found| found.value));
+    }
+    Ok(heads)
+}
+
+/// Gives a client its resource server back after [`delete_settings`](crate::realms::delete_settings). If the client is
+/// gone, or has switched authorization off, deletes the entities instead.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn reattach(tx: &Tx, realm: &RealmId, head: &Head) -> Result<(), Error> {
+    let client = crate::clients::find(tx, realm, &head.server.id).await?;
+    if client.is_some_and(|found| found.value.authorization_services_enabled == Some(true)) {
+        insert(tx, realm, head).await
+    } else {
+        entities::purge(tx, realm, &head.server.id).await
+    }
+}
+
+async fn insert(tx: &Tx, realm: &RealmId, head: &Head) -> Result<(), Error> {
+    let (client, doc) = (head.server.id.as_str(), doc::write(&head.server)?);
+    let args = args![realm.as_str(), client, &head.epoch, head.rev, head.is_converted, doc];
+    if tx.exec(INSERT, args).await? == 0 { Err(Error::stale(INSERT)) } else { Ok(()) }
 }
 
 /// Writes the revision after `head` and returns it.

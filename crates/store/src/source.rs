@@ -140,6 +140,7 @@ macro_rules! bound {
         query
     }};
 }
+pub(crate) use bound;
 
 pub(crate) async fn pg_rows<'e>(
     on: impl sqlx::Executor<'e, Database = Postgres>,

@@ -20,6 +20,7 @@ mod ranges;
 mod bulk_insert;
 pub mod federated_identities;
 pub mod holdings;
+pub mod migrated;
 pub mod prefix_cache;
 pub mod search;
 

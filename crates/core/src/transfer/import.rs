@@ -47,6 +47,7 @@ mod report;
 mod roles;
 mod scopes;
 mod shape;
+pub(super) mod staged;
 mod stream;
 mod users;
 mod vault;

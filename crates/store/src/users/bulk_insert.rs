@@ -90,7 +90,7 @@ pub async fn insert_generated(
 }
 
 /// Inserts the rows of users and returns their version.
-async fn insert_rows(
+pub(super) async fn insert_rows(
     tx: &Tx,
     realm: &RealmId,
     users: &[NewUser<'_>],
@@ -117,7 +117,7 @@ async fn insert_rows(
     bulk::insert(tx, COUNT_UP, counts).await?;
     role_lists::add_to_users(tx, realm, users.iter().map(|new| (&new.user.id, new.roles))).await?;
     bulk::insert(tx, JOIN_GROUP, memberships(realm, users)).await?;
-    credentials::insert_all(tx, realm, users.iter().map(|new| (&new.user.id, new.credentials))).await?;
+    credentials::insert_all(tx, realm, ver, users.iter().map(|new| (&new.user.id, new.credentials))).await?;
     for new in users {
         federated_identities::replace(tx, realm, new.user, true).await?;
         for membership in &new.user.organizations {

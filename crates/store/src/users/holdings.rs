@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// The number of users that one statement queries.
-const USERS_PER_QUERY: usize = 64;
+pub(super) const USERS_PER_QUERY: usize = 64;
 
 macro_rules! keys {
     () => {
@@ -23,6 +23,7 @@ macro_rules! keys {
         )
     };
 }
+pub(super) use keys;
 
 macro_rules! of_users {
     ($columns:literal, $table:literal, $order:literal) => {

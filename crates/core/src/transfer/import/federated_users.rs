@@ -30,19 +30,30 @@ pub(super) fn build(
     }
     let (mut built, mut others) = (Vec::new(), Vec::new());
     for (place, value) in take_list(representation, Realm::FEDERATED_USERS, "$")?.into_iter().enumerate() {
-        let Some((id, provider)) = identify(&value, components) else {
-            others.push(value);
-            continue;
-        };
         let path = format!("$.{}[{place}]", Realm::FEDERATED_USERS);
-        let mut data = users::user(complete(members(value, &path)?, &id, provider), &path, names, now)?;
-        data.user.id = id;
-        built.push(data);
+        match user(&value, &path, components, names, now)? {
+            Some(data) => built.push(data),
+            None => others.push(value),
+        }
     }
     if !others.is_empty() {
         representation.insert(Realm::FEDERATED_USERS.into(), others.into());
     }
     Ok(built)
+}
+
+/// Builds one user; `None` unless their id names an LDAP provider.
+pub(super) fn user(
+    value: &Value,
+    path: &str,
+    components: &[Component],
+    names: &mut Names,
+    now: keyraft_model::UnixMs,
+) -> Result<Option<UserData>, Error> {
+    let Some((id, provider)) = identify(value, components) else { return Ok(None) };
+    let mut data = users::user(complete(members(value.clone(), path)?, &id, provider), path, names, now)?;
+    data.user.id = id;
+    Ok(Some(data))
 }
 
 /// The id of a listed user, and the LDAP provider that it names.

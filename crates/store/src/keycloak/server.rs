@@ -1,0 +1,104 @@
+//! Reads what a database shows of its Keycloak: the release, the realms, and whether it is running.
+
+use std::fmt;
+
+use super::{Snapshot, refused};
+use crate::{Error, source::args, sql::statements};
+
+statements! {
+    HAS_TABLES = "SELECT to_regclass('migration_model') IS NOT NULL";
+    VERSIONS = "SELECT COALESCE(version, '') FROM migration_model";
+    REALMS = "SELECT COALESCE(name, '') FROM realm ORDER BY name";
+    /// Every user may read these columns. Other Java applications in the same database cannot write Keycloak's tables.
+    CONNECTIONS = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid() \
+                   AND (application_name ILIKE '%jdbc%' OR application_name ILIKE '%keycloak%') \
+                   AND has_table_privilege(usename, 'user_entity', 'UPDATE')";
+}
+
+/// The major and minor number of a Keycloak release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Version(pub u32, pub u32);
+
+impl Version {
+    /// The oldest release whose schema is read.
+    pub const OLDEST: Self = Self(26, 0);
+    /// The newest release whose schema is read.
+    pub const NEWEST: Self = Self(26, 7);
+
+    fn parse(text: &str) -> Option<Self> {
+        let mut numbers = text.split('.').map(str::parse::<u32>);
+        Some(Self(numbers.next()?.ok()?, numbers.next()?.ok()?))
+    }
+}
+
+impl fmt::Display for Version {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.0, self.1)
+    }
+}
+
+/// Returns the version of the schema, and refuses one that is not supported.
+pub(super) async fn version(snapshot: &Snapshot) -> Result<Version, Error> {
+    let found = snapshot.rows(HAS_TABLES, args![]).await?;
+    if !found.first().map_or(Ok(false), |row| row.bool(HAS_TABLES, 0))? {
+        return Err(refused(
+            "there is no table migration_model; check the database's name, and name its schema with currentSchema",
+        ));
+    }
+    let rows = snapshot.rows(VERSIONS, args![]).await?;
+    let history = rows.iter().map(|row| row.text(VERSIONS, 0)).collect::<Result<Vec<_>, _>>()?;
+    supported(history.iter().map(String::as_str)).map_err(refused)
+}
+
+/// Picks the schema's version from those of all upgrades.
+fn supported<'a>(history: impl Iterator<Item = &'a str>) -> Result<Version, String> {
+    let newest = history.filter_map(|text| Some((Version::parse(text)?, text))).max();
+    let (version, text) = newest.ok_or("the table migration_model names no schema version")?;
+    let (oldest, newest) = (Version::OLDEST, Version::NEWEST);
+    if (oldest..=newest).contains(&version) {
+        return Ok(version);
+    }
+    Err(format!(
+        "the schema version {text:?} is not supported, only {oldest} to {newest}; upgrade {}, or use \
+         --keycloak-url with an export that has the users",
+        if version < oldest { "Keycloak" } else { "Keyraft" }
+    ))
+}
+
+/// Returns the names of all realms.
+///
+/// # Errors
+/// [`Error::Refused`].
+pub async fn realms(snapshot: &Snapshot) -> Result<Vec<String>, Error> {
+    let rows = snapshot.rows(REALMS, args![]).await?;
+    rows.iter().map(|row| row.text(REALMS, 0)).collect()
+}
+
+/// Counts the connections that look like Keycloak's. The answer does not change within a snapshot, and none is no proof
+/// that Keycloak has stopped.
+///
+/// # Errors
+/// [`Error::Refused`].
+pub async fn connections(snapshot: &Snapshot) -> Result<i64, Error> {
+    snapshot.rows(CONNECTIONS, args![]).await?.first().map_or(Ok(0), |row| row.int(CONNECTIONS, 0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_highest_version_decides_and_must_be_supported() {
+        for (history, expected) in [
+            ("26.7.3", Some(Version(26, 7))),
+            ("9.0.3 26.0.10.redhat-00001 25.0.6", Some(Version(26, 0))),
+            ("25.0.6", None),
+            ("26.7.3 26.10.0", None),
+            ("26.7.3 999.0.0", None),
+            ("nightly", None),
+            ("", None),
+        ] {
+            assert_eq!(supported(history.split(' ')).ok(), expected, "{history}");
+        }
+    }
+}

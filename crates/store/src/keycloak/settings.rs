@@ -1,0 +1,125 @@
+//! Reads the settings that decide who has access, so that an export can be compared with the database.
+
+use keyraft_model::RealmId;
+
+use super::Snapshot;
+use crate::{Error, source::args, sql::statements};
+
+// Each statement returns an entity's name, a field and a value.
+statements! {
+    REALM = "SELECT r.id, f.name, COALESCE(f.value, '') FROM realm r, LATERAL (VALUES \
+             ('realm', CAST(r.name AS TEXT)), \
+             ('enabled', CAST(r.enabled AS TEXT)), \
+             ('notBefore', CAST(r.not_before AS TEXT)), \
+             ('passwordPolicy', CAST(r.password_policy AS TEXT)), \
+             ('registrationAllowed', CAST(r.registration_allowed AS TEXT)), \
+             ('resetPasswordAllowed', CAST(r.reset_password_allowed AS TEXT)), \
+             ('verifyEmail', CAST(r.verify_email AS TEXT)), \
+             ('duplicateEmailsAllowed', CAST(r.duplicate_emails_allowed AS TEXT)), \
+             ('revokeRefreshToken', CAST(r.revoke_refresh_token AS TEXT)), \
+             ('accessTokenLifespan', CAST(r.access_token_lifespan AS TEXT)), \
+             ('ssoSessionIdleTimeout', CAST(r.sso_idle_timeout AS TEXT)), \
+             ('ssoSessionMaxLifespan', CAST(r.sso_max_lifespan AS TEXT)), \
+             ('offlineSessionIdleTimeout', CAST(r.offline_session_idle_timeout AS TEXT)), \
+             ('browserFlow', (SELECT alias FROM authentication_flow WHERE id = r.browser_flow)), \
+             ('directGrantFlow', (SELECT alias FROM authentication_flow WHERE id = r.direct_grant_flow)) \
+             ) AS f (name, value) WHERE r.id = $1";
+    CLIENTS = "SELECT COALESCE(c.client_id, ''), f.name, COALESCE(f.value, '') FROM client c, LATERAL (VALUES \
+             ('id', CAST(c.id AS TEXT)), \
+             ('enabled', CAST(c.enabled AS TEXT)), \
+             ('secret', CAST(c.secret AS TEXT)), \
+             ('notBefore', CAST(c.not_before AS TEXT)), \
+             ('publicClient', CAST(c.public_client AS TEXT)), \
+             ('fullScopeAllowed', CAST(c.full_scope_allowed AS TEXT)), \
+             ('consentRequired', CAST(c.consent_required AS TEXT)), \
+             ('directAccessGrantsEnabled', CAST(c.direct_access_grants_enabled AS TEXT)) \
+             UNION ALL SELECT 'redirectUris', value FROM redirect_uris WHERE client_id = c.id \
+             UNION ALL SELECT name, value FROM client_attributes WHERE client_id = c.id \
+             ) AS f (name, value) WHERE c.realm_id = $1";
+    CLIENT_SCOPES = "SELECT COALESCE(name, ''), 'id', id FROM client_scope WHERE realm_id = $1";
+    ROLES = "SELECT concat(c.client_id || '/', r.name), f.name, f.value \
+             FROM keycloak_role r LEFT JOIN client c ON c.id = r.client, LATERAL (VALUES ('id', r.id) \
+             UNION ALL SELECT 'composites', concat(o.client_id || '/', child.name) FROM composite_role m \
+              JOIN keycloak_role child ON child.id = m.child_role LEFT JOIN client o ON o.id = child.client \
+              WHERE m.composite = r.id AND (o.id IS NOT NULL OR NOT child.client_role) \
+             ) AS f (name, value) WHERE c.realm_id = $1 OR (r.realm_id = $1 AND NOT r.client_role)";
+    /// The top-level groups of type 1 stand for organizations.
+    GROUPS = "SELECT concat(g.name, ' (', g.id, ')'), f.name, COALESCE(f.value, '') \
+             FROM keycloak_group g LEFT JOIN keycloak_group p ON p.id = g.parent_group, LATERAL (VALUES ('id', g.id), \
+             ('parent', CASE WHEN g.type = 0 THEN p.id END) \
+             UNION ALL SELECT 'roles', concat(o.client_id || '/', r.name) FROM group_role_mapping m \
+              JOIN keycloak_role r ON r.id = m.role_id LEFT JOIN client o ON o.id = r.client \
+              WHERE m.group_id = g.id AND (o.id IS NOT NULL OR NOT r.client_role) \
+             ) AS f (name, value) WHERE g.realm_id = $1 AND (p.id IS NOT NULL OR (g.type = 0 AND g.parent_group = ' '))";
+    ORGANIZATIONS = "SELECT o.name, f.name, f.value FROM org o, \
+             LATERAL (VALUES ('id', o.id), ('enabled', CAST(o.enabled AS TEXT))) AS f (name, value) WHERE o.realm_id = $1";
+    COMPONENTS = "SELECT COALESCE(c.name, ''), f.name, COALESCE(f.value, '') FROM component c, LATERAL (VALUES ('id', c.id) \
+             UNION ALL SELECT name, value FROM component_config WHERE component_id = c.id \
+             ) AS f (name, value) WHERE c.realm_id = $1 AND c.parent_id = $1 \
+             AND c.provider_type IN ('org.keycloak.keys.KeyProvider', 'org.keycloak.storage.UserStorageProvider')";
+    PROVIDERS = "SELECT COALESCE(p.provider_alias, ''), f.name, COALESCE(f.value, '') FROM identity_provider p, \
+             LATERAL (VALUES ('internalId', p.internal_id), ('enabled', CAST(p.enabled AS TEXT)) \
+             UNION ALL SELECT name, value FROM identity_provider_config WHERE identity_provider_id = p.internal_id \
+             ) AS f (name, value) WHERE p.realm_id = $1";
+    FLOWS = "SELECT COALESCE(f.alias, ''), 'executions', concat(e.priority, ' ', COALESCE(s.alias, e.authenticator), ' ', \
+              CASE e.requirement WHEN 0 THEN 'REQUIRED' WHEN 1 THEN 'CONDITIONAL' WHEN 2 THEN 'ALTERNATIVE' \
+               WHEN 3 THEN 'DISABLED' END) \
+             FROM authentication_flow f JOIN authentication_execution e ON e.flow_id = f.id \
+             LEFT JOIN authentication_flow s ON s.id = e.auth_flow_id WHERE f.realm_id = $1";
+}
+
+/// A kind of entity whose settings are read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// The realm, named by its id.
+    Realm,
+    /// A client.
+    Client,
+    /// A client scope.
+    ClientScope,
+    /// A role, named `role` or `client/role`.
+    Role,
+    /// A group, named `name (id)`.
+    Group,
+    /// An organization.
+    Organization,
+    /// A key provider or a user storage provider.
+    Component,
+    /// An identity provider.
+    IdentityProvider,
+    /// A flow, with each execution as `priority name requirement`.
+    Flow,
+}
+
+/// One value of an entity. It has no `Debug`, because the value may be a secret.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub struct Fact {
+    /// The entity's name.
+    pub entity: String,
+    /// The name of the field, attribute or configuration key in an export.
+    pub field: String,
+    /// The value as text; empty for NULL.
+    pub value: String,
+}
+
+/// Returns the settings of a realm's entities of one kind.
+///
+/// # Errors
+/// [`Error::Refused`].
+pub async fn facts(snapshot: &Snapshot, realm: &RealmId, kind: Kind) -> Result<Vec<Fact>, Error> {
+    let sql = match kind {
+        Kind::Realm => REALM,
+        Kind::Client => CLIENTS,
+        Kind::ClientScope => CLIENT_SCOPES,
+        Kind::Role => ROLES,
+        Kind::Group => GROUPS,
+        Kind::Organization => ORGANIZATIONS,
+        Kind::Component => COMPONENTS,
+        Kind::IdentityProvider => PROVIDERS,
+        Kind::Flow => FLOWS,
+    };
+    let rows = snapshot.rows(sql, args![realm.as_str()]).await?;
+    rows.iter()
+        .map(|row| Ok(Fact { entity: row.text(sql, 0)?, field: row.text(sql, 1)?, value: row.text(sql, 2)? }))
+        .collect()
+}

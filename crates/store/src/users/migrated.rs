@@ -1,0 +1,157 @@
+//! Writes the users of a migration, and remembers their state so that a repeated run finds those that changed.
+//!
+//! No change is published for them: their realm is closed, and opening it invalidates all of it.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use keyraft_model::{RealmId, UserId};
+
+use super::{
+    COUNT_UP, Names, NewUser, bucket,
+    bulk_insert::insert_rows,
+    holdings::{USERS_PER_QUERY, keys},
+    name_changes,
+};
+use crate::{
+    Error, Source, Sql, Tx, bulk,
+    sessions::sign_ins,
+    source::{Arg, Row, args},
+    sql::statements,
+};
+
+statements! {
+    INSERT = "INSERT INTO migrated_user (realm_id, usr_id, digest, ver, parts) VALUES ($1, $2, $3, $4, $5)";
+    PAGE = "SELECT id, ver FROM usr WHERE realm_id = $1 AND id > $2 ORDER BY id LIMIT $3";
+    WRITTEN = "SELECT usr_id, digest, ver, parts FROM migrated_user WHERE realm_id = $1 AND usr_id > $2 AND usr_id <= $3";
+    PARTS = "SELECT usr_id, count(*), max(ver) FROM ( \
+             SELECT usr_id, ver FROM credential WHERE realm_id = $1 AND usr_id > $2 AND usr_id <= $3 \
+             UNION ALL SELECT usr_id, 0 FROM usr_role WHERE realm_id = $1 AND usr_id > $2 AND usr_id <= $3 \
+             UNION ALL SELECT usr_id, 0 FROM usr_grp WHERE realm_id = $1 AND usr_id > $2 AND usr_id <= $3 \
+             UNION ALL SELECT usr_id, 0 FROM usr_org WHERE realm_id = $1 AND usr_id > $2 AND usr_id <= $3 \
+             UNION ALL SELECT usr_id, 0 FROM consent WHERE realm_id = $1 AND usr_id > $2 AND usr_id <= $3 \
+             ) AS part GROUP BY usr_id";
+    PRESENT = concat!("SELECT usr_id FROM migrated_user WHERE realm_id = $1 AND usr_id IN (", keys!(), ")");
+    DELETE = concat!(
+        "DELETE FROM usr WHERE realm_id = $1 AND id IN (", keys!(), ") \
+         RETURNING username, email_key, first_key, last_key, service_client_id, id"
+    );
+}
+
+/// Refreshes PostgreSQL's statistics of the tables that a repeated run reads by range.
+const ANALYZE: Sql = Sql::new(
+    "keyraft_store::users::migrated::ANALYZE",
+    "ANALYZE (SKIP_LOCKED) usr, usr_attr, migrated_user, credential, usr_role, usr_grp, usr_org, usr_link, consent",
+);
+
+/// A stored user.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Stored {
+    /// The user's id.
+    pub id: String,
+    /// The digest that a migration wrote them with; `None` if none did, or if they have changed since.
+    pub digest: Option<String>,
+}
+
+/// Returns up to `limit` users whose ids follow `after`.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn page(on: &impl Source, realm: &RealmId, after: &str, limit: i64) -> Result<Vec<Stored>, Error> {
+    let users = on.rows(PAGE.uncached(), args![realm.as_str(), after, limit]).await?;
+    let Some(last) = users.last() else { return Ok(Vec::new()) };
+    let range = args![realm.as_str(), after, last.text(PAGE, 0)?];
+    let written = by_user(WRITTEN, on.rows(WRITTEN.uncached(), range.clone()).await?)?;
+    let parts = by_user(PARTS, on.rows(PARTS.uncached(), range).await?)?;
+    let stored = |user: &Row| {
+        let (id, ver) = (user.text(PAGE, 0)?, user.int(PAGE, 1)?);
+        let (count, newest) = match parts.get(&id) {
+            Some(row) => (row.int(PARTS, 1)?, row.int(PARTS, 2)?),
+            None => (0, 0),
+        };
+        // A user's version stays when a credential's counter moves, or when rows go with a role, group or client.
+        let digest = match written.get(&id) {
+            Some(row) if row.int(WRITTEN, 2)? == ver && row.int(WRITTEN, 3)? == count && newest <= ver => {
+                Some(row.text(WRITTEN, 1)?)
+            }
+            _ => None,
+        };
+        Ok(Stored { id, digest })
+    };
+    users.iter().map(stored).collect()
+}
+
+/// Returns those of these users that a migration has written.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn present(on: &impl Source, realm: &RealmId, ids: &[String]) -> Result<HashSet<String>, Error> {
+    among(on, PRESENT, realm, ids).await?.iter().map(|row| row.text(PRESENT, 0)).collect()
+}
+
+/// Inserts users, each with the digest of what Keycloak has of them.
+///
+/// # Errors
+/// As [`insert_all`](super::insert_all).
+pub async fn insert(
+    tx: &Tx,
+    realm: &RealmId,
+    users: &[(NewUser<'_>, &str)],
+    unique_email: bool,
+) -> Result<(), Error> {
+    tx.realm_is_new(realm.as_str());
+    let new: Vec<_> = users.iter().map(|(new, _)| *new).collect();
+    let ver = insert_rows(tx, realm, &new, unique_email).await?;
+    let mut rows = Vec::with_capacity(users.len());
+    for (NewUser { user, credentials, roles, groups, consents }, digest) in users {
+        let parts =
+            credentials.len() + roles.len() + groups.len() + consents.len() + user.organizations.len();
+        rows.push(args![realm.as_str(), user.id.as_str(), *digest, ver, i64::try_from(parts).unwrap_or(0)]);
+    }
+    bulk::insert(tx, INSERT, rows).await
+}
+
+/// Deletes users with their rows. The `changed` ones will be inserted again, and keep the time of their last sign-in.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete(tx: &Tx, realm: &RealmId, changed: &[String], ended: &[String]) -> Result<(), Error> {
+    let (mut named, mut counts) = (Vec::new(), BTreeMap::<i64, i64>::new());
+    for row in among(tx, DELETE.uncached(), realm, &[changed, ended].concat()).await? {
+        if let Some(names) = Names::of_row(DELETE, &row)? {
+            named.push(names);
+            *counts.entry(bucket(&row.id(DELETE, 5)?)).or_default() -= 1;
+        }
+    }
+    name_changes::record(tx, realm, named).await?;
+    let counts = counts.into_iter().map(|(bucket, count)| args![realm.as_str(), bucket, count]).collect();
+    bulk::insert(tx, COUNT_UP, counts).await?;
+    for id in ended {
+        sign_ins::delete(tx, realm, &UserId::from(id.as_str())).await?;
+    }
+    Ok(())
+}
+
+/// Refreshes the planner's statistics; see [`refresh_statistics`](super::refresh_statistics).
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn refresh_statistics(tx: &Tx) -> Result<(), Error> {
+    if tx.flavor() == crate::Flavor::Postgres {
+        tx.exec(ANALYZE, Vec::new()).await?;
+    }
+    Ok(())
+}
+
+async fn among(on: &impl Source, sql: Sql, realm: &RealmId, ids: &[String]) -> Result<Vec<Row>, Error> {
+    let mut rows = Vec::new();
+    for some in ids.chunks(USERS_PER_QUERY) {
+        let mut args = args![realm.as_str()];
+        args.extend(some.iter().cycle().take(USERS_PER_QUERY).map(Arg::from));
+        rows.extend(on.rows(sql, args).await?);
+    }
+    Ok(rows)
+}
+
+fn by_user(sql: Sql, rows: Vec<Row>) -> Result<HashMap<String, Row>, Error> {
+    rows.into_iter().map(|row| Ok((row.text(sql, 0)?, row))).collect()
+}
