@@ -266,11 +266,8 @@ pub(crate) fn store_settings(config: &Config) -> Result<keyraft_store::Settings,
     let mut settings = keyraft_store::Settings::new(url);
     settings.max_connections = config.database.pool_max_size;
     settings.keystores = Some(Arc::new(config.database.keystores()));
-    if config.database.tls_mode == Some(TlsMode::VerifyServer) && !config.roots.is_empty() {
-        let encoded = config.roots.iter().map(|root| keyraft_crypto::encoding::base64(root));
-        let blocks = encoded
-            .map(|text| ["-----BEGIN CERTIFICATE-----\n", &text, "\n-----END CERTIFICATE-----\n"].concat());
-        settings.root_certificates = Some(blocks.collect());
+    if config.database.tls_mode == Some(TlsMode::VerifyServer) {
+        settings.root_certificates = config.roots_as_pem();
     }
     Ok(settings)
 }

@@ -4,6 +4,7 @@
 //! neither be missing nor differ from its setting.
 
 mod keycloak;
+pub(crate) mod migrate;
 
 use std::{io::Write as _, path::PathBuf, sync::LazyLock};
 
@@ -82,6 +83,12 @@ pub(crate) enum Command {
     },
     /// Import realms exported by Keycloak or Keyraft, while the server is stopped.
     Import(Import),
+    /// Move realms from Keycloak, with their sessions and tokens.
+    Migrate {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: migrate::MigrateCommand,
+    },
     /// Update a realm on a running server to match a file, through the admin API.
     Apply(Apply),
     /// Export realms to files with secrets in clear text, for backup or for migration to Keycloak.

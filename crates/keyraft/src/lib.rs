@@ -28,8 +28,14 @@ pub fn run() -> ExitCode {
     match commands::run(cli::parse()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // Exit with 2 for invalid settings, as for an invalid command line, and with 1 for everything else.
-            let code = if error.is::<config::Problems>() { 2 } else { 1 };
+            // Invalid settings have the code of an invalid command line.
+            let code = if error.is::<config::Problems>() {
+                2
+            } else if error.is::<commands::Blocked>() {
+                3
+            } else {
+                1
+            };
             cli::print_error(&format!("keyraft: {error:#}"));
             ExitCode::from(code)
         }

@@ -33,6 +33,7 @@ use keyraft_store::{
 
 pub use self::{
     context::{Context, Counts},
+    guards::check_export,
     progress::Progress,
     report::{RealmReport, Report},
 };

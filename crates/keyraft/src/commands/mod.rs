@@ -11,11 +11,13 @@ mod doctor;
 mod export;
 mod health;
 mod import;
+mod migrate;
 mod offline;
 mod repair;
 mod start;
 
 pub(crate) use import::first_start;
+pub(crate) use migrate::Blocked;
 pub(crate) use repair::warn_of_lockout;
 
 use anyhow::Context as _;
@@ -45,6 +47,7 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
         Command::Apply(options) => apply::run(&options),
         Command::Export(options) => export::run(options),
         Command::Import(options) => import::run(options),
+        Command::Migrate { verb } => migrate::run(verb),
         Command::Repair(options) => repair::run(options),
     }
 }

@@ -1,7 +1,7 @@
 //! The settings, keys and clock of commands that work on the database without starting the server.
 
 use keyraft_core::transfer::bootstrap::BootstrapAdmin;
-use keyraft_crypto::password::Hasher;
+use keyraft_crypto::{password::Hasher, seal::DataKeys};
 use keyraft_model::UnixMs;
 use keyraft_store::Db;
 
@@ -33,14 +33,19 @@ pub(super) fn load(settings: Settings) -> anyhow::Result<Config> {
 
 /// Opens the database with its secrets.
 pub(super) async fn open(config: &Config) -> anyhow::Result<(Db, Hasher)> {
+    let (store, _) = open_with_keys(config).await?;
+    Ok((store, Hasher::start()?))
+}
+
+/// Opens the database, and returns its data keys too.
+pub(super) async fn open_with_keys(config: &Config) -> anyhow::Result<(Db, DataKeys)> {
     if config.general.master_key.is_empty() {
         let message = format!("is not set, and {} contains none", config.general.data_dir.display());
         let remedy = "Set KEYRAFT_MASTER_KEY or KEYRAFT_MASTER_KEY_FILE to the server's master key.";
         return Err(Problems(vec![Problem::new("master_key", message, remedy)]).into());
     }
     dev::create_private_folder(&config.general.data_dir)?;
-    let (store, _) = assemble::open_store(config).await?;
-    Ok((store, Hasher::start()?))
+    assemble::open_store(config).await
 }
 
 /// Creates `master` and its initial admin if they are missing, so that a command can run on an empty database. Returns

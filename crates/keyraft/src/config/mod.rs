@@ -18,6 +18,7 @@ mod kerberos;
 mod keycloak;
 mod log;
 mod management;
+pub(crate) mod migration;
 mod mtls;
 mod outbound;
 mod password_policy;
@@ -305,6 +306,14 @@ impl Config {
             roots: self.roots.clone(),
             attestation_roots: self.attestation_roots.clone(),
         })
+    }
+
+    /// Returns the truststore's certificates in PEM, if it has any.
+    pub(crate) fn roots_as_pem(&self) -> Option<String> {
+        let encoded = self.roots.iter().map(|root| keyraft_crypto::encoding::base64(root));
+        let blocks = encoded
+            .map(|text| ["-----BEGIN CERTIFICATE-----\n", &text, "\n-----END CERTIFICATE-----\n"].concat());
+        (!self.roots.is_empty()).then(|| blocks.collect())
     }
 
     /// Makes password policies read their blacklists from the configured folder.

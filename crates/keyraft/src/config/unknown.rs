@@ -4,7 +4,7 @@
 
 use strsim::damerau_levenshtein;
 
-use super::{problem::Problem, section::Field, sources::fields};
+use super::{migration, problem::Problem, section::Field, sources::fields};
 
 /// Variables that the command line reads itself.
 const OWN: [&str; 1] = ["KEYRAFT_CONFIG_FILE"];
@@ -51,7 +51,7 @@ pub(crate) fn is_service_link(name: &str, text: &str) -> bool {
 fn own_names() -> Vec<String> {
     let secrets = fields().filter(|field| field.secret).map(|field| format!("{}_FILE", field.variable()));
     let own = OWN.iter().map(|name| (*name).to_owned());
-    fields().map(Field::variable).chain(secrets).chain(own).collect()
+    fields().map(Field::variable).chain(secrets).chain(own).chain(migration::names()).collect()
 }
 
 #[cfg(test)]

@@ -25,6 +25,11 @@ impl Version {
     /// The newest release whose schema is read.
     pub const NEWEST: Self = Self(26, 7);
 
+    /// Whether the schema of a release, such as `26.7.3`, is read.
+    pub fn is_supported(release: &str) -> bool {
+        supported(std::iter::once(release)).is_ok()
+    }
+
     fn parse(text: &str) -> Option<Self> {
         let mut numbers = text.split('.').map(str::parse::<u32>);
         Some(Self(numbers.next()?.ok()?, numbers.next()?.ok()?))

@@ -52,7 +52,10 @@ pub(super) fn select(
 }
 
 /// Refuses a file for which an import would invent ids or keys, so that no token of Keycloak's would work.
-fn check_export(source: &Source) -> Result<(), Error> {
+///
+/// # Errors
+/// [`Error::Invalid`] with the reason.
+pub fn check_export(source: &Source) -> Result<(), Error> {
     let (name, realm) = (source.name().unwrap_or_default(), source.as_exported());
     if !realm.contains_key("id") || !realm.contains_key("keycloakVersion") {
         return Err(refusal(

@@ -1,4 +1,4 @@
-//! Shows the progress of an import or export on a terminal.
+//! Shows the progress of an import, export or migration.
 
 use std::{
     io::{IsTerminal as _, Write as _},
@@ -10,6 +10,8 @@ use keyraft_core::transfer::import::Progress;
 
 /// The interval at which the line is redrawn.
 const TICK: Duration = Duration::from_millis(250);
+/// The interval between the lines in a log.
+const LOG_TICK: Duration = Duration::from_secs(10);
 
 /// Runs `work`, and meanwhile keeps one line of standard error up to date if that is a terminal.
 pub(in crate::commands) fn with_progress<T>(work: impl FnOnce(&Progress) -> T) -> T {
@@ -17,16 +19,32 @@ pub(in crate::commands) fn with_progress<T>(work: impl FnOnce(&Progress) -> T) -
     if !std::io::stderr().is_terminal() {
         return work(progress);
     }
+    with_line(|| progress.line(), || work(progress))
+}
+
+/// Runs `work`, and meanwhile shows `line` on the terminal or, without one, logs it from time to time.
+pub(in crate::commands) fn with_line<T>(
+    line: impl Fn() -> Option<String> + Send,
+    work: impl FnOnce() -> T,
+) -> T {
     std::thread::scope(|scope| {
         // Dropping the sender ends the thread.
         let (_sender, ended) = mpsc::channel::<()>();
         scope.spawn(move || {
-            while ended.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
-                show(&progress.line().unwrap_or_default());
+            let goes_on = |tick| ended.recv_timeout(tick) == Err(RecvTimeoutError::Timeout);
+            if std::io::stderr().is_terminal() {
+                while goes_on(TICK) {
+                    show(&line().unwrap_or_default());
+                }
+                return show("");
             }
-            show("");
+            while goes_on(LOG_TICK) {
+                if let Some(line) = line() {
+                    tracing::info!("{line}");
+                }
+            }
         });
-        work(progress)
+        work()
     })
 }
 

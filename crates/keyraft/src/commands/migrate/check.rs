@@ -1,0 +1,193 @@
+//! `keyraft migrate check`: sorts the report of an import into what works, what differs and what blocks a move.
+
+use anyhow::{Context as _, bail, ensure};
+use keyraft_core::{
+    Error,
+    transfer::{
+        import::{files::Source, preview::Preview},
+        migrate::{self, Progress},
+        realm_data::Representation,
+    },
+};
+use keyraft_crypto::password::Hasher;
+use keyraft_model::component::KEY_PROVIDER;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::{
+    findings::{Findings, Report},
+    issuer::{self, IssuerMatch},
+    server_info::ServerInfo,
+    sources,
+};
+use crate::{
+    cli::migrate::{Common, MigrateCheck},
+    commands::{admin_client::Server, import::terminal, offline, runtime},
+    config::Config,
+};
+
+const EXPORT_REMEDY: &str =
+    "Run `kc.sh export --dir DIR`; the admin console's export lacks keys and secrets.";
+
+/// The result of a check that found a blocker.
+#[derive(Debug, thiserror::Error)]
+#[error("the move is blocked; the report has the remedies")]
+pub(crate) struct Blocked;
+
+struct Check<'a> {
+    config: &'a Config,
+    hasher: Hasher,
+    server: Option<Server>,
+    progress: &'a Progress,
+}
+
+/// Runs `keyraft migrate check`.
+pub(super) fn run(options: MigrateCheck) -> anyhow::Result<()> {
+    let Common { api, realms, format, settings } = options.common;
+    let config = offline::load(settings)?;
+    let server = sources::admin_api(api, &config)?;
+    if server.is_none() && options.export.is_none() {
+        return Err(sources::invalid("--export, --keycloak-url", "neither is set", "Specify one or both."));
+    }
+    let exported = options.export.as_deref().map(migrate::open_export).transpose()?;
+    let (progress, runtime) = (Progress::default(), runtime(&config)?);
+    let mut check = Check { config: &config, hasher: Hasher::start()?, server, progress: &progress };
+    let report =
+        terminal::with_line(|| progress.line(), || runtime.block_on(Box::pin(check.all(exported, &realms))));
+    if let Some(server) = &mut check.server {
+        runtime.block_on(server.sign_out());
+    }
+    let report = report?;
+    super::print(&report, format)?;
+    if report.is_ready() { Ok(()) } else { Err(Blocked.into()) }
+}
+
+impl Check<'_> {
+    async fn all(&mut self, exported: Option<Vec<Source>>, selected: &[String]) -> anyhow::Result<Report> {
+        let mut report = Report::new(match &mut self.server {
+            Some(server) => {
+                Some(server.get::<ServerInfo>("/admin/serverinfo").await?.findings(self.config.features))
+            }
+            None => None,
+        });
+        let with_files = sources::with_server_files(self.config);
+        for (name, source) in self.select(exported, selected).await? {
+            self.progress.begin(&name, "checking");
+            let findings = self.realm(&name, source, &with_files).await;
+            let findings = findings.with_context(|| format!("failed to check the realm {name:?}"))?;
+            report.add(name, findings);
+        }
+        Ok(report)
+    }
+
+    /// Returns the selected realms of the export, or else the names of those on the server.
+    async fn select(
+        &mut self,
+        exported: Option<Vec<Source>>,
+        selected: &[String],
+    ) -> anyhow::Result<Vec<(String, Option<Source>)>> {
+        #[derive(Deserialize)]
+        struct Listed {
+            realm: String,
+        }
+
+        let mut all = Vec::new();
+        if let Some(exported) = exported {
+            all.extend(
+                exported.into_iter().map(|one| (one.name().unwrap_or_default().to_owned(), Some(one))),
+            );
+        } else if let Some(server) = &mut self.server {
+            let listed: Vec<Listed> = server.get("/admin/realms?briefRepresentation=true").await?;
+            all.extend(listed.into_iter().map(|one| (one.realm, None)));
+        }
+        if let Some(name) = selected.iter().find(|name| all.iter().all(|one| one.0 != **name)) {
+            bail!("there is no realm {name:?} to check");
+        }
+        ensure!(!all.is_empty(), "there is no realm to check");
+        all.retain(|one| selected.is_empty() || selected.contains(&one.0));
+        all.sort_by(|a, b| a.0.cmp(&b.0));
+        Ok(all)
+    }
+
+    async fn realm(
+        &mut self,
+        name: &str,
+        mut source: Option<Source>,
+        with_files: impl Fn(Source) -> Source,
+    ) -> anyhow::Result<Findings> {
+        let (mut findings, is_export) = (Findings::default(), source.is_some());
+        if let Some(server) = &mut self.server {
+            server.select(name);
+            if !is_export {
+                source = Some(partial_export(server).await?);
+                findings.differs.push("users and keys were not checked; add --export for them".to_owned());
+            }
+        }
+        let source = with_files(source.context("no source")?);
+        if is_export && let Err(Error::Invalid { rule, .. }) = migrate::check_export(&source) {
+            findings.block(rule, EXPORT_REMEDY);
+        }
+        let preview = match Preview::of_export(&self.hasher, source, offline::now()).await {
+            Ok(preview) => preview,
+            Err(error @ Error::Invalid { .. }) => {
+                findings.block(
+                    error.to_string(),
+                    "Correct that value on Keycloak, and check again for further findings.",
+                );
+                return Ok(findings);
+            }
+            Err(error) => return Err(error.into()),
+        };
+        sort(&preview, is_export, &mut findings);
+        if let Some(server) = &mut self.server {
+            let ours = issuer::of(self.config, preview.realm());
+            match issuer::compare(server, name, ours.as_deref()).await? {
+                IssuerMatch::Same(issuer) => findings.works.push(format!("the issuer stays {issuer}")),
+                IssuerMatch::Unknown(reason) => findings.differs.push(reason),
+                IssuerMatch::Different(problem) => findings.block(problem, issuer::REMEDY),
+            }
+        }
+        Ok(findings)
+    }
+}
+
+/// Reads the selected realm, without the key providers, whose keys the API leaves out.
+async fn partial_export(server: &mut Server) -> anyhow::Result<Source> {
+    let exported = server.export("?exportClients=true&exportGroupsAndRoles=true").await;
+    let mut realm: Representation =
+        exported.context("its export needs manage-realm, view-clients and view-users")?;
+    if let Some(Value::Object(components)) = realm.get_mut("components") {
+        components.shift_remove(KEY_PROVIDER);
+    }
+    Ok(realm.into())
+}
+
+/// Adds the lines of an import's report.
+fn sort(preview: &Preview, is_export: bool, findings: &mut Findings) {
+    let (report, realm) = (&preview.report, preview.realm());
+    for (problem, remedy) in report.unbuilt_with_remedies() {
+        findings.block(problem, remedy);
+    }
+    if is_export && !report.masked.is_empty() {
+        findings.block(format!("the export has masked secrets ({})", report.masked.len()), EXPORT_REMEDY);
+    }
+    for (prefix, lines) in [
+        ("", &report.ignored),
+        ("upgraded as by a newer Keycloak: ", &report.migrated),
+        ("omitted: ", &report.dropped),
+        ("created: ", &report.made),
+        ("kept, but not read: ", &report.kept),
+    ] {
+        findings.differs.extend(lines.iter().map(|line| format!("{prefix}{line}")));
+    }
+    let counts = [
+        ("clients", report.clients),
+        ("client scopes", realm.scopes.len()),
+        ("flows", realm.flows.iter().filter(|flow| flow.top_level).count()),
+        ("identity providers", realm.identity_providers.iter().count()),
+        ("users in the export", if is_export { report.users } else { 0 }),
+    ];
+    let counted =
+        counts.iter().filter(|(_, count)| *count > 0).map(|(what, count)| format!("{what} ({count})"));
+    findings.works.push(format!("unless named as a finding: {}", counted.collect::<Vec<_>>().join(", ")));
+}

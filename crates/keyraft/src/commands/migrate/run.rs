@@ -1,0 +1,52 @@
+//! `keyraft migrate run`: opens the sources and Keyraft's database, and runs the migration.
+
+use keyraft_core::transfer::migrate::{self, AdminApi, Migration, Progress};
+use keyraft_crypto::password::Hasher;
+
+use super::{issuer, sessions::Keycloak, sources};
+use crate::{
+    assemble,
+    cli::migrate::{Common, MigrateRun},
+    commands::{import::terminal, offline, runtime},
+};
+
+/// Runs `keyraft migrate run`.
+pub(super) fn run(options: MigrateRun) -> anyhow::Result<()> {
+    let Common { api, realms, format, settings } = options.common;
+    let config = offline::load(settings)?;
+    let database = sources::database(options.keycloak_db, options.keycloak_db_username, &config)?;
+    let keycloak = sources::admin_api(api, &config)?.map(Keycloak::new);
+    if database.is_none() && keycloak.is_none() {
+        let remedy = "Specify where the sessions are. To move realms without sessions, use `keyraft import`.";
+        return Err(sources::invalid("--keycloak-db, --keycloak-url", "neither is set", remedy));
+    }
+    let exported = migrate::open_export(&options.export)?;
+    let exported = exported.into_iter().map(sources::with_server_files(&config)).collect();
+    let (progress, hasher, runtime) = (Progress::default(), Hasher::start()?, runtime(&config)?);
+    let (db, keys) = runtime.block_on(Box::pin(offline::open_with_keys(&config)))?;
+    let migration = Migration {
+        db: &db,
+        keys: &keys,
+        hasher: &hasher,
+        keycloak_db: database.as_ref(),
+        admin_api: keycloak.as_ref().map(|keycloak| keycloak as &dyn AdminApi),
+        issuer: &|realm| issuer::of(&config, realm),
+        first_admin: &assemble::first_admin(&config),
+        features: config.features,
+        realms: &realms,
+        events: options.events,
+        is_final: options.is_final,
+        replace: options.replace,
+        now: offline::now(),
+        progress: &progress,
+    };
+    let report =
+        terminal::with_line(|| progress.line(), || runtime.block_on(migrate::run(&migration, exported)));
+    runtime.block_on(async {
+        if let Some(keycloak) = &keycloak {
+            keycloak.sign_out().await;
+        }
+        db.close().await;
+    });
+    super::print(&report?, format)
+}

@@ -1,0 +1,205 @@
+//! Lists sessions through Keycloak's admin API, one client at a time.
+
+use anyhow::{Context as _, bail, ensure};
+use futures::{
+    StreamExt as _, TryStreamExt as _,
+    future::BoxFuture,
+    stream::{self, BoxStream},
+};
+use keyraft_cluster::session::Kind;
+use keyraft_core::{
+    Error,
+    transfer::migrate::{AdminApi, Context, sessions::ListedSession},
+};
+use keyraft_model::{JsonObject, UnixMs};
+use serde::Deserialize;
+use tokio::sync::Mutex;
+
+use super::issuer::{self, IssuerMatch};
+use crate::commands::admin_client::{Server, segment};
+
+/// The distance between pages. It is large, because Infinispan sorts all sessions of the client for each request.
+const STEP: usize = 10_000;
+/// The sessions that a page shares with its neighbour. Older releases sort by a time in seconds, with ties in any order.
+const OVERLAP: usize = 1_000;
+/// The maximum number of client sessions in a realm.
+const MAX_SESSIONS: usize = 100_000_000;
+
+/// A running Keycloak as a source of sessions.
+pub(super) struct Keycloak(Mutex<Server>);
+
+/// An entry of `client-session-stats`. Its numbers are strings.
+#[derive(Deserialize)]
+struct ClientCounts {
+    id: String,
+    active: String,
+    offline: String,
+}
+
+/// Keycloak's `UserSessionRepresentation`.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Session {
+    id: String,
+    user_id: String,
+    start: i64,
+    last_access: i64,
+    #[serde(default)]
+    remember_me: bool,
+    ip_address: Option<String>,
+    clients: JsonObject,
+}
+
+/// One request for sessions.
+struct Page {
+    path: String,
+    kind: Kind,
+}
+
+impl Keycloak {
+    pub(super) fn new(server: Server) -> Self {
+        Self(Mutex::new(server))
+    }
+
+    /// Ends the sessions that reading has created.
+    pub(super) async fn sign_out(&self) {
+        self.0.lock().await.sign_out().await;
+    }
+
+    async fn verify(&self, cx: &Context<'_>) -> anyhow::Result<()> {
+        let mut server = self.0.lock().await;
+        server.select(&cx.realm.name);
+        let counts: Vec<ClientCounts> = server.get("client-session-stats").await?;
+        // The list of another installation would remove every session that an earlier run has moved.
+        let realm: JsonObject = server.get("").await?;
+        ensure!(
+            realm.get("id").is_some_and(|id| id == cx.realm.id.as_str()),
+            "its realm has another id than the export's; use an export of that Keycloak"
+        );
+        if let Some(client) = counts.first() {
+            // Needs the permission that listing needs.
+            server.get::<JsonObject>(&format!("clients/{}/session-count", segment(&client.id))).await?;
+        }
+        match issuer::compare(&mut server, &cx.realm.name, cx.issuer.as_deref()).await? {
+            IssuerMatch::Same(_) => {}
+            IssuerMatch::Unknown(reason) => cx.note(format!("Admin API: {reason}.")),
+            IssuerMatch::Different(problem) => bail!("{problem}. {}", issuer::REMEDY),
+        }
+        Ok(())
+    }
+
+    async fn pages(&self, cx: &Context<'_>) -> anyhow::Result<Vec<Page>> {
+        let mut server = self.0.lock().await;
+        server.select(&cx.realm.name);
+        // The database has every offline session, with its notes.
+        pages(&server.get::<Vec<_>>("client-session-stats").await?, cx.snapshot.is_none())
+    }
+
+    async fn read(&self, cx: &Context<'_>, page: Page) -> anyhow::Result<Vec<ListedSession>> {
+        let mut server = self.0.lock().await;
+        server.select(&cx.realm.name);
+        let mut sessions: Vec<Session> = server.get(&page.path).await?;
+        sessions.retain(|session| !server.owns_session(&session.id));
+        if cx.is_final && sessions.iter().any(|session| session.last_access > cx.now.0) {
+            cx.note(
+                "Keycloak still takes traffic: a session was used after this run began, and later logouts are lost. \
+                 Stop the traffic, and repeat the run with --replace before you switch.",
+            );
+        }
+        Ok(sessions.into_iter().map(|session| session.listed(page.kind)).collect())
+    }
+}
+
+impl AdminApi for Keycloak {
+    fn check<'a>(&'a self, cx: &'a Context<'_>) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { self.verify(cx).await.map_err(|error| refusal(cx, &error)) })
+    }
+
+    fn sessions<'a>(&'a self, cx: &'a Context<'_>) -> BoxStream<'a, Result<Vec<ListedSession>, Error>> {
+        stream::once(self.pages(cx))
+            .map_ok(move |pages| stream::iter(pages).then(move |page| self.read(cx, page)))
+            .try_flatten()
+            .map_err(move |error| refusal(cx, &error))
+            .boxed()
+    }
+}
+
+fn refusal(cx: &Context<'_>, error: &anyhow::Error) -> Error {
+    cx.refusal(format!("Keycloak's admin API: {error:#}"))
+}
+
+impl Session {
+    fn listed(self, kind: Kind) -> ListedSession {
+        ListedSession {
+            id: self.id,
+            kind,
+            user: self.user_id.into(),
+            started: UnixMs(self.start),
+            last_use: UnixMs(self.last_access),
+            remember_me: self.remember_me,
+            ip_address: self.ip_address.unwrap_or_default(),
+            clients: self.clients.into_iter().map(|(id, _)| id.into()).collect(),
+        }
+    }
+}
+
+/// Plans the requests from the counts. A short page is not the last: Keycloak drops expired sessions after paging.
+fn pages(clients: &[ClientCounts], with_offline: bool) -> anyhow::Result<Vec<Page>> {
+    let (mut pages, mut total) = (Vec::new(), 0_usize);
+    for client in clients {
+        let offline = with_offline.then_some((Kind::Offline, "offline-sessions", &client.offline));
+        for (kind, list, count) in
+            [(Kind::Online, "user-sessions", &client.active)].into_iter().chain(offline)
+        {
+            let count = count.parse().context("a count of sessions is not a number")?;
+            total = total.saturating_add(count);
+            ensure!(total <= MAX_SESSIONS, "the realm has more than {MAX_SESSIONS} client sessions");
+            let list = format!("clients/{}/{list}?max={}", segment(&client.id), STEP + OVERLAP);
+            pages.extend(offsets(count).map(|first| Page { path: format!("{list}&first={first}"), kind }));
+        }
+    }
+    Ok(pages)
+}
+
+/// Returns the offsets from last to first, so that an expiring session moves the others into pages yet to be read.
+fn offsets(count: usize) -> impl Iterator<Item = usize> {
+    (0..count).step_by(STEP).rev()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::HashSet;
+
+    use super::*;
+
+    #[test]
+    fn paging_misses_no_session_while_others_expire_and_a_few_begin() {
+        for (expiring, beginning) in [(0, 0), (3_000, 0), (0, 500)] {
+            let (mut live, mut seen): (Vec<usize>, _) = ((0..35_000).collect(), HashSet::new());
+            for first in offsets(live.len()) {
+                live.splice(..expiring, vec![0; beginning]);
+                seen.extend(live.iter().skip(first).take(STEP + OVERLAP).copied());
+            }
+            assert!(live.iter().all(|id| seen.contains(id)), "{expiring}, {beginning}");
+        }
+    }
+
+    #[test]
+    fn pages_follow_the_counts_which_are_bounded() {
+        let plan = |active: &str, with_offline| {
+            let counts = ClientCounts { id: "a/b".into(), active: active.into(), offline: "1".into() };
+            pages(&[counts], with_offline)
+                .map(|all| all.into_iter().map(|page| page.path).collect::<Vec<_>>())
+        };
+
+        assert_eq!(plan("0", true).unwrap(), ["clients/a%2Fb/offline-sessions?max=11000&first=0"]);
+        assert_eq!(
+            plan("10001", false).unwrap(),
+            [
+                "clients/a%2Fb/user-sessions?max=11000&first=10000",
+                "clients/a%2Fb/user-sessions?max=11000&first=0"
+            ]
+        );
+        assert!(["100000000", "-1", "many"].iter().all(|count| plan(count, true).is_err()));
+    }
+}

@@ -1,0 +1,75 @@
+//! `keyraft migrate run` with sessions from the admin API.
+
+use anyhow::Result;
+use keyraft_harness::Keyraft;
+use serde_json::{Value, json};
+
+use super::{PASSWORD, command};
+use crate::{
+    shop::{SECRET, Shop, claims, reply},
+    starting::{Folder, Server, client},
+};
+
+const SETTINGS: [(&str, &str); 5] = [
+    ("KC_HOSTNAME", "https://sso.example.test"),
+    ("KC_BOOTSTRAP_ADMIN_USERNAME", "admin"),
+    ("KC_BOOTSTRAP_ADMIN_PASSWORD", "admin"),
+    ("KEYRAFT_MASTER_KEY", "3q2+796tvu/erb7v3q2+796tvu/erb7v3q2+796tvu8="),
+    PASSWORD,
+];
+
+#[tokio::test]
+async fn listed_sessions_move_and_ended_ones_and_the_commands_own_do_not() -> Result<()> {
+    let (old, new) = (Folder::new()?, Folder::new()?);
+    let source = Server::start(&old, &SETTINGS).await?;
+    let keycloak = Keyraft::at(&source.base, "admin", "admin")?;
+    let realm = keycloak.realm("shop", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let sign_in = async |scope: &str| -> Result<String> {
+        let form = [
+            ("grant_type", "password"),
+            ("username", "alice"),
+            ("password", &alice.password),
+            ("scope", scope),
+        ];
+        Ok(shop.token(&form).await?.text("refresh_token")?.to_owned())
+    };
+    let (online, offline, ended) =
+        (sign_in("openid").await?, sign_in("offline_access").await?, sign_in("openid").await?);
+    assert_eq!(shop.post("logout", &[("refresh_token", &ended)]).await?.status, 204);
+    let exported = command(&old, "export --file all.json", &SETTINGS).await?;
+    assert_eq!(exported.code, Some(0), "{exported:#?}");
+    let export = std::fs::read_to_string(old.path().join("all.json"))?;
+    let id = keycloak.read(&realm.path("")).await?["id"].to_string();
+    let counts = keycloak.read("/admin/realms/master/client-session-stats").await?;
+    std::fs::write(new.path().join("other.json"), export.replace(&id, "\"other\""))?;
+    std::fs::write(new.path().join("all.json"), export)?;
+    let run = async |more: &str| {
+        let line = format!("migrate run --keycloak-url {} --final --format json {more}", source.base);
+        command(&new, &line, &SETTINGS).await
+    };
+    run("--export other.json").await?.assert_refused(1, "another id than the export's");
+    run("--export all.json --hostname https://sso.example.test/auth")
+        .await?
+        .assert_refused(1, "/auth/realms/");
+
+    let report = run("--export all.json").await?.report(0)?;
+
+    let of_master = &report["realms"][1]["steps"]["sessions"]["written"];
+    assert_eq!(Value::from(of_master.to_string()), counts[0]["active"], "{report:#}");
+    assert!(!report.to_string().contains("still takes traffic"), "{report:#}");
+    let mut target = Server::start(&new, &SETTINGS).await?;
+    let (http, url) = (client()?, format!("{}/realms/{}", target.base, realm.name()));
+    target.child.wait_until(async || reply(http.get(&url)).await.is_ok_and(|one| one.status == 200)).await?;
+    let refresh = async |token: &str| {
+        let request =
+            http.post(format!("{url}/protocol/openid-connect/token")).basic_auth("shop", Some(SECRET));
+        reply(request.form(&[("grant_type", "refresh_token"), ("refresh_token", token)])).await
+    };
+    for token in [&online, &offline] {
+        let access = claims(refresh(token).await?.text("access_token")?)?;
+        assert_eq!((&access["sid"], &access["acr"]), (&claims(token)?["sid"], &json!("0")));
+    }
+    assert_eq!(refresh(&ended).await?.refusal(), (400, "invalid_grant"));
+    Ok(())
+}
