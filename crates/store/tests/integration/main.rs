@@ -8,6 +8,7 @@ mod catalog;
 mod fault_proxy;
 mod faults;
 mod invitations;
+mod migrated_sessions;
 mod migrations;
 mod plans;
 mod resource_servers;

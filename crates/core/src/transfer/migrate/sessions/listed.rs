@@ -1,0 +1,71 @@
+//! Sessions as Keycloak's admin API lists them.
+
+use keyraft_cluster::session::Kind;
+use keyraft_model::{ClientUuid, UnixMs, UserId};
+use keyraft_store::keycloak::sessions::{ClientSession, Data, Session};
+use serde_json::json;
+
+use super::{Context, clients::LEVEL};
+
+/// A session from Keycloak's admin API, which shows no notes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListedSession {
+    /// Keycloak's id of the session.
+    pub id: String,
+    /// Online or offline.
+    pub kind: Kind,
+    /// The signed-in user.
+    pub user: UserId,
+    /// The start time.
+    pub started: UnixMs,
+    /// The time of the last use.
+    pub last_use: UnixMs,
+    /// Whether the user asked to stay signed in.
+    pub remember_me: bool,
+    /// The IP address that it started from.
+    pub ip_address: String,
+    /// The internal ids of all its clients.
+    pub clients: Vec<ClientUuid>,
+}
+
+impl ListedSession {
+    /// Returns the row that Keycloak would store, with the weakest value of all that is unknown.
+    ///
+    /// That includes `AUTH_TIME`: the start of an impersonation must not count as an authentication.
+    pub(super) fn to_row(&self) -> Session {
+        let data = Data(json!({"notes": {LEVEL: "0"}}).to_string());
+        let client = |id: &ClientUuid| ClientSession {
+            client: id.clone(),
+            last_use: self.last_use,
+            data: data.clone(),
+        };
+        Session {
+            id: self.id.clone(),
+            offline: self.kind == Kind::Offline,
+            user: self.user.clone(),
+            started: self.started,
+            last_use: self.last_use,
+            data: Data(json!({"rememberMe": self.remember_me, "ipAddress": self.ip_address}).to_string()),
+            clients: self.clients.iter().map(client).collect(),
+        }
+    }
+}
+
+/// Says in the report what is unknown of that many sessions.
+pub(super) fn report(cx: &Context<'_>, count: usize) {
+    cx.note(format!(
+        "Sessions known only from the admin API: {count}. They take the weakest values: level of authentication 0, no \
+         auth_time and no second factor. They have no notes for mappers and no impersonator, and their logout reaches \
+         no identity provider and no SAML client in the front channel."
+    ));
+    cx.note(
+        "The admin API does not show when a client joined a session. If a client's tokens were revoked and it joined \
+         the same session again, those tokens work until they expire.",
+    );
+    if cx.realm.revoke_refresh_token {
+        cx.note(
+            "The admin API does not show which refresh tokens are spent. The first one that is presented is accepted, \
+             and any other of its chain then ends the client session.",
+        );
+    }
+}
