@@ -16,6 +16,7 @@ mod http;
 mod import;
 mod ldap_sync;
 mod measure;
+mod migrate;
 mod overload;
 mod peer;
 mod process;
@@ -57,6 +58,8 @@ enum Benchmark {
     Import(import::Options),
     /// Measure a full sync of an LDAP directory, which needs `slapd` and `slapadd`.
     LdapSync(ldap_sync::Options),
+    /// Measure a migration from Keycloak's database, which needs `psql`.
+    Migrate(migrate::Options),
     /// Measure three nodes that are offered more logins than they can serve.
     Overload(overload::Options),
     /// Measure start, memory and the list of realms with many realms.
@@ -85,6 +88,7 @@ fn main() -> Result<()> {
             | Benchmark::Growth(_)
             | Benchmark::Import(_)
             | Benchmark::LdapSync(_)
+            | Benchmark::Migrate(_)
             | Benchmark::Overload(_)
             | Benchmark::Realms(_)
             | Benchmark::Saml(_)
@@ -103,6 +107,7 @@ fn main() -> Result<()> {
         Some(Benchmark::Growth(options)) => runtime.block_on(growth::run(&options)),
         Some(Benchmark::Import(options)) => runtime.block_on(import::run(&options)),
         Some(Benchmark::LdapSync(options)) => runtime.block_on(ldap_sync::run(&options)),
+        Some(Benchmark::Migrate(options)) => migrate::run(&options),
         Some(Benchmark::Overload(options)) => runtime.block_on(overload::run(&options)),
         Some(Benchmark::Realms(options)) => runtime.block_on(realms::run(&options)),
         Some(Benchmark::Saml(options)) => runtime.block_on(saml::run(&options)),

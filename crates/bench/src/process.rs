@@ -3,11 +3,14 @@
 #![expect(clippy::disallowed_methods, reason = "the load generator may wait for files")]
 
 use std::{
-    process::{Child, Command},
+    process::{Child, Command, ExitStatus},
     time::{Duration, Instant},
 };
 
 use anyhow::Context as _;
+
+/// The interval at which the kernel's high-water mark is read. A peak within the last interval would be missed.
+const POLL: Duration = Duration::from_millis(20);
 
 /// Clock ticks per second in `/proc/PID/stat`: 100 on every supported Linux.
 const TICKS: f64 = 100.0;
@@ -94,6 +97,18 @@ pub(crate) fn resident_bytes(pid: u32) -> anyhow::Result<f64> {
 /// Returns the peak resident memory of a process, in bytes.
 pub(crate) fn peak_resident_bytes(pid: u32) -> anyhow::Result<f64> {
     status_bytes(pid, "VmHWM:")
+}
+
+/// Waits for a process, and returns its exit status and its peak resident memory in MiB.
+pub(crate) fn wait_with_peak(mut child: Child) -> anyhow::Result<(ExitStatus, f64)> {
+    let mut peak = 0.0_f64;
+    loop {
+        peak = peak.max(peak_resident_bytes(child.id()).unwrap_or(0.0));
+        match child.try_wait()? {
+            Some(status) => return Ok((status, peak / f64::from(1 << 20))),
+            None => std::thread::sleep(POLL),
+        }
+    }
 }
 
 fn status_bytes(pid: u32, field: &str) -> anyhow::Result<f64> {

@@ -1,18 +1,10 @@
 //! Measures the peak resident memory of `keyraft import` and `keyraft export`.
 
-use std::{
-    fs::File,
-    path::Path,
-    process::Command,
-    time::{Duration, Instant},
-};
+use std::{fs::File, path::Path, process::Command, time::Instant};
 
 use anyhow::{Context as _, Result, ensure};
 
 use crate::{print_line, process};
-
-/// The interval at which the kernel's high-water mark is read. A peak within the last interval would be missed.
-const POLL: Duration = Duration::from_millis(20);
 
 /// Imports `file`, exports the realm to a folder, replaces it from there, and exports it to one file.
 pub(super) fn measure(
@@ -31,19 +23,12 @@ pub(super) fn measure(
         let mut arguments: Vec<_> = words.split(' ').collect();
         arguments.push(path.to_str().context("the folder's path is not UTF-8")?);
         let began = Instant::now();
-        let mut child = keyraft(&arguments).stdout(File::create(&log)?).spawn()?;
-        let mut peak = 0.0_f64;
-        let status = loop {
-            peak = peak.max(process::peak_resident_bytes(child.id()).unwrap_or(0.0));
-            match child.try_wait()? {
-                Some(status) => break status,
-                None => std::thread::sleep(POLL),
-            }
-        };
+        let (status, mib) =
+            process::wait_with_peak(keyraft(&arguments).stdout(File::create(&log)?).spawn()?)?;
         let output = std::fs::read_to_string(&log)?;
         let is_whole = words.starts_with("export") || output.contains(&format!(" {users} users"));
         ensure!(status.success() && is_whole, "{words} failed: {output}");
-        let (mib, seconds) = (peak / f64::from(1 << 20), began.elapsed().as_secs_f64());
+        let seconds = began.elapsed().as_secs_f64();
         print_line(&format!("  {words}: {users} users, peak {mib:.1} MiB, {seconds:.0} s"));
     }
     Ok(())
