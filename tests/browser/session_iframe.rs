@@ -56,6 +56,18 @@ async fn session_iframe_answers_a_sibling_frame_of_an_allowed_origin() -> Result
     browser.go(&url).await?;
     let cookies = browser.run("return document.cookie").await?.to_string();
     assert!(cookies.contains(&format!("KEYCLOAK_SESSION={digest}")), "{cookies}");
+
+    // A migrated session may have the cookie of an older Keycloak.
+    for older in [keyraft_crypto::digest::sha256_base64url(sid.as_bytes()), format!("realm/user/{sid}")] {
+        let cookie = json!(format!("KEYCLOAK_SESSION={older}; Path=/realms/{}/", realm.name()));
+        browser.go(&url).await?;
+        browser.run(&format!("document.cookie = {cookie}")).await?;
+        browser.go(&site).await?;
+        for (session, status) in [(&*sid, "unchanged"), ("another", "changed")] {
+            let script = format!("const url = {}, message = 'shop {session}'; {ASK}", json!(url));
+            assert_eq!(browser.run(&script).await?, status, "{older}");
+        }
+    }
     Ok(())
 }
 

@@ -34,6 +34,14 @@ impl Sid {
         first_ten_bits(&self.0)
     }
 
+    /// Returns the IDs that differ from this one at most in their slot.
+    pub(crate) fn in_every_slot(mut self) -> impl Iterator<Item = Self> {
+        (0..SLOTS).map(move |slot| {
+            put_slot(&mut self.0, slot);
+            self
+        })
+    }
+
     /// Returns the ID as a string.
     pub(crate) fn text(self) -> String {
         URL_SAFE_NO_PAD.encode(self.0)
@@ -81,10 +89,15 @@ pub(crate) fn new_request_handle() -> String {
 /// Generates a random handle in a slot.
 fn in_slot(slot: u16) -> String {
     let mut bytes: [u8; 18] = rand::rng().random();
+    put_slot(&mut bytes, slot);
+    URL_SAFE_NO_PAD.encode(bytes)
+}
+
+/// Writes a slot into the first ten bits of a handle's bytes.
+pub fn put_slot<const N: usize>(bytes: &mut [u8; N], slot: u16) {
     let [high, low] = (slot << 6).to_be_bytes();
     bytes[0] = high;
     bytes[1] = low | (bytes[1] & 0x3f);
-    URL_SAFE_NO_PAD.encode(bytes)
 }
 
 /// Returns the slot encoded in a session ID; `None` if it is malformed.

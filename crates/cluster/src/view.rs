@@ -63,6 +63,12 @@ impl View {
         user_sessions::live(&self.shared.read(), Sid::parse(sid)?, kind, self.now).map(Arc::new)
     }
 
+    /// Like [`View::session`] for an ID whose slot is unknown. It costs one lookup in each slot.
+    pub fn session_in_any_slot(&self, sid: &str, kind: Kind) -> Option<Arc<UserSession>> {
+        let (mut sids, state) = (Sid::parse(sid)?.in_every_slot(), self.shared.read());
+        sids.find_map(|sid| user_sessions::live(&state, sid, kind, self.now)).map(Arc::new)
+    }
+
     /// Looks up a live session, distinguishing a certain absence from a session that is not loaded.
     pub fn find(&self, sid: &str, kind: Kind) -> Found {
         let Some(sid) = Sid::parse(sid) else { return Found::Absent };

@@ -132,7 +132,7 @@ impl Core {
         ));
         let events = Events::default();
         events.attach(Arc::clone(&caches));
-        let sessions = Sessions::new(cluster.clone());
+        let sessions = Sessions::new(cluster.clone()).with_store(store.clone());
         cluster.serve_cache(Arc::new(disk_cache.clone()));
         Self(ErasedArc::new(Parts {
             store,

@@ -328,5 +328,5 @@ pub(crate) async fn end_others(cx: &AuthContext, user: &UserRecord) -> Result<()
             }
         }
     }
-    cx.end_sessions(&others).await
+    cx.end_sessions(&others).await.map(drop)
 }

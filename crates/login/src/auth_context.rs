@@ -13,7 +13,7 @@ mod run_flow;
 
 use std::sync::Arc;
 
-use keyraft_cluster::session::Kind;
+use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::{
     Core, Error, UserRecord,
     auth::{attempts::SuccessfulAttempt, conditions::NamedRoles, eligibility},
@@ -27,7 +27,7 @@ use crate::{
     auth_session::{AuthSession, ClientRef, FlowBinding, FollowedLink, TabRef},
     ceremony::CeremonyState,
     flow::Completion,
-    identity::{self, IDENTITY, Identity},
+    identity::{self, Identity},
     invited::Invited,
     login::{Login, TAB},
     protocol::{Browser, LoginRequest, Protocol},
@@ -161,8 +161,8 @@ impl AuthContext {
         let core = &login.services().core;
         let issuer = browser.origin.issuer(&browser.realm.settings);
         let mut identity = identity::find(core, &browser.realm, &issuer, &browser.cookies).await?;
-        if identity.is_none() && browser.cookies.get(IDENTITY).is_some() {
-            identity::clear(&mut browser.cookies);
+        if identity.is_none() && identity::is_sent(&browser.realm, &browser.cookies) {
+            identity::clear(&browser.realm, &mut browser.cookies);
         }
         if let Some(found) = &identity
             && core
@@ -173,7 +173,7 @@ impl AuthContext {
             // As in Keycloak, a session ends when its user is found disabled; after being re-enabled, the user signs in
             // again.
             core.sessions.end(&found.session.sid, Kind::Online).await?;
-            identity::clear(&mut browser.cookies);
+            identity::clear(&browser.realm, &mut browser.cookies);
             identity = None;
         }
         let now = core.sessions.view().await?.now();
@@ -207,13 +207,11 @@ impl AuthContext {
         self.login.protocol_of(&self.browser)
     }
 
-    /// Ends sessions of this realm, and queues logout notifications for their clients.
-    pub(crate) async fn end_sessions(&self, sessions: &[(String, Kind)]) -> Result<(), Error> {
+    /// Ends sessions of this realm, queues logout notifications for their clients, and returns them.
+    pub(crate) async fn end_sessions(&self, sessions: &[(String, Kind)]) -> Result<Vec<UserSession>, Error> {
         let realm = &self.browser.realm;
         let issuer = self.browser.origin.issuer(&realm.settings);
-        Box::pin(keyraft_core::auth::logout::end_several(self.core(), realm, &issuer, sessions))
-            .await
-            .map(drop)
+        Box::pin(keyraft_core::auth::logout::end_several(self.core(), realm, &issuer, sessions)).await
     }
 
     pub(crate) fn client_ref(&self) -> ClientRef<'_> {

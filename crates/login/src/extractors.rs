@@ -18,6 +18,7 @@ use crate::{
     auth_context::AuthContext,
     browser_request::BrowserRequest,
     login::{BROWSER, Login},
+    migrated,
     protocol::{AbortReason, Browser, LoginRequest},
     view,
 };
@@ -107,7 +108,7 @@ impl BrowserRequest {
     /// Returns the client and login request named in the URL, or `None` if they are unknown.
     ///
     /// # Errors
-    /// The response to send if the client or realm is disabled or cannot be loaded.
+    /// The response to send if the client or realm is disabled or cannot be loaded, or if Keycloak began the login.
     pub(crate) async fn login_request(
         &self,
         login: &Login,
@@ -117,7 +118,11 @@ impl BrowserRequest {
         let client = found.map_err(|error| {
             Box::new(view::unavailable_without_realm(&self.headers, self.origin.at, &error))
         })?;
-        let Some((client, request)) = client.zip(self.request(login, client_id)) else { return Ok(None) };
+        let Some(client) = client else { return Ok(None) };
+        let Some(request) = self.request(login, client_id) else {
+            let restarted = Box::pin(migrated::restart(login, self, client)).await;
+            return restarted.map_or(Ok(None), |response| Err(Box::new(response)));
+        };
         if !client.client.enabled || !self.realm.enabled {
             return Err(Box::new(view::disabled(self, &client)));
         }

@@ -7,8 +7,14 @@
 use std::sync::Arc;
 
 use keyraft_cluster::session::{Kind, UserSession};
-use keyraft_core::{Core, Error, RealmView};
-use keyraft_crypto::{digest, encoding, jose, keys::Algorithm, random};
+use keyraft_core::{
+    Core, Error, RealmView,
+    auth::{
+        migrated::{NamedSession, public_sid, verify_internal},
+        sessions,
+    },
+};
+use keyraft_crypto::{digest, encoding, random};
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_web::{
     CookieJar,
@@ -16,6 +22,8 @@ use keyraft_web::{
 };
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
+
+use crate::migrated;
 
 /// The identity cookie.
 pub const IDENTITY: Cookie =
@@ -51,6 +59,28 @@ struct Claims {
 }
 keyraft_model::redacted_debug!(Claims);
 
+impl Claims {
+    fn new(realm: &RealmView, issuer: &str, session: &UserSession, now: UnixMs) -> Self {
+        Self {
+            exp: session.started.plus(realm.session_max(session.remember_me)).secs(),
+            iat: now.secs(),
+            jti: random::uuid(),
+            iss: issuer.to_owned(),
+            sub: session.user.to_string(),
+            typ: TYP.to_owned(),
+            sid: session.sid.clone(),
+            state_checker: random::base64url(32),
+        }
+    }
+
+    /// Returns the identity if the cookie is still valid for the session that it names.
+    fn identify(self, realm: &RealmView, session: Option<Arc<UserSession>>, now: UnixMs) -> Option<Identity> {
+        let is_valid = now.secs() < self.exp && self.iat >= realm.not_before;
+        let session = session.filter(|session| is_valid && session.user.as_str() == self.sub)?;
+        Some(Identity { session, state_checker: self.state_checker })
+    }
+}
+
 /// The live session that the identity cookie names, and the cookie's CSRF secret.
 #[derive(Clone)]
 pub struct Identity {
@@ -71,22 +101,54 @@ pub async fn find(
     issuer: &str,
     cookies: &CookieJar,
 ) -> Result<Option<Identity>, Error> {
-    let Some(claims) = cookies.get(IDENTITY).and_then(|token| verify(realm, issuer, token)) else {
+    let own = cookies.get(IDENTITY).and_then(|token| verify(realm, issuer, token));
+    if let Some((claims, false)) = own {
+        let view = core.sessions.view_of(&claims.sid, Kind::Online).await?;
+        let session = sessions::find_in(&view, realm, claims.sid.as_str().into(), Kind::Online);
+        if let Some(identity) = claims.identify(realm, session, view.now()) {
+            return Ok(Some(identity));
+        }
+    }
+    let Some((claims, _)) = migrated::identity(realm, cookies).and_then(|token| verify(realm, issuer, token))
+    else {
         return Ok(None);
     };
-    let view = core.sessions.view_of(&claims.sid, Kind::Online).await?;
-    if view.now().secs() >= claims.exp || claims.iat < realm.not_before {
-        return Ok(None);
-    }
-    let session = keyraft_core::auth::sessions::find_in(&view, realm, &claims.sid, Kind::Online)
-        .filter(|session| session.user.as_str() == claims.sub);
-    Ok(session.map(|session| Identity { session, state_checker: claims.state_checker }))
+    // Limits cookie injection: a sibling host can set a name without `__Host-`, but cannot start a migrated session.
+    let named = NamedSession { sid: &claims.sid, user: Some(&claims.sub), must_be_migrated: true };
+    let session = Box::pin(core.sessions.find_named(realm, named, Kind::Online)).await?;
+    Ok(claims.identify(realm, session, core.sessions.view().await?.now()))
 }
 
-fn verify(realm: &RealmView, issuer: &str, token: &str) -> Option<Claims> {
-    let verified = jose::verify(realm.keys.verifying(Algorithm::HS512), &[Algorithm::HS512], token).ok()?;
-    let claims: Claims = verified.into_claims().ok()?;
-    (claims.typ == TYP && claims.iss == issuer).then_some(claims)
+/// Returns a cookie's claims, and whether it has an outdated form.
+fn verify(realm: &RealmView, issuer: &str, token: &str) -> Option<(Claims, bool)> {
+    let token = verify_internal(realm, token).ok()?;
+    let claims: Claims = token.verified.into_claims().ok()?;
+    (claims.typ == TYP && claims.iss == issuer).then_some((claims, token.is_outdated))
+}
+
+/// Whether the browser has sent an identity cookie, valid or not.
+pub fn is_sent(realm: &RealmView, cookies: &CookieJar) -> bool {
+    cookies.get(IDENTITY).or_else(|| migrated::identity(realm, cookies)).is_some()
+}
+
+/// Replaces Keycloak's identity cookie, if the browser still has it. Open forms stay valid.
+///
+/// # Errors
+/// As [`sign`].
+pub async fn replace_migrated(
+    core: &Core,
+    realm: &RealmView,
+    issuer: &str,
+    identity: &Identity,
+    cookies: &mut CookieJar,
+) -> Result<(), Error> {
+    if migrated::identity(realm, cookies).is_some() {
+        let (Identity { session, state_checker }, now) =
+            (identity.clone(), core.sessions.view().await?.now());
+        let claims = Claims { state_checker, ..Claims::new(realm, issuer, &session, now) };
+        set(realm, &session, &Signed(core.sign_internal_token(realm, &claims).await?), now, cookies);
+    }
+    Ok(())
 }
 
 /// The signed value of an identity cookie.
@@ -104,18 +166,7 @@ pub async fn sign(
     session: &UserSession,
     now: UnixMs,
 ) -> Result<Signed, Error> {
-    let max = realm.session_max(session.remember_me);
-    let claims = Claims {
-        exp: session.started.plus(max).secs(),
-        iat: now.secs(),
-        jti: random::uuid(),
-        iss: issuer.to_owned(),
-        sub: session.user.to_string(),
-        typ: TYP.to_owned(),
-        sid: session.sid.clone(),
-        state_checker: random::base64url(32),
-    };
-    core.sign_internal_token(realm, &claims).await.map(Signed)
+    core.sign_internal_token(realm, &Claims::new(realm, issuer, session, now)).await.map(Signed)
 }
 
 /// Signs the browser in by setting the identity and `KEYCLOAK_SESSION` cookies.
@@ -124,19 +175,26 @@ pub fn set(realm: &RealmView, session: &UserSession, signed: &Signed, now: UnixM
     let left = session.started.plus(max).since(now);
     let lifetime = if session.remember_me { Lifetime::For(left) } else { Lifetime::Browser };
     cookies.set(IDENTITY, &signed.0, lifetime);
+    migrated::clear(realm, cookies);
+    let sid = public_sid(session);
+    // Keycloak's iframe may still be open in an application, and would take a new value for a logout.
+    if cookies.get(SESSION).is_some_and(|value| migrated::is_older_session_cookie(realm, value, sid)) {
+        return;
+    }
     // As in Keycloak, this cookie lasts the realm's full maximum from now; the session itself is authoritative.
-    cookies.set(SESSION, &session_digest(&session.sid), Lifetime::For(max.max(DurationMs::from_secs(1))));
+    cookies.set(SESSION, &session_digest(sid), Lifetime::For(max.max(DurationMs::from_secs(1))));
 }
 
 /// Clears the identity and `KEYCLOAK_SESSION` cookies.
-pub fn clear(cookies: &mut CookieJar) {
+pub fn clear(realm: &RealmView, cookies: &mut CookieJar) {
     cookies.clear(IDENTITY);
     cookies.clear(SESSION);
+    migrated::clear(realm, cookies);
 }
 
 /// Clears the session cookies and the remembered username on logout.
-pub fn sign_out(cookies: &mut CookieJar) {
-    clear(cookies);
+pub fn sign_out(realm: &RealmView, cookies: &mut CookieJar) {
+    clear(realm, cookies);
     if cookies.get(REMEMBER_ME).is_some() {
         cookies.clear(REMEMBER_ME);
     }
@@ -154,7 +212,7 @@ pub(crate) fn remembered_name(cookies: &CookieJar) -> Option<String> {
     percent_decode_str(name).decode_utf8().ok().map(std::borrow::Cow::into_owned)
 }
 
-/// Returns the value of `KEYCLOAK_SESSION` for a session: the base64url-encoded SHA-384 of its `sid`.
+/// Returns the value of `KEYCLOAK_SESSION` for a session: the base64url-encoded SHA-384 of its public id.
 pub fn session_digest(sid: &str) -> String {
     encoding::base64url(&digest::sha384(sid.as_bytes()))
 }

@@ -26,6 +26,7 @@ mod invited;
 mod login;
 pub mod logout;
 mod mailing;
+mod migrated;
 pub mod pages;
 pub mod profile_form;
 pub mod protocol;

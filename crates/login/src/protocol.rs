@@ -13,7 +13,10 @@ use keyraft_cluster::{
     command::{Hash, LogoutNotification, NewClientSession, NewCode},
     session::{ClientSession, Notes, UserSession},
 };
-use keyraft_core::{ClientView, Error, RealmView, auth::admission::Admitted};
+use keyraft_core::{
+    ClientView, Error, RealmView,
+    auth::{admission::Admitted, migrated::OpenLogin},
+};
 use keyraft_model::{Client, InvitationId, ScopeId, UnixMs};
 use keyraft_web::{CookieJar, RequestOrigin, extract::Locales};
 use serde::{Deserialize, Serialize};
@@ -166,6 +169,15 @@ pub enum Unsolicited {
     },
 }
 
+/// The result of [`Protocol::restart`].
+#[derive(Clone, Debug)]
+pub enum Restart {
+    /// The browser repeats the request at this URL, where it is checked.
+    At(String),
+    /// The request has passed the protocol's checks.
+    With(Box<LoginRequest>),
+}
+
 /// A protocol that uses the login to authenticate users.
 pub trait Protocol: Send + Sync {
     /// The value of `protocol` in the settings of its clients.
@@ -215,6 +227,11 @@ pub trait Protocol: Send + Sync {
         Box::pin(std::future::ready(Ok(refused)))
     }
 
+    /// Repeats a request whose login Keycloak began; `None` if that is impossible or no longer allowed.
+    fn restart(&self, _: &Browser, _: &OpenLogin) -> Option<Restart> {
+        None
+    }
+
     /// Returns the lowest level of authentication that the browser's client accepts.
     fn minimum_level(&self, browser: &Browser) -> Option<i64>;
 
@@ -255,6 +272,8 @@ pub trait Protocol: Send + Sync {
     }
 
     /// Notifies a client that a session has ended. Succeeds without a request if the client wants no notification.
+    ///
+    /// Here and in [`Self::front_channel`], `sid` is the session's public id.
     fn notify_logout<'a>(
         &'a self,
         realm: &'a RealmView,

@@ -34,7 +34,7 @@ pub(crate) async fn submit(FormSubmission { resumed, form }: FormSubmission) -> 
     if !cx.is_tab_code(form.get("code")) {
         return view::error(&cx, StatusCode::BAD_REQUEST, "invalidRequestMessage");
     }
-    if let Err(error) = sign_out(&mut cx).await {
+    if let Err(error) = sign_out(&cx.browser.realm, &mut cx).await {
         return view::unavailable(&cx.browser, &error);
     }
     cx.clear_auth_session();
@@ -46,6 +46,6 @@ async fn sign_out(cx: &mut AuthContext) -> Result<(), Error> {
     cx.end_sessions(&[(session.sid.clone(), Kind::Online)]).await?;
     let user = cx.core().user(&cx.browser.realm, &session.user).await?;
     cx.event_about(user.as_deref(), EventType::Logout, None, &[]);
-    identity::sign_out(&mut cx.browser.cookies);
+    identity::sign_out(&cx.browser.realm, &mut cx.browser.cookies);
     Ok(())
 }

@@ -14,6 +14,7 @@ mod protocol;
 pub(crate) mod request_object;
 mod request_object_encryption;
 pub mod respond;
+mod restart;
 pub(crate) mod signed;
 
 use std::sync::Arc;

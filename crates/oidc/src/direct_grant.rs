@@ -70,12 +70,12 @@ impl Authenticated {
             return Err(GrantError::Credentials);
         }
         let displaced = login.displaced(core, &session.sid).await?;
-        if !displaced.is_empty() {
-            Box::pin(keyraft_core::auth::logout::end_several(core, &req.realm, &req.issuer, &displaced))
-                .await?;
+        if displaced.is_empty() {
+            return Ok(());
         }
-        for (sid, _) in &displaced {
-            core.events.emit(&login.logout_event(sid, &cx.client.client.client_id, req.ip()));
+        let ending = keyraft_core::auth::logout::end_several(core, &req.realm, &req.issuer, &displaced);
+        for ended in &Box::pin(ending).await? {
+            core.events.emit(&login.logout_event(ended, &cx.client.client.client_id, req.ip()));
         }
         Ok(())
     }

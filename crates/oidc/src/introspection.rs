@@ -238,7 +238,8 @@ impl Introspection<'_> {
                 .permitted(&self.req.realm, &self.live.user)
                 .is_offline()
         };
-        let scope = self.token.text("scope").unwrap_or_default();
+        let scope =
+            &*self.token.scope_in(&self.req.realm, self.live.session.as_deref(), &self.live.client.client.id);
         let scopes = GrantedScopes::of(&self.req.realm, &self.live.client, Some(scope));
         let scopes = scopes.permitted(&self.req.realm, &self.live.user);
         if self.token.is_offline() && !self.token.is_guest() && !may_be_offline() {

@@ -49,7 +49,7 @@ pub async fn redeem(
     redeem_as(oidc, req, redemption, |client| client).await
 }
 
-/// Like [`redeem`], for a caller that keeps only the session's id.
+/// Like [`redeem`], for a caller that keeps only the session's internal id.
 ///
 /// No refresh token is issued, so `offline_access` needs no role and does not replace the session by an offline one.
 ///
@@ -65,8 +65,9 @@ pub async fn redeem_for_session(
         client.attributes.insert(client_attribute::USE_REFRESH_TOKENS.key.to_owned(), "false".to_owned());
         Arc::new(ClientView { client, ver: view.ver, scope_mappings: view.scope_mappings.clone() })
     };
+    let sid = crate::code::Code::parse(redemption.code).map_or("", |code| code.sid);
     let tokens = redeem_as(oidc, req, redemption, without_refresh_tokens).await?;
-    Ok(tokens.map(|tokens| tokens.sid().unwrap_or_default().to_owned()))
+    Ok(tokens.map(|_| sid.to_owned()))
 }
 
 /// Redeems a code with the settings that `adjust` makes of the client's.
@@ -140,7 +141,9 @@ pub async fn find(
     issued: UnixMs,
 ) -> Result<Result<ActiveSession, Option<admission::Refusal>>, Error> {
     let view = oidc.core.sessions.view_of(sid, Kind::Online).await?;
-    let Some(session) = sessions::find_in(&view, realm, sid, Kind::Online) else { return Ok(Err(None)) };
+    let Some(session) = sessions::find_in(&view, realm, sid.into(), Kind::Online) else {
+        return Ok(Err(None));
+    };
     let Some(client) = oidc.core.client(realm, client_id).await? else { return Ok(Err(None)) };
 
     let now = view.now();

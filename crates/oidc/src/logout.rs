@@ -14,7 +14,7 @@ use std::sync::Arc;
 use axum::{extract::State, response::Response};
 use http::{HeaderValue, StatusCode, header};
 use keyraft_cluster::session::UserSession;
-use keyraft_core::ClientView;
+use keyraft_core::{ClientView, auth::migrated::public_sid};
 use keyraft_login::identity;
 use keyraft_model::{Client, EventType, UnixMs, client_attribute};
 use keyraft_web::{CookieJar, Fields, Form, Query};
@@ -165,7 +165,10 @@ async fn answer(
     let hinted = request.hint.as_ref().and_then(|hint| hint.text("sid")).map(str::to_owned);
     match (&cx.session, hinted) {
         // The ID token belongs to this session, or the browser has none, so the token alone identifies the session.
-        (Some(session), Some(sid)) if session.sid == sid => cx.end(&request, Some(sid)).await,
+        (Some(session), Some(sid)) if public_sid(session) == sid => {
+            let own = session.sid.clone();
+            cx.end(&request, Some(own)).await
+        }
         (None, Some(sid)) => cx.end(&request, Some(sid)).await,
         (None, None) if request.hint.is_some() || request.next.is_some() => cx.end(&request, None).await,
         // Neither the browser's session nor the hinted one ends without confirmation.

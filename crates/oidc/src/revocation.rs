@@ -11,8 +11,8 @@ use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
 use keyraft_cluster::command::{RevokeGrant, RevokedToken};
 use keyraft_cluster::session::{Kind as SessionKind, UserSession};
-use keyraft_core::ClientView;
 use keyraft_core::realm::client_policies::{Event, Violation};
+use keyraft_core::{ClientView, auth::migrated::public_sid};
 use keyraft_model::{Client, DurationMs, EventType, UnixMs};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{ErrorCode, Params};
@@ -150,7 +150,7 @@ fn emit_event(oidc: &Oidc, req: &RealmRequest, client: &ClientView, revoked: &Re
     if revoked.is_access {
         event.details.extend(details([("token_id", id)]));
     } else {
-        event.session_id = session.map(|session| session.sid.clone());
+        event.session_id = session.map(|session| public_sid(session).to_owned());
         let kind = if token.is_offline() { "Offline" } else { "Refresh" };
         event.details.extend(details([
             ("refresh_token_id", id),
@@ -190,14 +190,7 @@ async fn revoke_token(
     if token.text("azp") != Some(&client.client.client_id) {
         return Err(RevocationError::OtherClient);
     }
-    let kind = if token.is_offline() { SessionKind::Offline } else { SessionKind::Online };
-    let session = match token.text("sid") {
-        Some(sid) => {
-            let session = oidc.core.sessions.find(&req.realm, sid, kind).await?;
-            Some(session.ok_or(RevocationError::NoSession)?)
-        }
-        None => None,
-    };
+    let session = session_of(oidc, req, &client.client, &token).await?;
     let grant = |session: &UserSession, token| RevokeGrant {
         sid: session.sid.clone(),
         client: client.client.id.clone(),
@@ -207,7 +200,7 @@ async fn revoke_token(
     if is_access {
         // Revoking a token twice is not an error.
         let (jti, left) = (token.text("jti").ok_or(RevocationError::Invalid)?, left(&token, view.now()));
-        if let Some(session) = session.as_deref().filter(|_| kind == SessionKind::Online) {
+        if let Some(session) = session.as_deref().filter(|session| session.kind == SessionKind::Online) {
             let access = RevokedToken::Access(realm.clone(), jti.to_owned(), left);
             sessions.revoke_grant(grant(session, access)).await?;
         } else {
@@ -215,11 +208,28 @@ async fn revoke_token(
         }
     } else {
         let session = session.as_deref().ok_or(RevocationError::Invalid)?;
-        if !sessions.revoke_grant(grant(session, RevokedToken::Refresh(kind))).await? {
+        if !sessions.revoke_grant(grant(session, RevokedToken::Refresh(session.kind))).await? {
             return Err(RevocationError::NoSession);
         }
     }
     Ok(Revoked { token, is_access, session })
+}
+
+/// Returns the session that a token names.
+async fn session_of(
+    oidc: &Oidc,
+    req: &RealmRequest,
+    client: &Client,
+    token: &Token,
+) -> Result<Option<Arc<UserSession>>, RevocationError> {
+    let Some(named) = token.session() else { return Ok(None) };
+    for kind in token.session_kinds() {
+        let found = oidc.core.sessions.find_named(&req.realm, named, *kind).await?;
+        if found.as_ref().is_some_and(|session| token.may_belong_to(session, &client.id)) {
+            return Ok(found);
+        }
+    }
+    Err(RevocationError::NoSession)
 }
 
 /// Runs client policies. If they require a `DPoP` proof, returns the thumbprint that the token must be bound to.

@@ -12,6 +12,7 @@ use http::{HeaderValue, Method, StatusCode, header};
 use keyraft_cluster::session::Notes;
 use keyraft_core::{
     ClientView,
+    auth::migrated::public_sid,
     realm::{
         client_policies::{self, Violation},
         token_protection::Protected,
@@ -250,13 +251,14 @@ async fn answer(
         .recipient(&oidc.core, &req.realm.id, &live.client.client, Protected::Userinfo)
         .await
         .map_err(UserinfoError::Unprotected)?;
+    let granted = &*token.scope_in(&req.realm, live.session.as_deref(), &live.client.client.id);
     let scopes = GrantedScopes::of(&req.realm, &live.client, Some(granted));
     if !scopes.organizations_hold(&req.realm, &live.user) {
         return Err(UserinfoError::NotInOrganization);
     }
     let event = || Event {
         user_id: Some(live.user.user.id.to_string()),
-        session_id: live.session.as_ref().map(|session| session.sid.clone()),
+        session_id: live.session.as_ref().map(|session| public_sid(session).to_owned()),
         details: details([
             BY_TOKEN,
             ("signature_required", if is_signed(&live.client) { "true" } else { "false" }),
@@ -308,7 +310,7 @@ async fn claims_response(
     let context = subject.context(RequestValues {
         issuer: &req.issuer,
         base_url: req.base_url(),
-        sid: session.map(|session| session.sid.as_str()),
+        sid: session.map(public_sid),
         session_notes: session.map_or(&none, |session| &session.notes),
         acr: None,
         nonce: None,

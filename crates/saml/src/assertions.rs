@@ -11,6 +11,7 @@ use keyraft_cluster::{
 };
 use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord,
+    auth::migrated::public_sid,
     realm::{limits, saml_encryption},
 };
 use keyraft_model::{
@@ -119,7 +120,7 @@ pub(crate) async fn assertion(core: &Core, authentication: Authentication<'_>) -
     let statement = client.client.setting(attribute::AUTHN_STATEMENT).then(|| AuthnStatement {
         // As in Keycloak. Spring Security SAML refuses an instant that is older than two hours, and a session lasts ten.
         instant: now,
-        session_index: Some(session_index(&session.sid, &client.client.id)),
+        session_index: Some(session_index(public_sid(session), &client.client.id)),
         session_not_on_or_after: Some(now.plus(realm.session_max(false))),
         class_ref: Some(class_ref.unwrap_or_else(|| uri::CONTEXT_UNSPECIFIED.to_owned())),
     });

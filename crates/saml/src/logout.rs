@@ -9,7 +9,7 @@ mod selection;
 use axum::response::{IntoResponse as _, Response};
 use http::header::ORIGIN;
 use keyraft_cluster::session::UserSession;
-use keyraft_core::{Error, saml::decryption_keys};
+use keyraft_core::{Error, auth::migrated::public_sid, saml::decryption_keys};
 use keyraft_login::{
     error_pages,
     identity::IDENTITY,
@@ -254,7 +254,7 @@ impl Ending<'_> {
             details.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?.to_owned())));
         Event {
             user_id: Some(ended.user.to_string()),
-            session_id: Some(ended.sid),
+            session_id: Some(public_sid(&ended).to_owned()),
             details: details.collect(),
             ..self.logout.event(EventType::Logout, Some(&self.accepted.client.client.client_id))
         }

@@ -9,6 +9,7 @@ use keyraft_cluster::{
 };
 use keyraft_core::{
     ClientView, Core, Error, RealmView,
+    auth::migrated::OpenLogin,
     realm::{client_policies, limits},
 };
 use keyraft_crypto::keys::Algorithm;
@@ -17,7 +18,7 @@ use keyraft_login::{
     logout::{FrontChannel, LogoutMessage},
     protocol::{
         AbortReason, AssertionRequest, Browser, EventDetails, Exchanged, Finished, Grant, Granted,
-        LoginRequest, Protocol, Unsolicited,
+        LoginRequest, Protocol, Restart, Unsolicited,
     },
     realm_request::RealmRequest,
 };
@@ -193,6 +194,12 @@ impl Protocol for SamlProtocol {
                 Err(Failure::Server(error)) => Err(error),
             }
         })
+    }
+
+    fn restart(&self, browser: &Browser, open: &OpenLogin) -> Option<Restart> {
+        let realm = &browser.realm;
+        let endpoint = Endpoint { core: &self.core, realm, issuer: &browser.origin.issuer(&realm.settings) };
+        sign_on::restarted(endpoint, &browser.client.client, open).map(Box::new).map(Restart::With)
     }
 
     fn minimum_level(&self, browser: &Browser) -> Option<i64> {

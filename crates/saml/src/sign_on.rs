@@ -4,11 +4,16 @@ use std::sync::Arc;
 
 use keyraft_core::{
     ClientView,
+    auth::migrated::OpenLogin,
     realm::client_policies::{Event, SamlAuthnRequest},
 };
 use keyraft_login::protocol::LoginRequest;
 use keyraft_model::{Client, HasSettings as _, saml_attribute};
-use keyraft_wire::saml::{binding::Binding, message::AuthnRequest, uri};
+use keyraft_wire::saml::{
+    binding::Binding,
+    message::{AuthnRequest, RequestedContext},
+    uri,
+};
 
 use crate::{
     consumer::Consumer,
@@ -16,6 +21,7 @@ use crate::{
     continuation::{Continuation, SignOn, Solicited},
     incoming::{self, Accepted, Endpoint, Failure, Refusal, quoted},
     levels::{Demand, Levels},
+    protocol::BINDING_NOTE,
 };
 
 /// The formats that a `NameIDPolicy` may ask for, in the order of the descriptor.
@@ -121,6 +127,51 @@ pub(crate) async fn unsolicited(
     // The minimum applies here too, or this endpoint would be a way around the step-up.
     let request = login_request(endpoint, client, sign_on, Levels::of(&realm.settings, client).minimum);
     Ok((view, request))
+}
+
+/// Returns the login for a request that Keycloak had accepted, if the client's settings still allow it.
+pub(crate) fn restarted(endpoint: Endpoint<'_>, client: &Client, open: &OpenLogin) -> Option<LoginRequest> {
+    let (realm, relay_state) = (endpoint.realm, open.note("RelayState"));
+    endpoint.check_realm().ok()?;
+    incoming::check_client(client).and_then(|()| incoming::check_relay_state(relay_state)).ok()?;
+    let consumer = Consumer {
+        url: open.redirect_uri.clone(),
+        by_post: open.note(BINDING_NOTE) == Some("post")
+            || client.setting(saml_attribute::FORCE_POST_BINDING),
+        by_artifact: open.note(Binding::Artifact.uri()) == Some("true"),
+    };
+    if !consumer.is_registered(client, endpoint.issuer) {
+        return None;
+    }
+    let request = open.note("SAML_REQUEST_ID").map(|id| Solicited {
+        id: id.to_owned(),
+        name_id_format: open
+            .note("NAMEID_FORMAT")
+            .filter(|format| NAME_ID_FORMATS.contains(format))
+            .map(str::to_owned),
+        // Keycloak has verified the signature under the same setting.
+        is_signed: client.setting(saml_attribute::CLIENT_SIGNATURE),
+        policies: realm.client_policies().fingerprint(),
+    });
+    let is_solicited = request.is_some();
+    if is_solicited {
+        let event = SamlAuthnRequest {
+            by_redirect: !consumer.by_post,
+            protocol_binding: None,
+            consumer_url: Some(&consumer.url),
+        };
+        endpoint.run_policies(client, Event::SamlAuthnRequest(event)).ok()?;
+    }
+    let class_refs = Vec::from_iter(open.note("saml_authn_context_class_ref").map(str::to_owned));
+    let context = RequestedContext { comparison: None, class_refs, decl_refs: Vec::new() };
+    let demand = Levels::of(&realm.settings, client).select(Some(&context))?;
+    let sign_on = SignOn { consumer, relay_state: relay_state.map(str::to_owned), class_ref: None, request };
+    Some(LoginRequest {
+        // Prevents evading `ForceAuthn`, which the cookie does not record.
+        force_login: is_solicited,
+        login_hint: open.note("login_hint").filter(|name| name.len() <= MAX_LOGIN_HINT).map(str::to_owned),
+        ..login_request(endpoint, client, sign_on, demand)
+    })
 }
 
 fn login_request(endpoint: Endpoint<'_>, client: &Client, sign_on: SignOn, demand: Demand) -> LoginRequest {

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use keyraft_cluster::session::UserSession;
+use keyraft_core::auth::migrated::public_sid;
 use keyraft_model::ClientUuid;
 use serde_json::{Map, Value, json};
 
@@ -18,7 +19,7 @@ pub(crate) fn session(
         .filter_map(|id| Some((id.to_string(), Value::from(client_ids.get(id)?.clone()))))
         .collect();
     json!({
-        "id": session.sid,
+        "id": public_sid(session),
         "username": username,
         "userId": session.user.as_str(),
         "ipAddress": session.ip_address,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_core::auth::migrated::public_sid;
 use keyraft_model::ClientUuid;
 use serde_json::{Value, json};
 
@@ -60,8 +61,9 @@ async fn row(
 ) -> Result<Option<Value>, Error> {
     let Some(user) = cx.core.user(&cx.realm, &session.user).await? else { return Ok(None) };
     let name = &user.user.username;
-    let fits =
-        [name, &session.ip_address, &session.sid].iter().any(|text| text.to_lowercase().contains(search));
+    let fits = [name.as_str(), &session.ip_address, public_sid(session)]
+        .iter()
+        .any(|text| text.to_lowercase().contains(search));
     if !fits {
         return Ok(None);
     }
@@ -71,7 +73,7 @@ async fn row(
     let clients: serde_json::Map<String, Value> =
         clients.into_iter().map(|(id, name)| (id.to_string(), json!(name))).collect();
     Ok(Some(json!({
-        "id": session.sid,
+        "id": public_sid(session),
         "username": name,
         "userId": session.user.as_str(),
         "ipAddress": session.ip_address,

@@ -113,6 +113,9 @@ pub(super) async fn authenticate<'a>(
     if has_own_login(&realm, &console.client) && !identity.session.clients.contains_key(&console.client.id) {
         return Err(sign_in());
     }
+    Box::pin(identity::replace_migrated(core, &realm, &issuer, &identity, &mut cookies))
+        .await
+        .map_err(failed)?;
     let account = Account::new(core, realm.clone(), user.clone(), &request.origin)
         .with_roles(&client.client, authz::held_roles(&realm, &user));
     let t = with_frame(&realm, request, Some(&user), |frame| frame.t.clone());

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::{
     Core, Error, RealmView, UserRecord,
+    auth::migrated::public_sid,
     identity::actor::{Actor, RequestInfo},
     realm::required_actions::Action,
 };
@@ -111,7 +112,7 @@ impl Account {
             Box::pin(self.core.admin().end_own_sessions(&self.actor, &self.realm, self.id(), is_chosen))
                 .await?;
         for session in &ended {
-            let session_id = Some(session.sid.clone());
+            let session_id = Some(public_sid(session).to_owned());
             self.core.events.emit(&Event { session_id, ..self.event(EventType::Logout, &[]) });
         }
         Ok(ended.len())

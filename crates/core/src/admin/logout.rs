@@ -34,7 +34,7 @@ impl Administration<'_> {
         let session =
             self.sessions.find(realm, sid, kind).await?.ok_or(Error::NotFound(EntityKind::Session))?;
         self.require_user(actor, realm, Permission::ManageUsers, &session.user).await?;
-        let ended = self.end_for(actor, realm, sid, kind).await?;
+        let ended = self.end_for(actor, realm, &session.sid, kind).await?;
         self.log_out_upstream_for(actor, realm, &ended).await;
         let audit =
             actor.audit(realm, Operation::Delete, ResourceType::UserSession, format_args!("sessions/{sid}"));

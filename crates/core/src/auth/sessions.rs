@@ -17,6 +17,7 @@ use keyraft_cluster::{
     session::{Kind, Limits, UserSession},
 };
 use keyraft_model::{Client, ClientUuid, DurationMs, RealmId, UnixMs};
+use keyraft_store::Db;
 
 pub use self::{chains::ChainedToken, read::find_in};
 use super::{
@@ -32,7 +33,9 @@ use crate::{
 /// The interface to the replicated session maps.
 #[derive(Clone, Debug)]
 pub struct Sessions {
-    cluster: Cluster,
+    pub(super) cluster: Cluster,
+    /// The database with the lookup table of migrated sessions.
+    pub(super) store: Option<Db>,
     /// The durations of recent brute-force detection commands.
     pub(crate) timing: Arc<TimingEqualizer>,
 }
@@ -58,7 +61,12 @@ pub enum Started {
 impl Sessions {
     /// Wraps the cluster's maps.
     pub fn new(cluster: Cluster) -> Self {
-        Self { cluster, timing: Arc::default() }
+        Self { cluster, store: None, timing: Arc::default() }
+    }
+
+    /// Adds the database in which Keycloak's ids of migrated sessions are looked up.
+    pub(crate) fn with_store(self, store: Db) -> Self {
+        Self { store: Some(store), ..self }
     }
 
     /// Starts a user session, optionally with its first client session and authorization code.

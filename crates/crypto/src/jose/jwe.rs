@@ -98,6 +98,21 @@ pub fn is_encrypted(token: &str) -> bool {
     token.split('.').count() == 5
 }
 
+/// Decrypts a token with `"alg": "dir"` as Keycloak writes its cookies: AES-CBC has a separate `mac_key` of any length.
+pub fn decrypt_direct(token: &str, aes_key: &[u8], mac_key: &[u8]) -> Option<Vec<u8>> {
+    let parts: Vec<&str> = token.splitn(6, '.').collect();
+    let (&[protected, "", iv, ciphertext, tag], ..=MAX_TOKEN_BYTES) = (parts.as_slice(), token.len()) else {
+        return None;
+    };
+    let decode = encoding::from_base64url;
+    let header = json::parse_object(&decode(protected)?).filter(|header| {
+        text(header, "alg") == Some("dir") && !header.contains_key("crit") && !header.contains_key("zip")
+    })?;
+    let encryption: ContentEncryption = text(&header, "enc")?.parse().ok()?;
+    let sealed = content::Sealed { iv: decode(iv)?, ciphertext: decode(ciphertext)?, tag: decode(tag)? };
+    encryption.decrypt_with(aes_key, mac_key, protected.as_bytes(), &sealed)
+}
+
 /// A parsed token that has not been decrypted. Its header is not authenticated yet.
 #[derive(Debug)]
 pub struct Encrypted<'a> {

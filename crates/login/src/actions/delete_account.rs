@@ -77,7 +77,7 @@ impl RequiredAction for DeleteAccount {
             Err(error) => return Err(error),
         }
         if cx.continued().is_some() {
-            identity::clear(&mut cx.browser.cookies);
+            identity::clear(&cx.browser.realm, &mut cx.browser.cookies);
         }
         cx.clear_auth_session();
         let page = view::info(cx, "userDeletedSuccessfully", "accountDeletedMessage", None);

@@ -1,6 +1,6 @@
 //! The events of a login, with Keycloak's types and details.
 
-use keyraft_core::UserRecord;
+use keyraft_core::{UserRecord, auth::migrated::public_sid};
 use keyraft_model::{Attributes, Event, EventType};
 
 use super::AuthContext;
@@ -60,7 +60,7 @@ impl AuthContext {
             realm_id: self.browser.realm.id.clone(),
             client_id: Some(self.request.client_id.clone()),
             user_id: user.map(|user| user.user.id.to_string()),
-            session_id: self.identity.as_ref().map(|identity| identity.session.sid.clone()),
+            session_id: self.identity.as_ref().map(|identity| public_sid(&identity.session).to_owned()),
             ip_address: Some(self.browser.origin.client_ip.to_string()),
             error: error.map(str::to_owned),
             details: all_details,

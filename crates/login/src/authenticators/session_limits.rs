@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use keyraft_cluster::session::{Kind, UserSession};
-use keyraft_core::{Core, Error};
+use keyraft_core::{Core, Error, auth::migrated::public_sid};
 use keyraft_model::{
     ClientUuid, Event, EventType, HasSettings as _, RealmId, UnixMs, UserId, setting::flow_config,
 };
@@ -119,13 +119,13 @@ impl LimitedLogin<'_> {
     }
 
     /// The `LOGOUT` event of a displaced session.
-    pub fn logout_event(&self, sid: &str, client_id: &str, ip_address: String) -> Event {
+    pub fn logout_event(&self, session: &UserSession, client_id: &str, ip_address: String) -> Event {
         Event {
             kind: EventType::Logout.to_string(),
             realm_id: self.realm.clone(),
             client_id: Some(client_id.to_owned()),
             user_id: Some(self.user.to_string()),
-            session_id: Some(sid.to_owned()),
+            session_id: Some(public_sid(session).to_owned()),
             ip_address: Some(ip_address),
             ..Event::default()
         }

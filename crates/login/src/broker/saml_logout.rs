@@ -6,6 +6,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use keyraft_core::{
     Error,
+    auth::migrated::public_sid,
     broker::{
         SamlSession,
         saml::{decryption_keys, key_hint, signer},
@@ -126,7 +127,8 @@ async fn accept_request(
         is_signed_out |= is_own;
         if let Some(ended) = Box::pin(logout.end(&mut sequence, &session, is_own)).await? {
             let mut event = logout.event(EventType::Logout, None);
-            (event.user_id, event.session_id) = (Some(ended.user.to_string()), Some(ended.sid));
+            (event.user_id, event.session_id) =
+                (Some(ended.user.to_string()), Some(public_sid(&ended).to_owned()));
             event.details.insert("identity_provider".to_owned(), alias.clone());
             core.events.emit(&event);
         }

@@ -11,7 +11,7 @@ use keyraft_cluster::{
 };
 use keyraft_core::{
     Error, UserRecord,
-    auth::{admission::Admitted, attempts, sessions, sessions::Started},
+    auth::{admission::Admitted, attempts, migrated::public_sid, sessions, sessions::Started},
     realm::flows::providers::EMAIL_FACTOR,
 };
 use keyraft_model::{DurationMs, Event, EventType, UnixMs};
@@ -94,12 +94,12 @@ impl AuthContext {
     async fn end_displaced_sessions(&self, user: &UserRecord, sid: &str) -> Result<(), Error> {
         let login = self.limited(user);
         let displaced = login.displaced(self.core(), sid).await?;
-        if !displaced.is_empty() {
-            self.end_sessions(&displaced).await?;
+        if displaced.is_empty() {
+            return Ok(());
         }
-        for (sid, _) in &displaced {
+        for ended in &self.end_sessions(&displaced).await? {
             let ip = self.browser.origin.client_ip.to_string();
-            self.core().events.emit(&login.logout_event(sid, &self.request.client_id, ip));
+            self.core().events.emit(&login.logout_event(ended, &self.request.client_id, ip));
         }
         Ok(())
     }
@@ -115,8 +115,11 @@ impl AuthContext {
         } else {
             &self.auth_session.attempted
         };
-        let known =
-            [("code_id", session.sid.clone()), ("consent", consent.to_owned()), ("username", name.clone())];
+        let known = [
+            ("code_id", public_sid(session).to_owned()),
+            ("consent", consent.to_owned()),
+            ("username", name.clone()),
+        ];
         let remembered = session.remember_me.then(|| ("remember_me", "true".to_owned()));
         let is_by_email = second_factor::is_verified(&self.auth_session.progress(), EMAIL_FACTOR);
         let details = details.chain(is_by_email.then(|| ("credential_type", EMAIL_FACTOR.to_owned())));
@@ -126,7 +129,7 @@ impl AuthContext {
             realm_id: self.browser.realm.id.clone(),
             client_id: Some(self.request.client_id.clone()),
             user_id: Some(user.user.id.to_string()),
-            session_id: Some(session.sid.clone()),
+            session_id: Some(public_sid(session).to_owned()),
             ip_address: Some(self.browser.origin.client_ip.to_string()),
             details: details.collect(),
             ..Event::default()
@@ -137,7 +140,7 @@ impl AuthContext {
     /// enough; simply starting a new session would undo the logout.
     async fn without_session(&mut self) -> Result<Response, Error> {
         self.identity = None;
-        identity::clear(&mut self.browser.cookies);
+        identity::clear(&self.browser.realm, &mut self.browser.cookies);
         if self.auth_session.user.is_none() {
             (self.user, self.credentials) = (None, None);
         }

@@ -93,6 +93,13 @@ async fn notify_clients(round: &Round, notification: &LogoutNotification, now: U
             return retry(notification, notification.clients.clone());
         }
     };
+    let notification = &match round.core.public_sid_of_ended(&realm.id, &notification.sid).await {
+        Ok(sid) => LogoutNotification { sid, ..notification.clone() },
+        Err(error) => {
+            tracing::warn!(%error, "failed to read a migrated session's id for back-channel logout; will retry");
+            return retry(notification, notification.clients.clone());
+        }
+    };
     let realm = &*realm;
     let requests = futures::stream::iter(notification.clients.clone()).map(|id| async move {
         let result = match round.core.client_by_id(realm, &id).await {

@@ -5,7 +5,10 @@ use std::sync::Arc;
 use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::{
     Core, Error,
-    auth::logout::{Informed, back_channel, end_except},
+    auth::{
+        logout::{Informed, back_channel, end_except},
+        migrated::public_sid,
+    },
     broker::{UpstreamVisit, is_brokered},
     realm::client_policies::{Context, Effects, Event as PolicyEvent},
 };
@@ -51,7 +54,7 @@ impl<'a> Logout<'a> {
     /// Adds the headers that clear the browser's session cookies.
     pub fn clear_cookies(self, headers: &mut http::HeaderMap) {
         let mut cookies = self.cookies();
-        identity::sign_out(&mut cookies);
+        identity::sign_out(&self.req.realm, &mut cookies);
         cookies.apply(headers);
     }
 
@@ -135,7 +138,7 @@ impl<'a> Logout<'a> {
                 continue;
             }
             let protocol = self.login.services().protocols.of(client);
-            let channel = protocol.front_channel(self.req, client, &session.sid, client_session);
+            let channel = protocol.front_channel(self.req, client, public_sid(session), client_session);
             channels.extend(channel.map(|channel| Participant {
                 client: id.clone(),
                 channel,

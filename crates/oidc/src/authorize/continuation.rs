@@ -9,6 +9,7 @@ use keyraft_cluster::{
 };
 use keyraft_core::{
     Error,
+    auth::migrated::public_sid,
     realm::client_policies::{ClientPolicies, Effects},
 };
 use keyraft_crypto::{digest, encoding};
@@ -341,7 +342,7 @@ impl Continuation {
         let action = request.action_name().filter(|_| finished.action_status.is_some_and(|it| it != "error"));
         AuthorizationResponse::to(&issuer, &self.redirect_uri, self.mode())
             .with("state", self.state.as_deref())
-            .with("session_state", has_session_state.then_some(&granted.session.sid))
+            .with("session_state", has_session_state.then_some(public_sid(granted.session)))
             .with_issuer(&issuer, Some(client))
             .with("kc_action", action)
             .with("kc_action_status", finished.action_status)

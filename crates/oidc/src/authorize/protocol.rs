@@ -11,6 +11,7 @@ use keyraft_cluster::{
 };
 use keyraft_core::{
     ClientView, Core, Error, RealmView,
+    auth::migrated::OpenLogin,
     realm::{
         client_policies::{Context, Effects, Event, enforced_flow},
         limits,
@@ -19,7 +20,9 @@ use keyraft_core::{
 };
 use keyraft_login::{
     logout::FrontChannel,
-    protocol::{AbortReason, Browser, EventDetails, Finished, Grant, Granted, LoginRequest, Protocol},
+    protocol::{
+        AbortReason, Browser, EventDetails, Finished, Grant, Granted, LoginRequest, Protocol, Restart,
+    },
 };
 use keyraft_model::{Client, DurationMs, Realm, UnixMs};
 use keyraft_web::{Fields, page::redirect};
@@ -29,6 +32,7 @@ use super::{
     checks,
     continuation::Continuation,
     respond::AuthorizationResponse,
+    restart,
     signed::{self, SealError},
 };
 use crate::{
@@ -108,6 +112,10 @@ impl Protocol for OpenIdConnect {
             notes: Notes::new(),
             device: continuation.device,
         })
+    }
+
+    fn restart(&self, browser: &Browser, open: &OpenLogin) -> Option<Restart> {
+        restart::url(&browser.origin.issuer(&browser.realm.settings), open).map(Restart::At)
     }
 
     fn minimum_level(&self, browser: &Browser) -> Option<i64> {

@@ -9,7 +9,7 @@ use axum::{
 };
 use http::StatusCode;
 use keyraft_cluster::session::UserSession;
-use keyraft_core::{Error, broker::links, realm::admin_roles::Principal};
+use keyraft_core::{Error, auth::migrated::public_sid, broker::links, realm::admin_roles::Principal};
 use keyraft_crypto::{digest, encoding, random};
 use keyraft_login::identity;
 use keyraft_model::{Client, Event, EventType, action_id, client_attribute};
@@ -91,7 +91,8 @@ async fn check(
     let Some(user) = oidc.core.user(&req.realm, &session.user).await? else {
         return Ok(Outcome::Return("not_logged_in"));
     };
-    (event.user_id, event.session_id) = (Some(session.user.to_string()), Some(session.sid.clone()));
+    (event.user_id, event.session_id) =
+        (Some(session.user.to_string()), Some(public_sid(session).to_owned()));
     event.details.insert("username".to_owned(), user.user.username.clone());
     let held = session.clients.get(&client.client.id);
     let Some(held) = held.filter(|_| is_hash(hash, nonce, session, &client.client, alias)) else {
@@ -125,7 +126,7 @@ fn is_hash(hash: &str, nonce: &str, session: &UserSession, client: &Client, alia
 
 /// Returns the `hash` of a request to link an account.
 pub(crate) fn hash_of(nonce: &str, session: &UserSession, client: &Client, alias: &str) -> [u8; 32] {
-    digest::sha256(format!("{nonce}{}{}{alias}", session.sid, client.client_id).as_bytes())
+    digest::sha256(format!("{nonce}{}{}{alias}", public_sid(session), client.client_id).as_bytes())
 }
 
 /// Returns the authorization request that runs the action. It issues no code, so its PKCE challenge has no verifier.

@@ -110,7 +110,7 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     let user = cx.admit(Path::Refresh, &session.user, evidence).await?;
     check_client_session(&cx, &session, &token, now)?;
     cx.admit_audiences(&restrictions, &user).await?;
-    let scope = token.text("scope").unwrap_or_default();
+    let scope = &*token.scope_in(&cx.req.realm, Some(&session), &cx.client.client.id);
     let granted = GrantedScopes::of(&cx.req.realm, cx.client, Some(scope));
     if !granted.organizations_hold(&cx.req.realm, &user) {
         return Err(GrantError::NotInOrganization);
@@ -154,9 +154,9 @@ fn verify(cx: &GrantContext<'_>, presented: &str, now: UnixMs) -> Result<Arc<Tok
 }
 
 async fn find(cx: &GrantContext<'_>, token: &Token, kind: Kind) -> Result<Arc<UserSession>, GrantError> {
-    let sid = token.text("sid").ok_or(GrantError::RefreshTokenInvalid)?;
+    let named = token.session().ok_or(GrantError::RefreshTokenInvalid)?;
     let used = Used { client: cx.client.client.id.clone(), at: UnixMs::from_secs(token.issued()) };
-    let found = cx.oidc.core.sessions.find_used(&cx.req.realm, sid, kind, used).await?;
+    let found = cx.oidc.core.sessions.find_used(&cx.req.realm, named, kind, used).await?;
     found.ok_or(match kind {
         Kind::Online => GrantError::NoSession,
         Kind::Offline => GrantError::NoOfflineSession,
@@ -178,7 +178,7 @@ fn check_client_session(
     let held =
         held.ok_or(if is_over { GrantError::NoOfflineSession } else { GrantError::NoClientSession })?;
     let is_alive = now < limits::client_session_end(&cx.req.realm.settings, client, session, held);
-    if is_alive && token.issued() >= held.started.secs() { Ok(()) } else { Err(GrantError::NoClientSession) }
+    if is_alive && token.is_issued_since(held.started) { Ok(()) } else { Err(GrantError::NoClientSession) }
 }
 
 async fn rotate(
@@ -190,7 +190,7 @@ async fn rotate(
     let (realm, client) = (&cx.req.realm.settings, &cx.client.client);
     let held = session.clients.get(&client.id).ok_or(GrantError::NoClientSession)?;
     let token = live::chained(token, held, epoch_began).ok_or(GrantError::RefreshTokenInvalid)?;
-    let (chain, presented, jti) = (token.reuse_id, token.jti, token.next_jti());
+    let (chain, presented, jti) = (token.reuse_id, token.id_in_chain(), token.next_jti());
     let command = RotateRefresh {
         sid: session.sid.clone(),
         kind: session.kind,

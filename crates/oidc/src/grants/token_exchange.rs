@@ -529,7 +529,7 @@ mod tests {
 
     #[test]
     fn exchange_requires_the_client_in_the_tokens_audience() {
-        let token = |claims: serde_json::Value| Token { claims: claims.as_object().cloned().unwrap() };
+        let token = |claims: serde_json::Value| Token::from(claims.as_object().cloned().unwrap());
         let may = |claims| check_holder(&client(&[]), &token(claims)).is_ok();
 
         assert!(

@@ -2,6 +2,7 @@
 
 use axum::response::{IntoResponse, Response};
 use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_core::auth::migrated::public_sid;
 use keyraft_login::{
     identity,
     logout::{Initiator, Logout, Sequence},
@@ -17,7 +18,7 @@ use crate::{
 };
 
 impl LogoutContext<'_> {
-    /// Ends the session with this id, if it is active, and responds.
+    /// Ends the session with this id, if it is active, and responds. The browser's own is named by its internal id.
     pub(super) async fn end(
         mut self,
         request: &LogoutRequest,
@@ -43,10 +44,10 @@ impl LogoutContext<'_> {
             Some(session) => Box::pin(logout.end(&mut sequence, session, is_own)).await?,
             None => None,
         };
-        let is_signed_in =
-            [identity::IDENTITY, identity::SESSION].iter().any(|one| self.cookies.get(*one).is_some());
+        let is_signed_in = identity::is_sent(&self.req.realm, &self.cookies)
+            || self.cookies.get(identity::SESSION).is_some();
         if is_signed_in && (is_own || self.session.is_none()) {
-            identity::sign_out(&mut self.cookies);
+            identity::sign_out(&self.req.realm, &mut self.cookies);
         }
         self.record(ended.as_ref(), request);
         let mut response = match sequence.violation() {
@@ -63,7 +64,7 @@ impl LogoutContext<'_> {
         if let Some(session) = ended {
             let mut event = event(self.req, EventType::Logout, client_id);
             event.user_id = Some(session.user.to_string());
-            event.session_id = Some(session.sid.clone());
+            event.session_id = Some(public_sid(session).to_owned());
             event.details = details(request.next.as_deref().map(|uri| ("redirect_uri", uri)));
             self.oidc.core.events.emit(&event);
         } else if request.hint.is_some() {

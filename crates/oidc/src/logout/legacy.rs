@@ -8,8 +8,8 @@ use std::sync::Arc;
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
 use keyraft_cluster::session::{Kind as SessionKind, UserSession};
-use keyraft_core::ClientView;
 use keyraft_core::realm::client_policies::{Event, Violation};
+use keyraft_core::{ClientView, auth::migrated::public_sid};
 use keyraft_model::{Client, EventType};
 use keyraft_wire::oauth::{ErrorCode, Params};
 
@@ -110,7 +110,7 @@ pub(super) async fn post(oidc: &Oidc, req: &RealmRequest, params: &Params) -> Re
                 for session in &ended {
                     let mut event = event(req, EventType::Logout, Some(&client.client.client_id));
                     event.user_id = Some(session.user.to_string());
-                    event.session_id = Some(session.sid.clone());
+                    event.session_id = Some(public_sid(session).to_owned());
                     event.details = details([client_auth_method(&client.client)]);
                     oidc.core.events.emit(&event);
                 }
@@ -150,12 +150,12 @@ async fn end(
         let proven = dpop::proof(oidc, req, &Method::POST, "logout", None).await?;
         dpop::confirm(&token, proven.as_deref())?;
     }
-    let sid = token.text("sid").ok_or(LegacyError::Invalid)?;
+    let named = token.session().ok_or(LegacyError::Invalid)?;
     let kind = if token.is_offline() { SessionKind::Offline } else { SessionKind::Online };
-    if oidc.core.sessions.find(&req.realm, sid, kind).await?.is_none() {
+    let Some(session) = oidc.core.sessions.find_named(&req.realm, named, kind).await? else {
         return Ok(Vec::new());
-    }
-    let (realm, issuer) = (&*req.realm, req.issuer.as_str());
+    };
+    let (realm, issuer, sid) = (&*req.realm, req.issuer.as_str(), session.sid.as_str());
     if kind == SessionKind::Offline {
         let both = [SessionKind::Online, kind].map(|kind| (sid.to_owned(), kind));
         let mut ended = keyraft_core::auth::logout::end_several(&oidc.core, realm, issuer, &both).await?;

@@ -5,7 +5,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use http::{StatusCode, header};
-use keyraft_core::{Error, broker::UpstreamLogoutError};
+use keyraft_core::{Error, auth::migrated::public_sid, broker::UpstreamLogoutError};
 use keyraft_login::logout::Logout;
 use keyraft_model::EventType;
 use keyraft_web::{Fields, Form, Query};
@@ -49,7 +49,8 @@ pub(crate) async fn from_upstream(State(oidc): State<Oidc>, req: RealmRequest, F
         Ok(ended) => {
             for session in ended {
                 let mut event = event(&req, EventType::Logout, None);
-                (event.user_id, event.session_id) = (Some(session.user.to_string()), Some(session.sid));
+                (event.user_id, event.session_id) =
+                    (Some(session.user.to_string()), Some(public_sid(&session).to_owned()));
                 oidc.core.events.emit(&event);
             }
             no_store((StatusCode::OK, [(header::CONTENT_TYPE, "application/json")]).into_response())

@@ -77,8 +77,9 @@ impl GrantEvents<'_> {
         let mut session_id = None;
         grants::of(self.grant).describe_error(self, client, error, &mut details);
         if let Some(code) = self.params.get("code").and_then(Code::parse).filter(|_| client.is_some()) {
-            details.insert("code_id".to_owned(), code.sid.to_owned());
-            session_id = Some(code.sid.to_owned());
+            let sid = self.oidc.core.public_sid_in_memory(code.sid);
+            details.insert("code_id".to_owned(), sid.clone());
+            session_id = Some(sid);
         }
         if let TokenError::Client(error) = error {
             details.extend(error.reason().map(|reason| ("reason".to_owned(), reason)));

@@ -6,7 +6,11 @@
 use std::sync::Arc;
 
 use keyraft_cluster::session::UserSession;
-use keyraft_core::{ClientView, Error, RealmView, auth::admission::Admitted, realm::limits};
+use keyraft_core::{
+    ClientView, Error, RealmView,
+    auth::{admission::Admitted, migrated::public_sid},
+    realm::limits,
+};
 use keyraft_crypto::{jose, random};
 use keyraft_model::{HasSettings as _, UnixMs, client_attribute};
 use keyraft_wire::oauth::ResponseType;
@@ -84,7 +88,7 @@ pub async fn issue(
     let context = subject.context(RequestValues {
         issuer: request.issuer,
         base_url: request.base_url,
-        sid: Some(&session.sid),
+        sid: Some(public_sid(session)),
         session_notes: &session.notes,
         acr: held.and_then(|held| held.notes.get(notes::ACR)).map(String::as_str),
         nonce: request.nonce,

@@ -6,7 +6,10 @@ use std::sync::Arc;
 use keyraft_cluster::session::{Kind, Notes, UserSession};
 use keyraft_core::{
     ClientView, Core, Error, RealmView,
-    auth::admission::{Admitted, not_before},
+    auth::{
+        admission::{Admitted, not_before},
+        migrated::public_sid,
+    },
     realm::{client_policies::Effects, limits},
 };
 use keyraft_crypto::{jose, random};
@@ -168,7 +171,7 @@ pub struct TokenSet {
 keyraft_model::redacted_debug!(TokenSet);
 
 impl TokenSet {
-    /// The session's id.
+    /// The session's public id.
     pub fn sid(&self) -> Option<&str> {
         self.session_state.as_deref()
     }
@@ -248,7 +251,7 @@ pub async fn issue(
     let moment = RequestValues {
         issuer: &req.issuer,
         base_url: req.base_url(),
-        sid: session.map(|session| session.sid.as_str()),
+        sid: session.map(public_sid),
         session_notes: session.map_or(&authorization.notes, |session| &session.notes),
         acr: lowered.as_ref().or(acr).map(String::as_str),
         nonce: authorization.nonce.as_deref(),
@@ -301,7 +304,7 @@ pub async fn issue(
         },
         id_token,
         not_before_policy: not_before(realm, client, user),
-        session_state: session.map(|session| session.sid.clone()),
+        session_state: session.map(|session| public_sid(session).to_owned()),
         scope: visible,
         issued_token_type: exchange.map(|exchange| exchange.issued.as_str()),
         beside,

@@ -188,7 +188,12 @@ fn uuid(is_narrowed: bool) -> String {
 
 /// Whether an ID token was issued with or for a narrowed access token. It does not state the audience that is left.
 pub(crate) fn is_narrowed_id_token(token: &Token) -> bool {
-    token.text("jti").and_then(|uuid| uuid.get(NARROWED.0)) == Some(NARROWED.1)
+    token.text("jti").is_some_and(|uuid| is_narrowed(token, uuid))
+}
+
+/// Whether the random part of a token's `jti` has the mark. In Keycloak's ids, that digit is random too.
+fn is_narrowed(token: &Token, uuid: &str) -> bool {
+    uuid.get(NARROWED.0) == Some(NARROWED.1) && !token.is_from_keycloak()
 }
 
 /// Whether a token may have the roles of a resource server or an audience instead of those of its `azp`.
@@ -206,7 +211,7 @@ pub(crate) fn lacks_optional_scope(realm: &RealmView, client: &Client, token: &T
 /// Whether an access token was narrowed to a requested audience.
 pub(crate) fn has_requested_audience(token: &Token) -> bool {
     let id = token.text("jti").and_then(|jti| jti.split_once(':'));
-    id.and_then(|(_, uuid)| uuid.get(NARROWED.0)) == Some(NARROWED.1)
+    id.is_some_and(|(_, uuid)| is_narrowed(token, uuid))
 }
 
 /// Whether a client policy binds the refresh tokens of a token's client to a key that the token does not name. A refresh

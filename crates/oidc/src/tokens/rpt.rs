@@ -6,7 +6,11 @@
 use std::{collections::HashSet, sync::Arc};
 
 use keyraft_cluster::session::{ClientSession, Kind, Notes, UserSession};
-use keyraft_core::{ClientView, Error, RealmView, auth::admission::not_before, realm::limits};
+use keyraft_core::{
+    ClientView, Error, RealmView,
+    auth::{admission::not_before, migrated::public_sid},
+    realm::limits,
+};
 use keyraft_crypto::random;
 use keyraft_model::{Attributes, HasSettings as _, RoleId, UnixMs, client_attribute};
 use keyraft_wire::{
@@ -84,7 +88,7 @@ impl Rpt<'_> {
         let context = subject.context(RequestValues {
             issuer: &req.issuer,
             base_url: req.base_url(),
-            sid: session.as_ref().map(|session| session.sid.as_str()),
+            sid: session.as_deref().map(public_sid),
             session_notes: session.as_ref().map_or(&none, |session| &session.notes),
             acr: Some(lowered.as_ref().or(acr).map_or("1", String::as_str)),
             nonce: None,

@@ -5,7 +5,10 @@
 //! tokens, by the token's SHA-256 and for the exact realm view whose keys verified them. Times are checked on every
 //! use.
 
-use std::sync::{Arc, Weak};
+use std::{
+    borrow::Cow,
+    sync::{Arc, Weak},
+};
 
 use keyraft_cluster::session::{Kind as SessionKind, UserSession};
 use keyraft_core::{
@@ -273,6 +276,19 @@ impl Token {
     /// Whether it was issued in a session that started then. Keycloak may record the start a second after `iat`.
     pub(crate) fn is_issued_since(&self, started: UnixMs) -> bool {
         self.issued() >= started.secs() - i64::from(self.is_from_keycloak())
+    }
+
+    /// Returns the scope from which claims are computed again for its client in this session.
+    pub(crate) fn scope_in(
+        &self,
+        realm: &RealmView,
+        session: Option<&UserSession>,
+        client: &ClientUuid,
+    ) -> Cow<'_, str> {
+        let scope = self.text("scope").unwrap_or_default();
+        let held =
+            session.filter(|_| self.is_from_keycloak()).and_then(|session| session.clients.get(client));
+        held.map_or(scope.into(), |held| migrated::scope_with_organization(realm, scope, held).into())
     }
 
     /// Whether Keycloak issued it before the realm was migrated.

@@ -53,10 +53,10 @@ impl Selection {
             };
             // Every client of a session knows its `sid`, so the index alone proves nothing. A signature or the session's
             // cookie does, and admits the service providers that send a name of their own or an earlier transient one.
-            let is_own = own.as_ref().is_some_and(|own| own.sid == sid);
+            let is_own = own.as_ref().is_some_and(|own| own.sid == session.sid);
             if !(is_signed || is_own || has_name(&session, client, request)) {
                 selection.refusal = Some(OTHER_NAME);
-            } else if selection.sessions.iter().all(|known| known.sid != sid) {
+            } else if selection.sessions.iter().all(|known| known.sid != session.sid) {
                 selection.sessions.push(session);
             }
         }

@@ -1,7 +1,7 @@
 //! Lists and ends the user's sessions.
 
 use keyraft_cluster::session::{Kind, UserSession};
-use keyraft_core::{Error, realm::limits};
+use keyraft_core::{Error, auth::migrated::public_sid, realm::limits};
 use keyraft_model::{Realm, UnixMs};
 use keyraft_web::device;
 use serde_json::{Map, Value};
@@ -76,7 +76,7 @@ pub(super) async fn end_all(cx: &ApiContext) -> Result<Reply, ApiError> {
 
 /// `DELETE /sessions/{id}`: ends one of the user's sessions. Another user's session is ignored.
 pub(super) async fn end(cx: &ApiContext, sid: &str) -> Result<Reply, ApiError> {
-    cx.account.end_sessions(|session| session.sid == sid).await?;
+    cx.account.end_sessions(|session| public_sid(session) == sid).await?;
     Ok(Reply::NoContent)
 }
 
@@ -107,7 +107,7 @@ async fn represent_session(cx: &ApiContext, session: &UserSession) -> Result<Val
         clients.push(Value::from(output));
     }
     let mut output = Map::new();
-    output.insert("id".into(), session.sid.clone().into());
+    output.insert("id".into(), public_sid(session).into());
     output.insert("ipAddress".into(), session.ip_address.clone().into());
     output.insert("started".into(), session.started.secs().into());
     output.insert("lastAccess".into(), session.last_use.secs().into());

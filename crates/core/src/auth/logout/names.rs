@@ -9,7 +9,7 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use keyraft_cluster::session::{Notes, UserSession};
 use keyraft_model::{ClientUuid, DurationMs, RealmId};
 
-use crate::{Core, Error};
+use crate::{Core, Error, auth::migrated::public_sid};
 
 /// The note of a client session that holds its `NameID`, and the prefix of the notes that qualify it.
 const NAME_NOTE: &str = "SAML_NAME_ID";
@@ -43,7 +43,7 @@ impl Names {
             if self.0.len() < MAX_NAMES && client.notes.contains_key(NAME_NOTE) && is_notified(id) {
                 let mut notes = client.notes.clone();
                 notes.retain(|name, _| name.starts_with(NAME_NOTE));
-                self.0.push((key(&session.sid, id), notes));
+                self.0.push((key(public_sid(session), id), notes));
             }
         }
     }
@@ -66,7 +66,8 @@ impl Names {
 }
 
 impl Core {
-    /// Returns the notes with the name that a SAML client had in an ended session, if they were kept.
+    /// Returns the notes with the name that a SAML client had in an ended session, if they were kept. `sid` is the
+    /// public id.
     ///
     /// # Errors
     /// [`Error::Unavailable`].

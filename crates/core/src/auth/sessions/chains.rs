@@ -12,7 +12,7 @@ use keyraft_crypto::random;
 use keyraft_model::UnixMs;
 
 use super::Sessions;
-use crate::Error;
+use crate::{Error, auth::migrated};
 
 /// The highest position that fits into the first 48 bits of a UUID.
 const POSITION_MAX: i64 = (1 << 48) - 1;
@@ -32,10 +32,16 @@ pub struct ChainedToken<'a> {
     pub epoch_began: Option<UnixMs>,
 }
 
-impl ChainedToken<'_> {
+impl<'a> ChainedToken<'a> {
+    /// Returns the id under which its chain knows the token: its `jti`, unless Keycloak issued it.
+    pub fn id_in_chain(&self) -> &'a str {
+        let chain = self.held.chains.get(self.reuse_id).filter(|_| self.overtaken().is_none());
+        chain.and_then(|chain| migrated::placeholder_for(chain, self.jti, self.issued)).unwrap_or(self.jti)
+    }
+
     /// Whether using the token would be a replay, given `max_reuse` allowed uses after the first.
     pub fn is_spent(&self, max_reuse: u32) -> bool {
-        self.held.chains.get(self.reuse_id).is_some_and(|chain| !chain.admits(self.jti, max_reuse))
+        self.held.chains.get(self.reuse_id).is_some_and(|chain| !chain.admits(self.id_in_chain(), max_reuse))
             && self.overtaken().is_none()
     }
 
@@ -57,7 +63,7 @@ impl ChainedToken<'_> {
             // Earlier releases issued random ids. The times are equal once this token has proved the last use.
             _ => self.held.last_use <= self.issued,
         };
-        chain.issued.last().filter(|_| is_later)
+        chain.issued.last().filter(|_| is_later && !migrated::awaits_keycloak_token(chain))
     }
 }
 

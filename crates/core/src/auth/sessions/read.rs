@@ -11,7 +11,11 @@ use keyraft_cluster::{
 use keyraft_model::{ClientUuid, RealmId, UserId};
 
 use super::{Sessions, predates_epoch};
-use crate::{Error, RealmView, realm::limits};
+use crate::{
+    Error, RealmView,
+    auth::migrated::{self, NamedSession},
+    realm::limits,
+};
 
 impl Sessions {
     /// Returns a view of the maps that includes every write acknowledged before this call.
@@ -101,7 +105,9 @@ impl Sessions {
         Ok(self.cluster.presented(sid, hash).await?)
     }
 
-    /// Returns the session with that `sid` if it is active in this realm under the current limits.
+    /// Returns the session with that public or internal id if it is active in this realm under the current limits.
+    ///
+    /// The two ids of a [migrated] session differ, so a command must name the `sid` of the result.
     ///
     /// # Errors
     /// [`Error::Unavailable`] if that cannot be determined. It is never reported as a missing session.
@@ -111,7 +117,20 @@ impl Sessions {
         sid: &str,
         kind: Kind,
     ) -> Result<Option<Arc<UserSession>>, Error> {
-        let (view, found) = self.cluster.find(sid, kind, None).await?;
+        self.find_named(realm, sid.into(), kind).await
+    }
+
+    /// As [`Sessions::find`], for a token or cookie.
+    ///
+    /// # Errors
+    /// As [`Sessions::find`].
+    pub async fn find_named(
+        &self,
+        realm: &RealmView,
+        named: NamedSession<'_>,
+        kind: Kind,
+    ) -> Result<Option<Arc<UserSession>>, Error> {
+        let (view, found) = migrated::find(self, realm, named, kind, None).await?;
         Ok(found.filter(|session| is_active(&view, realm, session)))
     }
 
@@ -125,24 +144,29 @@ impl Sessions {
     pub async fn find_used(
         &self,
         realm: &RealmView,
-        sid: &str,
+        named: NamedSession<'_>,
         kind: Kind,
         used: Used,
     ) -> Result<Option<Arc<UserSession>>, Error> {
-        let (view, found) = self.cluster.find(sid, kind, Some(&used)).await?;
+        let (view, found) = migrated::find(self, realm, named, kind, Some(&used)).await?;
         let is_of_before = predates_epoch(&view, used.at);
-        if is_of_before && found.as_ref().is_some_and(|session| session.last_use < used.at) {
-            let forward = MoveForward { sid: sid.to_owned(), kind, used, chain: None };
+        if let Some(session) = found.as_ref().filter(|session| is_of_before && session.last_use < used.at) {
+            let forward = MoveForward { sid: session.sid.clone(), kind, used, chain: None };
             self.write(Command::MoveForward(forward)).await?;
-            return self.find(realm, sid, kind).await;
+            return self.find(realm, &session.sid, kind).await;
         }
         Ok(found.filter(|session| is_active(&view, realm, session)))
     }
 }
 
-/// Returns the session with that `sid` from a view if it is active under the realm's current limits.
-pub fn find_in(view: &View, realm: &RealmView, sid: &str, kind: Kind) -> Option<Arc<UserSession>> {
-    view.session(sid, kind).filter(|session| is_active(view, realm, session))
+/// Returns a session from a view if it is active under the realm's current limits.
+pub fn find_in(
+    view: &View,
+    realm: &RealmView,
+    named: NamedSession<'_>,
+    kind: Kind,
+) -> Option<Arc<UserSession>> {
+    migrated::in_memory(view, realm, named, kind).filter(|session| is_active(view, realm, session))
 }
 
 /// Whether a session belongs to this realm and is active under its current limits.

@@ -87,15 +87,26 @@ impl ContentEncryption {
     }
 
     pub(super) fn decrypt(self, key: &[u8], associated: &[u8], sealed: &Sealed) -> Option<Vec<u8>> {
+        let (mac_key, aes_key) = key.split_at(if self.mac().is_some() { key.len() / 2 } else { 0 });
+        self.decrypt_with(aes_key, mac_key, associated, sealed)
+    }
+
+    /// Like [`Self::decrypt`] with the two halves of the key. GCM ignores `mac_key`.
+    pub(super) fn decrypt_with(
+        self,
+        aes_key: &[u8],
+        mac_key: &[u8],
+        associated: &[u8],
+        sealed: &Sealed,
+    ) -> Option<Vec<u8>> {
         let (iv, ciphertext, tag) =
             (sealed.iv.as_slice(), sealed.ciphertext.as_slice(), sealed.tag.as_slice());
         let Some(mac) = self.mac() else {
             if iv.len() != GCM_IV_BYTES || tag.len() != GCM_TAG_BYTES {
                 return None;
             }
-            return cipher::gcm_decrypt(key, associated, &[iv, ciphertext, tag].concat());
+            return cipher::gcm_decrypt(aes_key, associated, &[iv, ciphertext, tag].concat());
         };
-        let (mac_key, aes_key) = key.split_at(key.len() / 2);
         let encrypted = [iv, ciphertext].concat();
         // Prevents a padding oracle: only authentic content is decrypted.
         let is_authentic = digest::constant_time_eq(&cbc_tag(mac, mac_key, associated, &encrypted), tag);
@@ -119,5 +130,5 @@ impl FromStr for ContentEncryption {
 fn cbc_tag(mac: hmac::Algorithm, key: &[u8], associated: &[u8], encrypted: &[u8]) -> Vec<u8> {
     let bits = (associated.len() as u64 * 8).to_be_bytes();
     let tag = hmac::sign(&hmac::Key::new(mac, key), &[associated, encrypted, bits.as_slice()].concat());
-    tag.as_ref()[..key.len()].to_vec()
+    tag.as_ref()[..tag.as_ref().len() / 2].to_vec()
 }

@@ -120,3 +120,20 @@ fn key_wrap_matches_rfc_3394_section_4_2() {
     wrapped[0] ^= 1;
     assert!(cipher::unwrap_key(&wrapping_key, &wrapped).is_none());
 }
+
+/// Python's `cryptography` made the tokens.
+#[test]
+fn direct_encryption_needs_its_keys_and_takes_a_mac_key_of_any_length() {
+    let gcm = "eyJhbGciOiJkaXIiLCJlbmMiOiJBMTI4R0NNIn0..YfH59bI8JcGhBATA.\
+               d2H6_3erdXJ8MknZm6pzLdYn9KtIEw.vpsa1fGaRKHKm5-dunazvA";
+    let cbc = "eyJhbGciOiJkaXIiLCJlbmMiOiJBMTI4Q0JDLUhTMjU2In0..T6q2fjLSmpsY9IoEtuUJow.\
+               JLmd6_OQ4AL_mcRPM9xrd9B_za2g7bK2au8ODmgKWtc.fsd33Qk8G8l1uxLtV_OAtQ";
+    let (aes, mac) = ([1; 16], [2; 128]);
+    for token in [gcm, cbc] {
+        assert_eq!(super::decrypt_direct(token, &aes, &mac).as_deref(), Some(PLAINTEXT));
+        assert_eq!(super::decrypt_direct(token, &[3; 16], &[3; 128]), None);
+        assert_eq!(super::decrypt_direct(&token.replace("..", ".AAAA."), &aes, &mac), None);
+        assert_eq!(super::decrypt_direct(&token[..token.len() - 22], &aes, &mac), None);
+    }
+    assert_eq!(super::decrypt_direct(cbc, &aes, &[]), None);
+}

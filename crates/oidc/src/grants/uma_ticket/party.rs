@@ -195,7 +195,7 @@ impl Party {
             claims.shift_remove(name);
             claims.extend(access.shift_remove_entry(name));
         }
-        Ok(Self { live: party.live, token: Arc::new(Token { claims }) })
+        Ok(Self { live: party.live, token: Arc::new(Token::from(claims)) })
     }
 
     /// Identifies the client's service account, under the rules of the client credentials grant.
@@ -214,7 +214,7 @@ impl Party {
         let mut claims = access_claims(cx, &live, scopes, &notes).await?;
         // No token was presented, so none limits the lifespan of an RPT.
         claims.shift_remove("exp");
-        Ok(Self { live, token: Arc::new(Token { claims }) })
+        Ok(Self { live, token: Arc::new(Token::from(claims)) })
     }
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_core::auth::migrated::public_sid;
 use keyraft_model::ClientUuid;
 
 use crate::admin::prelude::*;
@@ -24,7 +25,7 @@ impl Origin<'_> {
             Self::User => String::new(),
             Self::Client(client) => path!("&client={}", client),
         };
-        path!("sessions/{}/sign-out?type={}", session.sid, kind) + &list
+        path!("sessions/{}/sign-out?type={}", public_sid(session), kind) + &list
     }
 
     /// The path of the list that the form was opened from.
@@ -71,7 +72,7 @@ pub(super) async fn sessions_table(
                 .cell(Text::time(session.last_use))
                 .cell(Text::time(session.started))
                 .cell(&session.ip_address)
-                .cell(Text::id(&session.sid))
+                .cell(Text::id(public_sid(session)))
                 .action(sign_out.about(&record.user.username).dialog()),
         );
     }

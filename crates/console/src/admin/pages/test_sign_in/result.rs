@@ -90,7 +90,7 @@ async fn succeeded(cx: &Context, view: &ClientView, tokens: &TokenSet, again: &s
 
 /// The state of the test's session, with the way to end it.
 fn session_row(cx: &Context, sid: &str) -> Rows {
-    if sid == cx.session.ticket.sid {
+    if is_own_session(cx, sid) {
         return Rows::default()
             .with("The test used your own session, so there is no test user to sign out.", None);
     }
@@ -102,6 +102,10 @@ fn session_row(cx: &Context, sid: &str) -> Rows {
     };
     let state = "This browser is now signed in to the realm as the test user. Sign them out before you test another user.";
     Rows::default().with(state, [link.button()])
+}
+
+fn is_own_session(cx: &Context, sid: &str) -> bool {
+    sid == cx.core.public_sid_in_memory(&cx.session.ticket.sid)
 }
 
 /// The online and offline sessions with an id.
@@ -120,7 +124,7 @@ async fn user_of(cx: &Context, sessions: &[Arc<UserSession>]) -> Result<Option<A
 
 pub(super) async fn sign_out(cx: Context) -> Result<Reply, Error> {
     let sid = cx.query.get("session").unwrap_or_default();
-    if sid == cx.session.ticket.sid {
+    if is_own_session(&cx, sid) {
         return Err(invalid("", "This is your own session. To end it, sign out of the console."));
     }
     let sessions = sessions(&cx, sid).await?;

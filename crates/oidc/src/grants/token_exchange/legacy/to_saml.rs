@@ -2,6 +2,7 @@
 
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
+use keyraft_core::auth::migrated::public_sid;
 use keyraft_crypto::encoding;
 use keyraft_login::protocol::{AssertionRequest, Exchanged};
 use keyraft_wire::oauth::token_request::GrantType;
@@ -81,5 +82,5 @@ async fn issue(cx: GrantContext<'_>) -> Result<(Value, Option<String>), GrantErr
         "not-before-policy": 0,
         "issued_token_type": SAML2,
     });
-    Ok((body, entered.session.map(|session| session.sid)))
+    Ok((body, entered.session.map(|session| public_sid(&session).to_owned())))
 }

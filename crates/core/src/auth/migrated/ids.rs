@@ -1,0 +1,78 @@
+//! Derives a migrated session's internal id, and returns the id that applications know.
+
+use std::ops::Range;
+
+use keyraft_cluster::{handle, session::UserSession};
+use keyraft_crypto::{digest, encoding};
+use keyraft_model::{RealmId, UserId};
+
+/// The user session note that holds Keycloak's id of the session.
+pub const SID_NOTE: &str = "keycloak-sid";
+
+/// The position and the text that mark a derived id. A random id has them with a chance of 2^-36. The first and the
+/// last characters stay hashed, because indexes and buckets rely on their spread.
+const MARK: (Range<usize>, &str) = (17..23, "-moved");
+
+/// The length of a UUID, and of Keycloak's column.
+const KEYCLOAK_SID_MAX: usize = 36;
+
+/// Whether Keycloak can have made this session id: up to 36 letters, digits, hyphens and underscores.
+pub fn is_keycloak_sid(sid: &str) -> bool {
+    (1..=KEYCLOAK_SID_MAX).contains(&sid.len())
+        && sid.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'))
+}
+
+/// Returns the id under which the online and the offline session with Keycloak's id are stored.
+///
+/// It holds the user's slot, 98 bits of a hash and a fixed mark. Stored data depends on it, so it must never change.
+pub fn internal_sid(realm: &RealmId, user: &UserId, keycloak_sid: &str) -> String {
+    in_slot(realm, handle::slot_of_user(realm, user), keycloak_sid)
+}
+
+/// Returns the id that tokens, logouts, events and APIs show for a session: Keycloak's if it was migrated.
+pub fn public_sid(session: &UserSession) -> &str {
+    let noted = if is_internal(&session.sid) { session.notes.get(SID_NOTE) } else { None };
+    noted.unwrap_or(&session.sid)
+}
+
+/// Whether this is the internal id of a migrated session.
+pub(super) fn is_internal(sid: &str) -> bool {
+    sid.get(MARK.0) == Some(MARK.1)
+}
+
+/// Only the slot depends on the user, so that a session in memory is found without knowing them.
+pub(super) fn in_slot(realm: &RealmId, slot: u16, keycloak_sid: &str) -> String {
+    let mut bytes = digest::hmac_sha256(realm.as_str().as_bytes(), keycloak_sid.as_bytes());
+    handle::put_slot(&mut bytes, slot);
+    let mut sid = encoding::base64url(&bytes);
+    sid.truncate(handle::SID_LENGTH);
+    sid.replace_range(MARK.0, MARK.1);
+    sid
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn internal_id_is_stable_and_lies_in_the_slot_of_its_user() {
+        let (realm, user) = (RealmId::from("shop"), UserId::from("alice"));
+        for (keycloak_sid, expected) in [
+            ("VWSJUbeUrWLQV301x1JXql12", "vNCUeVt7iQwYF2Om9-movedP"),
+            ("4c35eca0-3a2b-4914-9d46-a75ae136ad52", "vP86_COy8dBsrl8RE-moved1"),
+        ] {
+            let sid = internal_sid(&realm, &user, keycloak_sid);
+
+            assert_eq!(sid, expected);
+            assert_eq!(handle::slot_of_sid(&sid), Some(handle::slot_of_user(&realm, &user)));
+            assert!(is_internal(&sid) && !is_internal(keycloak_sid) && is_keycloak_sid(keycloak_sid));
+        }
+    }
+
+    #[test]
+    fn keycloak_id_is_short_and_has_no_separator() {
+        for text in ["", "a.b", "a::b", "a b", "a\0", "ä", &"a".repeat(37)] {
+            assert!(!is_keycloak_sid(text), "{text}");
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! Reads `KC_RESTART`, the cookie in which Keycloak keeps the request of a browser's latest login.
+
+use std::collections::BTreeMap;
+
+use keyraft_crypto::jose::jwe;
+use serde::Deserialize;
+
+use super::verify_internal;
+use crate::RealmView;
+
+/// The largest cookie that is read, in bytes. Browsers keep half of that.
+const MAX_BYTES: usize = 8_192;
+/// The most AES keys, and the most HMAC keys, that one cookie is tried with.
+const MAX_KEYS: usize = 4;
+
+/// A client's request that Keycloak had accepted.
+#[derive(Deserialize)]
+pub struct OpenLogin {
+    /// The client's `clientId`.
+    #[serde(rename = "cid")]
+    pub client_id: String,
+    /// The client's protocol.
+    #[serde(rename = "pty")]
+    pub protocol: String,
+    /// The URL that receives the response.
+    #[serde(rename = "ruri")]
+    pub redirect_uri: String,
+    /// The request's parameters, under the names of Keycloak's client notes.
+    pub notes: BTreeMap<String, String>,
+}
+keyraft_model::redacted_debug!(OpenLogin: client_id, protocol);
+
+impl OpenLogin {
+    /// Decrypts and verifies the cookie; `None` unless the realm was migrated and its keys made it.
+    pub fn read(realm: &RealmView, cookie: &str) -> Option<Self> {
+        if !realm.is_migrated() || cookie.len() > MAX_BYTES {
+            return None;
+        }
+        // Older releases only signed it.
+        let signed = if jwe::is_encrypted(cookie) { decrypt(realm, cookie)? } else { cookie.to_owned() };
+        let verified = verify_internal(realm, &signed).ok()?.verified;
+        // Prevents token confusion: the cookie has no `typ`, and mappers could add its claims to another token.
+        let is_cookie = ["typ", "iss", "sub"].iter().all(|name| !verified.claims.contains_key(*name));
+        verified.into_claims().ok().filter(|_| is_cookie)
+    }
+
+    /// Returns a note.
+    pub fn note(&self, name: &str) -> Option<&str> {
+        self.notes.get(name).map(String::as_str)
+    }
+}
+
+fn decrypt(realm: &RealmView, cookie: &str) -> Option<String> {
+    let secrets = |family: &'static str| {
+        let keys = realm.keys.iter().filter(move |key| key.enabled && key.algorithm.starts_with(family));
+        keys.filter_map(|key| key.material.secret()).take(MAX_KEYS)
+    };
+    let plain =
+        secrets("AES").find_map(|aes| secrets("HS").find_map(|mac| jwe::decrypt_direct(cookie, aes, mac)));
+    String::from_utf8(plain?).ok()
+}

@@ -1,0 +1,69 @@
+//! The cookies that Keycloak left in the browsers of a migrated realm.
+
+use std::sync::Arc;
+
+use axum::response::Response;
+use http::StatusCode;
+use keyraft_core::{ClientView, RealmView, auth::migrated::OpenLogin};
+use keyraft_crypto::digest;
+use keyraft_web::{
+    CookieJar,
+    cookies::{Cookie, SameSite},
+    page::redirect,
+};
+
+use crate::{browser_request::BrowserRequest, login::Login, protocol::Restart};
+
+/// Keycloak's identity cookie, and the copy without `SameSite` that older releases added.
+const IDENTITY: [Cookie; 2] = [cookie("KEYCLOAK_IDENTITY"), cookie("KEYCLOAK_IDENTITY_LEGACY")];
+/// The request of the browser's latest login.
+const RESTART: Cookie = cookie("KC_RESTART");
+/// The copy of `KEYCLOAK_SESSION`.
+const SESSION_COPY: Cookie = cookie("KEYCLOAK_SESSION_LEGACY");
+
+const fn cookie(name: &'static str) -> Cookie {
+    Cookie { name, scripts: false, same_site: SameSite::None, keycloak: true }
+}
+
+/// Returns Keycloak's identity cookie.
+pub(crate) fn identity<'a>(realm: &RealmView, cookies: &'a CookieJar) -> Option<&'a str> {
+    IDENTITY.into_iter().filter(|_| realm.is_migrated()).find_map(|cookie| cookies.get(cookie))
+}
+
+/// Clears those of Keycloak's session cookies that the browser has sent.
+pub(crate) fn clear(realm: &RealmView, cookies: &mut CookieJar) {
+    for cookie in IDENTITY.into_iter().chain([SESSION_COPY]) {
+        if realm.is_migrated() && cookies.get(cookie).is_some() {
+            cookies.clear(cookie);
+        }
+    }
+}
+
+/// Whether a `KEYCLOAK_SESSION` names this session as older releases did: by `realm/user/sid`, or by its SHA-256.
+pub(crate) fn is_older_session_cookie(realm: &RealmView, value: &str, sid: &str) -> bool {
+    realm.is_migrated()
+        && (value.rsplit_once('/').is_some_and(|(_, last)| last == sid)
+            || value == digest::sha256_base64url(sid.as_bytes()))
+}
+
+/// Starts a login again whose page Keycloak rendered; `None` if this request comes from no such page.
+///
+/// The URL's `client_data` is not used: it is unsigned, and has neither the PKCE challenge nor the nonce.
+pub(crate) async fn restart(
+    login: &Login,
+    req: &BrowserRequest,
+    client: Arc<ClientView>,
+) -> Option<Response> {
+    req.query.filled("tab_id")?;
+    let open = OpenLogin::read(&req.realm, req.cookies().get(RESTART)?)?;
+    let protocol = login.protocol(&client.client);
+    if open.client_id != client.client.client_id || open.protocol != protocol.id() {
+        return None;
+    }
+    let browser = req.browser(client);
+    Some(match protocol.restart(&browser, &open)? {
+        // 303, so that the browser does not post the password again.
+        Restart::At(url) => redirect(StatusCode::SEE_OTHER, &url),
+        Restart::With(request) => login.begin_once(browser, *request).await,
+    })
+}

@@ -1,0 +1,79 @@
+//! Rebuilds the authorization request of a login that Keycloak began.
+
+use std::collections::BTreeMap;
+
+use keyraft_core::auth::migrated::OpenLogin;
+
+/// The parameters that Keycloak notes under their own names.
+const NOTED: [&str; 16] = [
+    "acr_values",
+    "claims",
+    "code_challenge",
+    "code_challenge_method",
+    "display",
+    "dpop_jkt",
+    "kc_idp_hint",
+    "login_hint",
+    "max_age",
+    "nonce",
+    "prompt",
+    "resource",
+    "response_mode",
+    "response_type",
+    "scope",
+    "state",
+];
+/// The prefix of the notes with the parameters that Keycloak does not know.
+const ADDITIONAL: &str = "client_request_param_";
+
+/// Returns the URL of the same request; `None` if it was no authorization request, as in the device grant.
+pub(super) fn url(issuer: &str, open: &OpenLogin) -> Option<String> {
+    open.note("response_type")?;
+    let additional =
+        open.notes.iter().filter_map(|(name, value)| Some((name.strip_prefix(ADDITIONAL)?, value.as_str())));
+    let action = open.note("kc_action").map(|action| match open.note("kc_action_parameter") {
+        Some(parameter) => format!("{action}:{parameter}"),
+        None => action.to_owned(),
+    });
+    let mut params: BTreeMap<_, _> = additional.collect();
+    params.extend(NOTED.into_iter().filter_map(|name| Some((name, open.note(name)?))));
+    params.extend(action.as_deref().map(|action| ("kc_action", action)));
+    params.extend(open.note("locale_client_requested").map(|locales| ("ui_locales", locales)));
+    // As the client wrote or omitted it, because its token request does the same.
+    params.extend(open.note("redirect_uri").map(|uri| ("redirect_uri", uri)));
+    params.insert("client_id", &open.client_id);
+    let endpoint = match open.note("APP_INITIATED_FLOW") {
+        Some("registration") => "registrations",
+        Some("reset-credentials") => "forgot-credentials",
+        _ => "auth",
+    };
+    let query = url::form_urlencoded::Serializer::new(String::new()).extend_pairs(params).finish();
+    Some(format!("{issuer}/protocol/openid-connect/{endpoint}?{query}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn restarted_request_has_the_clients_parameters_and_no_other_note() {
+        let restarted = |notes| {
+            let open = json!({ "cid": "app", "pty": "openid-connect", "ruri": "app:/cb", "notes": notes });
+            url("", &serde_json::from_value(open).unwrap())
+        };
+        let notes = json!({
+            "response_type": "code", "state": "a&b", "iss": "x", "kc_action": "idp_link", "kc_action_parameter": "hub",
+            "locale_client_requested": "de", "client_request_param_tenant": "7", "client_request_param_client_id": "other",
+            "APP_INITIATED_FLOW": "registration",
+        });
+
+        assert_eq!(
+            restarted(notes).unwrap(),
+            "/protocol/openid-connect/registrations?client_id=app&kc_action=idp_link%3Ahub&response_type=code\
+             &state=a%26b&tenant=7&ui_locales=de"
+        );
+        assert_eq!(restarted(json!({ "scope": "openid" })), None);
+    }
+}
