@@ -7,6 +7,8 @@ CREATE TABLE IF NOT EXISTS realm_migration (
     is_final BOOLEAN NOT NULL, -- false: a rehearsal
     epoch    BIGINT  NOT NULL, -- a flush drops the realm's rows up to this version; the largest number while it is closed
     idx      BIGINT  NOT NULL,
+    keycloak TEXT    NOT NULL, -- the version that the last finished run read
+    read_ms  BIGINT  NOT NULL, -- the start of that run; 0 if none has finished
     CONSTRAINT realm_migration_pk PRIMARY KEY (realm_id)
 );
 CREATE INDEX IF NOT EXISTS realm_migration_by_version ON realm_migration (epoch, idx);

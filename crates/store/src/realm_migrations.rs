@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use keyraft_model::RealmId;
+use keyraft_model::{RealmId, UnixMs};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -16,18 +16,20 @@ use crate::{
 };
 
 statements! {
-    FIND = "SELECT realm_id, name, run, phase, is_final, epoch FROM realm_migration WHERE realm_id = $1";
-    LIST_CLOSED = "SELECT realm_id, name, run, phase, is_final, epoch FROM realm_migration \
+    FIND = "SELECT realm_id, name, run, phase, is_final, epoch, keycloak, read_ms FROM realm_migration \
+            WHERE realm_id = $1";
+    LIST_CLOSED = "SELECT realm_id, name, run, phase, is_final, epoch, keycloak, read_ms FROM realm_migration \
                    WHERE epoch = $1 ORDER BY name";
     ANY_OPEN = "SELECT realm_id FROM realm_migration WHERE epoch < $1 LIMIT 1";
     FLOORS = "SELECT realm_id, epoch, idx FROM realm_migration WHERE (epoch, idx) >= ($1, $2)";
-    CLOSE = "INSERT INTO realm_migration (realm_id, name, run, phase, is_final, epoch, idx) \
-             VALUES ($1, $2, $3, 'writing', $4, $5, 0) \
+    CLOSE = "INSERT INTO realm_migration (realm_id, name, run, phase, is_final, epoch, idx, keycloak, read_ms) \
+             VALUES ($1, $2, $3, 'writing', $4, $5, 0, '', 0) \
              ON CONFLICT (realm_id) DO UPDATE SET name = excluded.name, run = excluded.run, phase = excluded.phase, \
               is_final = excluded.is_final, epoch = excluded.epoch, idx = excluded.idx";
     FINISH = "UPDATE realm_migration SET phase = 'written' WHERE realm_id = $1 AND run = $2 AND phase = 'writing'";
     OPEN = "UPDATE realm_migration SET phase = 'open', epoch = $3, idx = $4 \
             WHERE realm_id = $1 AND run = $2 AND phase = 'written'";
+    SET_ORIGIN = "UPDATE realm_migration SET keycloak = $2, read_ms = $3 WHERE realm_id = $1";
     DELETE = "DELETE FROM realm_migration WHERE realm_id = $1";
 }
 
@@ -79,6 +81,17 @@ pub struct Migration {
     pub run: Run,
     /// Its progress.
     pub phase: Phase,
+    /// The source of the last finished run.
+    pub origin: Origin,
+}
+
+/// The Keycloak that a run read.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Origin {
+    /// Its version.
+    pub version: String,
+    /// The start of the run.
+    pub read_at: UnixMs,
 }
 
 impl Migration {
@@ -139,24 +152,27 @@ pub async fn keep_closed(tx: &Tx, run: &Run) -> Result<(), Error> {
 /// # Errors
 /// [`Error::Conflict`] if another run or an import has replaced the realm; [`Error::Unavailable`].
 pub async fn finish(db: &Db, run: &Run) -> Result<(), Error> {
-    finish_all(db, std::slice::from_ref(run)).await
+    db.write(async |tx| finish_in(&tx, run).await).await
 }
 
-/// Like [`finish`], for all of these runs or none.
+/// Like [`finish`], in a transaction that may finish several runs.
 ///
 /// # Errors
 /// As [`finish`].
-pub async fn finish_all(db: &Db, runs: &[Run]) -> Result<(), Error> {
-    db.write(|tx| async move {
-        for run in runs {
-            if tx.exec(FINISH, args![run.realm.as_str(), &run.id]).await? == 0 {
-                return Err(Error::stale(FINISH));
-            }
-            realms::invalidate(&tx, &run.realm);
-        }
-        Ok(())
-    })
-    .await
+pub async fn finish_in(tx: &Tx, run: &Run) -> Result<(), Error> {
+    if tx.exec(FINISH, args![run.realm.as_str(), &run.id]).await? == 0 {
+        return Err(Error::stale(FINISH));
+    }
+    realms::invalidate(tx, &run.realm);
+    Ok(())
+}
+
+/// Records the source of a realm's finished run.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn set_origin(tx: &Tx, realm: &RealmId, origin: &Origin) -> Result<(), Error> {
+    tx.exec(SET_ORIGIN, args![realm.as_str(), &origin.version, origin.read_at.0]).await.map(drop)
 }
 
 /// Opens a realm that the cluster reloaded at the version `floor`, and invalidates everything that is cached of it.
@@ -195,5 +211,6 @@ fn from_row(sql: Sql, row: &Row) -> Result<Migration, Error> {
         id: row.text(sql, 2)?,
         is_final: row.bool(sql, 4)?,
     };
-    Ok(Migration { run, phase: Phase::parse(&row.text(sql, 3)?, row.int(sql, 5)?) })
+    let origin = Origin { version: row.text(sql, 6)?, read_at: UnixMs(row.int(sql, 7)?) };
+    Ok(Migration { run, origin, phase: Phase::parse(&row.text(sql, 3)?, row.int(sql, 5)?) })
 }

@@ -96,6 +96,8 @@ fn python(files: &[&str], sources: &[&str]) -> Result<()> {
     command::run(tool(venv.join("bin/ruff")).args(["check", "--no-cache"]).args(files))?;
     if !sources.is_empty() {
         let mut mypy = tool(venv.join("bin/mypy"));
+        // An exempt file that a checked one imports stays exempt.
+        mypy.arg("--follow-imports=silent");
         command::run(mypy.args(["--strict", "--cache-dir"]).arg(venv.join("cache")).args(sources))?;
     }
     Ok(())

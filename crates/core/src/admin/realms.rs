@@ -31,6 +31,7 @@ use crate::{
     references::{Names, Rename},
     representation::merge::{fits, invalid},
     storage::images,
+    storage::migration::{self, Migration},
 };
 
 /// Longest name of a realm.
@@ -234,6 +235,15 @@ impl Administration<'_> {
             return Err(Error::NotFound(EntityKind::Realm));
         }
         self.sessions.end_before(FenceScope::Realm(id.clone()), &[Kind::Online, Kind::Offline]).await
+    }
+
+    /// Returns the state of a realm's migration from Keycloak, if one wrote it.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn find_migration(&self, actor: &Actor, realm: &RealmView) -> Result<Option<Migration>, Error> {
+        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+        Ok(migration::find(&self.store, &realm.id).await?)
     }
 }
 

@@ -5,6 +5,7 @@
 
 mod context;
 mod events;
+mod finish;
 mod guards;
 mod invitations;
 mod left_behind;
@@ -28,11 +29,12 @@ use keyraft_model::{Realm, UnixMs};
 use keyraft_store::{
     Db, Settings,
     keycloak::{Snapshot, server},
-    realm_migrations,
+    realm_migrations::Origin,
 };
 
 pub use self::{
     context::{Context, Counts},
+    finish::EVENT_PATH,
     guards::check_export,
     progress::Progress,
     report::{RealmReport, Report},
@@ -145,7 +147,8 @@ async fn move_realms(
     // `master` closes last, because the administrators of all realms sign in there.
     for group in [others, master] {
         for plan in &group {
-            runs.push(migration::begin(db, &plan.cx.realm.id, &plan.cx.realm.name, options.is_final).await?);
+            let run = migration::begin(db, &plan.cx.realm.id, &plan.cx.realm.name, options.is_final).await?;
+            runs.push((run, Origin { version: plan.version.clone(), read_at: now }));
         }
         if group.iter().any(|plan| plan.overwrites) {
             migration::wait_until_closed(db).await?;
@@ -157,7 +160,7 @@ async fn move_realms(
     // Something may have started Keycloak again.
     check_stopped(options).await?;
     // No realm finishes before all are written, or repeating an interrupted final run would need `--replace`.
-    realm_migrations::finish_all(db, &runs).await?;
+    finish::all(db, &runs, &report.realms).await?;
     Ok(report)
 }
 

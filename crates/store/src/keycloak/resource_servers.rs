@@ -40,7 +40,6 @@ statements! {
         UNION ALL SELECT policy_id, 'scope', '', scope_id FROM scope_policy \
         UNION ALL SELECT policy_id, 'policy', '', associated_policy_id FROM associated_policy) AS x ON x.policy_id = p.id \
         WHERE p.resource_server_id = $1 ORDER BY x.name, x.value LIMIT $2";
-    ROLES = "SELECT id FROM keycloak_role WHERE id = ANY($1)";
 }
 
 /// The most entities of each kind. A resource server is held in memory.
@@ -95,14 +94,6 @@ pub async fn read(snapshot: &Snapshot, client: &ClientUuid) -> Result<Option<Con
     let scopes = entities(snapshot, SCOPES, client).await?;
     let tickets = entities(snapshot, TICKETS, client).await?;
     Ok(Some(Contents { server, scopes, resources, policies, tickets }))
-}
-
-/// Returns those of these role ids that exist. Keycloak leaves a deleted role in its policies.
-///
-/// # Errors
-/// [`Error::Refused`].
-pub async fn existing_roles(snapshot: &Snapshot, ids: &[String]) -> Result<Vec<String>, Error> {
-    snapshot.rows_among(ROLES, Vec::new(), ids).await?.iter().map(|row| row.text(ROLES, 0)).collect()
 }
 
 async fn entities<T: DeserializeOwned>(

@@ -24,6 +24,8 @@ pub(super) struct Plan<'a> {
     pub(super) cx: Context<'a>,
     /// Whether Keyraft has the realm already.
     pub(super) overwrites: bool,
+    /// The version of the Keycloak that wrote the export.
+    pub(super) version: String,
     staged: Staged,
     users: users::Origin<'a>,
 }
@@ -37,6 +39,8 @@ impl<'a> Plan<'a> {
     ) -> Result<Self, Error> {
         let Migration { db, keys, is_final, now, progress, .. } = *options;
         let name = source.name().unwrap_or_default().to_owned();
+        let version = source.as_exported().get("keycloakVersion").and_then(|version| version.as_str());
+        let version = version.unwrap_or_default().to_owned();
         progress.begin(&name, "checking");
         if let Some(snapshot) = snapshot {
             source.forget_users();
@@ -74,7 +78,7 @@ impl<'a> Plan<'a> {
         }
         let users = users::Origin::open(&cx, &mut staged).await?;
         guards::check_unmasked(&cx, &staged.report().masked)?;
-        Ok(Self { cx, overwrites, staged, users })
+        Ok(Self { cx, overwrites, version, staged, users })
     }
 
     /// Writes the realm, which must be closed.

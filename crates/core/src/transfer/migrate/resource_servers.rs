@@ -3,28 +3,24 @@
 //! An export would not do: it lacks what users have shared, and the ids of resources, which applications store and
 //! RPTs contain.
 
-use std::{
-    borrow::Cow,
-    collections::{BTreeMap, HashSet},
-};
+use std::collections::BTreeMap;
 
 use keyraft_authz::{Edit, PolicySet};
 use keyraft_model::authorization::{Entity, EntityId, Policy, ResourceServer};
 use keyraft_store::{
     Isolation,
-    keycloak::{
-        Snapshot,
-        resource_servers::{self as source, Contents},
-    },
+    keycloak::resource_servers::{self as source, Contents},
     resource_servers::{self as rows, FIRST_REV, Head, Update, cleanups, entities},
 };
 use serde_json::json;
 
 use super::{Context, Counts};
 use crate::{
-    Error,
+    Error, RealmView,
     authorization::{
-        representation::{self, ImportMode, Names, PolicyInput, Problem, ResourceServerInput},
+        representation::{
+            self, ImportMode, Names, PolicyInput, Problem, RequirementInput, ResourceServerInput,
+        },
         resource_servers::settings::is_enabled,
     },
     representation::input::{AttributesInput, List},
@@ -44,11 +40,10 @@ pub(super) async fn sync(cx: &Context<'_>) -> Result<Counts, Error> {
             continue;
         }
         let name = &client.client_id;
-        let Some(mut contents) = source::read(snapshot, &client.id).await? else {
+        let Some(contents) = source::read(snapshot, &client.id).await? else {
             counts.skip("resource server is only in the export");
             continue;
         };
-        forget_deleted_roles(snapshot, &mut contents.policies).await?;
         let server = contents.server.clone();
         let (wanted, problems) = convert(cx, contents).map_err(|error| {
             cx.refusal(format!(
@@ -64,22 +59,6 @@ pub(super) async fn sync(cx: &Context<'_>) -> Result<Counts, Error> {
     Ok(counts)
 }
 
-/// Removes deleted roles from policies. Keycloak ignores them, even if they are required.
-async fn forget_deleted_roles(snapshot: &Snapshot, policies: &mut [Policy]) -> Result<(), Error> {
-    let roles_of =
-        |policy: &Policy| representation::typed_policy(&input_of(policy)).ok().map(Cow::into_owned)?.roles;
-    let named: Vec<_> =
-        policies.iter().filter_map(roles_of).flat_map(|roles| roles.0).filter_map(|role| role.id).collect();
-    let existing: HashSet<_> = source::existing_roles(snapshot, &named).await?.into_iter().collect();
-    for policy in policies {
-        if let Some(List(mut roles)) = roles_of(policy) {
-            roles.retain(|role| role.id.as_ref().is_some_and(|id| existing.contains(id)));
-            policy.extra.insert("roles".to_owned(), json!(roles).to_string());
-        }
-    }
-    Ok(())
-}
-
 /// Validates a resource server as an import does: a policy that cannot be resolved or evaluated denies.
 fn convert(cx: &Context<'_>, contents: Contents) -> Result<(Entities, Vec<Problem>), Error> {
     let Contents { server, scopes, resources, policies, tickets } = contents;
@@ -87,7 +66,7 @@ fn convert(cx: &Context<'_>, contents: Contents) -> Result<(Entities, Vec<Proble
     scopes.into_iter().try_for_each(|scope| edit.put_scope(scope))?;
     resources.into_iter().try_for_each(|resource| edit.put_resource(resource))?;
     let input = ResourceServerInput {
-        policies: Some(List(policies.iter().map(input_of).collect())),
+        policies: Some(List(policies.iter().map(|policy| input_of(&cx.realm, policy)).collect())),
         ..ResourceServerInput::default()
     };
     // Users and clients are named by id, and one that was deleted matches no request.
@@ -114,11 +93,14 @@ fn convert(cx: &Context<'_>, contents: Contents) -> Result<(Entities, Vec<Proble
 }
 
 /// Returns an unparsed policy in Keycloak's generic form.
-fn input_of(policy: &Policy) -> PolicyInput {
+fn input_of(realm: &RealmView, policy: &Policy) -> PolicyInput {
     fn texts(ids: &[impl ToString]) -> List<String> {
         List(ids.iter().map(ToString::to_string).collect())
     }
-    let config = policy.extra.iter().map(|(name, value)| (name.clone(), Some(value.clone())));
+    let config = policy.extra.iter().map(|(name, value)| {
+        let roles = if name == "roles" { without_deleted_roles(realm, value) } else { None };
+        (name.clone(), roles.or_else(|| Some(value.clone())))
+    });
     PolicyInput {
         id: Some(policy.id.to_string()),
         name: Some(policy.name.clone()),
@@ -132,6 +114,13 @@ fn input_of(policy: &Policy) -> PolicyInput {
         config: Some(AttributesInput(config.collect())),
         ..PolicyInput::default()
     }
+}
+
+/// Filters a policy's roles. Keycloak leaves a deleted one in the list and ignores it, even if it is required.
+fn without_deleted_roles(realm: &RealmView, json: &str) -> Option<String> {
+    let mut roles: Vec<RequirementInput> = serde_json::from_str(json).ok()?;
+    roles.retain(|role| role.id.as_deref().is_some_and(|id| realm.roles.find(&id.into()).is_some()));
+    Some(json!(roles).to_string())
 }
 
 /// Writes the entities that differ.

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use keyraft_core::transfer::migrate;
 use keyraft_model::{AdminEvent, Event, Operation, RealmId, ResourceType};
 
 use crate::admin::{pages::roles::role_path, prelude::*};
@@ -137,6 +138,10 @@ impl Names {
 
     pub(in crate::admin::pages) async fn admin_event(&mut self, event: &AdminEvent) -> Result<Text, Error> {
         let (by, path) = (&event.auth_details, event.resource_path.as_deref().unwrap_or_default());
+        if path == migrate::EVENT_PATH {
+            let kind = event.details.get("run").map(|kind| Text::meta(shortened(kind)));
+            return Ok(Text::code("keyraft migrate run") + " copied the realm from Keycloak." + kind);
+        }
         let subject = self.subject(&by.realm_id, by.user_id.as_str(), "The administrator ").await?;
         let verb = match Operation::from_name(&event.operation_type) {
             Some(Operation::Create) => "created",

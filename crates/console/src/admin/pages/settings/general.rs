@@ -145,6 +145,26 @@ fn endpoints(cx: &Context) -> Section {
     Section::new("Names and endpoints").with(facts)
 }
 
+/// The realm's last migration from Keycloak, if one wrote it.
+async fn migration(cx: &Context) -> Result<Option<Section>, Error> {
+    if !cx.realm.is_migrated() {
+        return Ok(None);
+    }
+    let Some(last) = cx.core.admin().find_migration(&cx.actor, &cx.realm).await? else { return Ok(None) };
+    let facts = Facts::new()
+        .with("Keycloak version", &last.origin.version)
+        .with("Copied", Text::time(last.origin.read_at))
+        .with(
+            "Run",
+            if last.run.is_final {
+                "Final"
+            } else {
+                "Rehearsal. The next run undoes all changes to this realm."
+            },
+        );
+    Ok(Some(Section::new("Migration from Keycloak").with(facts)))
+}
+
 /// The acts on the whole realm.
 fn acts(cx: &Context) -> Option<Section> {
     let button = |text: &str, path: &str| cx.link(text, path).button();
@@ -198,7 +218,9 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
         Ok(cx.saved())
     });
     Ok(match reply.await? {
-        Reply::Page(page) => page.with(endpoints(&cx)).with_all(acts(&cx)).into(),
+        Reply::Page(page) => {
+            page.with(endpoints(&cx)).with_all(migration(&cx).await?).with_all(acts(&cx)).into()
+        }
         other => other,
     })
 }

@@ -1,0 +1,1 @@
+"""The checks that `helm/check` runs."""
