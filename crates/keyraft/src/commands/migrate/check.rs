@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use super::{
     findings::{Findings, Report},
-    issuer::{self, IssuerMatch},
+    issuer,
     server_info::ServerInfo,
     sources,
 };
@@ -141,10 +141,19 @@ impl Check<'_> {
         sort(&preview, is_export, &mut findings);
         if let Some(server) = &mut self.server {
             let ours = issuer::of(self.config, preview.realm());
-            match issuer::compare(server, name, ours.as_deref()).await? {
-                IssuerMatch::Same(issuer) => findings.works.push(format!("the issuer stays {issuer}")),
-                IssuerMatch::Unknown(reason) => findings.differs.push(reason),
-                IssuerMatch::Different(problem) => findings.block(problem, issuer::REMEDY),
+            let theirs = issuer::on_keycloak(server, name, ours.as_deref()).await?;
+            match theirs.zip(ours) {
+                Some((theirs, ours)) if theirs == ours => {
+                    findings.works.push(format!("the issuer stays {ours}"))
+                }
+                Some((theirs, ours)) => findings.block(
+                    format!("the issuer is {theirs} on Keycloak and {ours} on Keyraft"),
+                    "Set KC_HOSTNAME to Keycloak's public URL, including a path such as /auth.",
+                ),
+                None => findings.differs.push(
+                    "the issuer was not compared; set KC_HOSTNAME and --keycloak-url to the public URL"
+                        .to_owned(),
+                ),
             }
         }
         Ok(findings)

@@ -1,4 +1,4 @@
-//! Compares a realm's issuer on both servers. With another issuer, no token of Keycloak is accepted.
+//! Finds a realm's issuer on both servers. With another issuer, no token of Keycloak is accepted.
 
 use http::StatusCode;
 use keyraft_model::Realm;
@@ -10,57 +10,29 @@ use crate::{
     config::Config,
 };
 
-/// The remedy for [`IssuerMatch::Different`].
-pub(super) const REMEDY: &str = "Set KC_HOSTNAME to Keycloak's public URL, including a path such as /auth.";
-
 /// Returns a realm's issuer on Keyraft; `None` if it depends on the request.
 pub(super) fn of(config: &Config, realm: &Realm) -> Option<String> {
     let base = realm.frontend_url().map(str::to_owned).or_else(|| config.public_url())?;
     Some(format!("{}/realms/{}", base.trim_end_matches('/'), segment(&realm.name)))
 }
 
-/// The result of comparing a realm's issuers.
-#[derive(Debug)]
-pub(super) enum IssuerMatch {
-    /// The common issuer.
-    Same(String),
-    /// The reason why they cannot be compared.
-    Unknown(String),
-    /// The problem.
-    Different(String),
-}
-
-/// Compares the issuer in Keycloak's discovery document with Keyraft's.
-pub(super) async fn compare(
+/// Returns the issuer in Keycloak's discovery document, unless that says nothing about the issuer of its tokens.
+pub(super) async fn on_keycloak(
     server: &mut Server,
     realm: &str,
     ours: Option<&str>,
-) -> anyhow::Result<IssuerMatch> {
+) -> anyhow::Result<Option<String>> {
     let document = server.read(&format!("/realms/{}/.well-known/openid-configuration", segment(realm))).await;
     // Keycloak answers so over plain HTTP if the realm requires HTTPS.
     let document = if has_status(&document, StatusCode::FORBIDDEN) { None } else { document? };
-    Ok(issuer_match(document.as_ref().and_then(|found| found["issuer"].as_str()), ours, server.url()))
+    let stated = document.as_ref().and_then(|found| found["issuer"].as_str());
+    Ok(stated.filter(|theirs| !may_be_internal(theirs, server.url(), ours)).map(str::to_owned))
 }
 
-fn issuer_match(theirs: Option<&str>, ours: Option<&str>, asked_at: &str) -> IssuerMatch {
-    let origin = |text| Url::parse(text).map(|url| url.origin()).ok();
-    let unknown = |reason| {
-        IssuerMatch::Unknown(format!("the issuer must stay the same, and was not compared: {reason}"))
-    };
-    match (theirs, ours) {
-        (None, _) => unknown("Keycloak shows no discovery document"),
-        (_, None) => unknown("KC_HOSTNAME is not set"),
-        (Some(theirs), Some(ours)) if theirs == ours => IssuerMatch::Same(ours.to_owned()),
-        // Without a fixed hostname, Keycloak repeats the internal address at which it is asked.
-        (Some(theirs), Some(ours))
-            if origin(theirs) == origin(asked_at) && origin(ours) != origin(asked_at) =>
-        {
-            unknown("Keycloak names the address of --keycloak-url, which is not Keyraft's")
-        }
-        (Some(theirs), Some(ours)) => {
-            IssuerMatch::Different(format!("the issuer is {theirs} on Keycloak and {ours} on Keyraft"))
-        }
-    }
+/// Whether an issuer may only repeat an internal address, as that of a Keycloak without a fixed hostname does.
+fn may_be_internal(theirs: &str, asked_at: &str, ours: Option<&str>) -> bool {
+    let origin = |text: &str| Url::parse(text).map(|url| url.origin()).ok();
+    origin(theirs) == origin(asked_at) && ours.and_then(origin) != origin(asked_at)
 }
 
 #[cfg(test)]
@@ -68,16 +40,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn issuers_differ_unless_keycloak_repeats_an_internal_address() {
+    fn an_issuer_counts_unless_it_repeats_an_internal_address() {
         for (theirs, asked_at, expected) in [
-            ("https://sso.test/realms/a", "http://pod:8080", "Same"),
-            ("https://sso.test/auth/realms/a", "http://pod:8080/auth", "Different"),
-            ("https://sso.test/auth/realms/a", "https://sso.test/auth", "Different"),
-            ("http://pod:8080/realms/a", "http://pod:8080", "Unknown"),
+            ("https://other.test/realms/a", "http://pod:8080", false),
+            ("https://sso.test/auth/realms/a", "https://sso.test/auth", false),
+            ("http://pod:8080/realms/a", "http://pod:8080", true),
         ] {
-            let found =
-                format!("{:?}", issuer_match(Some(theirs), Some("https://sso.test/realms/a"), asked_at));
-            assert!(found.starts_with(expected), "{found}");
+            assert_eq!(
+                may_be_internal(theirs, asked_at, Some("https://sso.test/realms/a")),
+                expected,
+                "{theirs}"
+            );
         }
     }
 }

@@ -1,12 +1,19 @@
 //! `keyraft migrate run`: opens the sources and Keyraft's database, and runs the migration.
 
-use keyraft_core::transfer::migrate::{self, AdminApi, Migration, Progress};
+use keyraft_core::{
+    storage::migration::{Phase, list_closed},
+    transfer::migrate::{self, AdminApi, Migration, Progress},
+};
 use keyraft_crypto::password::Hasher;
+use keyraft_store::Db;
 
 use super::{issuer, sessions::Keycloak, sources};
 use crate::{
     assemble,
-    cli::migrate::{Common, MigrateRun},
+    cli::{
+        migrate::{Common, MigrateRun},
+        print_error,
+    },
     commands::{import::terminal, offline, runtime},
 };
 
@@ -46,7 +53,19 @@ pub(super) fn run(options: MigrateRun) -> anyhow::Result<()> {
         if let Some(keycloak) = &keycloak {
             keycloak.sign_out().await;
         }
+        if report.is_err() {
+            warn_of_closed_realms(&db).await;
+        }
         db.close().await;
     });
     super::print(&report?, format)
+}
+
+async fn warn_of_closed_realms(db: &Db) {
+    // The run's own error follows, and also covers a database that does not answer.
+    for closed in list_closed(db).await.unwrap_or_default() {
+        if closed.phase != Phase::Written {
+            print_error(&format!("warning: the realm {:?} answers 503 until a run finishes", closed.name));
+        }
+    }
 }

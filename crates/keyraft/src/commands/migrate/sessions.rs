@@ -1,6 +1,6 @@
 //! Lists sessions through Keycloak's admin API, one client at a time.
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use futures::{
     StreamExt as _, TryStreamExt as _,
     future::BoxFuture,
@@ -15,7 +15,7 @@ use keyraft_model::{JsonObject, UnixMs};
 use serde::Deserialize;
 use tokio::sync::Mutex;
 
-use super::issuer::{self, IssuerMatch};
+use super::issuer;
 use crate::commands::admin_client::{Server, segment};
 
 /// The distance between pages. It is large, because Infinispan sorts all sessions of the client for each request.
@@ -66,7 +66,8 @@ impl Keycloak {
         self.0.lock().await.sign_out().await;
     }
 
-    async fn verify(&self, cx: &Context<'_>) -> anyhow::Result<()> {
+    /// Checks that the realm's sessions can be listed, and returns its issuer if that is known.
+    async fn verify(&self, cx: &Context<'_>) -> anyhow::Result<Option<String>> {
         let mut server = self.0.lock().await;
         server.select(&cx.realm.name);
         let counts: Vec<ClientCounts> = server.get("client-session-stats").await?;
@@ -80,12 +81,11 @@ impl Keycloak {
             // Needs the permission that listing needs.
             server.get::<JsonObject>(&format!("clients/{}/session-count", segment(&client.id))).await?;
         }
-        match issuer::compare(&mut server, &cx.realm.name, cx.issuer.as_deref()).await? {
-            IssuerMatch::Same(_) => {}
-            IssuerMatch::Unknown(reason) => cx.note(format!("Admin API: {reason}.")),
-            IssuerMatch::Different(problem) => bail!("{problem}. {}", issuer::REMEDY),
+        let issuer = issuer::on_keycloak(&mut server, &cx.realm.name, cx.issuer.as_deref()).await?;
+        if issuer.is_none() {
+            cx.note("Keycloak does not show its public issuer at --keycloak-url. Make sure that Keyraft has the same.");
         }
-        Ok(())
+        Ok(issuer)
     }
 
     async fn pages(&self, cx: &Context<'_>) -> anyhow::Result<Vec<Page>> {
@@ -111,7 +111,7 @@ impl Keycloak {
 }
 
 impl AdminApi for Keycloak {
-    fn check<'a>(&'a self, cx: &'a Context<'_>) -> BoxFuture<'a, Result<(), Error>> {
+    fn issuer<'a>(&'a self, cx: &'a Context<'_>) -> BoxFuture<'a, Result<Option<String>, Error>> {
         Box::pin(async move { self.verify(cx).await.map_err(|error| refusal(cx, &error)) })
     }
 
