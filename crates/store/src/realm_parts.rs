@@ -36,7 +36,7 @@ macro_rules! parts {
             "x.role_id, x.child_id, 0, 'composite', '', ''" "role_composite",
             "x.id, x.doc, 0, 'group', x.parent_id, x.name" "grp",
             "x.grp_id, x.role_id, 0, 'group-role', '', ''" "grp_role",
-            "'', x.phase, 0, 'migration', '', ''" "realm_migration",
+            "'', x.phase, x.epoch, 'migration', '', ''" "realm_migration",
             "x.id, x.doc, 0, 'organization', x.name, ''" "org")
     };
     ($condition:literal: $($columns:literal $table:literal),*) => {
@@ -142,7 +142,9 @@ fn assemble(on: &impl Source, sql: Sql, rows: Vec<Row>) -> Result<Option<RealmPa
         client_scopes: rows.docs("scope")?,
         default_scopes: rows.list("default", |row| row.id(sql, 0))?,
         optional_scopes: rows.list("optional", |row| row.id(sql, 0))?,
-        migration: rows.list("migration", |row| Ok(Phase::parse(&row.text(sql, 1)?)))?.pop(),
+        migration: rows
+            .list("migration", |row| Ok(Phase::parse(&row.text(sql, 1)?, row.int(sql, 2)?)))?
+            .pop(),
         position: Position::of(found.ver, &step),
         realm: found.value,
         ver: found.ver,

@@ -14,8 +14,9 @@ use crate::{
         change::{Change, Decision},
     },
     maps::{capacity, outbox, user_sessions},
-    row::{LoadRow, RowKey, Version},
+    row::{LoadRow, Row, RowKey, Version},
     session::{Kind, UserSession},
+    versions,
 };
 
 /// Decides the commands that `machine::rows` carries out.
@@ -149,6 +150,10 @@ fn load_one(state: &State, load: &LoadRow, of: &Load) -> Result<Change, Loading>
 
 /// Validates a row and decodes its session.
 fn readable(state: &State, load: &LoadRow) -> Result<UserSession, &'static str> {
+    // A release that supports only the first version refuses such a row, and all members must decide alike.
+    if load.row.created < Row::EARLIEST && state.cluster_version < versions::MIGRATION {
+        return Err("times");
+    }
     if load.row.version > state.version() {
         return Err("version");
     }

@@ -86,7 +86,7 @@ pub enum RowError {
     /// It expires before 2020 or more than ten years from now.
     #[error("the row's expiry time is invalid")]
     Expiry,
-    /// It started before 2020, after its own expiry, or in the future.
+    /// It started before 2020 (an offline session: 2010), after its own expiry, or in the future.
     #[error("the row's creation time is invalid")]
     Creation,
     /// Its payload cannot be read: damaged, or of a later version.
@@ -100,8 +100,10 @@ pub enum RowError {
 impl Row {
     /// The maximum time from now until a row's expiry.
     pub const MAX_LIFETIME: DurationMs = DurationMs(10 * 366 * 86_400_000);
-    /// No row is older than this: 2020-01-01.
+    /// Only the row of an offline session is older than this: 2020-01-01.
     pub const EARLIEST: UnixMs = UnixMs(1_577_836_800_000);
+    /// No offline session is older than this, which predates Keycloak: 2010-01-01.
+    const EARLIEST_OFFLINE: UnixMs = UnixMs(1_262_304_000_000);
 
     /// Builds the row of a live session.
     pub fn of_session(session: &UserSession, version: Version, now: UnixMs) -> Self {
@@ -196,7 +198,9 @@ impl Row {
         }
         // An earlier leader's clock may have been ahead of the current one's by the allowed skew.
         let latest = now.plus(DurationMs(5_000));
-        if self.created < Self::EARLIEST || self.created > self.expires || self.created > latest {
+        let is_offline = matches!(self.key, RowKey::Session { kind: Kind::Offline, .. });
+        let earliest = if is_offline { Self::EARLIEST_OFFLINE } else { Self::EARLIEST };
+        if self.created < earliest || self.created > self.expires || self.created > latest {
             return Err(RowError::Creation);
         }
         Ok(())

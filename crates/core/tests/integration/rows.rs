@@ -1,5 +1,7 @@
 //! Session persistence: rows follow the replicated maps, restore them, and never override newer state.
 
+mod hand_over;
+
 use std::{sync::Arc, time::Duration};
 
 use keyraft_cluster::{
