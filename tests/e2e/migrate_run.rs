@@ -1,5 +1,6 @@
 //! `keyraft migrate run` on the recorded Keycloak, in process: users, repeated runs and refusals.
 
+mod beside_export;
 mod guards;
 mod users;
 
@@ -32,6 +33,7 @@ struct Move {
     keycloak: Option<Database>,
     keycloak_db: Option<Settings>,
     realm: &'static str,
+    events: bool,
     is_final: bool,
     replace: bool,
     db: Db,
@@ -51,6 +53,7 @@ impl Move {
             keycloak: None,
             keycloak_db: None,
             realm: "shop",
+            events: false,
             is_final: false,
             replace: false,
             db,
@@ -82,7 +85,7 @@ impl Move {
             keycloak_db: self.keycloak_db.as_ref(),
             admin_api: None,
             realms: &[self.realm.to_owned()],
-            events: false,
+            events: self.events,
             is_final: self.is_final,
             replace: self.replace,
             now: NOW,

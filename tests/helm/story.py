@@ -14,6 +14,7 @@ import time
 import traceback
 
 from cluster import NAMESPACE, Failed, all_ready, get, helm, is_ready, kubectl, node, pods, run, soon, status
+from from_keycloak import move
 from people import HOST, Crowd, Refused, Service, Session
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -251,6 +252,10 @@ class Story:
         kubectl("rollout", "status", "statefulset/postgres", "--timeout=3m")
         self.sessions.append(soon("somebody signs in", self.try_to_sign_in, 30))
 
+    def migrate(self):
+        """A second release takes over the recorded Keycloak; a later upgrade or rollback does not repeat that"""
+        move(CHART, VALUES)
+
     def uninstall(self):
         """helm uninstall leaves nothing but claims"""
         helm("uninstall", "keyraft", "--wait", "--timeout=3m")
@@ -275,7 +280,7 @@ class Story:
             yield from (self.crash_node, self.cut_node)
         else:
             print("SKIPPED: nodes that crash or are cut off: KEYRAFT_TEST_K8S names no program that can do that", file=sys.stderr)
-        yield from (self.lose_all_pods, self.lose_all_claims, self.lose_quorum, self.lose_database, self.uninstall)
+        yield from (self.lose_all_pods, self.lose_all_claims, self.lose_quorum, self.lose_database, self.migrate, self.uninstall)
 
 
 def main() -> int:

@@ -18,7 +18,7 @@ from recorder.client import (
     send,
 )
 
-from . import actions, realms, saml
+from . import actions, realms, saml, sharing
 from .actions import bearer, claims
 from .network import LogoutReceiver
 from .verdicts import Verdicts, expect
@@ -82,6 +82,8 @@ class Checks:
             self.pending_link_works_once,
             self.reset_link_sets_a_password,
             self.invitation_makes_a_member,
+            self.invitation_opens_the_registration,
+            self.shared_resources_keep_their_ids_and_grants,
             self.only_the_current_registration_token_works,
             self.initial_access_token_keeps_its_count,
             self.open_login_form_starts_again,
@@ -230,6 +232,13 @@ class Checks:
         assert page.status < 400, page.text
         members = self.admin.get(f"{self.held['organization']}/members")
         expect([member["username"] for member in members], [self.held["link_users"]["invitation"]])
+
+    def invitation_opens_the_registration(self) -> None:
+        page = Browser(self.port).open(self.held["links"]["invitation_to_register"]).ok()
+        assert "/login-actions/registration" in Page(page).action, page.text
+
+    def shared_resources_keep_their_ids_and_grants(self) -> None:
+        expect(sharing.observe(self.port, self.held["sharing"]), self.held["sharing"]["observed"])
 
     def only_the_current_registration_token_works(self) -> None:
         for name, status in [("replaced", 401), ("current", 200)]:

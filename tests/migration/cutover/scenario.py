@@ -18,7 +18,7 @@ from recorder.client import (
 from recorder.listeners import Listeners
 from recorder.realms import client, otp_credential, user
 
-from . import actions, realms, saml
+from . import actions, realms, saml, sharing
 
 OFFLINE = "openid offline_access"
 
@@ -49,6 +49,7 @@ class Scenario:
         self.held["links"]["used"] = self.use(self.profile_link("hal"))
         self.pending_links("early")
         self.registration()
+        self.held["sharing"] = sharing.create(self.admin)
         self.held["passwords"] = {"accepted": {"password": PASSWORD, "forgetful": PASSWORD}, "refused": {}}
         return self.manifest()
 
@@ -226,6 +227,8 @@ class Scenario:
         form = urlencode({"email": f"{users['invitation']}@example.test"})
         self.admin.send("POST", f"{self.organization}/members/invite-user", form)
         links["invitation"] = self.mail.next_link()
+        self.admin.send("POST", f"{self.organization}/members/invite-user", f"email=newcomer_{suffix}%40example.test")
+        links["invitation_to_register"] = self.mail.next_link()
 
     def registration(self) -> None:
         """An initial access token with one use left, and a client whose registration access token was replaced."""

@@ -52,6 +52,7 @@ async fn realm_operations_deny_unprivileged_actors() {
         write update_realm(realm, &RealmInput::default());
         write patch_realm(realm, &RealmPatch::default());
         write delete_realm(realm);
+        read find_migration(realm);
         write clear_cache(realm, Cache::Realm);
         write export_partially(realm, PartialExport::default());
         write import_partially(realm, &PartialImport::default(), IfExists::Fail);
