@@ -42,7 +42,7 @@ pub(crate) async fn refuse_keycloak_schema(db: &Db) -> Result<(), Error> {
     if query_bool(db, HAS_KEYCLOAK_TABLES).await? {
         return Err(Error::Refused(
             "the database holds Keycloak's tables, which Keyraft neither reads nor changes; name an empty database \
-             or schema (KC_DB_SCHEMA), and move the realms with `kc.sh export` and `keyraft import`"
+             or schema (KC_DB_SCHEMA), and move the realms with `keyraft migrate` or `keyraft import`"
                 .into(),
         ));
     }

@@ -204,3 +204,31 @@ async fn apis_and_back_channel_logout_use_keycloaks_id() -> Result<()> {
     assert_eq!(keyraft.read(&of_alice).await?, json!([]));
     Ok(())
 }
+
+#[tokio::test]
+async fn hs256_registration_token_works_only_in_a_migrated_realm() -> Result<()> {
+    let server = Server::start().await?;
+    let moved = server
+        .realm(json!({ "clients": [{ "clientId": "old", "registrationAccessToken": "current" }] }))
+        .await?;
+    let url = format!("{}/clients-registrations/default/old", moved.realm.issuer());
+    let status = async |jti: &str| {
+        let token = hs256(
+            &json!({ "exp": 0, "jti": jti, "iss": moved.realm.issuer(), "typ": "RegistrationAccessToken" }),
+        );
+        server
+            .keyraft
+            .http()
+            .get(&url)
+            .bearer_auth(token)
+            .send()
+            .await
+            .map(|response| response.status().as_u16())
+    };
+    assert_eq!(status("current").await?, 401);
+
+    moved.migrate(&[]).await?;
+
+    assert_eq!([status("replaced").await?, status("current").await?], [401, 200]);
+    Ok(())
+}
