@@ -64,8 +64,11 @@ pub(super) fn run(options: MigrateRun) -> anyhow::Result<()> {
 async fn warn_of_closed_realms(db: &Db) {
     // The run's own error follows, and also covers a database that does not answer.
     for closed in list_closed(db).await.unwrap_or_default() {
-        if closed.phase != Phase::Written {
-            print_error(&format!("warning: the realm {:?} answers 503 until a run finishes", closed.name));
+        if closed.phase == Phase::Writing {
+            print_error(&format!(
+                "warning: the realm {:?} answers 503 until a run finishes",
+                closed.run.name
+            ));
         }
     }
 }
