@@ -3,7 +3,7 @@
 //! Every step may be repeated, so a new leader starts again from what the database says. This runs before the batch of a
 //! round, because the database drops a closed realm's rows.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::{
     CHECK,
@@ -17,6 +17,9 @@ use crate::{
     row::Version,
     versions,
 };
+
+/// The time after which a round leaves further realms to the next one, so that the rows of other realms are written.
+const TURN: Duration = Duration::from_secs(1);
 
 /// A leader's progress with the hand-over.
 #[derive(Debug, Default)]
@@ -49,7 +52,12 @@ impl Writer {
             self.hand_over = HandOver::Blocked;
             return Ok(());
         }
+        let began = Instant::now();
         for (realm, run) in written {
+            // After a restore, a realm that is closed again may have rows to write.
+            if began.elapsed() > TURN && !self.view().loads_held() {
+                return Ok(());
+            }
             let reload = Reload { realm, run, stored_until, read_at };
             let Some(floor) = self.reload(&reload).await? else { return Ok(()) };
             self.backing.open_realm(reload.realm.clone(), reload.run, floor).await?;
