@@ -1,7 +1,8 @@
 {{- $values := .Values -}}
 {{- $move := $values.keycloakMigration | default dict -}}
 {{- $revision := int $move.revision -}}
-{{- $current := int .Release.Revision -}}
+{{- /* `helm lint` has no revision. */ -}}
+{{- $current := int (.Release.Revision | default 1) -}}
 {{- if gt $revision $current -}}
 {{- fail (printf "keycloakMigration.revision is %d, so a later upgrade would overwrite the realms. Set it to %d to run now, or to 0." $revision $current) -}}
 {{- end -}}
