@@ -6,6 +6,8 @@ import tempfile
 from collections.abc import Callable, Iterator
 from typing import Any
 
+import helm_python  # type: ignore[import-not-found]  # only helm/check installs it
+
 from .chart import FOLDER, Chart, Release
 from .files import binary, mount
 
@@ -56,7 +58,7 @@ def refused() -> Iterator[str]:
     for changes, base, reason in cases:
         try:
             render(changes, base)
-        except Exception as error:
+        except helm_python.HelmRenderError as error:
             if reason not in str(error):
                 yield f"{changes} is refused for another reason: {error}"
         else:
