@@ -102,6 +102,7 @@ def create_realm(admin: Admin, server: str, spa: str, wiki: str) -> None:
         "frontchannelLogout": True,
         "protocolMappers": MAPPERS,
         "attributes": {
+            "saml.authnstatement": "true",
             "saml.force.post.binding": "false",
             "saml_assertion_consumer_url_post": f"{wiki}/mellon/postResponse",
             "saml_single_logout_service_url_redirect": f"{wiki}/mellon/logout",

@@ -6,7 +6,7 @@ from pathlib import Path
 from recorder.client import ADMIN_PASSWORD
 from recorder.listeners import Listeners
 
-from . import applications, realms, rehearsal
+from . import applications, limits, realms, rehearsal
 from .checks import Checks
 from .database import new_database
 from .keycloak import Keycloak
@@ -19,6 +19,12 @@ from .verdicts import Verdicts, expect
 TWO_HOURS = 7200
 NAMES = [*realms.NAMES, applications.REALM]
 CREDENTIALS = {"KEYRAFT_MIGRATE_USERNAME": "admin", "KEYRAFT_MIGRATE_PASSWORD": ADMIN_PASSWORD}
+
+
+def promised(version: str, persistent_sessions: bool) -> type[Checks]:
+    if not persistent_sessions:
+        return limits.WithoutSessionNotes
+    return limits.WithoutStoredLinks if version.startswith("26.4.") else Checks
 
 
 def move(verdicts: Verdicts, binary: Path, version: str, packages: Path, persistent_sessions: bool) -> None:
@@ -37,7 +43,7 @@ def move(verdicts: Verdicts, binary: Path, version: str, packages: Path, persist
         def run(source: Source, *more: str) -> Checks:
             keyraft.migrate(*source.arguments, *more, *([] if persistent_sessions else [admin_api]), **CREDENTIALS)
             keyraft.wait_until_open(*NAMES)
-            return Checks(keyraft.port, source.held, receiver)
+            return promised(version, persistent_sessions)(keyraft.port, source.held, receiver)
 
         held = scenario.before_rehearsal()
         with verdicts.check("nothing on the running Keycloak blocks the move"):
@@ -53,6 +59,9 @@ def move(verdicts: Verdicts, binary: Path, version: str, packages: Path, persist
         with verdicts.check("Chromium: a user signs in to both applications at Keycloak"):
             visitor.sign_in_to_both()
         if persistent_sessions:
+            with verdicts.check("refuses a last run while Keycloak is running"):
+                message = keyraft.refusal(*Source(database, export, held).arguments, "--final")
+                assert "connect" in message, message
             serving.close()
         checks = run(Source(database, export, held), "--final")
         serving.close()

@@ -27,6 +27,8 @@ def create(admin: Admin, lifespan: int, smtp_port: int, logout_url: str) -> None
     admin.create("", common | {"realm": "strict", "revokeRefreshToken": True, "clients": [client("web")]})
     shop = {
         "realm": "shop",
+        # Cheap, for its many users. The other realms keep Argon2.
+        "passwordPolicy": "hashAlgorithm(pbkdf2-sha256) and hashIterations(1000)",
         "rememberMe": True,
         "resetPasswordAllowed": True,
         "organizationsEnabled": True,

@@ -94,6 +94,9 @@ def refusals(verdicts: Verdicts, binary: Path) -> None:
             source.database.execute(f"UPDATE migration_model SET version = '{unknown}'")
             expect_refusal(f"schema {unknown}", unknown)
         source.database.execute(f"UPDATE migration_model SET version = '{version}'")
+        source.database.execute("UPDATE client SET enabled = false WHERE client_id = 'blog'")
+        expect_refusal("an outdated export", "blog")
+        source.database.execute("UPDATE client SET enabled = true WHERE client_id = 'blog'")
         with verdicts.check("the refused runs wrote no realm and closed none"):
             expect([keyraft.statuses(realm) for realm in realms.NAMES], [{200}, {404}, {404}, {404}])
 

@@ -19,6 +19,7 @@ CLIENT: Json = {
     "redirectUris": [f"{ENTITY_ID}/*"],
     "frontchannelLogout": True,
     "attributes": {
+        "saml.authnstatement": "true",
         "saml.client.signature": "false",
         "saml.force.post.binding": "true",
         "saml_name_id_format": "persistent",
@@ -54,4 +55,5 @@ def subject(message: ElementTree.Element) -> Json:
     """Returns the user and session that a response or a logout request names."""
     statement = message.find(".//{*}AuthnStatement")
     index = message.findtext("{*}SessionIndex") if statement is None else statement.get("SessionIndex")
+    assert index, "no SessionIndex"
     return {"name_id": message.findtext(".//{*}NameID"), "session_index": index}

@@ -1,6 +1,7 @@
 """Uses a Keycloak, and lists in a manifest what its users and applications then hold."""
 
 import copy
+import html
 import time
 from urllib.parse import urlencode, urljoin
 
@@ -226,9 +227,10 @@ class Scenario:
         self.new_user(users["invitation"])
         form = urlencode({"email": f"{users['invitation']}@example.test"})
         self.admin.send("POST", f"{self.organization}/members/invite-user", form)
-        links["invitation"] = self.mail.next_link()
+        # Keycloak escapes these links even in the plain text.
+        links["invitation"] = html.unescape(self.mail.next_link())
         self.admin.send("POST", f"{self.organization}/members/invite-user", f"email=newcomer_{suffix}%40example.test")
-        links["invitation_to_register"] = self.mail.next_link()
+        links["invitation_to_register"] = html.unescape(self.mail.next_link())
 
     def registration(self) -> None:
         """An initial access token with one use left, and a client whose registration access token was replaced."""

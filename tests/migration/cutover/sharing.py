@@ -14,9 +14,12 @@ USERS = ["owner", "friend", "asker", "named", "staff_member"]
 def create(admin: Admin) -> Json:
     """Shares an album by a ticket and by a user-managed permission. Returns the ids and what `observe` finds."""
     photos = client("photos", serviceAccountsEnabled=True, authorizationServicesEnabled=True)
-    server = f"/shop/clients/{admin.create('/shop/clients', photos)}/authz/resource-server"
+    path = f"clients/{admin.create('/shop/clients', photos)}"
+    server = f"/shop/{path}/authz/resource-server"
     ids = {name: admin.create("/shop/users", user(name)) for name in USERS}
     admin.send("PUT", f"/shop/users/{ids['staff_member']}/groups/{admin.get('/shop/groups')[0]['id']}")
+    protection = admin.get(f"/shop/{path}/roles/uma_protection")
+    admin.send("POST", f"/shop/users/{ids['owner']}/role-mappings/{path}", [protection])
     scopes = [{"name": "view"}, {"name": "edit"}]
     album = {"name": "album", "owner": {"id": ids["owner"]}, "ownerManagedAccess": True, "attributes": {"year": ["2024"]}}
     album_id, till_id = (

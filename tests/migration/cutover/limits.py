@@ -1,0 +1,43 @@
+"""Where a source knows less than the database of Keycloak 26.7, and docs/migrate.md promises less."""
+
+from recorder.client import Browser
+
+from . import actions
+from .checks import Checks, expect_invalid_grant
+from .verdicts import expect
+
+
+class WithoutStoredLinks(Checks):
+    """Keycloak 26.4 stores neither used links nor invitations, so that pending ones must be refused too."""
+
+    def pending_link_works_once(self) -> None:
+        self.used_link_is_refused("pending")
+
+    def reset_link_sets_a_password(self) -> None:
+        self.used_link_is_refused("reset")
+
+    def invitation_makes_a_member(self) -> None:
+        self.used_link_is_refused("invitation")
+        expect(self.admin.get(f"{self.held['organization']}/members"), [])
+
+    def invitation_opens_the_registration(self) -> None:
+        expect(Browser(self.port).open(self.held["links"]["invitation_to_register"]).status, 400)
+
+
+class WithoutSessionNotes(Checks):
+    """The admin API shows no notes of the online sessions that it lists."""
+
+    def expect_same_claims(self, token: str, old: str, names: list[str]) -> None:
+        weakest = {"acr": "0", "auth_time": None}
+        super().expect_same_claims(token, old, [name for name in names if name not in weakest])
+        for name in weakest.keys() & names:
+            assert actions.claims(token).get(name) in (weakest[name], actions.claims(old).get(name)), name
+
+    def spent_refresh_token_is_refused(self, name: str) -> None:
+        """The first token of a chain is taken for the current one."""
+        actions.refresh(self.port, self.held["spent"][name]).ok()
+        expect_invalid_grant(actions.refresh(self.port, self.held["spent"][name]))
+
+    def brokered_logout_continues_at_the_provider(self) -> None:
+        self.log_out(self.held["sessions"]["brokered"]).ok()
+        self.expect_ended(self.held["sessions"]["brokered"])
