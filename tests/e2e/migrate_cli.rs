@@ -4,7 +4,7 @@ mod admin_api;
 mod check;
 
 use anyhow::Result;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::starting::{Folder, binary};
 
@@ -31,6 +31,14 @@ impl Ended {
             "{self:#?}"
         );
     }
+}
+
+/// Returns the smallest realm that counts as an export.
+fn exported(name: &str) -> Value {
+    let config = json!({"kid": ["k"], "secret": ["A".repeat(86)], "algorithm": ["HS512"]});
+    let key = json!({"name": "hmac", "providerId": "hmac-generated", "config": config});
+    json!({"id": name, "realm": name, "keycloakVersion": "26.7.3",
+           "components": {"org.keycloak.keys.KeyProvider": [key]}})
 }
 
 /// Runs the binary in a folder.

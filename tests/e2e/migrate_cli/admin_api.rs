@@ -1,11 +1,14 @@
 //! `keyraft migrate run` with sessions from the admin API.
 
+use std::time::Duration;
+
 use anyhow::Result;
 use keyraft_harness::Keyraft;
 use serde_json::{Value, json};
 
-use super::{PASSWORD, command};
+use super::{PASSWORD, command, exported};
 use crate::{
+    in_process,
     shop::{SECRET, Shop, claims, reply},
     starting::{Folder, Server, client},
 };
@@ -57,7 +60,6 @@ async fn listed_sessions_move_and_ended_ones_and_the_commands_own_do_not() -> Re
 
     let of_master = &report["realms"][1]["steps"]["sessions"]["written"];
     assert_eq!(Value::from(of_master.to_string()), counts[0]["active"], "{report:#}");
-    assert!(!report.to_string().contains("still takes traffic"), "{report:#}");
     let mut target = Server::start(&new, &SETTINGS).await?;
     let (http, url) = (client()?, format!("{}/realms/{}", target.base, realm.name()));
     target.child.wait_until(async || reply(http.get(&url)).await.is_ok_and(|one| one.status == 200)).await?;
@@ -71,5 +73,29 @@ async fn listed_sessions_move_and_ended_ones_and_the_commands_own_do_not() -> Re
         assert_eq!((&access["sid"], &access["acr"]), (&claims(token)?["sid"], &json!("0")));
     }
     assert_eq!(refresh(&ended).await?.refusal(), (400, "invalid_grant"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_final_run_fails_while_sessions_are_used_and_can_be_repeated() -> Result<()> {
+    let (folder, keycloak) = (Folder::new()?, in_process(&[]).await?);
+    let realm = keycloak.realm("shop", json!({})).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+    let mut export = exported(realm.name());
+    export["id"] = keycloak.read(&realm.path("")).await?["id"].take();
+    export["users"] = json!([{"id": alice.id, "username": "alice", "enabled": true}]);
+    std::fs::write(folder.path().join("shop.json"), export.to_string())?;
+    // The session's last use then follows the start of the run.
+    keycloak.advance(Duration::from_hours(1)).await?;
+    let tokens = shop.sign_in(&alice).await?;
+    let line =
+        format!("migrate run --export shop.json --keycloak-url {} --final --format json", keycloak.url());
+
+    let failed = command(&folder, &line, &SETTINGS).await?;
+
+    failed.assert_refused(1, r#"still takes traffic: a session of the clients ["shop"]"#);
+    failed.assert_refused(1, "answers 503 until a run finishes");
+    shop.post("logout", &[("refresh_token", tokens.text("refresh_token")?)]).await?;
+    assert_eq!(command(&folder, &line, &SETTINGS).await?.report(0)?["final"], true);
     Ok(())
 }

@@ -4,16 +4,8 @@ use anyhow::{Context as _, Result};
 use keyraft_harness::KeycloakRecording;
 use serde_json::{Value, json};
 
-use super::{PASSWORD, command};
+use super::{PASSWORD, command, exported};
 use crate::{in_process, shop::reply, starting::Folder};
-
-/// Returns the smallest realm that counts as an export.
-fn exported(name: &str) -> Value {
-    let config = json!({"kid": ["k"], "secret": ["A".repeat(86)], "algorithm": ["HS512"]});
-    let key = json!({"name": "hmac", "providerId": "hmac-generated", "config": config});
-    json!({"id": name, "realm": name, "keycloakVersion": "26.7.3",
-           "components": {"org.keycloak.keys.KeyProvider": [key]}})
-}
 
 /// Returns the remedy of the blocker that mentions `subject`.
 fn remedy<'a>(findings: &'a Value, subject: &str) -> Result<&'a str> {

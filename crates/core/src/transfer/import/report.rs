@@ -91,7 +91,7 @@ pub struct Report {
     /// that depend on one are refused.
     pub unbuilt: Vec<String>,
     /// The remedy for each line of `unbuilt`, up to the last call of `advise`.
-    remedies: Vec<&'static str>,
+    pub(in crate::transfer) remedies: Vec<&'static str>,
     /// Settings that are configured but not built, and cause no refusal. Each line states the effect.
     pub ignored: Vec<String>,
     /// The changes that were made because an older Keycloak wrote the file.

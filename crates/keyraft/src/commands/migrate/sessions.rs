@@ -1,6 +1,6 @@
 //! Lists sessions through Keycloak's admin API, one client at a time.
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use futures::{
     StreamExt as _, TryStreamExt as _,
     future::BoxFuture,
@@ -100,10 +100,12 @@ impl Keycloak {
         server.select(&cx.realm.name);
         let mut sessions: Vec<Session> = server.get(&page.path).await?;
         sessions.retain(|session| !server.owns_session(&session.id));
-        if cx.is_final && sessions.iter().any(|session| session.last_access > cx.now.0) {
-            cx.note(
-                "Keycloak still takes traffic: a session was used after this run began, and later logouts are lost. \
-                 Stop the traffic, and repeat the run with --replace before you switch.",
+        // A logout after its session was listed would be undone.
+        if let Some(used) = sessions.iter().find(|session| cx.is_final && session.last_access > cx.now.0) {
+            let clients: Vec<_> = used.clients.values().filter_map(|name| name.as_str()).collect();
+            bail!(
+                "Keycloak still takes traffic: a session of the clients {clients:?} was used after this run began; \
+                 stop the traffic, check that both clocks agree, and repeat the run"
             );
         }
         Ok(sessions.into_iter().map(|session| session.listed(page.kind)).collect())
