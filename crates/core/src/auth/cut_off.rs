@@ -5,6 +5,7 @@
 //! which revocations came along. `iat` counts whole seconds, and the second of the cut-off belongs to this server.
 
 pub mod keys;
+mod password_links;
 #[cfg(test)]
 mod tests;
 
@@ -76,18 +77,21 @@ impl CutOff {
         realm.extra.insert(FIELD.to_owned(), json!(self));
     }
 
-    /// Whether this server can tell if the other one spent or revoked it.
-    fn covers(self, signed: Signed<'_>) -> bool {
-        let has_database = self.revocations != Revocations::Missing;
-        let Signed::Link(link) = signed else { return has_database };
+    /// The records that tell whether the other server spent or revoked it; `None` if this one has none.
+    fn records(self, signed: Signed<'_>) -> Option<Records<'_>> {
+        if self.revocations == Revocations::Missing {
+            return None;
+        }
+        let Signed::Link(link) = signed else { return Some(Records::LogAndMigrated) };
         match link.purpose() {
-            Purpose::ResetCredentials | Purpose::ExecuteActions => {
-                self.revocations == Revocations::TokensAndLinks
-            }
+            Purpose::ResetCredentials | Purpose::ExecuteActions => Some(match self.revocations {
+                Revocations::TokensAndLinks => Records::LogAndMigrated,
+                _ => Records::LogAndPassword(link),
+            }),
             // Keycloak keeps no marker for these. The user or the invitation shows their use, and both were migrated.
-            Purpose::VerifyEmail | Purpose::UpdateEmail | Purpose::JoinOrganization => has_database,
+            Purpose::VerifyEmail | Purpose::UpdateEmail | Purpose::JoinOrganization => Some(Records::Log),
             // Only the login in progress shows its use.
-            Purpose::LinkIdentityProvider => false,
+            Purpose::LinkIdentityProvider => None,
         }
     }
 }
@@ -140,9 +144,10 @@ pub enum Void {
 
 /// The place that has any revocation of a token or link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Records {
+enum Records<'a> {
     Log,
     LogAndMigrated,
+    LogAndPassword(&'a ActionToken),
 }
 
 /// The part of the past that the Raft log covers.
@@ -153,10 +158,10 @@ struct Log {
     opened_realm: bool,
 }
 
-fn records(cut_off: Option<CutOff>, log: Log, signed: Signed<'_>) -> Result<Records, Void> {
+fn records(cut_off: Option<CutOff>, log: Log, signed: Signed<'_>) -> Result<Records<'_>, Void> {
     if let Some(cut_off) = cut_off.filter(|cut_off| signed.iat() <= cut_off.at.secs()) {
-        if cut_off.covers(signed) {
-            return if log.opened_realm { Ok(Records::LogAndMigrated) } else { Err(Void::LostEpoch) };
+        if let Some(records) = cut_off.records(signed) {
+            return if log.opened_realm { Ok(records) } else { Err(Void::LostEpoch) };
         }
         // An import brings no session, so a token whose session exists was issued here.
         let is_own = matches!(cut_off.route, Route::File | Route::Export)
@@ -188,6 +193,9 @@ impl Core {
             Ok(Records::LogAndMigrated) => {
                 let id = revocation_id(&signed.keycloak_id());
                 Ok(Box::pin(migrated_revocations::contains(&self.store, &id)).await?.then_some(Void::Revoked))
+            }
+            Ok(Records::LogAndPassword(link)) => {
+                Ok((!Box::pin(password_links::is_unused(self, realm, link)).await?).then_some(Void::Imported))
             }
             Err(void) => Ok(Some(void)),
         }

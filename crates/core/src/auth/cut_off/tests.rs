@@ -43,20 +43,24 @@ fn migrated_tokens_outlive_only_a_log_that_was_lost_before_the_realm_opened() {
 }
 
 #[test]
-fn earlier_links_work_only_if_their_use_was_migrated() {
-    for (purpose, expected) in [
-        (Purpose::ResetCredentials, [false, false, true]),
-        (Purpose::ExecuteActions, [false, false, true]),
-        (Purpose::VerifyEmail, [false, true, true]),
-        (Purpose::UpdateEmail, [false, true, true]),
-        (Purpose::LinkIdentityProvider, [false, false, false]),
+fn earlier_links_need_a_record_of_their_use() {
+    let (reset, actions) = (link(Purpose::ResetCredentials), link(Purpose::ExecuteActions));
+    for (link, of_older, of_newer) in [
+        (&reset, Ok(Records::LogAndPassword(&reset)), Ok(Records::LogAndMigrated)),
+        (&actions, Ok(Records::LogAndPassword(&actions)), Ok(Records::LogAndMigrated)),
+        (&link(Purpose::VerifyEmail), Ok(Records::Log), Ok(Records::Log)),
+        (&link(Purpose::UpdateEmail), Ok(Records::Log), Ok(Records::Log)),
+        (&link(Purpose::LinkIdentityProvider), Err(Void::Imported), Err(Void::Imported)),
     ] {
-        let works =
+        let found =
             [Revocations::Missing, Revocations::Tokens, Revocations::TokensAndLinks].map(|revocations| {
-                let cut_off = CutOff { at: AT, route: Route::FinalRun, revocations };
-                records(Some(cut_off), FIRST_EPOCH, Signed::Link(&link(purpose))).is_ok()
+                records(
+                    Some(CutOff { at: AT, route: Route::FinalRun, revocations }),
+                    FIRST_EPOCH,
+                    Signed::Link(link),
+                )
             });
-        assert_eq!(works, expected, "{purpose:?}");
+        assert_eq!(found, [Err(Void::Imported), of_older, of_newer], "{}", link.typ);
     }
 }
 

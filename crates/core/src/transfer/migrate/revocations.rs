@@ -29,7 +29,7 @@ pub(super) async fn sync(cx: &Context<'_>) -> Result<Counts, Error> {
         Some(snapshot) => {
             cx.note(
                 "Before 26.6, Keycloak does not store which links were used. Its password reset and execute-actions \
-                 links are therefore refused, and must be sent again.",
+                 links therefore work only if they must replace a local password that is older than the link.",
             );
             (copy(cx, snapshot).await?, Revocations::Tokens)
         }

@@ -302,11 +302,11 @@ impl Text<'_> {
         let written = LazyCell::new(|| file::read(self.bytes, self.at, &Shape::Any, Dialect::default()));
         let substitute = |text: &str, steps: &[Step]| {
             let Some(values) = self.placeholders else { return Ok(text.to_owned()) };
-            // A text that cannot be read as written fails below too.
+            // Nothing is trusted in a text that cannot be read as written.
             let written = written.as_ref().ok().and_then(Value::as_object);
             let place = || format!("{}: {}", self.input.path.display(), file::path(self.path, steps));
             values.replace_by(
-                written.map_or(Author::Operator, |written| author(written, steps)),
+                written.map_or(Author::User, |written| author(written, steps)),
                 text,
                 steps,
                 &place,

@@ -212,6 +212,19 @@ fn only_an_export_keeps_what_users_and_registered_clients_wrote() {
 }
 
 #[test]
+fn unquoted_placeholders_leave_the_users_of_an_export_protected() {
+    let export = |edited, on: Value| {
+        let mut realm = authored("${LIFE}", edited);
+        (realm["keycloakVersion"], realm["enabled"]) = (json!("26.7.3"), on.clone());
+        realm["users"][0]["enabled"] = on;
+        realm
+    };
+    let given = export("${LIFE}", json!("unquoted")).to_string().replace(r#""unquoted""#, "${ON}");
+
+    assert_eq!(read_all(&[("r.json", given.as_bytes())]), Ok(json!([export("90", json!(true))])));
+}
+
+#[test]
 fn a_placeholder_never_becomes_the_secret_of_a_registered_client() {
     let clients = json!([{"id": UUID, "clientId": UUID, "secret": "${LIFE}"}]);
     let given = json!({"realm": "r", "clients": clients, "keycloakVersion": "26.7.3"}).to_string();
