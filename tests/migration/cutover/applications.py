@@ -103,7 +103,7 @@ def create_realm(admin: Admin, server: str, spa: str, wiki: str) -> None:
         "protocolMappers": MAPPERS,
         "attributes": {
             "saml.authnstatement": "true",
-            "saml.force.post.binding": "false",
+            "saml.force.post.binding": "true",
             "saml_assertion_consumer_url_post": f"{wiki}/mellon/postResponse",
             "saml_single_logout_service_url_redirect": f"{wiki}/mellon/logout",
             "saml_name_id_format": "username",

@@ -60,12 +60,12 @@ def interrupted(verdicts: Verdicts, binary: Path) -> None:
     with restored("final", receiver) as source, keyraft.running():
         keyraft.wait_until_open(*realms.NAMES)
         checks = Checks(keyraft.port, source.held, receiver)
-        with locked(source.database, "event_entity"):
-            with keyraft.start_migrate(*source.arguments, "--final", "--realm=shop") as run:
-                try:
-                    wait_until("the run reads events", lambda: has_waiting_reader(source.database))
-                finally:
-                    run.kill()
+        arguments = [*source.arguments, "--final", "--realm=shop"]
+        with locked(source.database, "event_entity"), keyraft.start_migrate(*arguments) as run:
+            try:
+                wait_until("the run reads events", lambda: has_waiting_reader(source.database))
+            finally:
+                run.kill()
         with verdicts.check("the half-written realm is closed"):
             session = source.held["sessions"]["password"]
             wait_until("shop is closed", lambda: actions.refresh(keyraft.port, session).status == 503, seconds=30)

@@ -21,13 +21,20 @@ def create(admin: Admin) -> Json:
     protection = admin.get(f"/shop/{path}/roles/uma_protection")
     admin.send("POST", f"/shop/users/{ids['owner']}/role-mappings/{path}", [protection])
     scopes = [{"name": "view"}, {"name": "edit"}]
-    album = {"name": "album", "owner": {"id": ids["owner"]}, "ownerManagedAccess": True, "attributes": {"year": ["2024"]}}
+    album: Json = {
+        "name": "album",
+        "owner": {"id": ids["owner"]},
+        "ownerManagedAccess": True,
+        "attributes": {"year": ["2024"]},
+    }
     album_id, till_id = (
         admin.send("POST", f"{server}/resource", resource | {"scopes": scopes}).json()["_id"]
         for resource in [album, {"name": "till", "uris": ["/till/*"]}]
     )
     admin.send("POST", f"{server}/policy/role", {"name": "sellers", "roles": [{"id": "seller", "required": True}]})
-    admin.send("POST", f"{server}/permission/resource", {"name": "till", "resources": [till_id], "policies": ["sellers"]})
+    admin.send(
+        "POST", f"{server}/permission/resource", {"name": "till", "resources": [till_id], "policies": ["sellers"]}
+    )
 
     owner = bearer(Client(admin.port, "shop", "photos").sign_in("owner")["access_token"])
     for name, granted in [("friend", True), ("asker", False)]:
@@ -45,7 +52,11 @@ def observe(port: int, held: Json) -> Json:
     tokens = {name: bearer(photos.sign_in(name)["access_token"]) for name in USERS}
 
     def status(name: str, permission: str) -> int:
-        form = {"grant_type": "urn:ietf:params:oauth:grant-type:uma-ticket", "audience": "photos", "permission": permission}
+        form = {
+            "grant_type": "urn:ietf:params:oauth:grant-type:uma-ticket",
+            "audience": "photos",
+            "permission": permission,
+        }
         return send(port, "POST", photos.endpoint("token"), tokens[name], urlencode(form)).status
 
     def listed(path: str, *fields: str) -> Json:

@@ -1,8 +1,11 @@
 """Collects the results of checks, so that one failure hides no other."""
 
+import re
 import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager
+
+MARKUP = re.compile(r"<head>.*?</head>|</?[a-z][^>]*>", re.DOTALL)
 
 
 def expect(actual: object, expected: object) -> None:
@@ -23,7 +26,7 @@ class Verdicts:
             self.failed += 1
             frames = traceback.extract_tb(error.__traceback__)[1:]
             path = " > ".join(f"{frame.name}:{frame.lineno}" for frame in frames)
-            message = " ".join(str(error).split())
+            message = " ".join(MARKUP.sub(" ", str(error)).split())
             if len(message) > 1200:
                 message = f"{message[:400]} … {message[-800:]}"
             print(f"FAILED {name}\n  at {path}\n  {type(error).__name__}: {message}", flush=True)
