@@ -34,7 +34,7 @@ pub(crate) async fn submit(FormSubmission { resumed, form }: FormSubmission) -> 
     if !cx.is_tab_code(form.get("code")) {
         return view::error(&cx, StatusCode::BAD_REQUEST, "invalidRequestMessage");
     }
-    if let Err(error) = sign_out(&cx.browser.realm, &mut cx).await {
+    if let Err(error) = sign_out(&mut cx).await {
         return view::unavailable(&cx.browser, &error);
     }
     cx.clear_auth_session();

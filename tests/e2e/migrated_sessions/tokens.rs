@@ -52,6 +52,8 @@ async fn tokens_find_their_session_with_any_subject_and_keep_its_id() -> Result<
     for (typ, sid) in [("Refresh", "AAAAAAAAAAAAAAAAAAAAAAAA"), ("Refresh", "a\0b"), ("Offline", SID)] {
         assert_eq!(shop.refresh(&moved.token(typ, sid, &json!({}))).await?.refusal(), (400, "invalid_grant"));
     }
+    let of_wallet = moved.token("Refresh", SID, &json!({ "prov": "oid4vci" }));
+    assert_eq!(shop.refresh(&of_wallet).await?.refusal(), (400, "invalid_grant"));
     let refresh = moved.token("Refresh", SID, &json!({}));
     shop.post("revoke", &[("token", &refresh)]).await?;
     assert_eq!(shop.refresh(&refresh).await?.refusal(), (400, "invalid_grant"));

@@ -17,8 +17,10 @@ pub struct InternalToken {
     pub is_outdated: bool,
 }
 
-/// Verifies a token that is signed with HS512. A migrated realm also accepts what Keycloak still does: HS256, which it
-/// used before version 24; `session_state` in place of `sid`; and an `exp` of 0 for no expiry.
+/// Verifies a token that is signed with HS512.
+///
+/// A migrated realm also accepts what Keycloak still does: HS256, which it used before version 24; `session_state` in
+/// place of `sid`; and an `exp` of 0 for no expiry.
 ///
 /// # Errors
 /// As [`jose::verify`].
