@@ -144,7 +144,7 @@ impl Check<'_> {
             let theirs = issuer::on_keycloak(server, name, ours.as_deref()).await?;
             match theirs.zip(ours) {
                 Some((theirs, ours)) if theirs == ours => {
-                    findings.works.push(format!("the issuer stays {ours}"))
+                    findings.works.push(format!("the issuer stays {ours}"));
                 }
                 Some((theirs, ours)) => findings.block(
                     format!("the issuer is {theirs} on Keycloak and {ours} on Keyraft"),
