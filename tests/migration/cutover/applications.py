@@ -43,7 +43,7 @@ class Visitor:
         self.browser.go(self.spa)
         self.browser.arrive(self.spa, f"alice\n\n{ALICE['email']}")
 
-    def check(self, verdicts: Verdicts) -> None:
+    def check(self, verdicts: Verdicts, knows_name_id: bool) -> None:
         browser, sid = self.browser, self.script("return keycloak.sessionId")
         with verdicts.check("Chromium: the open page refreshes its tokens"):
             assert sid
@@ -52,9 +52,11 @@ class Visitor:
             self.open_spa()
             expect(self.script("return keycloak.sessionId"), sid)
         with verdicts.check("Chromium: the SAML application is signed in"):
-            browser.go(f"{self.wiki}/private/?switched")
+            page = f"{self.wiki}/private/?switched"
+            # Without the NameID of Keycloak's assertion, a logout reaches it only after its next single sign-on.
+            browser.go(page if knows_name_id else f"{self.wiki}/mellon/login?ReturnTo={page}")
             browser.arrive(f"{self.wiki}/private/", ALICE["email"])
-        with verdicts.check("Chromium: one logout ends both, although the SAML session is Keycloak's"):
+        with verdicts.check("Chromium: one logout ends both"):
             self.open_spa()
             self.script("document.getElementById('out').click()")
             browser.arrive(self.spa, "signed out")

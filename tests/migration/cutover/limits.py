@@ -8,13 +8,10 @@ from .verdicts import expect
 
 
 class WithoutStoredLinks(Checks):
-    """Keycloak 26.4 stores neither used links nor invitations, so that pending ones must be refused too."""
+    """Keycloak 26.4 stores neither used links nor invitations, so of the pending ones only a password reset works."""
 
     def pending_link_works_once(self) -> None:
         self.used_link_is_refused("pending")
-
-    def reset_link_sets_a_password(self) -> None:
-        self.used_link_is_refused("reset")
 
     def invitation_makes_a_member(self) -> None:
         self.used_link_is_refused("invitation")
@@ -37,6 +34,10 @@ class WithoutSessionNotes(Checks):
         """The first token of a chain is taken for the current one."""
         actions.refresh(self.port, self.held["spent"][name]).ok()
         expect_invalid_grant(actions.refresh(self.port, self.held["spent"][name]))
+
+    def saml_logout_request_names_the_old_index(self) -> None:
+        assert "SAMLRequest" not in self.log_out(self.held["sessions"]["saml_notified"]).ok().text
+        self.expect_ended(self.held["sessions"]["saml_notified"])
 
     def brokered_logout_continues_at_the_provider(self) -> None:
         self.log_out(self.held["sessions"]["brokered"]).ok()

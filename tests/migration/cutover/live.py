@@ -67,4 +67,4 @@ def move(verdicts: Verdicts, binary: Path, version: str, packages: Path, persist
         serving.close()
         front.switch_to(keyraft.ports)
         checks.run(verdicts, "final")
-        visitor.check(verdicts)
+        visitor.check(verdicts, knows_name_id=persistent_sessions)

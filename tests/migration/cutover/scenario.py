@@ -219,6 +219,8 @@ class Scenario:
         links["pending"] = self.profile_link(users["pending"])
 
         self.new_user(users["reset"])
+        # A password from the link's own second could have been set with it.
+        time.sleep(1)
         browser = Browser(self.port)
         page = browser.open(urljoin(HOSTNAME, "/realms/shop/login-actions/reset-credentials?client_id=web"))
         browser.submit(page, username=users["reset"]).ok()
