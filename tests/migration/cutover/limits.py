@@ -3,7 +3,7 @@
 from recorder.client import Browser
 
 from . import actions
-from .checks import Checks, expect_invalid_grant
+from .checks import Checks, expect_invalid_grant, pick
 from .verdicts import expect
 
 
@@ -25,10 +25,12 @@ class WithoutSessionNotes(Checks):
     """The admin API shows no notes of the online sessions that it lists."""
 
     def expect_same_claims(self, token: str, old: str, names: list[str]) -> None:
-        weakest = {"acr": "0", "auth_time": None}
-        super().expect_same_claims(token, old, [name for name in names if name not in weakest])
-        for name in weakest.keys() & names:
-            assert actions.claims(token).get(name) in (weakest[name], actions.claims(old).get(name)), name
+        """An online session has the lowest level, and no time of authentication."""
+        expected = pick(actions.claims(old), names)
+        refresh_tokens = [actions.claims(one["tokens"]["refresh_token"]) for one in self.held["sessions"].values()]
+        if expected["sid"] not in [one["sid"] for one in refresh_tokens if one["typ"] == "Offline"]:
+            expected = {name: "0" if name == "acr" else expected[name] for name in expected.keys() - {"auth_time"}}
+        expect(pick(actions.claims(token), names), expected)
 
     def spent_refresh_token_is_refused(self, name: str) -> None:
         """The first token of a chain is taken for the current one."""

@@ -101,7 +101,9 @@ def refusals(verdicts: Verdicts, binary: Path) -> None:
             expect([keyraft.statuses(realm) for realm in realms.NAMES], [{200}, {404}, {404}, {404}])
 
         keyraft.migrate(*source.arguments, "--final", "--realm=master", "--realm=shop")
-        keyraft.wait_until_open("master", "shop")
+        keyraft.migrate(*source.arguments, "--realm=strict")
+        keyraft.wait_until_open("master", "shop", "strict")
+        checks.admin.send("DELETE", "/strict")
         checks.admin.create("", {"realm": "strict", "enabled": True})
         expect_refusal("a realm that no migration made", "--replace", "--realm=strict")
         checks.offline_token_can_be_revoked()
