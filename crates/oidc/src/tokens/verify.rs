@@ -207,7 +207,10 @@ fn check(kind: Kind, realm: &RealmView, token: &str) -> Result<Token, Invalid> {
     };
     let is_header = verified.header.typ().is_some_and(|typ| kind.header_types().contains(&typ));
     let is_claim = token.text("typ").is_some_and(|typ| kind.types().contains(&typ));
-    if !(is_header && is_claim) {
+    // Prevents widening the audience: Keycloak restricts what the refresh token of a credential wallet yields.
+    let is_restricted =
+        kind == Kind::Refresh && token.text("prov").is_some_and(|provider| provider != "default");
+    if !(is_header && is_claim) || is_restricted {
         return Err(Invalid::Type);
     }
     // Prevents the revival of a token that the key's previous server revoked. Its sessions do not exist here.
