@@ -155,12 +155,16 @@ async fn rotation_continues_keycloaks_chains_and_counts_parallel_uses() -> Resul
     let token = |sid: &str, reuse_id: Option<&str>, jti: &str, after: i64| {
         moved.token("Refresh", sid, &json!({ "reuse_id": reuse_id, "jti": jti, "iat": moved.then + after }))
     };
+    let is_unspent = async |token: &str| {
+        let form = [("token", token), ("token_type_hint", "refresh_token")];
+        anyhow::Ok(shop.post("token/introspect", &form).await?.body["active"] == true)
+    };
 
     for (sid, reuse_id) in [("a", Some("tab")), ("b", None)] {
         let current = token(sid, reuse_id, "current", 10);
-        assert!(shop.is_active(&current).await? && !shop.is_active(&token(sid, reuse_id, "old", 9)).await?);
+        assert!(is_unspent(&current).await? && !is_unspent(&token(sid, reuse_id, "old", 9)).await?);
         let next = shop.refresh(&current).await?;
-        assert!(!shop.is_active(&current).await?);
+        assert!(!is_unspent(&current).await?);
         assert_eq!(shop.refresh(next.text("refresh_token")?).await?.status, 200);
         assert_eq!(shop.refresh(&current).await?.refusal(), (400, "invalid_grant"));
     }
