@@ -19,6 +19,7 @@ statements! {
     ONLINE = "SELECT user_session_id, offline_flag, user_id, CAST(created_on AS BIGINT), \
                CAST(last_session_refresh AS BIGINT), CASE WHEN octet_length(data) <= $2 THEN data ELSE '' END \
               FROM offline_user_session WHERE realm_id = $1 AND offline_flag = '0' AND user_session_id = ANY($3)";
+    ANY_ONLINE = "SELECT user_session_id FROM offline_user_session WHERE offline_flag = '0' LIMIT 1";
     CLIENTS = "SELECT user_session_id, offline_flag, client_id, CAST(COALESCE(\"timestamp\", 0) AS BIGINT), \
                 CASE WHEN octet_length(data) <= $1 THEN data ELSE '' END \
                FROM offline_client_session WHERE user_session_id = ANY($2)";
@@ -122,6 +123,14 @@ pub async fn online_among(
 ) -> Result<Vec<Session>, Error> {
     let rows = snapshot.rows_among(ONLINE, args![realm.as_str(), MAX_DATA], ids).await?;
     with_clients(snapshot, ONLINE, rows).await
+}
+
+/// Whether any realm has a row of an online session.
+///
+/// # Errors
+/// [`Error::Refused`].
+pub async fn has_online(snapshot: &Snapshot) -> Result<bool, Error> {
+    Ok(!snapshot.rows(ANY_ONLINE, Vec::new()).await?.is_empty())
 }
 
 /// Returns the five most frequent issuers in the 10,000 sessions that were used last, with their numbers of client

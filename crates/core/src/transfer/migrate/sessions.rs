@@ -52,11 +52,13 @@ pub fn sync<'a>(
         };
         let mut writer = Writer::new(cx, executions);
         let is_listed = listed.is_some();
-        if let Some(pages) = listed {
-            move_listed(cx, pages, &mut writer).await?;
-        }
+        let lacks_rows = match listed {
+            Some(pages) => move_listed(cx, pages, &mut writer).await?,
+            None => false,
+        };
         if let Some(snapshot) = cx.snapshot {
-            move_stored(cx, snapshot, is_listed, &mut writer).await?;
+            let is_volatile = lacks_rows || !keycloak::has_online(snapshot).await?;
+            move_stored(cx, snapshot, is_listed, is_volatile, &mut writer).await?;
         }
         if !writer.has_read_online {
             cx.note(if is_listed {
@@ -74,22 +76,43 @@ async fn move_stored(
     cx: &Context<'_>,
     snapshot: &Snapshot,
     only_offline: bool,
+    is_volatile: bool,
     writer: &mut Writer<'_>,
 ) -> Result<(), Error> {
     let mut page = keycloak::page(snapshot, &cx.realm.id, None).await?;
     while let Some(last) = page.last().cloned() {
         page.retain(|session| session.offline || !only_offline);
+        if is_volatile {
+            complete_volatile(cx, &mut page);
+        }
         let next = keycloak::page(snapshot, &cx.realm.id, Some(&last)).err_into();
         page = try_join(next, writer.write(&page)).await?.0;
     }
     Ok(())
 }
 
+/// Completes the rows of a Keycloak without `persistent-user-sessions`, whose refreshes update no client session's row.
+fn complete_volatile(cx: &Context<'_>, page: &mut [keycloak::Session]) {
+    for session in page.iter_mut().filter(|session| session.offline) {
+        // Keycloak does the same when it loads them.
+        for client in &mut session.clients {
+            client.last_use = client.last_use.max(session.last_use);
+        }
+    }
+    if cx.realm.revoke_refresh_token && page.iter().any(|session| session.offline) {
+        cx.note(
+            "Without persistent-user-sessions, Keycloak's database does not record which offline tokens are spent. \
+             The first one that is presented is accepted, as after a restart of Keycloak.",
+        );
+    }
+}
+
+/// Returns whether a listed session had no row.
 async fn move_listed(
     cx: &Context<'_>,
     mut pages: ListedPages<'_>,
     writer: &mut Writer<'_>,
-) -> Result<(), Error> {
+) -> Result<bool, Error> {
     let (mut seen, mut without_row) = (KeySet::default(), 0);
     while let Some(mut page) = pages.try_next().await? {
         page.retain(|one| {
@@ -110,5 +133,5 @@ async fn move_listed(
     if without_row > 0 {
         listed::report(cx, without_row);
     }
-    Ok(())
+    Ok(without_row > 0)
 }

@@ -18,6 +18,7 @@ use super::{
 use crate::{
     RealmView,
     auth::migrated::{SID_NOTE, internal_sid, is_keycloak_sid},
+    broker::sessions::PROVIDER_NOTE,
     realm::{federation, limits},
 };
 
@@ -96,6 +97,10 @@ fn live_session(
     }
     if expires <= cx.now {
         return Err("expired");
+    }
+    // Prevents revival: Keycloak refuses such a session, but keeps its row.
+    if data.notes.get(PROVIDER_NOTE).is_some_and(|alias| cx.realm.identity_provider(alias).is_none()) {
+        return Err("identity provider deleted");
     }
     if not_before.is_none() && !is_in_directory(&cx.realm, user) {
         return Err("unknown user");

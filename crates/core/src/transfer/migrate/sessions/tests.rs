@@ -52,7 +52,7 @@ impl Fixture {
         let clients: Vec<Client> = parse(json!([
             {"id": "app", "clientId": "the-app"},
             {"id": "bank", "attributes": {"acr.loa.map": r#"{"silver":1,"gold":2,"high":2}"#}},
-            {"id": "brief", "attributes": {"client.session.idle.timeout": "30"}},
+            {"id": "brief", "attributes": {"client.session.idle.timeout": "30", "client.offline.session.idle.timeout": "900"}},
             {"id": "revoked", "notBefore": NOW},
             {"id": "sp", "protocol": "saml"},
         ]));

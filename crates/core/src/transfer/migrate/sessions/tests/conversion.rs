@@ -82,6 +82,11 @@ async fn ended_and_malformed_sessions_are_skipped_with_their_reason() {
         ),
         (Session { clients: Vec::new(), ..live() }, Some(0), ""),
         (live(), None, "unknown user"),
+        (
+            session("s", &json!({"notes": {"identity_provider": "gone"}})),
+            Some(0),
+            "identity provider deleted",
+        ),
         (Session { user: "f:dir:carol".into(), ..live() }, None, ""),
         (Session { user: "f:custom:carol".into(), ..live() }, None, "unknown user"),
         (session("s", &json!({"state": "LOGGING_OUT"})), Some(0), "logging out"),

@@ -15,7 +15,7 @@ use crate::{
     auth::migrated::internal_sid,
     broker::{sessions::open_id_token, tokens::Row},
     storage::database_backing::DatabaseBacking,
-    transfer::migrate::sessions::{ListedSession, sync, writer::Writer},
+    transfer::migrate::sessions::{ListedSession, complete_volatile, sync, writer::Writer},
 };
 
 /// Returns the numbers of written, unchanged and removed sessions.
@@ -178,6 +178,24 @@ async fn listed_sessions_move_once_with_the_weakest_values() {
         report.contains("weakest") && report.contains("spent") && !report.contains("No online"),
         "{report}"
     );
+}
+
+#[tokio::test]
+async fn an_offline_session_in_use_survives_a_client_row_that_was_never_updated() {
+    let fixture = Fixture::new().await;
+    let cx = fixture.cx();
+    let mut page = [Session {
+        offline: true,
+        clients: vec![super::client("brief", &json!({}))],
+        ..session("s", &json!({}))
+    }];
+    page[0].clients[0].last_use = ago(5_000);
+    assert_eq!(run(&cx, &page).await, [0, 0, 0]);
+
+    complete_volatile(&cx, &mut page);
+
+    assert_eq!(run(&cx, &page).await, [1, 0, 0]);
+    assert!(report(&cx).contains("which offline tokens are spent"));
 }
 
 #[tokio::test]
