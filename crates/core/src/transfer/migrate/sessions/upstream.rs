@@ -66,7 +66,9 @@ impl Upstream {
             && row.subject == self.subject
             && row.upstream_sid == self.sid
             && open_id_token(keys, &self.key, &row.id_token) == self.id_token
-            && Row::Session(self.key.clone()).open(keys, &row.tokens) == self.tokens
+            && row.tokens.is_empty() == self.tokens.is_none()
+            && (row.tokens.is_empty()
+                || Row::Session(self.key.clone()).open(keys, &row.tokens) == self.tokens)
     }
 
     /// Returns its row, and the time of that row's first check.
