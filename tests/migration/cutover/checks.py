@@ -134,6 +134,11 @@ class Checks:
     def admin_api_lists_the_same(self, path: str) -> None:
         found = [pick(entity, KEPT_FIELDS) for entity in self.admin.get(path)]
         recorded = [pick(entity, KEPT_FIELDS) for entity in self.held["admin_answers"][path]]
+        # Keycloak 26.4 has no creation time for the users of a realm's representation. Keyraft gives them one.
+        undated = [each.get("id") for each in recorded if "createdTimestamp" not in each]
+        for each in found:
+            if each.get("id") in undated:
+                each.pop("createdTimestamp", None)
         expect([each for each in found if each not in recorded], [each for each in recorded if each not in found])
 
     def events_are_kept(self, kind: str) -> None:

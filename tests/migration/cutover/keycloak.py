@@ -1,9 +1,10 @@
 """Runs a real Keycloak on PostgreSQL."""
 
 import os
+import signal
 import subprocess
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
@@ -14,13 +15,14 @@ from . import TESTS
 from .network import free_ports, wait_until
 
 TOOLS = Path(os.environ.get("CARGO_TARGET_DIR", TESTS.parent / "target")).resolve() / "test-tools"
+CONNECTIONS = "SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND application_name LIKE '%JDBC%'"
 
 
 class Keycloak:
     """A release from Maven Central, which is fetched and built once into the target folder."""
 
     def __init__(self, version: str, database: Postgres, persistent_sessions: bool = True) -> None:
-        self.port = free_ports()
+        self.port, self.database = free_ports(), database
         self.url = f"http://127.0.0.1:{self.port}"
         folder = TOOLS / ("keycloak" if persistent_sessions else "keycloak-volatile")
         self.home = folder / f"keycloak-{version}"
@@ -63,7 +65,10 @@ class Keycloak:
         listen = ["--http-enabled=true", "--http-host=127.0.0.1", f"--http-port={self.port}"]
         command = self.command("start", "--optimized", "--cache=local", f"--hostname={HOSTNAME}", *listen)
         log = Path("keycloak.log")
-        with log.open("ab") as file, subprocess.Popen(command, env=self.environment, stdout=file, stderr=file) as java:
+        with (
+            log.open("ab") as file,
+            subprocess.Popen(command, env=self.environment, stdout=file, stderr=file, process_group=0) as java,
+        ):
 
             def answers() -> bool:
                 assert java.poll() is None, log.read_text()
@@ -73,4 +78,7 @@ class Keycloak:
                 wait_until("Keycloak answers", answers, seconds=900)
                 yield
             finally:
-                java.terminate()
+                # The script of 26.4 neither passes a signal on nor waits for the server.
+                with suppress(ProcessLookupError):
+                    os.killpg(java.pid, signal.SIGTERM)
+        wait_until("Keycloak has disconnected", lambda: not self.database.column(CONNECTIONS))
