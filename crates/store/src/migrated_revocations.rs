@@ -8,9 +8,8 @@ statements! {
     INSERT = "INSERT INTO migrated_revocation (id, expires_ms) VALUES ($1, $2) ON CONFLICT (id) DO NOTHING";
     FIND = "SELECT id FROM migrated_revocation WHERE id = $1";
     COUNT = "SELECT count(*) FROM migrated_revocation WHERE expires_ms > $1";
-    ANY_EXPIRED = "SELECT id FROM migrated_revocation WHERE expires_ms <= $1 LIMIT 1";
-    REAP = "DELETE FROM migrated_revocation WHERE id IN \
-            (SELECT id FROM migrated_revocation WHERE expires_ms <= $1 ORDER BY expires_ms LIMIT $2)";
+    EXPIRED = "SELECT id FROM migrated_revocation WHERE expires_ms <= $1 ORDER BY expires_ms LIMIT $2";
+    DELETE = "DELETE FROM migrated_revocation WHERE id = $1";
 }
 
 /// Inserts the revocations that are not stored yet, each with its expiry, in one transaction.
@@ -43,8 +42,9 @@ pub async fn count(db: &Db, now: UnixMs) -> Result<i64, Error> {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn reap(db: &Db, by: UnixMs, limit: i64) -> Result<(), Error> {
-    if db.row(ANY_EXPIRED, args![by.0]).await?.is_some() {
-        db.exec_autocommit(REAP, args![by.0, limit]).await?;
+    for row in db.rows(EXPIRED, args![by.0, limit]).await? {
+        let id = row.text(EXPIRED, 0)?;
+        db.exec_autocommit(DELETE, args![id]).await?;
     }
     Ok(())
 }
