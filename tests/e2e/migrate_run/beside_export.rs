@@ -167,7 +167,8 @@ async fn each_finished_run_has_an_admin_event_and_the_console_shows_the_last() -
     (moving.db, moving.keys) = seal::open_store(&settings, &MasterKeys::parse([key.trim()])?, "run").await?;
     (moving.realm, moving.replace) = ("upstream", true);
     moving.edit_export(|export| {
-        export["realm"] = realm.name().into();
+        *export =
+            serde_json::from_str(&export.to_string().replace("upstream", realm.name())).expect("stays JSON");
         export["keycloakVersion"] = "26.7.1".into();
     })?;
     moving.realm = realm.name().to_owned().leak();
