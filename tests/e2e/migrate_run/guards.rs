@@ -54,6 +54,12 @@ async fn an_outdated_export_is_refused_with_its_differences_and_no_secret() -> R
         assert!(message.contains(difference), "{difference}: {message}");
     }
     assert!(!message.contains("r0tated") && !message.contains("a-client-secret"), "{message}");
+    it.sql(
+        "INSERT INTO realm_attribute VALUES ('clientSessionMaxLifespan', $shop, '60'); \
+         DELETE FROM client_scope_client WHERE client_id IN (SELECT id FROM client WHERE client_id = 'web')",
+    )?;
+    let message = it.refusal("client \"web\": offline_access").await?;
+    assert!(message.contains(": clientSessionMaxLifespan"), "{message}");
     it.edit_export(|realm| realm["id"] = json!("another"))?;
     it.refusal("has no realm with the id another").await?;
     assert_nothing_written(&it).await

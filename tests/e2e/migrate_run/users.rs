@@ -155,7 +155,7 @@ async fn the_federated_storage_of_an_ldap_provider_moves_from_an_older_schema() 
     const STORAGE: &str = "org.keycloak.storage.UserStorageProvider";
     let Some(it) = Move::from_database().await? else { return Ok(()) };
     it.edit_export(|realm| {
-        realm["components"][STORAGE] = json!([{"id": "dir", "name": "dir", "providerId": "ldap"}])
+        realm["components"][STORAGE] = json!([{"id": "dir", "name": "dir", "providerId": "ldap"}]);
     })?;
     it.sql(&format!(
         "UPDATE migration_model SET version = '26.6.0'; ALTER TABLE user_consent_client_scope DROP parameter; \

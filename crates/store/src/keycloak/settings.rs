@@ -21,8 +21,16 @@ statements! {
              ('ssoSessionIdleTimeout', CAST(r.sso_idle_timeout AS TEXT)), \
              ('ssoSessionMaxLifespan', CAST(r.sso_max_lifespan AS TEXT)), \
              ('offlineSessionIdleTimeout', CAST(r.offline_session_idle_timeout AS TEXT)), \
+             ('rememberMe', CAST(r.remember_me AS TEXT)), \
+             ('ssoSessionIdleTimeoutRememberMe', CAST(r.sso_idle_timeout_remember_me AS TEXT)), \
+             ('ssoSessionMaxLifespanRememberMe', CAST(r.sso_max_lifespan_remember_me AS TEXT)), \
+             ('refreshTokenMaxReuse', CAST(r.refresh_token_max_reuse AS TEXT)), \
              ('browserFlow', (SELECT alias FROM authentication_flow WHERE id = r.browser_flow)), \
              ('directGrantFlow', (SELECT alias FROM authentication_flow WHERE id = r.direct_grant_flow)) \
+             UNION ALL SELECT d.name, COALESCE(NULLIF(a.value, ''), d.unset) FROM (VALUES \
+              ('bruteForceProtected', 'false'), ('offlineSessionMaxLifespanEnabled', 'false'), \
+              ('offlineSessionMaxLifespan', '5184000'), ('clientSessionIdleTimeout', '0'), ('clientSessionMaxLifespan', '0') \
+              ) AS d (name, unset) LEFT JOIN realm_attribute a ON a.realm_id = $1 AND a.name = d.name \
              ) AS f (name, value) WHERE r.id = $1";
     CLIENTS = "SELECT COALESCE(c.client_id, ''), f.name, COALESCE(f.value, '') FROM client c, LATERAL (VALUES \
              ('id', CAST(c.id AS TEXT)), \
@@ -33,6 +41,8 @@ statements! {
              ('fullScopeAllowed', CAST(c.full_scope_allowed AS TEXT)), \
              ('consentRequired', CAST(c.consent_required AS TEXT)), \
              ('directAccessGrantsEnabled', CAST(c.direct_access_grants_enabled AS TEXT)) \
+             UNION ALL SELECT s.name, 'assigned' FROM client_scope_client m JOIN client_scope s ON s.id = m.scope_id \
+              WHERE m.client_id = c.id AND s.name = 'offline_access' AND s.protocol = COALESCE(c.protocol, 'openid-connect') \
              UNION ALL SELECT 'redirectUris', value FROM redirect_uris WHERE client_id = c.id \
              UNION ALL SELECT name, value FROM client_attributes WHERE client_id = c.id \
              ) AS f (name, value) WHERE c.realm_id = $1";

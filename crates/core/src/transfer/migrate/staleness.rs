@@ -17,6 +17,8 @@ use crate::{Error, realm::federation::USER_STORAGE, transfer::realm_data::Repres
 
 /// The number of differences that the error names.
 const SHOWN: usize = 10;
+/// The one client scope whose assignment is compared, because removing it ends offline tokens.
+const OFFLINE_ACCESS: &str = "offline_access";
 
 /// Each kind of entity, with its name in messages and the fields, attributes and configuration keys that are compared.
 #[rustfmt::skip]
@@ -24,12 +26,15 @@ const COMPARED: [(Kind, &str, &[&str]); 9] = [
     (Kind::Realm, "realm", &[
         "realm", "enabled", "notBefore", "passwordPolicy", "registrationAllowed", "resetPasswordAllowed", "verifyEmail",
         "duplicateEmailsAllowed", "revokeRefreshToken", "accessTokenLifespan", "ssoSessionIdleTimeout",
-        "ssoSessionMaxLifespan", "offlineSessionIdleTimeout", "browserFlow", "directGrantFlow",
+        "ssoSessionMaxLifespan", "offlineSessionIdleTimeout", "browserFlow", "directGrantFlow", "rememberMe",
+        "ssoSessionIdleTimeoutRememberMe", "ssoSessionMaxLifespanRememberMe", "refreshTokenMaxReuse",
+        "bruteForceProtected", "offlineSessionMaxLifespanEnabled", "offlineSessionMaxLifespan",
+        "clientSessionIdleTimeout", "clientSessionMaxLifespan",
     ]),
     (Kind::Client, "client", &[
         "id", "enabled", "secret", "notBefore", "publicClient", "fullScopeAllowed", "consentRequired",
         "directAccessGrantsEnabled", "redirectUris", "client.secret.rotated", "jwt.credential.certificate",
-        "jwt.credential.public.key", "jwks.url", "jwks.string", "saml.signing.certificate",
+        "jwt.credential.public.key", "jwks.url", "jwks.string", "saml.signing.certificate", OFFLINE_ACCESS,
     ]),
     (Kind::ClientScope, "client scope", &["id"]),
     (Kind::Role, "role", &["id", "composites"]),
@@ -103,7 +108,17 @@ impl Exported {
     fn read(&mut self, kind: Kind, realm: &Value) {
         match kind {
             Kind::Realm => self.add_fields(&text(&realm["id"]), realm),
-            Kind::Client => self.add_list(&realm["clients"], "clientId", Some("attributes")),
+            Kind::Client => {
+                self.add_list(&realm["clients"], "clientId", Some("attributes"));
+                for client in items(&realm["clients"]) {
+                    let mut scopes = items(&client["defaultClientScopes"])
+                        .iter()
+                        .chain(items(&client["optionalClientScopes"]));
+                    if scopes.any(|scope| scope == OFFLINE_ACCESS) {
+                        self.add(&text(&client["clientId"]), OFFLINE_ACCESS, "assigned".to_owned());
+                    }
+                }
+            }
             Kind::ClientScope => self.add_list(&realm["clientScopes"], "name", None),
             Kind::Organization => self.add_list(&realm["organizations"], "name", None),
             Kind::IdentityProvider => self.add_list(&realm["identityProviders"], "alias", Some("config")),

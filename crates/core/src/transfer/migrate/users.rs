@@ -92,7 +92,7 @@ pub(super) async fn sync(
     let mut writer = Writer::new(cx, counts.unchanged > 0);
     match origin {
         Origin::Database(snapshot) => {
-            counts += database::insert_missing(cx, snapshot, staged, &mut writer).await?
+            counts += database::insert_missing(cx, snapshot, staged, &mut writer).await?;
         }
         Origin::Export(_) => export::insert_missing(cx, staged, hasher, &mut writer).await?,
     }
