@@ -150,8 +150,7 @@ async fn jobs_skip_a_realm_that_is_being_migrated_and_serve_the_others() {
     let db = &store(&database).await;
     let (_, sid) = begin_with_session(db).await;
     let key = broker_sessions::Key { realm: lab(), user: "alice".into(), sid, alias: "upstream".into() };
-    let mut other = Realm { id: "other".into(), name: "other".into(), ..Realm::default() };
-    other.extra.insert("eventsEnabled".into(), true.into());
+    let other = Realm { id: "other".into(), name: "other".into(), events_enabled: true, ..Realm::default() };
     let written = db.write(async |tx| {
         // The rotation of keys fails on this value, unless it skips the realm.
         let mut found = realms::find(&tx, &lab()).await?.expect("exists");
