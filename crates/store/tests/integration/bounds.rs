@@ -6,7 +6,7 @@ use keyraft_store::{migrate, statements};
 /// including any new one, counts as large.
 const SMALL: &str = "realm doomed_realm client client_role client_uses_scope client_scope scope_role realm_scope role \
     role_composite grp grp_role flow authenticator_config required_action component org org_domain usr_count data_key \
-    cluster_epoch cluster_boot flush_position";
+    cluster_epoch cluster_boot flush_position realm_migration";
 
 /// Conditions that select one row, or the rows of one user or session or of a fixed number of them.
 const KEYS: [&str; 11] = [
@@ -24,12 +24,20 @@ const KEYS: [&str; 11] = [
 ];
 
 /// Statements on large tables that have neither a key nor a limit, each with the reason why it may stay.
-const ALLOWED: [(&str, &str); 20] = [
+const ALLOWED: [(&str, &str); 28] = [
     ("branding_images::LIST", "a realm has at most 200 images, and their data is not read"),
     ("branding_images::NOT_USED_SINCE", "an hourly job reads at most 200 ids for each realm"),
     ("groups::COUNT_MEMBERS", COUNT),
     ("holdings::USERS", "reads 64 users by their primary keys"),
     ("holdings::OF_LDAP_IDS", "reads 64 entry ids, each of which belongs to one user per provider"),
+    ("migrated::DELETE", "deletes 64 users by their primary keys"),
+    ("migrated::PARTS", "reads the range of one page of users"),
+    ("migrated::WRITTEN", "reads the range of one page of users"),
+    ("migrated_revocations::COUNT", COUNT),
+    ("resource_servers::CLIENTS", "at most one row for each client"),
+    ("rows::BROKERED", "reads 250 sessions by their users and ids"),
+    ("rows::DELETE_FENCES", "a migration deletes what was signed out on Keyraft since its last run"),
+    ("rows::USERS", "reads 250 users by their primary keys"),
     ("organizations::COUNT_MEMBERS", COUNT),
     ("realm_journal::DELETE", "a realm's journal has at most 1,024 rows"),
     ("realm_parts::FIND", "reads one row of the journal by its key"),
