@@ -1,4 +1,4 @@
-//! What only Keycloak's database has, apart from sessions; and the record of a run.
+//! Data that only Keycloak's database has, apart from sessions, and the admin event of a run.
 
 use anyhow::{Context as _, Result};
 use keyraft_core::{storage::seal, transfer::migrate::Report};

@@ -32,9 +32,9 @@ pub struct RealmReport {
     pub realm: String,
     /// The counts of each step.
     pub steps: IndexMap<&'static str, Counts>,
-    /// What is configured but not supported, so that requests that depend on it are refused.
+    /// Unsupported features. Requests that depend on them are refused.
     pub unsupported: Vec<String>,
-    /// What is configured but has no effect, or was left out.
+    /// Settings that have no effect or were omitted.
     pub ignored: Vec<String>,
     /// The remarks of the steps.
     pub notes: Vec<String>,
