@@ -31,7 +31,9 @@ statements! {
              AND (user_id, sid) > ($3, $4) ORDER BY user_id, sid LIMIT $5";
     DELETE = "DELETE FROM user_session WHERE offline = $1 AND sid IN ($2)";
     DELETE_CLIENTS = "DELETE FROM user_session_client WHERE offline = $1 AND sid IN ($2)";
-    DELETE_FENCES = "DELETE FROM session_fence WHERE realm_id = $1";
+    DELETE_FENCES = "DELETE FROM session_fence WHERE (realm_id, user_id, client_id, offline) IN \
+                     (SELECT realm_id, user_id, client_id, offline FROM session_fence WHERE realm_id = $1 \
+                      ORDER BY user_id, client_id, offline LIMIT $2)";
     DELETE_DELIVERY = "DELETE FROM outbox WHERE id = $1";
     /// `|| ''` keeps the database from probing the index for every combination of the two lists.
     BROKERED = "SELECT b.realm_id, b.usr_id, b.sid, b.alias, b.subject, b.upstream_sid, b.sealed, COALESCE(t.sealed, '') \
@@ -55,6 +57,7 @@ const ANALYZE: Sql = Sql::new(
 
 /// The number of keys in a page.
 const KEYS_PAGE: i64 = 2_000;
+const FENCES_BATCH: i64 = 500;
 
 /// A row of [`crate::broker_sessions`] with its tokens.
 #[derive(Clone, Debug)]
@@ -137,12 +140,12 @@ pub async fn delete(tx: &Tx, realm: &RealmId, offline: bool, sids: &[&str]) -> R
     write(tx, among(super::DELETE, &[realm.as_str().into(), true.into()], &sids)).await
 }
 
-/// Deletes a realm's fences.
+/// Deletes a batch of a realm's fences, and returns their number.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn delete_fences(tx: &Tx, realm: &RealmId) -> Result<(), Error> {
-    tx.exec(DELETE_FENCES, args![realm.as_str()]).await.map(drop)
+pub async fn delete_fences(tx: &Tx, realm: &RealmId) -> Result<u64, Error> {
+    tx.exec(DELETE_FENCES, args![realm.as_str(), FENCES_BATCH]).await
 }
 
 /// Deletes a logout notification.

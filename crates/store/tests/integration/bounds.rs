@@ -36,7 +36,6 @@ const ALLOWED: [(&str, &str); 28] = [
     ("migrated_revocations::COUNT", COUNT),
     ("resource_servers::CLIENTS", "at most one row for each client"),
     ("rows::BROKERED", "reads 250 sessions by their users and ids"),
-    ("rows::DELETE_FENCES", "a migration deletes what was signed out on Keyraft since its last run"),
     ("rows::USERS", "reads 250 users by their primary keys"),
     ("organizations::COUNT_MEMBERS", COUNT),
     ("realm_journal::DELETE", "a realm's journal has at most 1,024 rows"),
