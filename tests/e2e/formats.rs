@@ -8,6 +8,7 @@ mod authorization;
 mod brokering;
 mod fixture;
 mod manifest;
+mod migration;
 mod revisions;
 mod single_use;
 mod state;
@@ -52,6 +53,7 @@ async fn use_everything(fixture: &Fixture) -> Result<()> {
     }
     brokering::check(fixture).await.context("a brokered login")?;
     authorization::check(fixture).await.context("a resource server")?;
+    migration::check(fixture).await.context("migrated sessions")?;
     revisions::check(fixture).await.context("console revisions")?;
     check_writes_survive_restarts(fixture).await
 }

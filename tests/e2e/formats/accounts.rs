@@ -57,7 +57,9 @@ async fn check_totp(fixture: &Fixture) -> Result<()> {
 }
 
 async fn check_hotp(fixture: &Fixture) -> Result<()> {
-    let (accounts, web) = (&fixture.manifest.accounts, fixture.client("strict", "web"));
+    // The realm that rotates refresh tokens also has the HOTP policy.
+    let realm = &fixture.manifest.states[0].rotation.current.realm;
+    let (accounts, web) = (&fixture.manifest.accounts, fixture.client(realm, "web"));
     let next = accounts.next_hotp_counter;
     for (counter, is_accepted) in [(next - 1, false), (next, true)] {
         // TOTP is HOTP over periods of 30 seconds.

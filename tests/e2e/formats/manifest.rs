@@ -21,6 +21,8 @@ pub(super) struct Manifest {
     pub(super) brokered: Option<Brokered>,
     /// `None` before format 5.
     pub(super) resource_server: Option<ResourceServer>,
+    /// `None` before format 7.
+    pub(super) migrated: Option<Migrated>,
     pub(super) states: Vec<State>,
     /// Response bodies by path.
     pub(super) admin_answers: BTreeMap<String, Value>,
@@ -41,6 +43,13 @@ pub(super) struct Brokered {
 pub(super) struct ResourceServer {
     pub(super) path: String,
     pub(super) settings: Value,
+}
+
+/// The rotating refresh tokens of the realm `strict`, which came from Keycloak, by the name of their session.
+#[derive(Deserialize)]
+pub(super) struct Migrated {
+    pub(super) current: Strings,
+    pub(super) spent: Strings,
 }
 
 /// Credentials that are stored in the database. All users share one password, all clients one secret.
