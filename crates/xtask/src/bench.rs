@@ -60,7 +60,9 @@ impl<'a> Plan<'a> {
         let is_named = self.arguments.iter().any(|it| it.split('=').next() == Some("--database"));
         let binaries = match self.verb {
             _ if is_named => None,
-            None | Some("cluster" | "overload") => Some(needs::postgres().map_err(anyhow::Error::msg)?),
+            None | Some("cluster" | "migrate" | "overload") => {
+                Some(needs::postgres().map_err(anyhow::Error::msg)?)
+            }
             Some("growth" | "import" | "realms") => needs::postgres().ok(),
             Some(_) => None,
         };
