@@ -24,7 +24,7 @@ const KEYS: [&str; 11] = [
 ];
 
 /// Statements on large tables that have neither a key nor a limit, each with the reason why it may stay.
-const ALLOWED: [(&str, &str); 28] = [
+const ALLOWED: [(&str, &str); 27] = [
     ("branding_images::LIST", "a realm has at most 200 images, and their data is not read"),
     ("branding_images::NOT_USED_SINCE", "an hourly job reads at most 200 ids for each realm"),
     ("groups::COUNT_MEMBERS", COUNT),
