@@ -327,11 +327,11 @@ async fn is_pending_sweep(on: &impl Source, id: &str) -> Result<bool, Error> {
     Ok(on.row(IS_DOOMED, args![id]).await?.is_some())
 }
 
-/// Runs one of [`SWEEPS`] from the key `from`, and returns the key to continue from; `None` once no row is left.
+/// Runs a statement like [`SWEEPS`] from the key `from`, and returns the next key; `None` once no row is left.
 ///
 /// PostgreSQL and CockroachDB keep deleted rows for a while, and a batch from the front would step over them all. Only
 /// the last batch starts there again, for rows that requests in flight wrote behind the cursor.
-async fn delete_batch(tx: &Tx, sql: Sql, id: &str, from: &str) -> Result<Option<String>, Error> {
+pub(crate) async fn delete_batch(tx: &Tx, sql: Sql, id: &str, from: &str) -> Result<Option<String>, Error> {
     let rows = tx.rows(sql.uncached(), args![id, from, i64::from(BATCH)]).await?;
     if rows.len() < usize::from(BATCH) {
         return Ok((!from.is_empty()).then(String::new));

@@ -11,7 +11,7 @@ use super::lists::among;
 use crate::{
     Db, Error, Flavor, Isolation, Source as _, Sql, Tx,
     broker_sessions::Key,
-    bulk, doc,
+    bulk, doc, realms,
     sessions::{self, SessionRow},
     source::{Arg, Row, args},
     sql::statements,
@@ -33,7 +33,7 @@ statements! {
     DELETE_CLIENTS = "DELETE FROM user_session_client WHERE offline = $1 AND sid IN ($2)";
     DELETE_FENCES = "DELETE FROM session_fence WHERE (realm_id, user_id, client_id, offline) IN \
                      (SELECT realm_id, user_id, client_id, offline FROM session_fence WHERE realm_id = $1 \
-                      ORDER BY user_id, client_id, offline LIMIT $2)";
+                      AND user_id >= $2 ORDER BY user_id LIMIT $3) RETURNING user_id";
     DELETE_DELIVERY = "DELETE FROM outbox WHERE id = $1";
     /// `|| ''` keeps the database from probing the index for every combination of the two lists.
     BROKERED = "SELECT b.realm_id, b.usr_id, b.sid, b.alias, b.subject, b.upstream_sid, b.sealed, COALESCE(t.sealed, '') \
@@ -57,7 +57,6 @@ const ANALYZE: Sql = Sql::new(
 
 /// The number of keys in a page.
 const KEYS_PAGE: i64 = 2_000;
-const FENCES_BATCH: i64 = 500;
 
 /// A row of [`crate::broker_sessions`] with its tokens.
 #[derive(Clone, Debug)]
@@ -140,12 +139,17 @@ pub async fn delete(tx: &Tx, realm: &RealmId, offline: bool, sids: &[&str]) -> R
     write(tx, among(super::DELETE, &[realm.as_str().into(), true.into()], &sids)).await
 }
 
-/// Deletes a batch of a realm's fences, and returns their number.
+/// Deletes a realm's fences in batches, one transaction each.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn delete_fences(tx: &Tx, realm: &RealmId) -> Result<u64, Error> {
-    tx.exec(DELETE_FENCES, args![realm.as_str(), FENCES_BATCH]).await
+pub async fn delete_fences(db: &Db, realm: &RealmId) -> Result<(), Error> {
+    let mut next = Some(String::new());
+    while let Some(from) = &next {
+        next =
+            db.write(async |tx| realms::delete_batch(&tx, DELETE_FENCES, realm.as_str(), from).await).await?;
+    }
+    Ok(())
 }
 
 /// Deletes a logout notification.

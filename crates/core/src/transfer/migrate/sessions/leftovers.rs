@@ -52,7 +52,7 @@ impl Moved {
         let removed = self.remove_sessions(cx, false).await? + self.remove_sessions(cx, true).await?;
         self.remove_brokered(cx).await?;
         remove_notifications(cx).await?;
-        while cx.db.write(async |tx| rows::delete_fences(&tx, &cx.realm.id).await).await? > 0 {}
+        rows::delete_fences(cx.db, &cx.realm.id).await?;
         Ok(removed)
     }
 
