@@ -15,6 +15,7 @@ mod history;
 mod layout;
 mod navigation;
 mod pages;
+mod picker;
 mod reply;
 mod route;
 mod session;
@@ -47,6 +48,7 @@ mod prelude {
         context::{Context, path},
         error::invalid,
         form::{ApiCall, Choice, Field, Form, Submission, parse_body, strings, take},
+        picker::Picker,
         reply::Reply,
         route::Route,
         ui::{

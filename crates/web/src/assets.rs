@@ -61,12 +61,14 @@ struct File {
 
 const TOKENS: &str = include_str!("../../../web/styles/tokens.css");
 const CONTROLS: &str = include_str!("../../../web/styles/controls.css");
-const ADMIN_SCRIPTS: [&str; 6] = [
+const ADMIN_SCRIPTS: [&str; 8] = [
     include_str!("../../../web/scripts/admin/copy.js"),
     include_str!("../../../web/scripts/admin/dialog.js"),
+    include_str!("../../../web/scripts/admin/fields.js"),
     include_str!("../../../web/scripts/admin/forms.js"),
     include_str!("../../../web/scripts/admin/live.js"),
     include_str!("../../../web/scripts/admin/palette.js"),
+    include_str!("../../../web/scripts/admin/picker.js"),
     include_str!("../../../web/scripts/admin/shortcuts.js"),
 ];
 

@@ -2,7 +2,7 @@
 {
   /** @param {HTMLElement} button */
   const copy = async (button) => {
-    const code = button.parentElement?.querySelector("pre");
+    const code = button.dataset.copy ? null : button.previousElementSibling;
     const status = /** @type {HTMLElement} */ (document.getElementById("status"));
     const text = button.dataset.copy || code?.textContent || "";
     try {

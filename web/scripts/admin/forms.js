@@ -1,5 +1,4 @@
-// Saves an edit without the review step, warns of unsaved changes, hides the fields that do not apply, and counts
-// selected rows.
+// Saves an edit without the review step, warns of unsaved changes, and counts selected rows.
 {
   let hasChanges = Number(document.getElementById("change-count")?.dataset.count) > 0;
 
@@ -13,27 +12,6 @@
     hasChanges &&= Number(document.getElementById("change-count")?.dataset.count) > 0;
   });
   addEventListener("beforeunload", (event) => hasChanges && event.preventDefault());
-
-  /**
-   * Whether a setting applies. It does unless the control that it depends on has another value, or is hidden itself.
-   * @param {Element | null} setting
-   * @returns {boolean}
-   */
-  const applies = (setting) => {
-    const control = setting?.closest("form")?.elements.namedItem(setting.getAttribute("data-depends-on") ?? "");
-    if (!(control instanceof HTMLInputElement || control instanceof HTMLSelectElement)) return true;
-    // A text field holds a stored key that this type of provider does not read.
-    if (control.type === "text") return true;
-    const value = control instanceof HTMLInputElement ? String(control.checked) : control.value;
-    return ["", setting?.getAttribute("data-value")].includes(value) && applies(control.closest(".setting"));
-  };
-  const hideDependents = () => {
-    for (const setting of document.querySelectorAll("[data-depends-on]")) {
-      // The search links to single fields.
-      setting.toggleAttribute("hidden", !applies(setting) && !setting.querySelector(":target"));
-    }
-  };
-  for (const type of ["change", "pageshow", "hashchange"]) addEventListener(type, hideDependents);
 
   document.addEventListener("submit", ({ target, submitter }) => {
     if (!(target instanceof HTMLFormElement) || target.method !== "post") return;

@@ -9,12 +9,17 @@ mod baseline;
 mod draft;
 pub(super) mod duration;
 mod field;
+mod picking;
 mod posted;
 pub(super) mod provider;
 mod revision;
+mod sections;
 mod serve;
+mod trial;
 mod value;
 mod view;
+
+use std::sync::Arc;
 
 use axum::body::Bytes;
 use keyraft_core::Error;
@@ -29,7 +34,7 @@ pub(super) use self::{
 };
 use super::{
     error::invalid,
-    ui::{Link, Text},
+    ui::{Component, Link, Notice, Text},
 };
 
 const ATTRIBUTES: &str = "attributes";
@@ -45,6 +50,9 @@ pub(super) struct Form<'a> {
     groups: Vec<Group>,
     /// The label of the submit button.
     submit: String,
+    /// The buttons that check the form without saving it, by their labels.
+    tests: Vec<(&'static str, Box<dyn trial::Trial + 'a>)>,
+    beside: Option<Arc<dyn Component>>,
     consequences: Vec<Text>,
     cancel: Option<Link>,
     /// If only changed fields are sent: the top-level fields that are sent whole when a part of them changes.
@@ -69,6 +77,7 @@ enum Kind {
 struct Group {
     heading: String,
     fields: Vec<Field>,
+    is_folded: bool,
 }
 
 impl<'a> Form<'a> {
@@ -84,6 +93,8 @@ impl<'a> Form<'a> {
             current: Value::Object(serde_json::Map::new()),
             groups: vec![Group::default()],
             submit: submit.into(),
+            tests: Vec::new(),
+            beside: None,
             consequences: Vec::new(),
             cancel: None,
             partial: None,
@@ -115,8 +126,48 @@ impl<'a> Form<'a> {
 
     /// Starts a group of fields.
     pub(super) fn heading(mut self, heading: impl Into<String>) -> Self {
-        self.groups.push(Group { heading: heading.into(), fields: Vec::new() });
+        self.groups.push(Group { heading: heading.into(), ..Group::default() });
         self
+    }
+
+    /// Starts a group of fields that is closed until the user needs it.
+    pub(super) fn folded(mut self, heading: impl Into<String>) -> Self {
+        self.groups.push(Group { heading: heading.into(), fields: Vec::new(), is_folded: true });
+        self
+    }
+
+    /// Moves the fields with these keys to the top, in this order, and folds all other fields added so far.
+    pub(super) fn essentials(mut self, keys: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        let mut first = Group::default();
+        for key in keys {
+            for group in &mut self.groups {
+                let found = group.fields.extract_if(.., |field| field.key == key.as_ref());
+                first.fields.extend(found.map(Field::essential));
+            }
+        }
+        for group in &mut self.groups {
+            group.is_folded = true;
+        }
+        self.groups.insert(0, first);
+        self
+    }
+
+    /// Adds a button that passes the valid, unsaved form to `run`, and shows it again with the results.
+    pub(super) fn test<R>(
+        mut self,
+        label: &'static str,
+        run: impl Fn(Submission) -> R + Send + Sync + 'a,
+    ) -> Self
+    where
+        R: Future<Output = Result<Vec<Notice>, Error>> + Send + 'a,
+    {
+        self.tests.push((label, Box::new(trial::Closure::new(run))));
+        self
+    }
+
+    /// Shows a component beside the fields of an edit. It is rendered again as the user types.
+    pub(super) fn beside(self, component: impl Component) -> Self {
+        Self { beside: Some(Arc::new(component)), ..self }
     }
 
     pub(super) fn field(self, field: Field) -> Self {
@@ -225,6 +276,7 @@ pub(super) struct Submission {
     /// The body that the admin API would get.
     pub(super) body: Value,
     files: Vec<(String, Bytes)>,
+    file_names: Vec<(String, String)>,
 }
 
 impl Submission {
@@ -241,6 +293,11 @@ impl Submission {
     /// Whether the value at a key is `true`.
     pub(super) fn is_on(&self, key: &str) -> bool {
         value::get(&self.body, key).and_then(Value::as_bool) == Some(true)
+    }
+
+    /// Returns the name that the browser gave for an uploaded file, or an empty string. It is the user's text.
+    pub(super) fn file_name(&self, key: &str) -> &str {
+        self.file_names.iter().find(|(field, _)| field == key).map_or("", |(_, name)| name)
     }
 
     /// Returns the contents of an uploaded file.

@@ -62,6 +62,7 @@ pub(super) fn routes() -> Vec<Route> {
         user_profile::routes(),
         users::routes(),
         webhooks::routes(),
+        super::picker::routes(),
     ];
     areas.into_iter().flatten().collect()
 }

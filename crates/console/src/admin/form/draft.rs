@@ -12,6 +12,7 @@ use super::{
     Form, Kind,
     baseline::{self, Baseline},
     field::{Control, Field},
+    picking,
     posted::Posted,
     value,
 };
@@ -85,6 +86,26 @@ impl<'a> Draft<'a> {
         Self { form, entries: form.all_fields().map(entry).collect() }
     }
 
+    pub(super) fn entry(&self, key: &str) -> Option<&Entry<'a>> {
+        self.entries.iter().find(|entry| entry.field.key == key)
+    }
+
+    /// Whether a field's condition holds, and that of the field which it depends on. `fields.js` decides likewise.
+    pub(super) fn applies(&self, field: &Field) -> bool {
+        let Some((key, values)) = &field.dependency else { return true };
+        // A text field holds a stored key that this type of provider does not read.
+        let other = self.entry(key).filter(|other| other.field.control != Control::Text);
+        other.is_none_or(|other| values.contains(&other.text) && self.applies(other.field))
+    }
+
+    /// The text that an empty field gets from the one that it follows.
+    pub(super) fn derived(&self, entry: &Entry<'_>) -> Option<String> {
+        let is_empty = entry.text.is_empty() || entry.field.control == Control::Output;
+        let derivation = entry.field.derivation.as_ref().filter(|_| is_empty)?;
+        let source = self.entry(&derivation.source).filter(|source| !source.field.is_secret)?;
+        Some((derivation.derive)(self.derived(source).as_ref().unwrap_or(&source.text)))
+    }
+
     /// Fills in the values from before some changes.
     pub(super) fn revert(&mut self, changes: &[FieldChange]) {
         for entry in self.entries.iter_mut().filter(|entry| !entry.field.is_read_only) {
@@ -142,9 +163,15 @@ impl<'a> Draft<'a> {
     fn build(&self, text: impl for<'e> Fn(&'e Entry<'a>) -> &'e str) -> (Value, Vec<Problem>) {
         let (form, mut problems) = (self.form, Vec::new());
         let mut body = if form.partial.is_some() { Map::new().into() } else { form.current.clone() };
-        for entry in self.entries.iter().filter(|entry| entry.field.control != Control::File) {
-            let field = entry.field;
-            let is_unset = entry.text.is_empty() && entry.stored.is_empty() && !field.is_required;
+        for entry in self
+            .entries
+            .iter()
+            .filter(|entry| !matches!(entry.field.control, Control::File | Control::Output))
+        {
+            let (field, derived) = (entry.field, self.derived(entry));
+            let text = derived.as_deref().unwrap_or_else(|| text(entry));
+            let is_left_empty = text.is_empty() && !(field.is_required && self.applies(field));
+            let is_unset = is_left_empty && entry.stored.is_empty();
             if if form.kind == Kind::Edit { !entry.is_changed() } else { is_unset } {
                 continue;
             }
@@ -152,7 +179,9 @@ impl<'a> Draft<'a> {
             if form.partial.is_some_and(|whole| whole.contains(&top)) && body.get(top).is_none() {
                 value::set(&mut body, top, form.current.get(top).cloned().unwrap_or_default());
             }
-            match field.parse(text(entry), &entry.stored) {
+            let parsed =
+                if is_left_empty { Ok(field.empty_value()) } else { field.parse(text, &entry.stored) };
+            match parsed {
                 Ok(parsed) => value::set(&mut body, &field.key, parsed),
                 Err(message) => problems.push(Problem::at(&field.key, message)),
             }
@@ -180,7 +209,7 @@ fn typed(field: &Field, posted: &Posted) -> String {
     } else {
         posted.fields.get(&field.key).unwrap_or_default().to_owned()
     };
-    field.normalize(&text)
+    picking::apply(field, posted, field.normalize(&text))
 }
 
 #[cfg(test)]
@@ -200,7 +229,10 @@ mod tests {
     fn posted(shown: &Form<'_>, fields: &[(&str, &str)]) -> Posted {
         let baseline = Draft::new(shown, None).baseline();
         let fields = fields.iter().copied().chain([(BASELINE, baseline.as_str())]);
-        Posted { fields: fields.map(|(name, value)| (name.into(), value.into())).collect(), files: vec![] }
+        Posted {
+            fields: fields.map(|(name, value)| (name.into(), value.into())).collect(),
+            ..Posted::default()
+        }
     }
 
     #[test]
@@ -218,6 +250,33 @@ mod tests {
         let posted = posted(&form(json!({"name": "a"})), &[("name", "b")]);
         assert!(Draft::new(&form(json!({"name": "c"})), Some(&posted)).entries[0].is_conflict);
         assert!(!Draft::new(&form(json!({"name": "b"})), Some(&posted)).entries[0].is_conflict);
+    }
+
+    #[test]
+    fn dependent_field_is_required_only_while_it_applies_and_keeps_its_value() {
+        let fields = [Field::toggle("on", ""), Field::text("url", "").required().only_if("on", &["true"])];
+        let body =
+            |form: &Form<'_>, typed: &[(&str, &str)]| Draft::new(form, Some(&posted(form, typed))).body();
+        let new = Form::action("").fields(fields.clone());
+        assert_eq!(body(&new, &[]), (json!({"on": false}), vec![]));
+        assert_eq!(body(&new, &[("on", "true")]).1, [Problem::at("url", "Fill in this field.")]);
+        let stored = Form::edit(json!({"on": true, "url": "u"})).fields(fields);
+        assert_eq!(body(&stored, &[("url", "u")]).0, json!({"on": false, "url": "u"}));
+    }
+
+    #[test]
+    fn empty_field_follows_its_source_and_an_output_is_not_saved() {
+        let form = Form::action("").fields([
+            Field::text("name", ""),
+            Field::text("alias", "").required().follows("name", str::to_lowercase),
+            Field::output("url", "").follows("alias", |alias| format!("/{alias}")),
+        ]);
+        for (typed, alias) in [("", "acme"), ("own", "own")] {
+            let draft =
+                Draft::new(&form, Some(&posted(&form, &[("name", "ACME"), ("alias", typed), ("url", "x")])));
+            assert_eq!(draft.body(), (json!({"name": "ACME", "alias": alias}), vec![]));
+            assert_eq!(draft.derived(&draft.entries[2]), Some(format!("/{alias}")));
+        }
     }
 
     #[test]

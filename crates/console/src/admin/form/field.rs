@@ -1,7 +1,11 @@
 //! The description of one form field.
 
+use std::{fmt, sync::Arc};
+
 use keyraft_model::{Setting, setting::Number};
 use serde_json::Value;
+
+use crate::admin::picker::Picker;
 
 /// A form field.
 ///
@@ -23,8 +27,10 @@ pub(in crate::admin) struct Field {
     pub(super) flag: Option<Setting<bool>>,
     /// The declaration of a number.
     pub(super) number: Option<Number>,
-    /// The key of another field, and the text that it must have for this one to be shown.
-    pub(super) dependency: Option<(String, &'static str)>,
+    /// The key of another field, and the texts of which it must have one for this field to apply.
+    pub(super) dependency: Option<(String, Vec<String>)>,
+    pub(super) derivation: Option<Derivation>,
+    pub(super) picker: Option<Picker>,
     /// The text that replaces `default` in the form of a new entity.
     pub(super) proposal: Option<String>,
     /// The stored value that an empty control stands for. `null` removes the key.
@@ -34,6 +40,20 @@ pub(in crate::admin) struct Field {
     pub(super) is_advanced: bool,
     /// Whether the value is never shown. Leaving the control empty keeps the stored value.
     pub(super) is_secret: bool,
+}
+
+/// The way in which an empty field gets its text from another.
+#[derive(Clone)]
+pub(super) struct Derivation {
+    /// The key of the other field.
+    pub(super) source: String,
+    pub(super) derive: Arc<dyn Fn(&str) -> String + Send + Sync>,
+}
+
+impl fmt::Debug for Derivation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Derivation").field("source", &self.source).finish_non_exhaustive()
+    }
 }
 
 /// The control of a field, which determines the type of its value.
@@ -54,6 +74,8 @@ pub(super) enum Control {
         is_multivalued: bool,
     },
     File,
+    /// Text to copy, which is not submitted.
+    Output,
 }
 
 /// The way in which a value is stored.
@@ -122,6 +144,8 @@ impl Field {
             flag: None,
             number: None,
             dependency: None,
+            derivation: None,
+            picker: None,
             proposal: None,
             when_empty: None,
             is_required: false,
@@ -213,6 +237,52 @@ impl Field {
     /// An uploaded file. It is in `Submission::file`, not in the body.
     pub(in crate::admin) fn file(key: impl Into<String>, label: impl Into<String>) -> Self {
         Self::new(key, label, Control::File)
+    }
+
+    /// Text with a button that copies it. It comes from [`Self::default`] or [`Self::follows`], and is not in the body.
+    pub(in crate::admin) fn output(key: impl Into<String>, label: impl Into<String>) -> Self {
+        Self::new(key, label, Control::Output).read_only(true)
+    }
+
+    /// Returns the fragment of a URL that leads to the field with this key, even if it is folded or hidden.
+    pub(in crate::admin) fn anchor(key: &str) -> String {
+        format!("setting-{}", key.replace(|c: char| !c.is_ascii_alphanumeric() && c != '_', "-"))
+    }
+
+    /// Folds the field away while it has its default.
+    pub(in crate::admin) fn advanced(self) -> Self {
+        Self { is_advanced: true, ..self }
+    }
+
+    pub(in crate::admin) fn is_advanced(&self) -> bool {
+        self.is_advanced
+    }
+
+    /// Shows the field although its setting is declared as advanced.
+    pub(in crate::admin) fn essential(self) -> Self {
+        Self { is_advanced: false, ..self }
+    }
+
+    /// Shows and requires the field only while a toggle, list or radio button has one of these values.
+    pub(in crate::admin) fn only_if(self, key: impl Into<String>, values: &[&str]) -> Self {
+        Self {
+            dependency: Some((key.into(), values.iter().map(|value| (*value).to_owned()).collect())),
+            ..self
+        }
+    }
+
+    /// Derives the field's value from the text of another while it is empty. The result is shown as the user types.
+    pub(in crate::admin) fn follows(
+        self,
+        source: impl Into<String>,
+        derive: impl Fn(&str) -> String + Send + Sync + 'static,
+    ) -> Self {
+        Self { derivation: Some(Derivation { source: source.into(), derive: Arc::new(derive) }), ..self }
+    }
+
+    /// Suggests names for a line of text, or for each of several lines.
+    pub(in crate::admin) fn picker(self, picker: Picker) -> Self {
+        Self { picker: matches!(self.control, Control::Text | Control::Lines).then_some(picker), ..self }
     }
 
     pub(in crate::admin) fn hint(self, hint: impl Into<String>) -> Self {

@@ -19,6 +19,8 @@ pub(in crate::admin) struct Posted {
     pub(super) fields: Fields,
     /// The contents of uploaded files, by the names of their fields.
     pub(super) files: Vec<(String, Bytes)>,
+    /// The names of those files, likewise.
+    pub(super) file_names: Vec<(String, String)>,
 }
 
 impl Posted {
@@ -38,23 +40,25 @@ impl Posted {
         })?;
         let Some(boundary) = boundary else {
             let fields = Fields::read_up_to(&bytes, MAX_FIELDS).ok_or_else(too_large)?;
-            return Ok(Self { fields, files: Vec::new() });
+            return Ok(Self { fields, ..Self::default() });
         };
         let mut parts = multer::Multipart::new(Body::from(bytes).into_data_stream(), boundary);
-        let (mut fields, mut files) = (Vec::new(), Vec::new());
+        let (mut fields, mut files, mut file_names) = (Vec::new(), Vec::new(), Vec::new());
         while let Some(part) = parts.next_field().await.map_err(|_| unreadable())? {
-            let (name, is_file) = (part.name().unwrap_or_default().to_owned(), part.file_name().is_some());
+            let (name, file_name) =
+                (part.name().unwrap_or_default().to_owned(), part.file_name().map(str::to_owned));
             let contents = part.bytes().await.map_err(|_| unreadable())?;
-            if !is_file {
+            if file_name.is_none() {
                 fields.push((name, String::from_utf8_lossy(&contents).into_owned()));
             } else if !contents.is_empty() {
+                file_names.extend(file_name.map(|file_name| (name.clone(), file_name)));
                 files.push((name, contents));
             }
             if fields.len() + files.len() > MAX_FIELDS {
                 return Err(too_large());
             }
         }
-        Ok(Self { fields: fields.into_iter().collect(), files })
+        Ok(Self { fields: fields.into_iter().collect(), files, file_names })
     }
 
     /// Whether the form carries the CSRF token that is derived from `secret`.

@@ -3,6 +3,7 @@
 use keyraft_model::{Setting, setting::Kind};
 
 use super::{Field, field::Control};
+use crate::admin::picker::Picker;
 
 /// Returns the field of a setting that is stored as a string in the object `map`.
 ///
@@ -12,7 +13,7 @@ pub(in crate::admin) fn field<T: Copy>(map: &str, setting: Setting<T>) -> Field 
     // Keycloak's labels and help texts are often the keys of messages in its own console.
     let is_label = setting.label.contains(' ') || setting.label.starts_with(char::is_uppercase);
     let label = if is_label { setting.label.to_owned() } else { words(setting.key) };
-    let hint = if setting.help.contains(' ') { setting.help } else { "" };
+    let hint = if setting.help.contains(' ') { own_hint(setting.help) } else { String::new() };
     let options = setting.options.iter().copied();
     let field = match setting.kind {
         Kind::Boolean => Field::toggle(key, label),
@@ -33,11 +34,24 @@ pub(in crate::admin) fn field<T: Copy>(map: &str, setting: Setting<T>) -> Field 
         default: flag.map(|flag| flag.parse(None).to_string()).unwrap_or_default(),
         flag,
         number: setting.untyped().as_number(),
-        dependency: setting.dependency.map(|other| (Field::key_in(map, other.key), other.value)),
         is_advanced: setting.is_advanced,
         ..field.hint(hint).joined_by("##")
     };
+    // A list that is not set stands for a default, which may be the wanted value.
+    let field = match setting.dependency {
+        Some(other) => field.only_if(Field::key_in(map, other.key), &[other.value, ""]),
+        None => field,
+    };
+    let field = match setting.reference.and_then(|(target, _)| Picker::of(target)) {
+        Some(picker) => field.picker(picker),
+        None => field,
+    };
     if let Some(initial) = setting.initial { field.proposing(initial.text()) } else { field }
+}
+
+/// Drops the sentence about a button of Keycloak's console from a help text, which the admin API gives unchanged.
+fn own_hint(help: &str) -> String {
+    help.split_inclusive(". ").filter(|sentence| !sentence.contains("'Select Role'")).collect()
 }
 
 /// Turns a name such as `claim.name` or `keySize` into a label.
@@ -127,6 +141,15 @@ mod tests {
             let is_picker = matches!(setting.kind, Kind::Role | Kind::Group | Kind::ClientList);
             assert!(!is_picker || setting.reference.is_some(), "{}", setting.key);
         }
+    }
+
+    #[test]
+    fn role_setting_gets_a_picker_instead_of_the_hint_about_keycloaks_button() {
+        let setting = keyraft_model::setting::flow_config::COND_USER_ROLE;
+        let role = field("config", setting);
+        assert_eq!(role.picker, Some(Picker::Role));
+        assert!(role.hint.starts_with("Role the user should have to execute this flow. To reference"));
+        assert!(setting.representation().to_string().contains("Click 'Select Role'"));
     }
 
     /// Every declared setting.

@@ -9,6 +9,7 @@ use super::{
     Form, Kind, Submission,
     draft::Draft,
     field::Control,
+    picking,
     posted::Posted,
     revision::{self, LastEdit},
     view::{self, Outcome},
@@ -23,6 +24,9 @@ use crate::admin::{
 
 /// The name of the button that shows the preview and the API call without saving.
 const PREVIEW: &str = "_preview";
+
+/// The name of the buttons that test the form. The value of each is its label.
+const TEST: &str = "_test";
 
 /// The name of the hidden field that holds the fingerprint of the changes that the user has seen.
 const REVIEWED: &str = "_reviewed";
@@ -70,7 +74,11 @@ impl Form<'_> {
             }),
             (None, _) => Outcome::Shown,
             (Some(_), Some(error)) => failed(cx, &error),
+            (Some(posted), None) if picking::is_asked(posted) => {
+                picking::outcome(cx, &draft, posted).await.unwrap_or_else(|error| failed(cx, &error))
+            }
             (Some(posted), None) => match self.validate(cx, &draft, posted, &last) {
+                Ok(submission) if posted.fields.has(TEST) => self.run_test(cx, posted, submission).await,
                 Ok(submission) => {
                     let revision = revision::of(cx, self, &draft, &page.title, &last);
                     match self.save(cx, revision, save, submission).await {
@@ -88,7 +96,20 @@ impl Form<'_> {
         {
             draft.catch_up(&edit.changes);
         }
+        // Such a page tells the user what to fill in, unless it asks for a confirmation or is the tab of an object.
+        let is_task = matches!(self.kind, Kind::Action | Kind::Query)
+            && page.tabs.is_empty()
+            && !page.lede.ends_with('?');
+        let page = if is_task { page.named() } else { page };
         Ok(page.status(outcome.status()).with(view::render(cx, self, &draft, &outcome, &last)).into())
+    }
+
+    async fn run_test(&self, cx: &Context, posted: &Posted, submission: Submission) -> Outcome {
+        let Some((_, test)) = self.tests.iter().find(|(label, _)| posted.fields.get(TEST) == Some(label))
+        else {
+            return failed(cx, &error::invalid("", "This form has no such test."));
+        };
+        test.run(submission).await.map_or_else(|error| failed(cx, &error), Outcome::Tested)
     }
 
     /// Saves a submission with its revision. An error comes with the id of that revision.
@@ -137,7 +158,7 @@ impl Form<'_> {
         }
         let (body, mut problems) = draft.body();
         for field in self.all_fields().filter(|field| field.control == Control::File && field.is_required) {
-            if posted.files.iter().all(|(name, _)| *name != field.key) {
+            if draft.applies(field) && posted.files.iter().all(|(name, _)| *name != field.key) {
                 problems.push(Problem::at(&field.key, "Choose a file that is not empty."));
             }
         }
@@ -146,7 +167,7 @@ impl Form<'_> {
             return Err(Outcome::Failed(StatusCode::BAD_REQUEST, problems));
         }
         let body = self.mapped(body).map_err(|error| failed(cx, &error))?;
-        if self.kind == Kind::Edit {
+        if self.kind == Kind::Edit && !posted.fields.has(TEST) {
             if draft.changes().next().is_none() {
                 return Err(Outcome::Unchanged);
             }
@@ -157,7 +178,7 @@ impl Form<'_> {
         if cx.route.needs_fresh_sign_in && !cx.session.is_fresh() {
             return Err(Outcome::StaleSignIn);
         }
-        Ok(Submission { body, files: posted.files.clone() })
+        Ok(Submission { body, files: posted.files.clone(), file_names: posted.file_names.clone() })
     }
 }
 

@@ -73,7 +73,7 @@ impl Field {
                 lines.join("\n")
             }
             Control::Select | Control::Radios => text,
-            Control::Paragraph | Control::Json | Control::File => text.trim().to_owned(),
+            Control::Paragraph | Control::Json | Control::File | Control::Output => text.trim().to_owned(),
         }
     }
 
@@ -176,9 +176,12 @@ impl Field {
                 serde_json::from_str(text).map_err(|error| format!("This is not JSON: {error}."))?
             }
             Control::Pairs { is_multivalued } => read_pairs(text, is_multivalued)?,
-            Control::Text | Control::Paragraph | Control::Select | Control::Radios | Control::File => {
-                text.into()
-            }
+            Control::Text
+            | Control::Paragraph
+            | Control::Select
+            | Control::Radios
+            | Control::File
+            | Control::Output => text.into(),
         };
         self.check_number(text).map_err(|expected| format!("Write {expected}."))?;
         Ok(match (self.encoding, value) {
@@ -192,7 +195,7 @@ impl Field {
         })
     }
 
-    fn empty_value(&self) -> Value {
+    pub(super) fn empty_value(&self) -> Value {
         self.when_empty.clone().unwrap_or_else(|| match (self.encoding, self.control) {
             (Encoding::List, _) | (Encoding::Native, Control::Lines | Control::Checkboxes) => {
                 Value::Array(Vec::new())

@@ -1,5 +1,7 @@
 //! Renders a form.
 
+use std::sync::Arc;
+
 use askama::Template;
 use http::StatusCode;
 use keyraft_core::admin::revisions::{FieldChange, Revision};
@@ -11,13 +13,15 @@ use super::{
     draft::{Draft, Entry},
     field::{Choice, Control, Field},
     revision::{self, LastEdit},
+    sections::{self, SectionView},
     value,
 };
 use crate::admin::{
     context::Context,
     error::Problem,
     history::author_name,
-    ui::{Code, Link, Text, count},
+    picker::Matches,
+    ui::{Code, Component, Link, Notice, Text, count},
 };
 
 /// The reason why a form is shown.
@@ -28,6 +32,10 @@ pub(super) enum Outcome {
     Reverting(Box<Revision>),
     /// The user asked for the preview.
     Preview,
+    /// The user asked for the names that match the field with this key.
+    Searched(String, Matches),
+    /// A test ran, with these results.
+    Tested(Vec<Notice>),
     /// The user has not seen the changes yet.
     Review,
     Unchanged,
@@ -41,9 +49,13 @@ pub(super) enum Outcome {
 impl Outcome {
     pub(super) fn status(&self) -> StatusCode {
         match self {
-            Self::Shown | Self::Reverting(_) | Self::Preview | Self::Review | Self::Unchanged => {
-                StatusCode::OK
-            }
+            Self::Shown
+            | Self::Reverting(_)
+            | Self::Preview
+            | Self::Searched(..)
+            | Self::Tested(_)
+            | Self::Review
+            | Self::Unchanged => StatusCode::OK,
             Self::Conflict => StatusCode::CONFLICT,
             Self::StaleSignIn => StatusCode::FORBIDDEN,
             Self::Failed(status, _) => *status,
@@ -74,7 +86,14 @@ pub(super) struct FormView {
     /// The errors, each with the id of its field.
     errors: Vec<(Option<String>, String)>,
     consequences: Vec<Text>,
-    groups: Vec<GroupView>,
+    sections: Vec<SectionView>,
+    /// The ids of the fields that follow another.
+    followers: Vec<String>,
+    beside: Option<Arc<dyn Component>>,
+    /// The labels of the test buttons.
+    tests: Vec<&'static str>,
+    results: Vec<Notice>,
+    has_picker: bool,
     changes: Vec<FieldChange>,
     api_call: Option<Code>,
     submit: String,
@@ -85,29 +104,32 @@ pub(super) struct FormView {
     is_api_call_open: bool,
 }
 
-/// Fields under a heading.
-struct GroupView {
-    heading: String,
-    fields: Vec<FieldView>,
-    /// The advanced fields that have their defaults.
-    folded: Vec<FieldView>,
-}
-
 #[derive(Template)]
 #[template(path = "console/field.html")]
-struct FieldView {
+pub(super) struct FieldView {
     id: String,
     field: Field,
     text: String,
     /// The options, each with whether it is selected.
     choices: Vec<(Choice, bool)>,
     error: Option<String>,
+    /// The text that it gets from the field that it follows.
+    derived: Option<String>,
+    /// The result of its picker's search without scripts.
+    matches: Option<Matches>,
+    /// Whether the field that it depends on has the wanted value.
+    applies: bool,
+    is_changed: bool,
     is_read_only: bool,
 }
 
 impl askama::filters::HtmlSafe for FieldView {}
 
 impl FormView {
+    fn linked_sections(&self) -> Vec<&SectionView> {
+        sections::linked(&self.sections)
+    }
+
     fn change_count(&self) -> String {
         match self.changes.len() {
             0 => "No changes".to_owned(),
@@ -168,19 +190,56 @@ impl FieldView {
             text: entry.text.clone(),
             choices: choices.map(|choice| (choice.clone(), selected.contains(&choice.value))).collect(),
             error,
+            derived: None,
+            matches: None,
+            applies: true,
+            is_changed: entry.is_changed(),
             is_read_only: is_read_only || field.is_read_only,
         }
     }
 
-    fn is_folded(&self) -> bool {
-        self.field.is_advanced
-            && self.error.is_none()
-            && self.text == self.field.normalize(&self.field.default)
+    /// Whether neither a fold nor a condition may hide it.
+    fn is_pinned(&self) -> bool {
+        self.error.is_some() || self.matches.is_some()
     }
 
-    /// The ids of the hint and the error.
+    pub(super) fn needs_attention(&self) -> bool {
+        self.is_pinned() || self.is_changed
+    }
+
+    /// Whether the user must give it a value.
+    fn is_required(&self) -> bool {
+        self.field.is_required && !self.is_read_only && self.field.derivation.is_none()
+    }
+
+    /// The key of the field that it depends on, and the wanted values as JSON.
+    fn condition(&self) -> Option<(&str, serde_json::Value)> {
+        let (key, values) = self.field.dependency.as_ref().filter(|_| !self.is_pinned())?;
+        Some((key, values.as_slice().into()))
+    }
+
+    fn picker_path(&self) -> Option<String> {
+        Some(self.field.picker.filter(|_| !self.is_read_only)?.path())
+    }
+
+    fn output(&self) -> Code {
+        Code::new(&self.field.label, self.derived.as_ref().unwrap_or(&self.text))
+    }
+
+    /// Whether it is advanced and untouched. A stored value that is not the default is always shown.
+    pub(super) fn is_folded(&self, is_stored: bool) -> bool {
+        self.field.is_advanced
+            && !self.needs_attention()
+            && (!is_stored || self.text == self.field.normalize(&self.field.default))
+    }
+
+    /// The ids of the hint, the error and the derived text.
     fn described_by(&self) -> String {
-        let parts = [(!self.field.hint.is_empty(), "hint"), (self.error.is_some(), "error")];
+        let parts = [
+            (!self.field.hint.is_empty(), "hint"),
+            (self.error.is_some(), "error"),
+            (self.field.derivation.is_some(), "derived"),
+        ];
         let ids =
             parts.iter().filter(|(is_there, _)| *is_there).map(|(_, part)| format!("{}-{part}", self.id));
         ids.collect::<Vec<_>>().join(" ")
@@ -252,7 +311,11 @@ fn notice(
         Outcome::Shown if is_stale(cx) => {
             ("notice warn", "Saving this needs a sign-in of the last 15 minutes.")
         }
-        Outcome::Shown | Outcome::Preview | Outcome::Conflict => return None,
+        Outcome::Shown
+        | Outcome::Preview
+        | Outcome::Searched(..)
+        | Outcome::Tested(_)
+        | Outcome::Conflict => return None,
         Outcome::Reverting(revision) => return Some(("notice warn", revert_notice(cx, revision, draft))),
         Outcome::Review => ("notice warn", "Nothing is saved yet. Check what saving will change, then save."),
         Outcome::Unchanged => ("notice warn", "You have not changed anything."),
@@ -276,8 +339,14 @@ pub(super) fn render(
     last: &LastEdit,
 ) -> FormView {
     let is_read_only = form.is_read_only || !cx.may_submit();
-    let view = |(index, entry)| {
-        FieldView::new(index, entry, error_of(entry, outcome), is_read_only).with_vault_hint(cx, form)
+    let view = |(index, entry): (usize, &Entry<'_>)| FieldView {
+        derived: draft.derived(entry),
+        matches: match outcome {
+            Outcome::Searched(key, matches) if *key == entry.field.key => Some(matches.clone()),
+            _ => None,
+        },
+        applies: draft.applies(entry.field),
+        ..FieldView::new(index, entry, error_of(entry, outcome), is_read_only).with_vault_hint(cx, form)
     };
     let fields: Vec<_> = draft.entries.iter().enumerate().map(view).collect();
     let at_field = |view: &FieldView| {
@@ -289,8 +358,8 @@ pub(super) fn render(
             problems.iter().filter(|problem| !form.all_fields().any(|field| is_at(problem, field)));
         errors.extend(elsewhere.map(|problem| (None, problem.message.clone())));
     }
-    let mut fields = fields.into_iter();
-    let groups = form.groups.iter().filter(|group| !group.fields.is_empty());
+    let followers = fields.iter().filter(|view| view.field.derivation.is_some());
+    let followers = followers.map(|view| view.id.clone()).collect();
     FormView {
         kind: form.kind,
         action: cx.url(&cx.here_with(&[])),
@@ -305,13 +374,12 @@ pub(super) fn render(
         is_posted: cx.posted.is_some(),
         errors,
         consequences: form.consequences.clone(),
-        groups: groups
-            .map(|group| {
-                let (folded, fields) =
-                    fields.by_ref().take(group.fields.len()).partition(FieldView::is_folded);
-                GroupView { heading: group.heading.clone(), fields, folded }
-            })
-            .collect(),
+        sections: sections::arrange(form, fields),
+        followers,
+        beside: form.beside.clone(),
+        tests: form.tests.iter().map(|(label, _)| *label).collect(),
+        results: if let Outcome::Tested(results) = outcome { results.clone() } else { Vec::new() },
+        has_picker: form.all_fields().any(|field| field.picker.is_some()),
         changes: draft.changes().map(Entry::change).collect(),
         api_call: api::commands(cx, form, draft, is_read_only)
             .map(|commands| Code::new("the API call", commands)),

@@ -18,7 +18,7 @@ impl Paragraph {
 }
 
 /// One sentence on a colored ground.
-#[derive(Template)]
+#[derive(Clone, Template)]
 #[template(source = r#"<div class="{{ class }}"><p>{{ text }}</p></div>"#, ext = "html")]
 pub(in crate::admin) struct Notice {
     class: &'static str,

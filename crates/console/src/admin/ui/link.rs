@@ -16,7 +16,7 @@ pub(in crate::admin) struct Link {
     /// A count or a name after the text.
     detail: Option<String>,
     behavior: Behavior,
-    is_current: bool,
+    pub(super) is_current: bool,
     is_allowed: bool,
 }
 

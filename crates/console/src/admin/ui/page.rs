@@ -1,8 +1,26 @@
 //! A console page: its head, its tabs and its content.
 
+use askama::Template;
 use http::StatusCode;
 
 use super::{Blocks, Component, Link, Text, link::allowed};
+
+/// The maximum length of a lede that is shown as the large heading, in characters.
+const MAX_STATUS: usize = 80;
+
+/// A tab: one link, or a menu of several under a label.
+#[derive(Template)]
+#[template(path = "console/tab.html")]
+pub(in crate::admin) struct Tab {
+    label: String,
+    links: Vec<Link>,
+}
+
+impl Tab {
+    fn current(&self) -> Option<&str> {
+        self.links.iter().find(|link| link.is_current).map(Link::text)
+    }
+}
 
 /// A console page. `layout` renders it.
 pub(in crate::admin) struct Page {
@@ -11,10 +29,12 @@ pub(in crate::admin) struct Page {
     pub(in crate::admin) title: String,
     /// One sentence that answers why the page was opened.
     pub(in crate::admin) lede: String,
+    /// Whether the lede is no status, so that the title is the large heading.
+    pub(in crate::admin) is_named: bool,
     pub(in crate::admin) detail: Text,
     pub(in crate::admin) crumbs: Vec<Link>,
     pub(in crate::admin) actions: Vec<Link>,
-    pub(in crate::admin) tabs: Vec<Link>,
+    pub(in crate::admin) tabs: Vec<Tab>,
     pub(in crate::admin) blocks: Blocks,
     /// The interval at which the page reloads its content, in seconds.
     pub(in crate::admin) refresh: Option<u32>,
@@ -26,6 +46,7 @@ impl Page {
             status: StatusCode::OK,
             title: title.into(),
             lede: lede.into(),
+            is_named: false,
             detail: Text::default(),
             crumbs: Vec::new(),
             actions: Vec::new(),
@@ -37,6 +58,16 @@ impl Page {
 
     pub(in crate::admin) fn status(self, status: StatusCode) -> Self {
         Self { status, ..self }
+    }
+
+    /// Makes the title the large heading, for a page whose lede is an instruction or an explanation.
+    pub(in crate::admin) fn named(self) -> Self {
+        Self { is_named: true, ..self }
+    }
+
+    /// Whether the large heading is the title rather than the lede.
+    pub(in crate::admin) fn has_large_title(&self) -> bool {
+        self.is_named || self.lede.chars().count() > MAX_STATUS
     }
 
     /// Sets the line below the lede.
@@ -58,7 +89,18 @@ impl Page {
 
     /// Adds tabs. The one that leads to this page is marked.
     pub(in crate::admin) fn tabs(mut self, links: impl IntoIterator<Item = Link>) -> Self {
-        self.tabs.extend(allowed(links));
+        self.tabs.extend(allowed(links).map(|link| Tab { label: String::new(), links: vec![link] }));
+        self
+    }
+
+    /// Adds one tab that opens a menu of links. If only one is allowed, it is a plain tab.
+    pub(in crate::admin) fn tab_group(
+        mut self,
+        label: impl Into<String>,
+        links: impl IntoIterator<Item = Link>,
+    ) -> Self {
+        let tab = Tab { label: label.into(), links: allowed(links).collect() };
+        self.tabs.extend((!tab.links.is_empty()).then_some(tab));
         self
     }
 

@@ -22,6 +22,8 @@ enum Span {
     Meta(String),
     State(&'static str, String),
     Id(String),
+    /// The name of a text, and that text.
+    Copyable(String, String),
     Time(UnixMs),
     Link(Link),
 }
@@ -51,6 +53,11 @@ impl Text {
     /// A technical name or URL.
     pub(in crate::admin) fn code(text: impl Into<String>) -> Self {
         Self::of(Span::Code(text.into()))
+    }
+
+    /// Like [`Self::code`], with a button that copies it. `name` completes "Copy", as "the issuer" does.
+    pub(in crate::admin) fn copyable(name: impl Into<String>, text: impl Into<String>) -> Self {
+        Self::of(Span::Copyable(name.into(), text.into()))
     }
 
     /// Secondary text. In a table cell it is a second line.
@@ -170,6 +177,7 @@ mod tests {
     fn markup_stays_text_in_every_span() {
         let markup = "\"><x>";
         let text = Text::from(markup) + Text::strong(markup) + Text::code(markup) + Text::meta(markup);
+        let text = text + Text::copyable(markup, markup);
         let link = Link::to(markup, markup).about(markup).detail(markup);
         let text = text + Text::state(State::On, markup) + Text::id(markup) + link.clone() + link.post();
         assert!(!text.to_string().contains("<x>"), "{text}");

@@ -1,0 +1,43 @@
+//! Runs a field's picker without scripts: one button searches for the last line, and another replaces it by a match.
+
+use keyraft_core::Error;
+
+use super::{
+    draft::Draft,
+    field::{Control, Field},
+    posted::Posted,
+    value,
+    view::Outcome,
+};
+use crate::admin::context::Context;
+
+/// The name of the button that searches. Its value is the field's key.
+const SEARCH: &str = "_search";
+
+/// The start of the name of a match's button. The field's key follows.
+const PICK: &str = "_pick/";
+
+/// Whether one of a picker's buttons submitted the form.
+pub(super) fn is_asked(posted: &Posted) -> bool {
+    posted.fields.iter().any(|(name, _)| name == SEARCH || name.starts_with(PICK))
+}
+
+/// Puts the match that the user chose, if any, into a field's normalized text.
+pub(super) fn apply(field: &Field, posted: &Posted, text: String) -> String {
+    let Some(name) = posted.fields.get(&format!("{PICK}{}", field.key)) else { return text };
+    if field.control != Control::Lines {
+        return field.normalize(name);
+    }
+    let kept = text.rsplit_once('\n').map_or("", |(kept, _)| kept);
+    field.normalize(&format!("{kept}\n{}", value::quote(name)))
+}
+
+/// Returns the state of the form after a picker's button.
+pub(super) async fn outcome(cx: &Context, draft: &Draft<'_>, posted: &Posted) -> Result<Outcome, Error> {
+    let entry = posted.fields.get(SEARCH).and_then(|key| draft.entry(key));
+    let Some((entry, picker)) = entry.and_then(|entry| Some((entry, entry.field.picker?))) else {
+        return Ok(Outcome::Shown);
+    };
+    let search = entry.text.lines().next_back().unwrap_or_default();
+    Ok(Outcome::Searched(entry.field.key.clone(), picker.search(cx, search).await?))
+}

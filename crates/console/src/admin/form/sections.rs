@@ -1,0 +1,49 @@
+//! Arranges a form's fields in open and folded sections.
+
+use super::{Form, Group, Kind, view::FieldView};
+
+/// The number of headings from which a form links to its sections.
+const MIN_LINKED: usize = 3;
+
+/// Fields under a heading.
+pub(super) struct SectionView {
+    pub(super) id: String,
+    pub(super) heading: String,
+    pub(super) is_folded: bool,
+    pub(super) fields: Vec<FieldView>,
+    /// The advanced fields of an open section that have their defaults.
+    pub(super) advanced: Vec<FieldView>,
+}
+
+impl SectionView {
+    /// Whether a folded section holds something that the user must see.
+    pub(super) fn is_open(&self) -> bool {
+        self.fields.iter().any(FieldView::needs_attention)
+    }
+}
+
+/// Distributes the views of all fields among their groups.
+pub(super) fn arrange(form: &Form<'_>, fields: Vec<FieldView>) -> Vec<SectionView> {
+    let mut fields = fields.into_iter();
+    let section = |(index, group): (usize, &Group)| {
+        let own = fields.by_ref().take(group.fields.len());
+        let (advanced, fields) =
+            own.partition(|field| !group.is_folded && field.is_folded(form.kind == Kind::Edit));
+        let heading =
+            if group.is_folded && group.heading.is_empty() { "More settings" } else { &group.heading };
+        SectionView {
+            id: format!("section-{index}"),
+            heading: heading.to_owned(),
+            is_folded: group.is_folded,
+            fields,
+            advanced,
+        }
+    };
+    form.groups.iter().filter(|group| !group.fields.is_empty()).enumerate().map(section).collect()
+}
+
+/// The sections that the top of the form links to.
+pub(super) fn linked(sections: &[SectionView]) -> Vec<&SectionView> {
+    let headed: Vec<_> = sections.iter().filter(|section| !section.heading.is_empty()).collect();
+    if headed.len() < MIN_LINKED { Vec::new() } else { headed }
+}

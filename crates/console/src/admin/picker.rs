@@ -1,0 +1,228 @@
+//! Searches the names that a field can hold, among those that the administrator may view.
+//!
+//! A picker only suggests. Its field stays a text control, and the operation that saves it validates the name.
+
+use std::collections::BTreeSet;
+
+use axum::{Json, response::IntoResponse as _};
+use http::header;
+use keyraft_core::{
+    admin::{clients::ClientSearch, users::UserQuery},
+    identity::actor::Resource,
+    realm::webhooks,
+};
+use keyraft_model::{EntityKind, EventType, Role, setting::Target, text};
+use keyraft_web::page::NO_STORE;
+
+use super::prelude::*;
+
+/// The maximum number of names in an answer.
+const MAX_MATCHES: usize = 20;
+
+/// The number of users, clients or roles among which the best matches are chosen.
+const CANDIDATES: u8 = 50;
+
+/// The maximum length of a search, in characters. A longer one matches nothing.
+const MAX_SEARCH: usize = 255;
+
+/// The kind of name in a field.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, serde::Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Picker {
+    /// `role` or `client.role`, as in flows and mappers.
+    Role,
+    /// `role` or `client/role`, as in authorization policies.
+    PolicyRole,
+    /// A realm role's name.
+    RealmRole,
+    /// `client.role`.
+    ClientRole,
+    /// A group's path.
+    Group,
+    /// A group's name without its ancestors.
+    GroupName,
+    /// A username.
+    User,
+    /// A client ID.
+    Client,
+    ClientScope,
+    /// An organization's alias.
+    Organization,
+    /// A flow's alias.
+    Flow,
+    /// Keycloak's name of a user event, such as `LOGIN`.
+    EventType,
+    /// The type of a webhook's message, or a prefix such as `user.*`.
+    MessageType,
+}
+
+/// The best names for a search.
+#[derive(Clone, Debug, serde::Serialize)]
+pub(super) struct Matches {
+    pub(super) names: Vec<String>,
+    /// A sentence that says that there are none, or more.
+    pub(super) note: &'static str,
+}
+
+impl Matches {
+    /// Keeps the first few names: one that equals the search, those that start with it, and then the others.
+    fn best(mut names: Vec<String>, search: &str) -> Self {
+        let (search, mut seen) = (text::lower(search), BTreeSet::new());
+        names.retain(|name| seen.insert(name.clone()));
+        names.sort_by_cached_key(|name| rank(name, &search));
+        let note = match names.len() {
+            0 => "Nothing that you may view matches.",
+            1..=MAX_MATCHES => "",
+            _ => "There are more. Type to narrow the list.",
+        };
+        names.truncate(MAX_MATCHES);
+        Self { names, note }
+    }
+}
+
+/// Orders names for a search in lower case.
+fn rank(name: &str, search: &str) -> (bool, bool) {
+    let name = text::lower(name);
+    (name != search, !name.starts_with(search))
+}
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::page("names/{kind}", Permission::Anyone, answer)]
+}
+
+/// Answers the picker's script.
+async fn answer(cx: Context) -> Result<Reply, Error> {
+    let picker: Picker =
+        parse_body(&cx.parameter("kind").into()).map_err(|_| Error::NotFound(EntityKind::Page))?;
+    let matches = picker.search(&cx, cx.search().unwrap_or_default()).await?;
+    Ok(Reply::Response(([(header::CACHE_CONTROL, NO_STORE)], Json(matches)).into_response()))
+}
+
+impl Picker {
+    /// The picker of a setting that refers to an entity.
+    pub(super) fn of(target: Target) -> Option<Self> {
+        match target {
+            Target::Role => Some(Self::Role),
+            Target::Group => Some(Self::Group),
+            Target::GroupName => Some(Self::GroupName),
+            Target::Client => Some(Self::Client),
+            Target::ClientScope => Some(Self::ClientScope),
+            Target::Flow => Some(Self::Flow),
+            Target::Attribute => None,
+        }
+    }
+
+    /// The path of its search, below the realm.
+    pub(super) fn path(self) -> String {
+        path!("names/{}", json!(self).as_str().unwrap_or_default())
+    }
+
+    pub(super) async fn search(self, cx: &Context, search: &str) -> Result<Matches, Error> {
+        let realm = &cx.realm;
+        let groups =
+            || realm.groups.iter().filter(|group| cx.may(Permission::ViewGroups, Resource::Group(&group.id)));
+        let names = match self {
+            _ if search.chars().count() > MAX_SEARCH || search.contains('\0') => Vec::new(),
+            Self::Role => roles(cx, search, '.', |_| true).await?,
+            Self::RealmRole => roles(cx, search, '.', |role| role.client.is_none()).await?,
+            Self::ClientRole => roles(cx, search, '.', |role| role.client.is_some()).await?,
+            Self::PolicyRole => roles(cx, search, '/', |_| true).await?,
+            Self::User => users(cx, search).await?,
+            Self::Client => clients(cx, search).await?.into_iter().map(|client| client.client_id).collect(),
+            Self::Group => containing(groups().map(|group| realm.groups.path(&group.id)), search),
+            Self::GroupName => containing(groups().map(|group| &group.name), search),
+            Self::ClientScope if cx.has(Permission::ViewClients) => {
+                containing(realm.scopes.values().map(|scope| &scope.name), search)
+            }
+            Self::Organization if realm.organizations_enabled() => {
+                let all = realm.organizations.iter();
+                let visible =
+                    all.filter(|one| cx.may(Permission::ViewOrganizations, Resource::Organization(&one.id)));
+                containing(visible.map(|one| &one.alias), search)
+            }
+            Self::Flow if cx.has(Permission::ViewRealm) => {
+                containing(realm.flows.iter().map(|flow| &flow.alias), search)
+            }
+            Self::ClientScope | Self::Organization | Self::Flow => Vec::new(),
+            Self::EventType => containing(EventType::ALL.iter().map(|kind| kind.as_str()), search),
+            Self::MessageType => message_types().filter(|name| text::holds(name, search)).collect(),
+        };
+        Ok(Matches::best(names, search))
+    }
+}
+
+/// The names that contain the search, in alphabetical order.
+fn containing(names: impl Iterator<Item = impl AsRef<str>>, search: &str) -> Vec<String> {
+    let found = names.filter(|name| text::holds(name.as_ref(), search));
+    let mut found: Vec<_> = found.map(|name| name.as_ref().to_owned()).collect();
+    found.sort_by_cached_key(|name| text::lower(name));
+    found
+}
+
+/// Every type of message, each after the prefixes that select it.
+fn message_types() -> impl Iterator<Item = String> {
+    webhooks::all_types().into_iter().flat_map(|name| {
+        let prefixes: Vec<_> = name.match_indices('.').map(|(at, _)| format!("{}.*", &name[..at])).collect();
+        prefixes.into_iter().chain([name])
+    })
+}
+
+/// Finds users by the start of a name or email address.
+async fn users(cx: &Context, search: &str) -> Result<Vec<String>, Error> {
+    if !cx.actor.may_have(Permission::ViewUsers) || !cx.may(Permission::QueryUsers, Resource::AllUsers) {
+        return Ok(Vec::new());
+    }
+    // Several words or a wildcard would scan all users at each keystroke.
+    let word =
+        search.split(|c: char| c.is_whitespace() || matches!(c, '*' | '"')).find(|word| !word.is_empty());
+    let query = UserQuery { search: word.map(str::to_owned), ..UserQuery::default() };
+    let found = cx.core.admin().list_users(&cx.actor, &cx.realm, &query, 0, Some(CANDIDATES.into())).await?;
+    Ok(found.into_iter().map(|user| user.username).collect())
+}
+
+async fn clients(cx: &Context, search: &str) -> Result<Vec<keyraft_model::Client>, Error> {
+    let (search, max) = (ClientSearch::Containing(search), Some(CANDIDATES.into()));
+    match cx.core.admin().search_clients(&cx.actor, &cx.realm, search, 0, max).await {
+        Err(Error::Denied(_)) => Ok(Vec::new()),
+        found => Ok(found?.into_iter().map(|visible| visible.client).collect()),
+    }
+}
+
+/// Finds roles by a part of their name, of their client's ID, or of both with the separator between them.
+async fn roles(
+    cx: &Context,
+    search: &str,
+    separator: char,
+    is_wanted: fn(&Role) -> bool,
+) -> Result<Vec<String>, Error> {
+    let mut parts = vec![(search, "")];
+    // Both names may contain the separator.
+    parts.extend(search.split_once(separator).into_iter().chain(search.rsplit_once(separator)));
+    parts.dedup();
+    let mut owners = Vec::new();
+    for (client, name) in parts {
+        owners.extend(clients(cx, client).await?.into_iter().map(|client| (client.id, name)));
+    }
+    let is_match = |role: &Role| {
+        text::holds(&role.name, search)
+            || owners
+                .iter()
+                .any(|(id, name)| role.client.as_ref() == Some(id) && text::holds(&role.name, name))
+    };
+    let mut found: Vec<&Role> = cx
+        .realm
+        .roles
+        .iter()
+        .filter(|role| is_wanted(role) && is_match(role) && cx.actor.may_view_role(&cx.realm, role))
+        .collect();
+    let lower = text::lower(search);
+    found.sort_by_cached_key(|role| (rank(&role.name, &lower), role.client.is_some(), &role.name));
+    found.truncate(CANDIDATES.into());
+    let ids: Vec<_> = found.iter().filter_map(|role| role.client.clone()).collect();
+    let client_ids = cx.core.admin().client_ids(&cx.realm, ids).await?;
+    let name = |role: &Role| match &role.client {
+        Some(client) => Some(format!("{}{separator}{}", client_ids.get(client)?, role.name)),
+        None => Some(role.name.clone()),
+    };
+    Ok(found.into_iter().filter_map(name).collect())
+}
