@@ -3,6 +3,7 @@
 mod day;
 mod every_page;
 mod scripts;
+mod tasks;
 #[path = "../fixtures/console_tour.rs"]
 mod tour;
 

@@ -1,0 +1,5 @@
+//! An administrator's ordinary tasks, each from the realm's home page to a real sign-in or refusal.
+
+mod task;
+
+use self::task::Task;
