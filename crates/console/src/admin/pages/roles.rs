@@ -2,6 +2,8 @@
 //!
 //! The pages of a client's roles are below the client, where the permissions for clients apply.
 
+mod built_in;
+
 use std::sync::Arc;
 
 use keyraft_core::{
@@ -58,9 +60,10 @@ fn container_path(client: Option<&ClientUuid>) -> String {
     client.map_or_else(|| "roles".to_owned(), |client| path!("clients/{}/roles", client))
 }
 
-/// The role's description, unless it is only the key of one of Keycloak's messages.
+/// The role's description. Keycloak's built-in roles store the key of a message instead.
 pub(super) fn description(role: &Role) -> &str {
-    role.description.as_deref().filter(|text| !text.starts_with("${")).unwrap_or_default()
+    let stored = role.description.as_deref().unwrap_or_default();
+    stored.strip_prefix("${").map_or(stored, |key| built_in::description(key.trim_end_matches('}')))
 }
 
 /// The client in the path; `None` for realm roles.
