@@ -9,6 +9,7 @@ mod client_scopes;
 mod clients;
 mod coverage;
 mod events;
+mod forms;
 mod groups;
 mod history;
 mod inspector;

@@ -41,6 +41,11 @@ impl WebhookReceiver {
         Ok(Some(Self { base, http, process }))
     }
 
+    /// The URL of the endpoint `id`.
+    pub fn url(&self, id: &str) -> String {
+        format!("{}/{id}", self.base)
+    }
+
     /// Creates the realm's webhook `id` for some types, with this receiver as its endpoint. Returns its secret.
     ///
     /// # Errors
@@ -52,7 +57,7 @@ impl WebhookReceiver {
         types: &[&str],
         behavior: &str,
     ) -> Result<String> {
-        let webhook = json!({"id": id, "name": id, "url": format!("{}/{id}", self.base), "types": types});
+        let webhook = json!({"id": id, "name": id, "url": self.url(id), "types": types});
         let created = realm.keyraft().admin(Method::POST, &realm.path("/webhooks"), Some(webhook)).await?;
         let created: Value = created.json().await?;
         let secret = created["secret"].as_str().context("no secret")?;
@@ -66,7 +71,7 @@ impl WebhookReceiver {
     /// No answer.
     pub async fn set(&self, id: &str, secret: &str, behavior: &str) -> Result<()> {
         let settings = json!({"secret": secret, "behavior": behavior});
-        self.http.put(format!("{}/{id}", self.base)).json(&settings).send().await?.error_for_status()?;
+        self.http.put(self.url(id)).json(&settings).send().await?.error_for_status()?;
         Ok(())
     }
 
@@ -75,7 +80,7 @@ impl WebhookReceiver {
     /// # Errors
     /// No answer.
     pub async fn received(&self, id: &str) -> Result<Vec<Value>> {
-        Ok(self.http.get(format!("{}/{id}", self.base)).send().await?.json().await?)
+        Ok(self.http.get(self.url(id)).send().await?.json().await?)
     }
 
     /// Waits until an endpoint has answered `count` different messages with `status`, and returns them.

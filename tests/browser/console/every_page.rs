@@ -5,7 +5,7 @@
 
 use std::collections::HashSet;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, anyhow, ensure};
 use keyraft_harness::{Browser, Keyraft, Window};
 
 use super::{
@@ -24,6 +24,11 @@ const SURVEY: &str = "const kind = e => e.tagName + (e.type ?? '') + e.getAttrib
         [...document.querySelectorAll('main *')].map(e => kind(e.parentElement) + '>' + kind(e)),
     ]";
 
+/// Whether a tab is below the first.
+const TABS_WRAP: &str =
+    "const tabs = [...document.querySelectorAll('.tabs > *')].map(e => e.getBoundingClientRect());
+    return tabs.some(tab => tab.top > tabs[0].top + tabs[0].height / 2)";
+
 const WIDE_LIGHT: Window = Window { size: (1280, 800), dark: false, script: true };
 const NARROW_DARK: Window = Window { size: (320, 640), dark: true, script: true };
 
@@ -41,6 +46,9 @@ async fn every_console_page_is_accessible_in_light_and_in_dark_at_320_px() -> Re
             serde_json::from_value(browser.run(SURVEY).await?)?;
         tour.add(links);
         ensure!(!elements.iter().any(|kind| kind.contains("X-MARKUP")), "a name became markup at {path}");
+        if browser.run(TABS_WRAP).await? == true {
+            wrong.push(anyhow!("{path} has a second row of tabs"));
+        }
         let known = kinds.len();
         kinds.extend(elements);
         for window in [NARROW_DARK, WIDE_LIGHT] {

@@ -104,6 +104,32 @@ async fn role_is_created_found_edited_and_deleted_by_keyboard_alone() -> Result<
 }
 
 #[tokio::test]
+async fn link_opens_a_fold_and_a_picker_works_by_keyboard() -> Result<()> {
+    let Some(browser) = Browser::open(WIDE).await? else { return Ok(()) };
+    let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &[]).await?;
+    let realm = keyraft.realm("picks", json!({})).await?;
+    let client = realm.client("shop", json!({})).await?;
+    let base = sign_in(&browser, &keyraft, "picks").await?;
+
+    browser.go(&format!("{base}settings/tokens#setting-oauth2DeviceCodeLifespan")).await?;
+    shows(&browser, ".fold[open] summary", "Device authorization grant").await?;
+
+    browser.go(&format!("{base}clients/{client}/mappers/new?type=oidc-hardcoded-role-mapper")).await?;
+    browser.fill("[name=name]", "profile").await?;
+    tab_to(&browser, "[name='config/role']").await?;
+    keys(&browser, "view-prof").await?;
+    shows(&browser, ".picker li:only-child", "account.view-profile").await?;
+    key(&browser, Key::Down).await?;
+    accessible(&browser).await?;
+    key(&browser, Key::Enter).await?;
+    key(&browser, Key::Enter).await?;
+    shows(&browser, "#message", "is added").await?;
+    let mappers = keyraft.read(&realm.path(&format!("/clients/{client}/protocol-mappers/models"))).await?;
+    assert_eq!(mappers[0]["config"]["role"], "account.view-profile");
+    Ok(())
+}
+
+#[tokio::test]
 async fn edit_without_scripts_is_reviewed_before_it_is_saved() -> Result<()> {
     let Some(browser) = Browser::open(Window { script: false, ..WIDE }).await? else { return Ok(()) };
     let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &[]).await?;

@@ -138,7 +138,11 @@ async fn mail_server_is_saved_tested_and_removed_without_showing_its_password() 
     ];
     assert!(console.try_submit("settings/email", &server[..5]).await?.text().contains("Turn this on"));
     let form = console.open("settings/email").await?;
-    let review = console.post(&form, &server).await?;
+    let tested = console.post(&form, &[&server[..], &[("_test", "Test")]].concat()).await?.ok()?;
+    assert!(tested.texts("#test-result").concat().contains("accepted a test email"), "{}", tested.text());
+    assert_eq!(mailbox.get(0).await?.login, "door s3cret");
+    assert_eq!(keyraft.read(&realm.path("")).await?["smtpServer"], json!({}));
+    let review = console.post(&tested, &[]).await?;
     assert!(!review.text().contains("s3cret"), "neither in the changes nor in the API call");
     console.post(&review, &[]).await?.ok()?;
     let saved = console.submit("settings/email", &[("smtpServer/fromDisplayName", MARKUP)]).await?;
@@ -147,7 +151,9 @@ async fn mail_server_is_saved_tested_and_removed_without_showing_its_password() 
     let question = console.follow(&saved, "Send a test email…").await?;
     assert!(!saved.0.body.contains("s3cret") && !question.0.body.contains("s3cret"));
     assert!(console.post(&question, &[]).await?.ok()?.text().contains("accepted a test email"));
-    assert_eq!(mailbox.get(0).await?.login, "door s3cret");
+    assert_eq!(mailbox.get(1).await?.login, "door s3cret");
+    console.post(&saved, &[("_test", "Test")]).await?.ok()?;
+    assert_eq!(mailbox.get(2).await?.login, "door s3cret");
 
     let refusing = TcpListener::bind("127.0.0.1:0").await?;
     let port = refusing.local_addr()?.port().to_string();

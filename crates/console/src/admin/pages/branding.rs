@@ -72,7 +72,10 @@ pub(super) async fn upload(cx: &Context, page: Page, back: &str) -> Result<Reply
     let file_hint = format!("A PNG, JPEG, WebP, SVG or ICO file of at most {} MiB.", MAX_IMAGE_BYTES >> 20);
     let form = Form::action("Upload image")
         .field(Field::file("file", "Image").required().hint(file_hint))
-        .field(Field::text(NAME_FIELD, "Name").required().hint("The lists of images show this name."))
+        .field(
+            Field::text(NAME_FIELD, "Name")
+                .hint("The lists of images show it. If it is empty, the file's name is used."),
+        )
         .cancel(cx.link("Cancel", back))
         .api_calls(|body| {
             let path = path!("branding/images?name={}", body[NAME_FIELD].as_str().unwrap_or_default());
@@ -82,11 +85,9 @@ pub(super) async fn upload(cx: &Context, page: Page, back: &str) -> Result<Reply
         page.detail("The realm and its clients share their images. An unused one is deleted after a week.");
     form.serve(cx, page, async |submission| {
         let file = submission.file("file").cloned().unwrap_or_default();
-        let image = cx
-            .core
-            .admin()
-            .upload_branding_image(&cx.actor, &cx.realm, submission.text(NAME_FIELD), &file)
-            .await?;
+        let typed = submission.text(NAME_FIELD);
+        let name = if typed.is_empty() { submission.file_name("file") } else { typed };
+        let image = cx.core.admin().upload_branding_image(&cx.actor, &cx.realm, name, &file).await?;
         Ok(cx.done(back, format!("{} is uploaded. Choose it under Images.", image.name)))
     })
     .await

@@ -197,7 +197,8 @@ fn with_config<'a>(form: Form<'a>, kind: &'static MapperType, is_stored: bool) -
     };
     let mut form = form.fields(kind.settings.iter().map(field));
     if !kind.targets().is_empty() {
-        form = form.heading("Tokens").fields(kind.targets().iter().map(field));
+        form = if is_stored { form.heading("Tokens") } else { form.folded("Tokens") }
+            .fields(kind.targets().iter().map(field));
     }
     form.map_body(move |body| {
         let config = parse_body::<MapperInput>(&body)?.config.unwrap_or_default().to_attributes();
@@ -218,6 +219,7 @@ fn choose_type(cx: &Context, owner: &Owner) -> Page {
     let product = if owner.protocol == SAML { "assertions" } else { "tokens" };
     owner
         .page(cx, "Add mapper", format!("Choose what the mapper puts into {product}."))
+        .named()
         .with(table.rows(owner.types().into_iter().map(row)))
 }
 

@@ -78,24 +78,30 @@ pub(super) fn index() -> Vec<(&'static str, Vec<Field>)> {
 
 /// The head and tabs of the realm's settings.
 pub(super) fn frame(cx: &Context, lede: impl Into<String>) -> Page {
-    let tabs = [
-        ("General", "settings"),
-        ("Login", "settings/login"),
-        ("Branding", branding::PAGE),
-        ("Email", "settings/email"),
-        ("Tokens", "settings/tokens"),
-        ("Sessions", "settings/sessions"),
-        ("Keys", "settings/keys"),
-        ("Security defenses", "settings/security"),
-        ("Localization", "settings/localization"),
-        ("User profile", "settings/user-profile"),
-        ("Events", "settings/events"),
-        ("Client policies", "settings/client-policies"),
-        ("Client registration", "settings/client-registration"),
-        ("History", "settings/history"),
-    ];
     let area = cx.path.split('/').take(2).collect::<Vec<_>>().join("/");
-    Page::new("Realm settings", lede).tabs(tabs.map(|(text, path)| cx.link(text, path).current(path == area)))
+    let tab = |text: &str, path: &str| cx.link(text, path).current(path == area);
+    Page::new("Realm settings", lede)
+        .tabs([
+            tab("General", "settings"),
+            tab("Login", "settings/login"),
+            tab("Branding", branding::PAGE),
+            tab("Email", "settings/email"),
+            tab("Tokens", "settings/tokens"),
+            tab("Sessions", "settings/sessions"),
+            tab("Keys", "settings/keys"),
+            tab("Security defenses", "settings/security"),
+        ])
+        .tab_group(
+            "More",
+            [
+                tab("User profile", "settings/user-profile"),
+                tab("Localization", "settings/localization"),
+                tab("Events", "settings/events"),
+                tab("Client policies", "settings/client-policies"),
+                tab("Client registration", "settings/client-registration"),
+                tab("History", "settings/history"),
+            ],
+        )
 }
 
 /// The stored settings, with their secrets masked.
@@ -121,6 +127,11 @@ fn optional_duration(key: &str, label: &str) -> Field {
     Field::duration(key, label).when_empty(json!(0))
 }
 
+/// Marks all fields of a group as advanced, which folds the group.
+fn advanced(fields: Vec<Field>) -> Vec<Field> {
+    fields.into_iter().map(Field::advanced).collect()
+}
+
 /// A form whose body is a merge patch of `current`. `check` validates or completes that patch.
 fn form<'a>(
     current: Value,
@@ -133,7 +144,10 @@ fn form<'a>(
         check(&mut patch)?;
         Ok(patch)
     });
-    groups.into_iter().fold(form, |form, (heading, fields)| form.heading(heading).fields(fields))
+    groups.into_iter().fold(form, |form, (heading, fields)| {
+        let is_advanced = fields.iter().all(Field::is_advanced);
+        if is_advanced { form.folded(heading) } else { form.heading(heading) }.fields(fields)
+    })
 }
 
 /// Refuses a number that the admin API would store, although no setting has a use for it.

@@ -226,7 +226,8 @@ async fn unmanaged(cx: Context) -> Result<Reply, Error> {
         &cx,
         "Unmanaged attributes",
         "Choose the access to attributes that the profile does not define.",
-    );
+    )
+    .named();
     serve(&cx, form, page, cx.saved()).await
 }
 

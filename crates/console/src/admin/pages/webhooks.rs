@@ -121,12 +121,14 @@ fn fields() -> [Field; 6] {
         Field::text("url", "URL").hint("Messages are posted to it. Redirects are not followed.").required(),
         Field::toggle("enabled", "Enabled").default("true"),
         Field::lines("types", "Types")
+            .picker(Picker::MessageType)
             .hint(
                 "One on each line: user.login, user.login_error, admin.user.create, or a prefix such as user.* or \
                  admin.client.*. They are sent whether or not the realm stores events.",
             )
             .required(),
         Field::lines("clientIds", "Clients")
+            .picker(Picker::Client)
             .hint("The client IDs whose user events are sent, one on each line. If empty, those of all clients are."),
         Field::toggle("includeRepresentation", "Include the representation")
             .hint("An admin event also has the JSON that was sent, without its secrets."),
@@ -140,6 +142,7 @@ fn secret_page(cx: &Context, webhook: &Webhook, secret: &str) -> Reply {
         None => "Copy the secret now. It is not shown again.",
     };
     below(cx, webhook, "Signing secret", lead)
+        .named()
         .action(cx.link("Done", &page_of(webhook)).primary())
         .with(Code::new("the signing secret", secret))
         .with(Paragraph::new(

@@ -24,37 +24,55 @@ struct SamplePage<'a> {
     sample: Sample,
 }
 
+/// Sample pages at a readable size.
 #[derive(Template)]
 #[template(path = "console/branding-preview.html")]
-struct Preview {
+pub(in crate::admin::pages) struct Preview {
     /// The reason why the values would be refused.
     problem: Option<String>,
     /// The name and markup of each sample.
     samples: Vec<(&'static str, String)>,
 }
 
-/// Appends the preview to a form's page. The account pages never have a client's branding.
-pub(in crate::admin::pages) fn append(
-    cx: &Context,
-    reply: Reply,
-    realm: &Realm,
-    client: Option<&Client>,
-) -> Reply {
-    let Reply::Page(page) = reply else { return reply };
-    let login = Messages::for_locale(realm, &Locales::default());
-    let login = client.into_iter().fold(login, Messages::for_client);
-    let name = client.map(|client| login.resolve(client.title()));
-    let render = |t: &Messages, sample| {
-        let frame = Frame::new(t, realm.title(), cx.origin.admin_root()).to(name.as_deref());
-        SamplePage { t, frame: &frame, sample }.render().unwrap_or_default()
-    };
-    let mut samples =
-        vec![("Sign-in", render(&login, Sample::SignIn)), ("Error", render(&login, Sample::Error))];
-    if client.is_none() {
-        samples
-            .push(("Account", render(&Messages::for_account(realm, &Locales::default()), Sample::Account)));
+/// The sign-in page, small enough to stay in view beside the fields.
+#[derive(Template)]
+#[template(path = "console/branding-thumbnails.html")]
+pub(in crate::admin::pages) struct Thumbnails {
+    problem: Option<String>,
+    html: String,
+}
+
+impl Preview {
+    /// Renders the samples. The account pages never have a client's branding.
+    pub(in crate::admin::pages) fn new(cx: &Context, realm: &Realm, client: Option<&Client>) -> Self {
+        let login = Messages::for_locale(realm, &Locales::default());
+        let login = client.into_iter().fold(login, Messages::for_client);
+        let name = client.map(|client| login.resolve(client.title()));
+        let render = |t: &Messages, sample| {
+            let frame = Frame::new(t, realm.title(), cx.origin.admin_root()).to(name.as_deref());
+            SamplePage { t, frame: &frame, sample }.render().unwrap_or_default()
+        };
+        let mut samples =
+            vec![("Sign-in", render(&login, Sample::SignIn)), ("Error", render(&login, Sample::Error))];
+        if client.is_none() {
+            samples.push((
+                "Account",
+                render(&Messages::for_account(realm, &Locales::default()), Sample::Account),
+            ));
+        }
+        let attributes = client.map_or(&realm.attributes, |client| &client.attributes);
+        let problem = branding::check(attributes).err().map(|fault| fault.message);
+        Self { problem, samples }
     }
-    let attributes = client.map_or(&realm.attributes, |client| &client.attributes);
-    let problem = branding::check(attributes).err().map(|fault| fault.message);
-    page.with(Preview { problem, samples }).into()
+
+    pub(in crate::admin::pages) fn thumbnails(&self) -> Thumbnails {
+        let html = self.samples.first().map(|(_, html)| html.clone()).unwrap_or_default();
+        Thumbnails { problem: self.problem.clone(), html }
+    }
+
+    /// Appends the samples to a form's page.
+    pub(in crate::admin::pages) fn below(self, reply: Reply) -> Reply {
+        let Reply::Page(page) = reply else { return reply };
+        page.with(self).into()
+    }
 }

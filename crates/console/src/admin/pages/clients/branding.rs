@@ -9,7 +9,7 @@ use super::{
     subpage,
 };
 use crate::admin::{
-    pages::branding::{self, LIST_IMAGES, UPLOAD_IMAGE, preview},
+    pages::branding::{self, LIST_IMAGES, UPLOAD_IMAGE, preview::Preview},
     prelude::*,
 };
 
@@ -42,8 +42,9 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
     let page = frame(&cx, &view)
         .await?
         .with(Rows::default().with("An empty field takes the realm's value.", [upload]));
-    let reply = settings::serve(&cx, &view, page, form).await?;
-    Ok(preview::append(&cx, reply, &cx.realm.settings, Some(&typed)))
+    let preview = Preview::new(&cx, &cx.realm.settings, Some(&typed));
+    let reply = settings::serve(&cx, &view, page, form.beside(preview.thumbnails())).await?;
+    Ok(preview.below(reply))
 }
 
 async fn upload(cx: Context) -> Result<Reply, Error> {

@@ -70,7 +70,8 @@ pub(in crate::admin::pages) fn form<'a>() -> Form<'a> {
 }
 
 pub(super) async fn show(cx: Context) -> Result<Reply, Error> {
-    let page = frame(&cx, "Paste a SAML message to see whether this realm accepts it.").detail(HARMLESS);
+    let page =
+        frame(&cx, "Paste a SAML message to see whether this realm accepts it.").named().detail(HARMLESS);
     form()
         .serve(&cx, page, async |submission| {
             let text = submission.text(FIELD);

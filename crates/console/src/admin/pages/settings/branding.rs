@@ -5,7 +5,7 @@ use keyraft_model::{Realm, branding::ThemeKind};
 
 use super::{Groups, form, frame, serve, stored};
 use crate::admin::{
-    pages::branding::{self, LIST_IMAGES, UPLOAD_IMAGE, preview},
+    pages::branding::{self, LIST_IMAGES, UPLOAD_IMAGE, preview::Preview},
     prelude::*,
 };
 
@@ -45,8 +45,9 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
     }
     let page = frame(&cx, format!("This is how {} looks to its users.", realm.title()))
         .action(cx.link("Upload an image…", UPLOAD).button());
-    let reply = serve(&cx, page, form).await?;
-    Ok(preview::append(&cx, reply, &realm, None))
+    let preview = Preview::new(&cx, &realm, None);
+    let reply = serve(&cx, page, form.beside(preview.thumbnails())).await?;
+    Ok(preview.below(reply))
 }
 
 async fn upload(cx: Context) -> Result<Reply, Error> {

@@ -1,7 +1,7 @@
 //! The realm's mail server, and a test of it.
 
 use keyraft_core::services::mail::{MailError, Smtp};
-use keyraft_model::{HasSettings as _, JsonObject, Realm, Setting, setting::smtp_config};
+use keyraft_model::{Attributes, HasSettings as _, JsonObject, Realm, Setting, setting::smtp_config};
 use keyraft_oidc::emails::EmailRequest;
 
 use super::{Groups, form, frame, patch, stored};
@@ -10,6 +10,7 @@ use crate::admin::{
     prelude::*,
 };
 
+const NO_ADDRESS: &str = "The test goes to your own email address, and your account has none.";
 const SENDER_RULE: &str = "Write the address with its domain, such as no-reply@example.com.";
 
 fn field<T: Copy>(setting: Setting<T>) -> Field {
@@ -18,21 +19,21 @@ fn field<T: Copy>(setting: Setting<T>) -> Field {
 
 pub(super) fn fields() -> Groups {
     let sender = vec![
-        field(smtp_config::FROM),
+        field(smtp_config::FROM).required(),
         field(smtp_config::FROM_DISPLAY_NAME),
-        field(smtp_config::REPLY_TO),
-        field(smtp_config::REPLY_TO_DISPLAY_NAME),
-        field(smtp_config::ENVELOPE_FROM),
+        field(smtp_config::REPLY_TO).advanced(),
+        field(smtp_config::REPLY_TO_DISPLAY_NAME).advanced(),
+        field(smtp_config::ENVELOPE_FROM).advanced(),
     ];
     let connection = vec![
         field(smtp_config::HOST),
         field(smtp_config::PORT),
         field(smtp_config::SSL),
         field(smtp_config::STARTTLS),
-        field(smtp_config::ALLOWUTF8),
-        field(smtp_config::CONNECTION_TIMEOUT),
-        field(smtp_config::TIMEOUT),
-        field(smtp_config::WRITE_TIMEOUT),
+        field(smtp_config::ALLOWUTF8).advanced(),
+        field(smtp_config::CONNECTION_TIMEOUT).advanced(),
+        field(smtp_config::TIMEOUT).advanced(),
+        field(smtp_config::WRITE_TIMEOUT).advanced(),
     ];
     let authentication = vec![
         field(smtp_config::AUTH),
@@ -113,11 +114,37 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
             .and_then(Value::as_object_mut)
             .map_or(Ok(()), |changes| check(&cx, changes))
     });
+    let form = form.test("Test", |submission| test_unsaved(&cx, submission));
     form.serve(&cx, page, async |submission| {
         patch(&cx, &submission).await.map_err(at_field)?;
         Ok(cx.saved())
     })
     .await
+}
+
+/// Sends a test email to the administrator, and returns the sentence that reports it.
+async fn send_test(cx: &Context, settings: Attributes) -> Result<String, Error> {
+    let address = own_address(cx).ok_or_else(|| invalid("", NO_ADDRESS))?;
+    let request = EmailRequest { realm: &cx.realm, origin: &cx.origin, headers: &cx.headers };
+    let user = &cx.principal().user.user;
+    let sent = cx.core.admin().send_test_email(&cx.actor, &cx.realm, settings, user, &request).await?;
+    sent.map_err(|error| failure(&error))?;
+    Ok(format!("The mail server accepted a test email for {address}."))
+}
+
+fn own_address(cx: &Context) -> Option<&str> {
+    cx.principal().user.user.email.as_deref().filter(|address| !address.is_empty())
+}
+
+async fn test_unsaved(cx: &Context, submission: Submission) -> Result<Vec<Notice>, Error> {
+    // Prevents sending a stored secret to another host: `core` unmasks it only if the server and user are unchanged.
+    let mut settings: Attributes =
+        parse_body(&take(&mut stored(cx), "smtpServer").unwrap_or_else(|| json!({})))?;
+    for (key, value) in submission.body["smtpServer"].as_object().into_iter().flatten() {
+        settings.retain(|stored, _| stored != key);
+        settings.extend(value.as_str().map(|value| (key.clone(), value.to_owned())));
+    }
+    Ok(vec![Notice::success(send_test(cx, settings).await?)])
 }
 
 fn failure(error: &MailError) -> Error {
@@ -136,27 +163,22 @@ fn failure(error: &MailError) -> Error {
 }
 
 pub(super) async fn test(cx: Context) -> Result<Reply, Error> {
-    let (home, user) = (&cx.principal().realm, &cx.principal().user.user);
+    let home = &cx.principal().realm;
     let page = |lede: String| Page::new("Send a test email", lede).crumb(cx.link("Email", "settings/email"));
     if cx.realm.smtp_server.is_empty() {
         return Ok(page("This realm has no mail server yet. Save one first.".to_owned()).into());
     }
-    let Some(address) = user.email.as_deref().filter(|address| !address.is_empty()) else {
+    let Some(address) = own_address(&cx) else {
         let account =
             Link::to("Add an email address", format!("{}/account/", cx.origin.issuer(&home.settings)));
-        let lede = "The test goes to your own email address, and your account has none.";
-        return Ok(page(lede.to_owned()).action(account.primary()).into());
+        return Ok(page(NO_ADDRESS.to_owned()).action(account.primary()).into());
     };
     let form = Form::query("Send a test email")
         .initial(take(&mut stored(&cx), "smtpServer").unwrap_or_default())
         .consequence(format!("It is sent through {}, with the saved settings.", host(&cx)))
         .cancel(cx.link("Cancel", "settings/email"));
     form.serve(&cx, page(format!("Send a test email to {address}?")), async |_| {
-        let request = EmailRequest { realm: &cx.realm, origin: &cx.origin, headers: &cx.headers };
-        let settings = cx.realm.smtp_server.clone();
-        let sent = cx.core.admin().send_test_email(&cx.actor, &cx.realm, settings, user, &request).await?;
-        sent.map_err(|error| failure(&error))?;
-        Ok(cx.done("settings/email", format!("The mail server accepted a test email for {address}.")))
+        Ok(cx.done("settings/email", send_test(&cx, cx.realm.smtp_server.clone()).await?))
     })
     .await
 }

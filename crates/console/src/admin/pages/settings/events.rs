@@ -8,7 +8,7 @@ use keyraft_core::{
 };
 use keyraft_model::{EventType, JsonObject, realm_attribute::ADMIN_EVENTS_EXPIRATION};
 
-use super::{Groups, attribute, form, frame, optional_duration};
+use super::{Groups, advanced, attribute, form, frame, optional_duration};
 use crate::admin::{form::duration::format as in_words, prelude::*};
 
 pub(super) fn fields() -> Groups {
@@ -38,7 +38,7 @@ pub(super) fn fields() -> Groups {
         ("User events", user),
         ("Admin events", admin),
         ("Listeners", vec![listeners]),
-        ("Types", vec![types]),
+        ("Types", advanced(vec![types])),
     ]
 }
 

@@ -11,7 +11,7 @@ use keyraft_model::{
     realm_attribute::{self, ABUSE_LIMITS_PREFIX, ACR_LOA_MAP, ACR_URI_MAP, FRONTEND_URL},
 };
 
-use super::{Groups, form, frame, patch, stored};
+use super::{Groups, advanced, form, frame, patch, stored};
 use crate::admin::{
     form::patch_attributes,
     layout,
@@ -46,7 +46,7 @@ pub(super) fn fields() -> Groups {
         Field::toggle(ADMIN_PERMISSIONS, "Admin permissions")
             .hint("Lets policies give administrators access to some users, groups, clients and roles."),
     ];
-    let advanced = vec![
+    let others = vec![
         Field::attribute(ACR_LOA_MAP),
         Field::pairs(OTHER_ATTRIBUTES, "Other attributes")
             .hint("The attributes that have no field of their own. Write name = value on each line."),
@@ -58,7 +58,7 @@ pub(super) fn fields() -> Groups {
         Field::attribute(realm_attribute::SAML_DESCRIPTOR_CACHE_SECONDS),
         Field::attribute(ACR_URI_MAP),
     ];
-    vec![("", realm), ("SAML", of_saml), ("Advanced", advanced)]
+    vec![("", realm), ("SAML", advanced(of_saml)), ("Advanced", advanced(others))]
 }
 
 /// The fields, without the switches of features that the server does not run.

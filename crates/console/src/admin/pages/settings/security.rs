@@ -3,9 +3,11 @@
 use http::HeaderValue;
 use keyraft_model::realm_attribute::ABUSE_LIMITS_PREFIX;
 
-use super::{Groups, attribute, duration, form, frame, serve, stored};
+use super::{Groups, advanced, attribute, duration, form, frame, serve, stored};
 use crate::admin::prelude::*;
 
+const DETECTION: &str = "bruteForceProtected";
+const PERMANENT: &str = "permanentLockout";
 const HEADERS: &str = "browserSecurityHeaders";
 
 fn brute_force() -> Vec<Field> {
@@ -13,9 +15,9 @@ fn brute_force() -> Vec<Field> {
         Choice::new("MULTIPLE", "Multiple").hint("By one increment each time the maximum is reached again."),
         Choice::new("LINEAR", "Linear").hint("By one increment with each further failure."),
     ];
-    vec![
-        Field::toggle("bruteForceProtected", "Brute-force detection")
-            .hint("Locks a user out after repeated wrong passwords or OTPs."),
+    let detection = Field::toggle(DETECTION, "Brute-force detection")
+        .hint("Locks a user out after repeated wrong passwords or OTPs.");
+    let details = [
         Field::integer("failureFactor", "Maximum login failures").required(),
         duration("waitIncrementSeconds", "Wait increment").hint("The length of the first lockout."),
         Field::radios("bruteForceStrategy", "Growth of the lockout", strategies),
@@ -26,13 +28,21 @@ fn brute_force() -> Vec<Field> {
             .hint("Two failures within this time lock the user out at once.")
             .required(),
         duration("minimumQuickLoginWaitSeconds", "Lockout after quick failures"),
-        Field::toggle("permanentLockout", "Permanent lockout")
+        Field::toggle(PERMANENT, "Permanent lockout")
             .hint("Disables the user until an administrator enables them. Anyone who knows a username can cause it."),
-        Field::integer("maxTemporaryLockouts", "Temporary lockouts before the permanent one").required(),
+    ];
+    let mut fields = vec![detection];
+    fields.extend(details.map(|field| field.only_if(DETECTION, &["true"])));
+    fields.extend([
+        Field::integer("maxTemporaryLockouts", "Temporary lockouts before the permanent one")
+            .required()
+            .only_if(PERMANENT, &["true"]),
         Field::integer("maxSecondaryAuthFailures", "Maximum second-factor failures")
             .hint("Wrong OTPs before a permanent lockout. If it is empty, there is no such limit.")
-            .when_empty(json!(0)),
-    ]
+            .when_empty(json!(0))
+            .only_if(DETECTION, &["true"]),
+    ]);
+    fields
 }
 
 fn abuse_limits() -> Vec<Field> {
@@ -80,7 +90,11 @@ fn headers() -> Vec<Field> {
 }
 
 pub(super) fn fields() -> Groups {
-    vec![("Brute-force detection", brute_force()), ("Abuse limits", abuse_limits()), ("Headers", headers())]
+    vec![
+        ("Brute-force detection", brute_force()),
+        ("Abuse limits", advanced(abuse_limits())),
+        ("Headers", advanced(headers())),
+    ]
 }
 
 /// Refuses a value that would be stored, but replaced by the default in every response.

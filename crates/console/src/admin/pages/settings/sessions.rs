@@ -1,6 +1,6 @@
 //! The timeouts of sessions and of a sign-in in progress.
 
-use super::{Groups, duration, form, frame, optional_duration, serve, stored};
+use super::{Groups, advanced, duration, form, frame, optional_duration, serve, stored};
 use crate::admin::{form::duration::format as in_words, prelude::*};
 
 pub(super) fn fields() -> Groups {
@@ -26,7 +26,8 @@ pub(super) fn fields() -> Groups {
             .hint("An offline token must be used at least this often."),
         Field::toggle("offlineSessionMaxLifespanEnabled", "Limit the lifespan of offline sessions"),
         duration("offlineSessionMaxLifespan", "Offline session maximum lifespan")
-            .hint("It applies only with the limit above."),
+            .hint("It applies only with the limit above.")
+            .only_if("offlineSessionMaxLifespanEnabled", &["true"]),
         optional_duration("clientOfflineSessionIdleTimeout", "Client offline session idle timeout")
             .hint(inherited),
         optional_duration("clientOfflineSessionMaxLifespan", "Client offline session maximum lifespan")
@@ -39,9 +40,9 @@ pub(super) fn fields() -> Groups {
     ];
     vec![
         ("SSO sessions", sso),
-        ("Client sessions", client),
+        ("Client sessions", advanced(client)),
         ("Offline sessions", offline),
-        ("Signing in", login),
+        ("Signing in", advanced(login)),
     ]
 }
 

@@ -3,7 +3,7 @@
 use keyraft_crypto::keys::Algorithm;
 use keyraft_model::realm_attribute;
 
-use super::{Groups, duration, form, frame, serve, stored};
+use super::{Groups, advanced, duration, form, frame, serve, stored};
 use crate::admin::{form::duration::format as in_words, prelude::*};
 
 pub(super) fn fields() -> Groups {
@@ -21,6 +21,7 @@ pub(super) fn fields() -> Groups {
             .hint("Refresh token rotation: a refresh token stops working once it is used."),
         Field::integer("refreshTokenMaxReuse", "Refresh token reuse")
             .hint("With rotation, the number of times that a used refresh token is still accepted.")
+            .only_if("revokeRefreshToken", &["true"])
             .required(),
     ];
     let requests = vec![
@@ -45,9 +46,9 @@ pub(super) fn fields() -> Groups {
     vec![
         ("Access and ID tokens", tokens),
         ("Refresh tokens", refresh),
-        ("Authorization requests", requests),
-        ("Device authorization grant", device),
-        ("Emailed links", links),
+        ("Authorization requests", advanced(requests)),
+        ("Device authorization grant", advanced(device)),
+        ("Emailed links", advanced(links)),
     ]
 }
 

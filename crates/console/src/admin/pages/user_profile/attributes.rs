@@ -55,7 +55,9 @@ pub(super) fn frame(cx: &Context, attribute: &Attribute) -> Page {
 /// A list of client scopes. Their names are offered only to a caller who may view them.
 fn scopes_field(cx: &Context, key: &str, label: &str, hint: &str) -> Field {
     if !cx.has(Permission::ViewClients) || cx.realm.scopes.len() > MAX_OFFERED {
-        return Field::lines(key, label).hint(format!("{hint} Write one client scope on each line."));
+        return Field::lines(key, label)
+            .picker(Picker::ClientScope)
+            .hint(format!("{hint} Write one client scope on each line."));
     }
     let mut names: Vec<_> = cx.realm.scopes.values().map(|scope| scope.name.as_str()).collect();
     names.sort_unstable();
@@ -143,6 +145,7 @@ fn both_roles() -> Vec<String> {
 async fn create(cx: Context) -> Result<Reply, Error> {
     let initial = json!({"permissions": {"view": [], "edit": ["admin"]}});
     let form = with_fields(&cx, Form::action("Create attribute").initial(initial), true)
+        .essentials(["name", "displayName", "permissions/edit", "permissions/view", REQUIRED_FOR])
         .map_body(|body| {
             let attribute = from_form(&body, &Attribute::default())?;
             check_name(&attribute.name, cx.realm.profile().attribute(&attribute.name).is_some())?;
