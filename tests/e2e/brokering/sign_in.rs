@@ -209,3 +209,35 @@ async fn brokered_login_refuses_disabled_locked_unadmitted_and_other_users() -> 
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn error_description_reaches_the_event_and_the_page_blames_no_password() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("described", json!({ "eventsEnabled": true })).await?;
+    let broker = Broker::open(&realm, json!({})).await?;
+
+    for error in ["invalid_request", "access_denied"] {
+        let mut agent = Agent::new(&keyraft);
+        let request = broker.sign_in(&mut agent, &[]).await?.url;
+        let description = format!("{error}\nnot assigned {}", "é".repeat(300));
+        let answer = [
+            ("state", &*parameter(&request, "state")?),
+            ("error", error),
+            ("error_description", &description),
+        ];
+        let url = url::Url::parse_with_params(&parameter(&request, "redirect_uri")?, answer)?;
+        let page = agent.open(url.as_str()).await?;
+
+        assert!(page.form()?.has("password"));
+        for text in ["password again", "aria-invalid", "not assigned"] {
+            assert!(!page.body.contains(text), "{text}");
+        }
+        let kept: String = description.replace('\n', " ").chars().take(255).collect();
+        broker
+            .event_where("IDENTITY_PROVIDER_LOGIN_ERROR", |event| {
+                event["details"]["error_description"] == kept
+            })
+            .await?;
+    }
+    Ok(())
+}

@@ -30,6 +30,9 @@ const PARAMETERS: [&str; 6] = ["state", "code", "iss", "user", "error", "error_d
 /// The maximum characters of a provider's error code that are kept.
 const MAX_ERROR: usize = 64;
 
+/// The maximum characters of a provider's `error_description` that are kept.
+const MAX_DESCRIPTION: usize = 255;
+
 /// The error codes that Apple and `LinkedIn` send instead of `access_denied`.
 const CANCELLED: [&str; 2] = ["user_cancelled_authorize", "user_cancelled_login"];
 
@@ -39,6 +42,8 @@ pub(super) struct Declined {
     pub(super) code: String,
     /// The reason, for the event.
     pub(super) reason: String,
+    /// The provider's own words, or nothing. Anyone can forge them, so they go to the event and never to a page.
+    pub(super) description: String,
 }
 
 /// `GET`: an answer in the query.
@@ -149,7 +154,12 @@ async fn accept(
         Some(error) => {
             let error = if CANCELLED.contains(&error) { "access_denied" } else { error };
             let code: String = error.chars().take(MAX_ERROR).collect();
-            Err(Declined { reason: format!("the identity provider answered {code:?}"), code })
+            let description = answer.get("error_description").unwrap_or_default().chars();
+            let description = description
+                .map(|letter| if letter.is_control() { ' ' } else { letter })
+                .take(MAX_DESCRIPTION)
+                .collect();
+            Err(Declined { reason: format!("the identity provider answered {code:?}"), code, description })
         }
         None => match redeem(cx, provider, pending, answer).await {
             Ok(identity) => Ok(identity),

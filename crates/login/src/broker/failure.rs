@@ -107,13 +107,18 @@ pub(super) async fn upstream(
 pub(super) async fn declined(
     cx: &mut AuthContext,
     provider: &IdentityProvider,
-    Declined { code, reason }: &Declined,
+    Declined { code, reason, description }: &Declined,
 ) -> Result<Response, Error> {
     match code.as_str() {
         "login_required" => return Ok(cx.abort(AbortReason::LoginRequired).await),
         "interaction_required" => return Ok(cx.abort(AbortReason::InteractionRequired).await),
-        "access_denied" => {}
-        _ => emit(cx, &provider.alias, LOGIN_FAILURE, reason),
+        // Without a description, this is a user who has cancelled.
+        "access_denied" if description.is_empty() => {}
+        _ => {
+            let mut details = vec![("identity_provider", provider.alias.as_str()), ("reason", reason)];
+            details.extend((!description.is_empty()).then_some(("error_description", description.as_str())));
+            cx.event(EventType::IdentityProviderLoginError, Some(LOGIN_FAILURE), &details);
+        }
     }
     if cx.request.silent {
         return Ok(cx.abort(AbortReason::LoginRequired).await);

@@ -69,6 +69,10 @@ pub struct UsernamePasswordPage<'a> {
 }
 
 impl UsernamePasswordPage<'_> {
+    fn has_wrong_input(&self) -> bool {
+        is_about_input(self.notice.as_ref())
+    }
+
     fn failed(&self) -> bool {
         self.notice.as_ref().is_some_and(Notice::is_error)
     }
@@ -109,6 +113,10 @@ pub struct UsernamePage<'a> {
 }
 
 impl UsernamePage<'_> {
+    fn has_wrong_input(&self) -> bool {
+        is_about_input(self.notice.as_ref())
+    }
+
     fn failed(&self) -> bool {
         self.notice.as_ref().is_some_and(Notice::is_error)
     }
@@ -145,6 +153,10 @@ pub struct PasswordPage<'a> {
 }
 
 impl PasswordPage<'_> {
+    fn has_wrong_input(&self) -> bool {
+        is_about_input(self.notice.as_ref())
+    }
+
     fn failed(&self) -> bool {
         self.notice.as_ref().is_some_and(Notice::is_error)
     }
@@ -152,6 +164,14 @@ impl PasswordPage<'_> {
     fn password_first(&self) -> bool {
         !self.failed()
     }
+}
+
+/// Keycloak's id of a notice about the typed username or password.
+const INPUT_ERROR: &str = "input-error-username";
+
+/// Whether the fields are at fault, as opposed to an identity provider, a passkey or the account.
+fn is_about_input(notice: Option<&Notice<'_>>) -> bool {
+    notice.is_some_and(|notice| notice.id == Some(INPUT_ERROR))
 }
 
 /// Returns the notice for a wrong username or password, which is the same for both.
@@ -162,5 +182,5 @@ pub fn wrong_credentials<'a>(t: &'a Messages, reset: Option<&str>) -> Notice<'a>
         || Html::escaped(&t.get("tryAgain")),
         |href| t.with_link("invalidUserHelp", "resetYourPassword", href),
     );
-    Notice::new(Tone::Error, t.get("invalidUserMessage")).help(help).id("input-error-username")
+    Notice::new(Tone::Error, t.get("invalidUserMessage")).help(help).id(INPUT_ERROR)
 }

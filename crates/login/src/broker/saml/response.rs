@@ -138,7 +138,7 @@ async fn judge(
 
 /// Unlike Keycloak's, the page never shows the provider's status message.
 fn declined(refusal: Refusal) -> Declined {
-    Declined { code: String::new(), reason: refusal.reason }
+    Declined { code: String::new(), reason: refusal.reason, description: String::new() }
 }
 
 /// Emits the event and renders the page of a refused response.
