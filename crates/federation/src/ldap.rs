@@ -1,5 +1,6 @@
 //! The client of LDAP directories and Active Directory.
 
+mod code;
 mod connection;
 mod diagnose;
 mod directory;
@@ -16,6 +17,7 @@ mod tests;
 pub mod users;
 
 pub use self::{
+    code::describe as describe_result,
     diagnose::{Capability, Depth, Failure, Step, StepResult, capabilities, diagnose},
     directory::{Change, Directory},
     dn::Dn,
@@ -35,7 +37,7 @@ pub enum LdapError {
     #[error("the directory is unreachable: {0}")]
     Unreachable(String),
     /// The server answered with a result code other than success.
-    #[error("the directory answered with result {code}: {message}")]
+    #[error("{}", describe_result(*code, message))]
     Result {
         /// The result code of RFC 4511.
         code: u16,
@@ -51,20 +53,6 @@ pub enum LdapError {
     /// The directory's groups do not form a tree.
     #[error("invalid LDAP data: group inheritance cannot be preserved: {0}")]
     NotATree(String),
-}
-
-/// The result codes of RFC 4511 that decide something here.
-mod code {
-    pub(super) const SIZE_LIMIT_EXCEEDED: u16 = 4;
-    pub(super) const CONSTRAINT_VIOLATION: u16 = 19;
-    pub(super) const NO_SUCH_OBJECT: u16 = 32;
-    pub(super) const INVALID_DN_SYNTAX: u16 = 34;
-    pub(super) const INAPPROPRIATE_AUTHENTICATION: u16 = 48;
-    pub(super) const INVALID_CREDENTIALS: u16 = 49;
-    pub(super) const BUSY: u16 = 51;
-    pub(super) const UNAVAILABLE: u16 = 52;
-    pub(super) const UNWILLING_TO_PERFORM: u16 = 53;
-    pub(super) const ENTRY_ALREADY_EXISTS: u16 = 68;
 }
 
 /// The seeded configuration of property tests.

@@ -238,7 +238,8 @@ fn refused(error: LdapError, user: &User) -> Error {
         }
         LdapError::Result { code, .. } if REFUSALS.contains(&code) => {
             tracing::warn!(%error, user = %user.id, "the directory refused to write an entry");
-            invalid("federationLink", format!("The directory refused the change (LDAP result {code})"))
+            let cause = keyraft_federation::ldap::describe_result(code, "");
+            invalid("federationLink", format!("The directory refused the change: {cause}"))
         }
         LdapError::PasswordRefused(_) => {
             tracing::warn!(%error, user = %user.id, "failed to enable an Active Directory account");
