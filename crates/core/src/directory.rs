@@ -8,6 +8,7 @@ pub(crate) mod groups;
 mod import;
 pub mod kerberos;
 mod lookup;
+mod misses;
 mod network;
 pub(crate) mod passwords;
 mod providers;

@@ -15,6 +15,7 @@ use keyraft_store::{
 use super::{
     LdapProvider,
     copy::{Source, differs, has_outlived_id, has_valid_names},
+    misses::Lookup,
 };
 use crate::{
     Core, Error, RealmView, UserRecord,
@@ -25,14 +26,14 @@ use crate::{
 const BATCH: usize = 250;
 
 /// The result of synchronizing entries.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Imported {
     /// New users.
     pub(crate) added: u64,
     /// Known users.
     pub(crate) updated: u64,
-    /// Entries that conflict with another user or are invalid.
-    pub(crate) failed: u64,
+    /// The reason for each entry that conflicts with another user or is invalid.
+    pub(crate) failed: Vec<String>,
 }
 
 /// An entry that must be written, with its place in the page.
@@ -47,34 +48,35 @@ enum Target {
     Known(UserId),
 }
 
-/// The fate of one entry.
+/// The fate of one entry. A string is the reason for a failure.
 #[derive(Clone)]
 enum Outcome {
     Added(UserId),
     Known(UserId),
     /// The user was updated except for the username and email address, which are taken or invalid.
-    KeptNames(UserId),
-    Failed,
+    KeptNames(UserId, String),
+    Failed(String),
 }
 
 impl Core {
-    /// Returns the user of an entry, created or refreshed; `None` if another user has its name or address.
+    /// Returns the user of an entry, created or refreshed, unless another user has its name or address.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub(crate) async fn import_entry(
+    pub(super) async fn import_entry(
         &self,
         realm: &RealmView,
         provider: &LdapProvider,
         entry: &UserEntry,
-    ) -> Result<Option<Arc<UserRecord>>, Error> {
+    ) -> Result<Lookup<Arc<UserRecord>>, Error> {
         // A lookup must not undo changes that are stored here only.
         let read = if provider.edit_mode() == EditMode::Unsynced { Read::Always } else { Read::All };
         match self.import(realm, provider, std::slice::from_ref(entry), read).await?.pop() {
-            Some(Outcome::Added(id) | Outcome::Known(id) | Outcome::KeptNames(id)) => {
-                self.user(realm, &id).await
+            Some(Outcome::Added(id) | Outcome::Known(id) | Outcome::KeptNames(id, _)) => {
+                Ok(self.user(realm, &id).await?.into())
             }
-            Some(Outcome::Failed) | None => Ok(None),
+            Some(Outcome::Failed(reason)) => Ok(Lookup::Unusable(reason)),
+            None => Ok(Lookup::Absent),
         }
     }
 
@@ -103,7 +105,7 @@ impl Core {
             match outcome {
                 Outcome::Added(_) => imported.added += 1,
                 Outcome::Known(_) => imported.updated += 1,
-                Outcome::KeptNames(_) | Outcome::Failed => imported.failed += 1,
+                Outcome::KeptNames(_, reason) | Outcome::Failed(reason) => imported.failed.push(reason),
             }
         }
         Ok(imported)
@@ -139,7 +141,7 @@ impl Core {
         let memberships = self.directory_memberships(realm, provider, entries).await?;
         let known = self.imported_users(realm, provider, entries).await?;
         let now = self.sessions.view().await?.now();
-        let (mut outcomes, mut pending) = (vec![Outcome::Failed; entries.len()], Vec::new());
+        let (mut outcomes, mut pending) = (vec![Outcome::Failed(String::new()); entries.len()], Vec::new());
         for (place, (entry, memberships)) in entries.iter().zip(&memberships).enumerate() {
             let source = Source { provider, entry, memberships, read, keeps_names: false };
             let mut stored = known.get(&entry.id);
@@ -197,11 +199,11 @@ impl Core {
         if self.try_write(realm, &pending(source)).await? {
             return Ok(Outcome::Known(id.clone()));
         }
-        log_conflict(realm, source);
+        let reason = Box::pin(self.report_conflict(realm, source, Some(id))).await?;
         if self.try_write(realm, &pending(Source { keeps_names: true, ..source })).await? {
-            return Ok(Outcome::KeptNames(id.clone()));
+            return Ok(Outcome::KeptNames(id.clone(), reason));
         }
-        Ok(Outcome::Failed)
+        Ok(Outcome::Failed(reason))
     }
 
     /// Handles an entry whose names another user has. That user's own entry may have been renamed or deleted.
@@ -233,8 +235,31 @@ impl Core {
         if self.try_write(realm, std::slice::from_ref(one)).await? {
             return Ok(one.written());
         }
-        log_conflict(realm, one.source);
-        Ok(Outcome::Failed)
+        Ok(Outcome::Failed(self.report_conflict(realm, one.source, None).await?))
+    }
+
+    /// Logs and returns the reason why an entry cannot be written. `own` is its user, if it has one.
+    async fn report_conflict(
+        &self,
+        realm: &RealmView,
+        source: Source<'_>,
+        own: Option<&UserId>,
+    ) -> Result<String, Error> {
+        let wanted = source.new_user(realm, UnixMs(0)).user;
+        let email = wanted.email.as_ref().filter(|_| !realm.duplicate_emails_allowed);
+        let holders = self.holders(realm, &wanted).await?;
+        let conflict = holders.iter().filter(|holder| Some(&holder.id) != own).find_map(|holder| {
+            let name = &holder.username;
+            if *name == wanted.username {
+                return Some(format!("the username {name}, which belongs to another user"));
+            }
+            let email = email.filter(|_| holder.email == wanted.email)?;
+            Some(format!("the email address {email}, which belongs to the user {name}"))
+        });
+        let fault = conflict.as_deref().unwrap_or("a username, email address or id that cannot be stored");
+        let reason = format!("the entry {} has {fault}", source.entry.entry.dn);
+        tracing::warn!(realm = realm.name, ?reason, "failed to import an LDAP entry");
+        Ok(reason)
     }
 
     /// The users who have the id, the username or the email address of `wanted`.
@@ -331,12 +356,4 @@ fn check_new(realm: &RealmView, user: &User) -> Result<(), Error> {
 
 fn refusal(rule: &str) -> Error {
     Error::Invalid { field: "username".into(), rule: rule.into() }
-}
-
-fn log_conflict(realm: &RealmView, source: Source<'_>) {
-    tracing::warn!(
-        realm = realm.name,
-        entry = ?source.entry.entry.dn.to_string(),
-        "failed to import an LDAP entry: its username or email address is taken or invalid"
-    );
 }

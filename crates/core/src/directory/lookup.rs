@@ -10,7 +10,7 @@ use keyraft_model::{
     user_attribute::{EMAIL, USERNAME},
 };
 
-use super::{LdapProvider, Purpose, freshness::Check, providers::log_failure};
+use super::{LdapProvider, Purpose, freshness::Check, misses::Lookup, providers::log_failure};
 use crate::{
     Core, Error, RealmView, UserRecord,
     realm::federation::{self, Kind, Provider},
@@ -42,22 +42,31 @@ impl Core {
             return Ok(None);
         }
         let providers = federation::enabled_providers(realm);
-        let mut failed = Vec::new();
+        let (mut failed, mut miss) = (Vec::new(), None);
         for field in [EMAIL, USERNAME].into_iter().skip(usize::from(!may_be_email)) {
             for provider in &providers {
                 if failed.contains(&&provider.id) {
                     continue;
                 }
                 match self.ask_provider(realm, provider, field, typed).await {
-                    Ok(None) => {}
+                    Ok(Lookup::Found(found)) => {
+                        self.directories.misses.set(realm, typed, None);
+                        return Ok(Some(found));
+                    }
+                    Ok(Lookup::Absent) => {}
+                    Ok(Lookup::Unusable(reason)) => miss = Some((&provider.id, reason)),
                     Err(error) if error.is_of_directory() => {
                         log_failure(realm, provider.id.as_str(), &error);
                         failed.push(&provider.id);
+                        if let (None, Error::Unavailable(cause)) = (&miss, &error) {
+                            miss = Some((&provider.id, format!("the search for the user failed: {cause}")));
+                        }
                     }
-                    found => return found,
+                    Err(error) => return Err(error),
                 }
             }
         }
+        self.directories.misses.set(realm, typed, miss);
         Ok(None)
     }
 
@@ -67,14 +76,17 @@ impl Core {
         component: &Component,
         field: &str,
         name: &str,
-    ) -> Result<Option<Arc<UserRecord>>, Error> {
+    ) -> Result<Lookup<Arc<UserRecord>>, Error> {
         if Provider::of(component).kind == Kind::Kerberos && field == USERNAME {
-            return self.kerberos_user(realm, component, name).await;
+            return Ok(self.kerberos_user(realm, component, name).await?.into());
         }
-        let Some(provider) = self.ldap_provider(realm, &component.id)? else { return Ok(None) };
-        let Some(entry) = provider.entry_with(field, name).await? else { return Ok(None) };
-        let found = self.import_entry(realm, &provider, &entry).await?;
-        if let Some(found) = &found {
+        let Some(provider) = self.ldap_provider(realm, &component.id)? else { return Ok(Lookup::Absent) };
+        let found = match provider.look_up(field, name).await? {
+            Lookup::Found(entry) => self.import_entry(realm, &provider, &entry).await?,
+            Lookup::Absent => Lookup::Absent,
+            Lookup::Unusable(reason) => Lookup::Unusable(reason),
+        };
+        if let Lookup::Found(found) = &found {
             self.directories.checks.insert((realm.id.clone(), found.user.id.clone()), Check::now(&provider));
         }
         Ok(found)
@@ -91,7 +103,7 @@ impl Core {
         if !Provider::of(&component).enabled || component.setting(directory_config::IMPORT_ENABLED) {
             return Ok(None);
         }
-        let found = self.ask_provider(realm, &component, USERNAME, name).await?;
+        let found = self.ask_provider(realm, &component, USERNAME, name).await?.found();
         Ok(found.filter(|found| found.user.external_name().is_some()))
     }
 }
@@ -99,12 +111,17 @@ impl Core {
 impl LdapProvider {
     /// Finds the entry with a username or email address. A value that several entries share identifies none.
     pub(super) async fn entry_with(&self, field: &str, value: &str) -> Result<Option<UserEntry>, LdapError> {
-        let Some(attribute) = self.users.attribute_of(field) else { return Ok(None) };
+        Ok(self.look_up(field, value).await?.found())
+    }
+
+    async fn look_up(&self, field: &str, value: &str) -> Result<Lookup<UserEntry>, LdapError> {
+        let Some(attribute) = self.users.attribute_of(field) else { return Ok(Lookup::Absent) };
         let mut found = self.users.find(Some(Filter::equal(attribute, value)), 2).await?;
-        if found.len() > 1 {
+        if let [one, other, ..] = &found[..] {
             tracing::warn!(provider = %self.component.id, attribute, "several LDAP entries have the same name");
-            return Ok(None);
+            let (one, other) = (&one.entry.dn, &other.entry.dn);
+            return Ok(Lookup::Unusable(format!("the entries {one} and {other} have the same {attribute}")));
         }
-        Ok(found.pop())
+        Ok(found.pop().into())
     }
 }

@@ -9,7 +9,7 @@ use keyraft_model::{
 };
 use quick_cache::sync::Cache;
 
-use super::{freshness::Check, groups};
+use super::{freshness::Check, groups, misses::Misses};
 use crate::{
     Core, Error, RealmView,
     realm::federation::{self, EditMode, Kind, Provider},
@@ -41,11 +41,12 @@ pub struct LdapProvider {
 pub(crate) struct Directories {
     providers: Cache<(RealmId, ComponentId), Arc<LdapProvider>>,
     pub(super) checks: Cache<(RealmId, UserId), Check>,
+    pub(super) misses: Misses,
 }
 
 impl Default for Directories {
     fn default() -> Self {
-        Self { providers: Cache::new(PROVIDERS), checks: Cache::new(CHECKS) }
+        Self { providers: Cache::new(PROVIDERS), checks: Cache::new(CHECKS), misses: Misses::default() }
     }
 }
 

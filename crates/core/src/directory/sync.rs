@@ -93,6 +93,8 @@ impl Core {
 
     /// Returns the running and the last sync of a provider, on whichever node they ran.
     ///
+    /// Skipped entries name users, so only a caller who may view users gets them.
+    ///
     /// # Errors
     /// [`Error::Denied`], [`Error::Unavailable`].
     pub async fn directory_sync_status(
@@ -108,6 +110,11 @@ impl Core {
         let mut state = State::read(&doc);
         if held_until <= self.sessions.view().await?.now() {
             state.close_abandoned();
+        }
+        if !actor.has(Permission::ViewUsers) {
+            for run in state.status.running.iter_mut().chain(&mut state.status.last) {
+                run.skipped.clear();
+            }
         }
         Ok(state.status)
     }

@@ -19,7 +19,8 @@ impl AuthContext {
         error: Option<&str>,
         details: &[(&str, &str)],
     ) {
-        self.core().events.emit(&self.build_event(user, kind, error, details));
+        let event = self.build_event(user, kind, error, details);
+        self.core().events.emit(&self.core().with_directory_reason(&self.browser.realm, event));
     }
 
     /// Emits the two events of a credential change: the legacy one for its type, and `UPDATE_CREDENTIAL`.

@@ -107,6 +107,7 @@ impl GrantEvents<'_> {
         let error = Some(event_error(error, self.about.get().is_some()));
         let event = self.event(self.kind().error(), client);
         let event = Event { session_id, error, details, ..event };
+        let event = self.oidc.core.with_directory_reason(&self.req.realm, event);
         self.oidc.core.events.emit(&event);
     }
 

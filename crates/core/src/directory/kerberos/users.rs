@@ -103,7 +103,7 @@ impl Core {
             [entry] if configured.is_none() && entry.entry.dn.is_referred() => Ok(None),
             // Directories also fold spaces and compatibility characters, which would merge different principals.
             [entry] if entry.entry.values(attribute).iter().any(|held| held.eq_ignore_ascii_case(&value)) => {
-                self.import_entry(realm, &ldap, entry).await
+                Ok(self.import_entry(realm, &ldap, entry).await?.found())
             }
             _ => Ok(None),
         }

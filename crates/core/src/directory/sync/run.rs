@@ -10,7 +10,7 @@ use keyraft_store::{
 };
 use tokio::{sync::watch, time::Instant};
 
-use super::state::{State, SyncFailure, SyncKind, SyncResult, SyncRun};
+use super::state::{State, SyncFailure, SyncKind, SyncRun};
 use crate::{
     Core, Error, RealmView,
     directory::{LdapProvider, groups::Mapper},
@@ -70,20 +70,22 @@ impl Core {
 impl LeasedSync {
     /// Runs the sync, stores its result and releases the lease.
     pub(super) async fn run(self) -> Result<SyncRun, Error> {
-        let progress = watch::Sender::new(self.run.result.clone());
+        let progress = watch::Sender::new(self.run.clone());
         let outcome = tokio::select! {
             outcome = Box::pin(self.work(&progress)) => outcome,
             lost = self.keep_lease(&progress) => Err(lost),
         };
         let (realm, provider, action) = (&self.lease.realm, &self.lease.provider, self.run.kind.action());
-        let result = progress.borrow().clone();
+        let run = progress.borrow().clone();
         match &outcome {
-            Ok(()) => tracing::info!(%realm, %provider, action, result = result.status, "LDAP sync finished"),
+            Ok(()) => {
+                tracing::info!(%realm, %provider, action, result = run.result.status, "LDAP sync finished");
+            }
             Err(error) => tracing::warn!(%realm, %provider, action, error = chain(error), "LDAP sync failed"),
         }
         let (updated, failure) =
             (self.core.sessions.view().await?.now(), outcome.as_ref().err().map(SyncFailure::of));
-        let run = SyncRun { updated, result, failure, ..self.run.clone() };
+        let run = SyncRun { updated, failure, ..run };
         let mut state = self.state.clone();
         state.close(run.clone());
         self.store(&state, UnixMs(0)).await?;
@@ -97,12 +99,12 @@ impl LeasedSync {
     }
 
     /// Renews the lease until that fails for as long as the lease lasts, or another sync has it.
-    async fn keep_lease(&self, progress: &watch::Sender<SyncResult>) -> Error {
+    async fn keep_lease(&self, progress: &watch::Sender<SyncRun>) -> Error {
         let mut expires = Instant::now() + LEASE.to_std();
         loop {
             tokio::time::sleep(HEARTBEAT).await;
-            let (requested, result) = (Instant::now(), progress.borrow().clone());
-            match tokio::time::timeout_at(expires, self.renew(result)).await {
+            let (requested, run) = (Instant::now(), progress.borrow().clone());
+            match tokio::time::timeout_at(expires, self.renew(run)).await {
                 Ok(Ok(true)) => expires = requested + LEASE.to_std(),
                 Ok(Err(error)) if Instant::now() + HEARTBEAT < expires => {
                     tracing::debug!(%error, "failed to renew the lease of an LDAP sync");
@@ -112,9 +114,9 @@ impl LeasedSync {
         }
     }
 
-    async fn renew(&self, result: SyncResult) -> Result<bool, Error> {
+    async fn renew(&self, run: SyncRun) -> Result<bool, Error> {
         let (now, mut state) = (self.core.sessions.view().await?.now(), self.state.clone());
-        state.status.running = Some(SyncRun { updated: now, result, ..self.run.clone() });
+        state.status.running = Some(SyncRun { updated: now, ..run });
         self.store(&state, now.plus(LEASE)).await
     }
 
@@ -125,7 +127,7 @@ impl LeasedSync {
         Ok((realm, provider.ok_or_else(|| invalid("", "the provider was deleted"))?))
     }
 
-    async fn work(&self, progress: &watch::Sender<SyncResult>) -> Result<(), Error> {
+    async fn work(&self, progress: &watch::Sender<SyncRun>) -> Result<(), Error> {
         let (realm, provider) = self.current().await?;
         let (directory, only) = (provider.users.directory(), self.run.kind.mapper());
         for component in &provider.mappers {
@@ -139,7 +141,7 @@ impl LeasedSync {
                 self.core.import_groups(&realm.id, directory, &mapper).await?
             };
             if only.is_some() {
-                progress.send_replace(result);
+                progress.send_modify(|run| run.result = result);
             }
         }
         if only.is_none() && provider.component.setting(directory_config::IMPORT_ENABLED) {
@@ -152,11 +154,10 @@ impl LeasedSync {
     async fn import_users(
         &self,
         provider: &LdapProvider,
-        progress: &watch::Sender<SyncResult>,
+        progress: &watch::Sender<SyncRun>,
     ) -> Result<(), Error> {
         let since = self.state.status.last_sync.filter(|_| self.run.kind == SyncKind::Changed);
         let mut pages = provider.users.pages(since);
-        let (mut added, mut updated, mut failed) = (0, 0, 0);
         let mut statistics_due = STATISTICS_AFTER;
         let mut next = pages.next().await?;
         while let Some(page) = next {
@@ -169,10 +170,9 @@ impl LeasedSync {
             let (imported, following) =
                 tokio::join!(self.core.import_page(&realm, provider, &entries), pages.next());
             let imported = imported?;
-            added += imported.added;
-            updated += imported.updated;
-            failed += imported.failed + malformed;
-            progress.send_replace(SyncResult::of_users(added, updated, failed));
+            let failed = [imported.failed, malformed].concat();
+            progress.send_modify(|run| run.count_users(imported.added, imported.updated, &failed));
+            let added = progress.borrow().result.added;
             next = following?;
             if added >= statistics_due {
                 statistics_due = added.saturating_mul(10);
@@ -185,15 +185,15 @@ impl LeasedSync {
     }
 }
 
-/// Returns the users among some entries, and the number of the others.
-fn parse(provider: &LdapProvider, page: Vec<Entry>) -> (Vec<UserEntry>, u64) {
-    let (mut entries, mut malformed) = (Vec::with_capacity(page.len()), 0);
+/// Returns the users among some entries, and the reason for each of the others.
+fn parse(provider: &LdapProvider, page: Vec<Entry>) -> (Vec<UserEntry>, Vec<String>) {
+    let (mut entries, mut malformed) = (Vec::with_capacity(page.len()), Vec::new());
     for entry in page {
         match provider.users.parse(entry) {
             Ok(entry) => entries.push(entry),
             Err(error) => {
                 tracing::warn!(provider = %provider.component.id, %error, "skipped a malformed LDAP entry");
-                malformed += 1;
+                malformed.push(error.to_string());
             }
         }
     }

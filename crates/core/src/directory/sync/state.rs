@@ -4,7 +4,10 @@ use keyraft_federation::ldap::LdapError;
 use keyraft_model::{ComponentId, UnixMs};
 use serde::{Deserialize, Serialize};
 
-use crate::Error;
+use crate::{Error, directory::misses::bounded};
+
+/// The most skipped entries of a sync whose reasons are kept.
+const MAX_SKIPPED: usize = 20;
 
 /// The subject and direction of a sync.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -133,11 +136,33 @@ pub struct SyncRun {
     pub result: SyncResult,
     /// The reason why it stopped early, if it did.
     pub failure: Option<SyncFailure>,
+    /// The reasons for the first entries that failed.
+    #[serde(default)]
+    pub skipped: Vec<String>,
 }
 
 impl SyncRun {
     pub(super) fn new(kind: SyncKind, now: UnixMs) -> Self {
-        Self { kind, started: now, updated: now, result: SyncResult::of_users(0, 0, 0), failure: None }
+        Self {
+            kind,
+            started: now,
+            updated: now,
+            result: SyncResult::of_users(0, 0, 0),
+            failure: None,
+            skipped: Vec::new(),
+        }
+    }
+
+    /// Counts one page of users. `failed` has a reason for each entry that was skipped.
+    pub(super) fn count_users(&mut self, added: u64, updated: u64, failed: &[String]) {
+        let before = &self.result;
+        self.result = SyncResult::of_users(
+            before.added + added,
+            before.updated + updated,
+            before.failed + failed.len() as u64,
+        );
+        let free = MAX_SKIPPED.saturating_sub(self.skipped.len());
+        self.skipped.extend(failed.iter().take(free).map(|reason| bounded(reason)));
     }
 }
 
@@ -203,6 +228,16 @@ impl State {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_skipped_entry_is_counted_and_only_the_first_are_kept() {
+        let mut run = SyncRun::new(SyncKind::Full, UnixMs(1));
+        for _ in 0..2 {
+            run.count_users(1, 0, &vec!["a\0".repeat(1_000); 15]);
+        }
+        assert_eq!((run.result.added, run.result.failed), (2, 30));
+        assert_eq!(run.skipped, vec!["a".repeat(500); MAX_SKIPPED]);
+    }
 
     #[test]
     fn only_a_complete_sync_of_users_advances_last_sync() {
