@@ -110,21 +110,7 @@ impl Administration<'_> {
         input: &ComponentInput,
     ) -> Result<Component, Error> {
         actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
-        let (provider_type, provider_id) =
-            input.provider_type.clone().zip(input.provider_id.clone()).ok_or_else(unknown)?;
-        provider(&provider_type, &provider_id).ok_or_else(unknown)?;
-        let id = input.id.as_deref().filter(|id| !id.is_empty());
-        let mut component = Component {
-            id: id.map_or_else(ComponentId::random, ComponentId::from),
-            name: input.name.clone(),
-            provider_id,
-            provider_type,
-            parent_id: input.parent_id.clone().unwrap_or_else(|| realm.id.to_string()),
-            sub_type: input.sub_type.clone(),
-            config: without_blanks(input.config()),
-            ..Component::default()
-        };
-        component.config.retain(|_, values| !values.iter().any(|value| value == MASKED));
+        let mut component = created(realm, input)?;
         let arrival = &self.prepare(realm, &mut component, None).await?;
         crate::directory::log_defects(realm, &component);
         let audit = actor.audit(realm, Operation::Create, ResourceType::Component, "components");
@@ -162,40 +148,8 @@ impl Administration<'_> {
         let found = found.filter(|found| !Webhook::is_stored_as(&found.value));
         let found = found.ok_or(Error::NotFound(EntityKind::Component))?;
         let was = found.value;
-        let mut component = Component {
-            id: was.id.clone(),
-            name: input.name.clone().or_else(|| was.name.clone()),
-            provider_id: input.provider_id.as_ref().unwrap_or(&was.provider_id).clone(),
-            provider_type: input.provider_type.as_ref().unwrap_or(&was.provider_type).clone(),
-            parent_id: input.parent_id.as_ref().unwrap_or(&was.parent_id).clone(),
-            sub_type: input.sub_type.clone().or_else(|| was.sub_type.clone()),
-            config: was.config.clone(),
-            extra: was.extra.clone(),
-        };
-        // An imported component keeps a provider that is not known here.
+        let mut component = changed(&was, input)?;
         let is_known = provider(&component.provider_type, &component.provider_id).is_some();
-        let keeps_provider =
-            component.provider_type == was.provider_type && component.provider_id == was.provider_id;
-        if !is_known && !keeps_provider {
-            return Err(unknown());
-        }
-        let mut keeps_secret = true;
-        let config = input.config();
-        // An entry that is `null` or an empty list removes the stored one.
-        component.config.retain(|name, _| {
-            config.contains_key(name) || input.config.as_ref().is_none_or(|named| !named.0.contains_key(name))
-        });
-        for (name, values) in config {
-            keeps_secret &= name != BIND_SECRET || values.iter().any(|value| value == MASKED);
-            if values.iter().all(|value| value.trim().is_empty()) {
-                component.config.shift_remove(&name);
-            } else if !values.iter().any(|value| value == MASKED) {
-                component.config.insert(name, values);
-            }
-        }
-        if keeps_secret && component.config(BIND_SECRET).is_some() {
-            check_secret_destination(&component, &was)?;
-        }
         let arrival = &if is_known || component != was {
             self.prepare(realm, &mut component, Some(&was)).await?
         } else {
@@ -283,6 +237,78 @@ impl Administration<'_> {
         }
         Ok(None)
     }
+}
+
+/// Builds a new component from an input.
+fn created(realm: &RealmView, input: &ComponentInput) -> Result<Component, Error> {
+    let (provider_type, provider_id) =
+        input.provider_type.clone().zip(input.provider_id.clone()).ok_or_else(unknown)?;
+    provider(&provider_type, &provider_id).ok_or_else(unknown)?;
+    let id = input.id.as_deref().filter(|id| !id.is_empty());
+    let mut component = Component {
+        id: id.map_or_else(ComponentId::random, ComponentId::from),
+        name: input.name.clone(),
+        provider_id,
+        provider_type,
+        parent_id: input.parent_id.clone().unwrap_or_else(|| realm.id.to_string()),
+        sub_type: input.sub_type.clone(),
+        config: without_blanks(input.config()),
+        ..Component::default()
+    };
+    component.config.retain(|_, values| !values.iter().any(|value| value == MASKED));
+    Ok(component)
+}
+
+/// Applies an input to a stored component.
+fn changed(was: &Component, input: &ComponentInput) -> Result<Component, Error> {
+    let mut component = Component {
+        id: was.id.clone(),
+        name: input.name.clone().or_else(|| was.name.clone()),
+        provider_id: input.provider_id.as_ref().unwrap_or(&was.provider_id).clone(),
+        provider_type: input.provider_type.as_ref().unwrap_or(&was.provider_type).clone(),
+        parent_id: input.parent_id.as_ref().unwrap_or(&was.parent_id).clone(),
+        sub_type: input.sub_type.clone().or_else(|| was.sub_type.clone()),
+        config: was.config.clone(),
+        extra: was.extra.clone(),
+    };
+    // An imported component keeps a provider that is not known here.
+    let is_known = provider(&component.provider_type, &component.provider_id).is_some();
+    let keeps_provider =
+        component.provider_type == was.provider_type && component.provider_id == was.provider_id;
+    if !is_known && !keeps_provider {
+        return Err(unknown());
+    }
+    let mut keeps_secret = true;
+    let config = input.config();
+    // An entry that is `null` or an empty list removes the stored one.
+    component.config.retain(|name, _| {
+        config.contains_key(name) || input.config.as_ref().is_none_or(|named| !named.0.contains_key(name))
+    });
+    for (name, values) in config {
+        keeps_secret &= name != BIND_SECRET || values.iter().any(|value| value == MASKED);
+        if values.iter().all(|value| value.trim().is_empty()) {
+            component.config.shift_remove(&name);
+        } else if !values.iter().any(|value| value == MASKED) {
+            component.config.insert(name, values);
+        }
+    }
+    if keeps_secret && component.config(BIND_SECRET).is_some() {
+        check_secret_destination(&component, was)?;
+    }
+    Ok(component)
+}
+
+/// Returns the user federation provider that saving an input would store. `was` is the one that it changes.
+pub(crate) fn unsaved_directory(
+    realm: &RealmView,
+    was: Option<&Component>,
+    input: &ComponentInput,
+) -> Result<Component, Error> {
+    let mut provider = was.map_or_else(|| created(realm, input), |was| changed(was, input))?;
+    if is_ldap(&provider) {
+        ldap::prepare_provider(&mut provider, was.is_none())?;
+    }
+    Ok(provider)
 }
 
 /// Rejects keeping the bind password for another LDAP server. Otherwise an administrator could exfiltrate a password

@@ -14,7 +14,7 @@ mod saml;
 use keyraft_crypto::random;
 use keyraft_model::{
     Attributes, Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, JsonObject, ListKey,
-    Operation, ProviderEntries, Realm, ResourceType,
+    Operation, Organization, ProviderEntries, Realm, ResourceType,
     secrets::{MASKED, mask, names_vault},
     setting::broker_config,
 };
@@ -32,6 +32,7 @@ pub use self::{
 use super::Administration;
 use crate::{
     Error, RealmView,
+    broker::organizations::{ANY, DOMAIN},
     identity::{
         actor::{Actor, Resource},
         audit::Audit,
@@ -277,7 +278,34 @@ pub(crate) fn put(
     }
 }
 
-fn audit(actor: &Actor, view: &RealmView, operation: Operation, alias: &str) -> Audit {
+/// Requires the domain that a provider serves to be one of its organization's.
+pub(super) fn check_domain(organization: &Organization, domain: Option<&str>) -> Result<(), Error> {
+    if domain.is_some_and(|domain| domain != ANY && organization.domains.iter().all(|own| own.name != domain))
+    {
+        return Err(invalid("config", "Domain does not match any domain from the organization"));
+    }
+    Ok(())
+}
+
+/// Adds a provider to the entries of its alias, unless that is taken.
+pub(super) fn insert(entries: &mut ProviderEntries, idp: &IdentityProvider) -> Result<(), Error> {
+    if !entries.providers.is_empty() {
+        return Err(Error::Conflict { what: Conflict::IdentityProvider, name: idp.alias.clone() });
+    }
+    entries.providers.push(idp);
+    Ok(())
+}
+
+pub(super) fn audit_creation(
+    actor: &Actor,
+    view: &RealmView,
+    alias: &str,
+    input: &IdentityProviderInput,
+) -> Audit {
+    actor.audit(view, Operation::Create, ResourceType::IdentityProvider, PATH).created(alias).input(input)
+}
+
+pub(super) fn audit(actor: &Actor, view: &RealmView, operation: Operation, alias: &str) -> Audit {
     actor.audit(view, operation, ResourceType::IdentityProvider, format_args!("{PATH}/{alias}"))
 }
 
@@ -309,21 +337,51 @@ impl Administration<'_> {
         view: &RealmView,
         input: &IdentityProviderInput,
     ) -> Result<(), Error> {
+        let idp = self.check_new_provider(actor, view, input).await?;
+        let audit = audit_creation(actor, view, &idp.alias, input);
+        self.change_provider(&audit, view, &idp.alias, &|entries| insert(entries, &idp)).await
+    }
+
+    /// Checks the permissions and the input for a new provider, and returns the provider to store.
+    pub(super) async fn check_new_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        input: &IdentityProviderInput,
+    ) -> Result<IdentityProvider, Error> {
         actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
         let idp = stored(input, None);
         check::all(view, input, &idp)?;
-        let alias = input.alias.as_deref().ok_or_else(|| invalid("alias", "path is null"))?;
+        if input.alias.is_none() {
+            return Err(invalid("alias", "path is null"));
+        }
         require_vault_access(actor, input, None)?;
         Box::pin(self.require_control_of_provider(actor, view, None, &idp)).await?;
-        let audit = actor.audit(view, Operation::Create, ResourceType::IdentityProvider, PATH);
-        self.change_provider(&audit.created(alias).input(input), view, alias, &|entries| {
-            if !entries.providers.is_empty() {
-                return Err(Error::Conflict { what: Conflict::IdentityProvider, name: alias.to_owned() });
-            }
-            entries.providers.push(&idp);
-            Ok(())
-        })
-        .await
+        Ok(idp)
+    }
+
+    /// Like [`Self::check_new_provider`], for a replacement.
+    async fn check_changed_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        alias: &str,
+        input: &IdentityProviderInput,
+    ) -> Result<IdentityProvider, Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let was = find(&view.settings, alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
+        let idp = stored(input, Some(&was));
+        check::all(view, input, &idp)?;
+        check_secret_destination(input, &was)?;
+        if input.alias.as_deref().is_some_and(|representation| representation != alias) {
+            return Err(invalid("alias", "Identity Provider alias cannot be changed"));
+        }
+        Box::pin(self.require_control_of_provider(actor, view, Some(&was), &idp)).await?;
+        if let Some(organization) = was.organization_id.as_ref().and_then(|id| view.organizations.find(id)) {
+            check_domain(organization, input.config(DOMAIN))?;
+        }
+        require_vault_access(actor, input, Some(&was))?;
+        Ok(idp)
     }
 
     /// Replaces an identity provider. A masked secret keeps the stored one.
@@ -337,22 +395,7 @@ impl Administration<'_> {
         alias: &str,
         input: &IdentityProviderInput,
     ) -> Result<(), Error> {
-        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
-        let was = find(&view.settings, alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
-        check::all(view, input, &stored(input, Some(&was)))?;
-        check_secret_destination(input, &was)?;
-        if input.alias.as_deref().is_some_and(|representation| representation != alias) {
-            return Err(invalid("alias", "Identity Provider alias cannot be changed"));
-        }
-        Box::pin(self.require_control_of_provider(actor, view, Some(&was), &stored(input, Some(&was))))
-            .await?;
-        let domain = input.config("kc.org.domain").filter(|domain| *domain != "ANY");
-        let organization = was.organization_id.as_ref().and_then(|id| view.organizations.find(id));
-        if let (Some(domain), Some(organization)) = (domain, organization)
-            && organization.domains.iter().all(|own| own.name != domain)
-        {
-            return Err(invalid("config", "Domain does not match any domain from the organization"));
-        }
+        self.check_changed_provider(actor, view, alias, input).await?;
         self.change_provider(
             &audit(actor, view, Operation::Update, alias).input(input),
             view,

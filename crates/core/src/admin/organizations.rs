@@ -4,6 +4,7 @@ mod check;
 mod deletion;
 mod invitations;
 mod representation;
+mod routing;
 
 pub use invitations::InvitationInput;
 use keyraft_model::{
@@ -16,6 +17,7 @@ use keyraft_store::{
     users::search::Among,
 };
 pub use representation::{DomainInput, OrganizationInput, representation};
+pub use routing::{HomeProvider, Routing};
 
 use super::{Administration, identity_providers, roles::taken};
 use crate::{
@@ -41,21 +43,7 @@ impl Administration<'_> {
         view: &RealmView,
         input: &OrganizationInput,
     ) -> Result<Organization, Error> {
-        actor.require(view, Permission::ManageOrganizations, Resource::AllOrganizations)?;
-        if !view.organizations_enabled() {
-            return Err(invalid("organizationsEnabled", "Organizations not enabled for this realm."));
-        }
-        let organization = check::created(view, input)?;
-        if view.organizations.find_by_name(&organization.name).is_some() {
-            return Err(Error::Conflict { what: Conflict::Organization, name: organization.name });
-        }
-        if view.organizations.find_by_alias(&organization.alias).is_some() {
-            return Err(Error::Conflict { what: Conflict::OrganizationAlias, name: organization.alias });
-        }
-        let audit = actor
-            .audit(view, Operation::Create, ResourceType::Organization, "organizations")
-            .created(&organization.id)
-            .input_with_id(input, &organization.id, IdPosition::First);
+        let (organization, audit) = check_new(actor, view, input)?;
         let (realm, stored) = (&view.id, &organization);
         let inserted =
             self.write_audited(&audit, async |tx| organizations::insert(&tx, realm, stored).await).await;
@@ -307,6 +295,30 @@ impl Administration<'_> {
         })
         .await
     }
+}
+
+/// Checks the permission and the input for a new organization, and returns it with its admin event.
+fn check_new(
+    actor: &Actor,
+    view: &RealmView,
+    input: &OrganizationInput,
+) -> Result<(Organization, Audit), Error> {
+    actor.require(view, Permission::ManageOrganizations, Resource::AllOrganizations)?;
+    if !view.organizations_enabled() {
+        return Err(invalid("organizationsEnabled", "Organizations not enabled for this realm."));
+    }
+    let organization = check::created(view, input)?;
+    if view.organizations.find_by_name(&organization.name).is_some() {
+        return Err(Error::Conflict { what: Conflict::Organization, name: organization.name });
+    }
+    if view.organizations.find_by_alias(&organization.alias).is_some() {
+        return Err(Error::Conflict { what: Conflict::OrganizationAlias, name: organization.alias });
+    }
+    let audit = actor
+        .audit(view, Operation::Create, ResourceType::Organization, "organizations")
+        .created(&organization.id)
+        .input_with_id(input, &organization.id, IdPosition::First);
+    Ok((organization, audit))
 }
 
 /// Describes a membership change. The event records the organization.

@@ -8,9 +8,9 @@ use keyraft_model::{
 use crate::{RealmView, realm::organization_index::identity_providers_of};
 
 /// The key of the organization's domain whose users a provider serves.
-const DOMAIN: &str = "kc.org.domain";
+pub const DOMAIN: &str = "kc.org.domain";
 /// The value of [`DOMAIN`] for all of the organization's domains.
-const ANY: &str = "ANY";
+pub const ANY: &str = "ANY";
 
 /// Returns the organization of a provider, if it and organizations are enabled.
 pub fn of_provider<'a>(realm: &'a RealmView, provider: &IdentityProvider) -> Option<&'a Organization> {

@@ -49,6 +49,20 @@ impl<'a> Connection<'a> {
     pub(crate) fn new(core: &'a Core, realm: &'a RealmView, provider: &'a IdentityProvider) -> Self {
         let key = (realm.id.clone(), core.caches.generation(&realm.id), provider.alias.clone());
         let state = core.upstreams.0.get_or_insert_with(&key, || Ok::<_, ()>(Arc::default()));
+        Self::with_state(core, realm, provider, state.unwrap_or_default())
+    }
+
+    /// A connection with a state of its own, so that the keys of unsaved settings never verify a login.
+    pub(crate) fn isolated(core: &'a Core, realm: &'a RealmView, provider: &'a IdentityProvider) -> Self {
+        Self::with_state(core, realm, provider, Arc::default())
+    }
+
+    fn with_state(
+        core: &'a Core,
+        realm: &'a RealmView,
+        provider: &'a IdentityProvider,
+        state: Arc<ProviderState>,
+    ) -> Self {
         let (mut provider, name) = (Cow::Borrowed(provider), IdentityProvider::CLIENT_SECRET);
         if let Some(secret) = core.vault.entry(&realm.name, provider.config(name)) {
             provider
@@ -57,7 +71,7 @@ impl<'a> Connection<'a> {
                 .get_or_insert_default()
                 .insert(name.to_owned(), secret.expose().to_owned());
         }
-        Self { core, realm, provider, state: state.unwrap_or_default() }
+        Self { core, realm, provider, state }
     }
 
     pub(crate) fn client(&self) -> Result<Upstream<'_>, UpstreamError> {
@@ -75,7 +89,7 @@ impl Host for Connection<'_> {
         request: HttpRequest,
         origin: UrlOrigin,
     ) -> BoxFuture<'_, Result<HttpResponse, UpstreamError>> {
-        // The URLs of an imported discovery document count as the administrator's, who has seen and saved them.
+        // The URLs of an imported discovery document count as the administrator's, who has saved them.
         let source = match origin {
             UrlOrigin::Settings => UrlSource::Administrator,
             UrlOrigin::Metadata => UrlSource::UpstreamMetadata,

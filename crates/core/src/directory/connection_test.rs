@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::kerberos::takes_tickets;
 use crate::{
     Core, Error, RealmView,
+    admin::components::{ComponentInput, unsaved_directory},
     identity::actor::{Actor, Resource},
     realm::{
         admin_roles::Permission,
@@ -81,6 +82,11 @@ fn is_same_destination(stored: &Component, tested: &Component) -> bool {
         && stored.setting(directory_config::START_TLS) == tested.setting(directory_config::START_TLS)
 }
 
+fn find<'a>(realm: &'a RealmView, id: &ComponentId) -> Result<&'a Component, Error> {
+    let found = realm.components.iter().find(|of| of.id == *id && (is_ldap(of) || takes_tickets(of)));
+    found.ok_or(Error::NotFound(EntityKind::LdapProvider))
+}
+
 impl Core {
     /// Connects to each server in the input and, for `testAuthentication`, binds.
     ///
@@ -146,9 +152,31 @@ impl Core {
         provider: &ComponentId,
     ) -> Result<Vec<StepResult>, Error> {
         actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
-        let found =
-            realm.components.iter().find(|of| of.id == *provider && (is_ldap(of) || takes_tickets(of)));
-        let found = found.ok_or(Error::NotFound(EntityKind::LdapProvider))?;
+        self.directory_steps(actor, realm, find(realm, provider)?).await
+    }
+
+    /// Like [`Self::diagnose_directory`], for the provider that saving `input` would create, or make of `stored`.
+    ///
+    /// # Errors
+    /// Those of saving it, also for a stored bind credential with a changed destination.
+    pub async fn diagnose_unsaved_directory(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        stored: Option<&ComponentId>,
+        input: &ComponentInput,
+    ) -> Result<Vec<StepResult>, Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let was = stored.map(|id| find(realm, id)).transpose()?;
+        self.directory_steps(actor, realm, &unsaved_directory(realm, was, input)?).await
+    }
+
+    async fn directory_steps(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        found: &Component,
+    ) -> Result<Vec<StepResult>, Error> {
         let mut steps = Vec::new();
         if is_ldap(found) {
             let resolved = self.with_bind_credential(realm, found);

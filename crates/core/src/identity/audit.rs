@@ -220,6 +220,12 @@ impl Audit {
         }
     }
 
+    /// Adds the events of another operation by the same actor in the same realm and transaction.
+    pub(crate) fn and(mut self, other: Self) -> Self {
+        self.events.extend(other.events);
+        self
+    }
+
     /// Returns the events as the realm stores them.
     fn to_store(&self, events: &[AdminEvent]) -> Vec<AdminEvent> {
         let mut stored = if self.stored.enabled { events.to_vec() } else { Vec::new() };

@@ -2,9 +2,9 @@
 
 use keyraft_federation::saml::{Settings, is_saml};
 pub use keyraft_federation::upstream::{Finding, Outcome, Step, signs_in};
-use keyraft_model::EntityKind;
+use keyraft_model::{EntityKind, IdentityProvider};
 
-use super::find;
+use super::{IdentityProviderInput, find};
 use crate::{
     Error, RealmView,
     admin::Administration,
@@ -29,10 +29,40 @@ impl Administration<'_> {
     ) -> Result<[Finding; 4], Error> {
         actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
         let provider = find(&view.settings, alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
-        if is_saml(&provider) {
-            return Ok(self.diagnose_saml_provider(view, Settings(&provider)).await);
+        self.diagnose_provider(view, &provider, Connection::new(self, view, &provider), redirect_uri).await
+    }
+
+    /// Tests the provider that saving `input` would create, or make of the one with the alias `stored`.
+    ///
+    /// # Errors
+    /// Those of saving it, also for a stored secret with a changed destination; [`Error::Invalid`] if its type signs
+    /// nobody in.
+    pub async fn test_unsaved_identity_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        stored: Option<&str>,
+        input: &IdentityProviderInput,
+        redirect_uri: &str,
+    ) -> Result<[Finding; 4], Error> {
+        let provider = match stored {
+            Some(alias) => self.check_changed_provider(actor, view, alias, input).await?,
+            None => self.check_new_provider(actor, view, input).await?,
+        };
+        self.diagnose_provider(view, &provider, Connection::isolated(self, view, &provider), redirect_uri)
+            .await
+    }
+
+    async fn diagnose_provider(
+        &self,
+        view: &RealmView,
+        provider: &IdentityProvider,
+        connection: Connection<'_>,
+        redirect_uri: &str,
+    ) -> Result<[Finding; 4], Error> {
+        if is_saml(provider) {
+            return Ok(self.diagnose_saml_provider(view, Settings(provider)).await);
         }
-        let connection = Connection::new(self, view, &provider);
         let client = connection.client().map_err(|_| invalid("providerId", "This type signs nobody in"))?;
         Ok(client.diagnose(redirect_uri).await)
     }

@@ -1,8 +1,9 @@
 //! Derives an identity provider's configuration from its discovery document (OpenID Connect Discovery 1.0 section 3)
 //! or its SAML metadata.
 
-use keyraft_model::{JsonObject, UnixMs};
+use keyraft_model::{JsonObject, UnixMs, setting::broker_config};
 use serde_json::{Value, json};
+use url::Url;
 
 use crate::{
     Error, Field, RealmView,
@@ -10,7 +11,7 @@ use crate::{
     identity::actor::{Actor, Resource},
     realm::admin_roles::Permission,
     representation::merge::invalid,
-    services::outbound::UrlSource,
+    services::outbound::{Guard, UrlSource},
 };
 
 /// The document's fields and their configuration keys.
@@ -27,6 +28,19 @@ const FIELDS: [(&str, &str); 7] = [
 /// The configuration keys that an `oauth2` provider does not have.
 const OPENID_KEYS: [&str; 4] = ["jwksUrl", "logoutUrl", "useJwksUrl", "validateSignature"];
 
+type Parser = fn(&str, &[u8], UnixMs) -> Result<JsonObject, Error>;
+
+/// The configuration that the console proposes for a discovery document.
+#[derive(Debug)]
+pub struct Proposal {
+    /// As [`propose`] returns it, with the document's URL.
+    pub config: JsonObject,
+    /// The origin of one of its URLs that leads to an internal address of another server than the document's.
+    ///
+    /// Prevents SSRF: saved URLs count as an administrator's, so they must see such a configuration before it is used.
+    pub internal_url: Option<String>,
+}
+
 impl Administration<'_> {
     /// Fetches the metadata of an identity provider, and returns the configuration that it describes.
     ///
@@ -40,6 +54,26 @@ impl Administration<'_> {
         url: &str,
     ) -> Result<JsonObject, Error> {
         actor.require(realm, Permission::ManageIdentityProviders, Resource::Realm)?;
+        self.fetch_config(provider_id, url, parse).await
+    }
+
+    /// Like [`Self::discover_provider_config`], with the additions of [`propose`].
+    ///
+    /// # Errors
+    /// As [`Self::discover_provider_config`].
+    pub async fn propose_provider_config(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        provider_id: &str,
+        url: &str,
+    ) -> Result<Proposal, Error> {
+        actor.require(realm, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let config = self.fetch_config(provider_id, url, propose).await?;
+        Ok(Proposal { internal_url: internal_url(self.outbound.guard(), url, &config).await, config })
+    }
+
+    async fn fetch_config(&self, provider_id: &str, url: &str, parse: Parser) -> Result<JsonObject, Error> {
         let fetched = self.outbound.get(url, UrlSource::Administrator).await;
         let document = fetched
             .map_err(|error| invalid("fromUrl", format!("The metadata could not be fetched: {error}")))?;
@@ -72,6 +106,40 @@ pub fn parse(provider_id: &str, document: &[u8], now: UnixMs) -> Result<JsonObje
     Ok(config)
 }
 
+/// Like [`parse`], and also turns on PKCE and chooses HTTP Basic where the document calls for them. Keycloak does neither.
+///
+/// # Errors
+/// As [`parse`].
+pub fn propose(provider_id: &str, document: &[u8], now: UnixMs) -> Result<JsonObject, Error> {
+    let mut config = parse(provider_id, document, now)?;
+    let document: Value = serde_json::from_slice(document).unwrap_or_default();
+    let lists =
+        |field: &str, value: &str| document[field].as_array().is_some_and(|all| all.contains(&value.into()));
+    if lists("code_challenge_methods_supported", "S256") {
+        config.insert(broker_config::PKCE_ENABLED.key.into(), "true".into());
+        config.insert(broker_config::PKCE_METHOD.key.into(), "S256".into());
+    }
+    let takes = |method| lists("token_endpoint_auth_methods_supported", method);
+    if takes("client_secret_basic") && !takes("client_secret_post") {
+        config.insert(broker_config::CLIENT_AUTH_METHOD.key.into(), "client_secret_basic".into());
+    }
+    Ok(config)
+}
+
+/// Finds a URL in the configuration from `source` that the guard does not allow a document to choose.
+async fn internal_url(guard: &Guard, source: &str, config: &JsonObject) -> Option<String> {
+    let mut allowed = Vec::from_iter(Url::parse(source).map(|source| source.origin()));
+    for value in config.values() {
+        let Some(url) = value.as_str().and_then(|text| Url::parse(text).ok()) else { continue };
+        let Some(host) = url.host_str().filter(|_| !allowed.contains(&url.origin())) else { continue };
+        if guard.check_for_proxy(host, UrlSource::UpstreamMetadata).await.is_err() {
+            return Some(url.origin().ascii_serialization());
+        }
+        allowed.push(url.origin());
+    }
+    None
+}
+
 /// Converts a discovery document to Keycloak's configuration keys.
 fn config(document: &JsonObject) -> JsonObject {
     let mut config = JsonObject::new();
@@ -89,6 +157,30 @@ fn config(document: &JsonObject) -> JsonObject {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_proposal_follows_the_listed_methods() {
+        let document = br#"{"code_challenge_methods_supported": ["plain", "S256"],
+            "token_endpoint_auth_methods_supported": ["client_secret_basic"]}"#;
+        let read = |parser: Parser, document| Value::from(parser("oidc", document, UnixMs(0)).unwrap());
+
+        let expected =
+            json!({"pkceEnabled": "true", "pkceMethod": "S256", "clientAuthMethod": "client_secret_basic"});
+        assert_eq!(read(propose, document), expected);
+        assert_eq!(read(parse, document), json!({}));
+        assert_eq!(read(propose, br#"{"code_challenge_methods_supported": ["plain"]}"#), json!({}));
+    }
+
+    #[tokio::test]
+    async fn document_may_name_its_own_server_but_no_other_internal_one() {
+        let listeners = [(); 2].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+        let [own, other] = listeners.each_ref().map(|one| format!("http://{}", one.local_addr().unwrap()));
+        let config = JsonObject::from_iter([("tokenUrl".to_owned(), format!("{own}/token").into())]);
+        let guard = Guard::new(|_| false);
+
+        assert_eq!(internal_url(&guard, &own, &config).await, None);
+        assert_eq!(internal_url(&guard, &other, &config).await, Some(own));
+    }
 
     #[test]
     fn discovery_document_is_converted_to_a_configuration() {

@@ -58,86 +58,115 @@ pub const DIRECTORIES: &[ProviderDescriptor] = &[
 
 /// The mappers.
 pub const LDAP_MAPPERS: &[ProviderDescriptor] = &[
-    ProviderDescriptor::new("certificate-ldap-mapper").settings(settings![
-        mapper::USER_MODEL_ATTRIBUTE,
-        mapper::LDAP_ATTRIBUTE,
-        mapper::READ_ONLY,
-        mapper::ALWAYS_READ_VALUE_FROM_LDAP,
-        mapper::IS_BINARY_ATTRIBUTE,
-        mapper::BINARY_ATTRIBUTE_DECODER,
-        mapper::IS_MANDATORY_IN_LDAP,
-        mapper::ATTRIBUTE_DEFAULT_VALUE,
-        mapper::ATTRIBUTE_FORCE_DEFAULT,
-        mapper::IS_DER_FORMATTED
-    ]),
-    ProviderDescriptor::new("full-name-ldap-mapper").settings(settings![
-        mapper::LDAP_FULL_NAME_ATTRIBUTE,
-        mapper::READ_ONLY,
-        mapper::WRITE_ONLY
-    ]),
-    ProviderDescriptor::new("group-ldap-mapper").settings(settings![
-        mapper::GROUPS_DN,
-        mapper::GROUPS_RELATIVE_CREATE_DN,
-        mapper::GROUP_NAME_LDAP_ATTRIBUTE,
-        mapper::GROUP_OBJECT_CLASSES,
-        mapper::PRESERVE_GROUP_INHERITANCE,
-        mapper::IGNORE_MISSING_GROUPS,
-        mapper::MEMBERSHIP_LDAP_ATTRIBUTE,
-        mapper::MEMBERSHIP_ATTRIBUTE_TYPE,
-        mapper::MEMBERSHIP_USER_LDAP_ATTRIBUTE,
-        mapper::GROUPS_LDAP_FILTER,
-        mapper::MODE,
-        mapper::USER_ROLES_RETRIEVE_STRATEGY,
-        mapper::MEMBEROF_LDAP_ATTRIBUTE,
-        mapper::MAPPED_GROUP_ATTRIBUTES,
-        mapper::DECODE_GROUP_UUID_ATTRIBUTE,
-        mapper::DROP_NON_EXISTING_GROUPS_DURING_SYNC,
-        mapper::GROUPS_PATH
-    ]),
-    ProviderDescriptor::new("hardcoded-attribute-mapper").settings(settings![
-        mapper::USER_MODEL_ATTRIBUTE.label("User Model Attribute Name"),
-        mapper::ATTRIBUTE_VALUE
-    ]),
+    ProviderDescriptor::new("certificate-ldap-mapper")
+        .name("Certificate")
+        .help("Copies an X.509 certificate to an attribute of the user.")
+        .settings(settings![
+            mapper::USER_MODEL_ATTRIBUTE,
+            mapper::LDAP_ATTRIBUTE,
+            mapper::READ_ONLY,
+            mapper::ALWAYS_READ_VALUE_FROM_LDAP,
+            mapper::IS_BINARY_ATTRIBUTE,
+            mapper::BINARY_ATTRIBUTE_DECODER,
+            mapper::IS_MANDATORY_IN_LDAP,
+            mapper::ATTRIBUTE_DEFAULT_VALUE,
+            mapper::ATTRIBUTE_FORCE_DEFAULT,
+            mapper::IS_DER_FORMATTED
+        ]),
+    ProviderDescriptor::new("full-name-ldap-mapper")
+        .name("Full name")
+        .help("Splits one LDAP attribute into the first and last name.")
+        .settings(settings![mapper::LDAP_FULL_NAME_ATTRIBUTE, mapper::READ_ONLY, mapper::WRITE_ONLY]),
+    ProviderDescriptor::new("group-ldap-mapper")
+        .name("Groups")
+        .help("Turns the directory's groups into groups, with their members.")
+        .settings(settings![
+            mapper::GROUPS_DN,
+            mapper::GROUPS_RELATIVE_CREATE_DN,
+            mapper::GROUP_NAME_LDAP_ATTRIBUTE,
+            mapper::GROUP_OBJECT_CLASSES,
+            mapper::PRESERVE_GROUP_INHERITANCE,
+            mapper::IGNORE_MISSING_GROUPS,
+            mapper::MEMBERSHIP_LDAP_ATTRIBUTE,
+            mapper::MEMBERSHIP_ATTRIBUTE_TYPE,
+            mapper::MEMBERSHIP_USER_LDAP_ATTRIBUTE,
+            mapper::GROUPS_LDAP_FILTER,
+            mapper::MODE,
+            mapper::USER_ROLES_RETRIEVE_STRATEGY,
+            mapper::MEMBEROF_LDAP_ATTRIBUTE,
+            mapper::MAPPED_GROUP_ATTRIBUTES,
+            mapper::DECODE_GROUP_UUID_ATTRIBUTE,
+            mapper::DROP_NON_EXISTING_GROUPS_DURING_SYNC,
+            mapper::GROUPS_PATH
+        ]),
+    ProviderDescriptor::new("hardcoded-attribute-mapper")
+        .name("Fixed user attribute")
+        .help("Gives every user of the directory the same attribute value.")
+        .settings(settings![
+            mapper::USER_MODEL_ATTRIBUTE.label("User Model Attribute Name"),
+            mapper::ATTRIBUTE_VALUE
+        ]),
     ProviderDescriptor::new("hardcoded-ldap-attribute-mapper")
+        .name("Fixed LDAP attribute")
+        .help("Writes a value to each entry that is created from here.")
         .settings(settings![mapper::LDAP_ATTRIBUTE_NAME, mapper::LDAP_ATTRIBUTE_VALUE]),
-    ProviderDescriptor::new("hardcoded-ldap-group-mapper").settings(settings![mapper::GROUP]),
-    ProviderDescriptor::new("hardcoded-ldap-role-mapper").settings(settings![mapper::ROLE]),
-    ProviderDescriptor::new("kerberos-principal-attribute-mapper"),
+    ProviderDescriptor::new("hardcoded-ldap-group-mapper")
+        .name("Fixed group")
+        .help("Puts every user of the directory in one group.")
+        .settings(settings![mapper::GROUP]),
+    ProviderDescriptor::new("hardcoded-ldap-role-mapper")
+        .name("Fixed role")
+        .help("Gives every user of the directory one role.")
+        .settings(settings![mapper::ROLE]),
+    ProviderDescriptor::new("kerberos-principal-attribute-mapper")
+        .name("Kerberos principal")
+        .help("Copies a user's Kerberos principal from their entry."),
     ProviderDescriptor::new("msad-lds-user-account-control-mapper")
+        .name("AD LDS account state")
+        .help("Follows disabled accounts and expired passwords in AD LDS.")
         .settings(settings![mapper::ALWAYS_READ_ENABLED_VALUE_FROM_LDAP]),
-    ProviderDescriptor::new("msad-user-account-control-mapper").settings(settings![
-        mapper::LDAP_PASSWORD_POLICY_HINTS_ENABLED,
-        mapper::ALWAYS_READ_ENABLED_VALUE_FROM_LDAP
-    ]),
-    ProviderDescriptor::new("role-ldap-mapper").settings(settings![
-        mapper::ROLES_DN,
-        mapper::ROLES_RELATIVE_CREATE_DN,
-        mapper::ROLE_NAME_LDAP_ATTRIBUTE,
-        mapper::ROLE_OBJECT_CLASSES,
-        mapper::MEMBERSHIP_LDAP_ATTRIBUTE,
-        mapper::MEMBERSHIP_ATTRIBUTE_TYPE,
-        mapper::MEMBERSHIP_USER_LDAP_ATTRIBUTE,
-        mapper::ROLES_LDAP_FILTER,
-        mapper::MODE,
-        mapper::USER_ROLES_RETRIEVE_STRATEGY
-            .label("User Roles Retrieve Strategy")
-            .options(&["LOAD_ROLES_BY_MEMBER_ATTRIBUTE", "GET_ROLES_FROM_USER_MEMBEROF_ATTRIBUTE"])
-            .initial("LOAD_ROLES_BY_MEMBER_ATTRIBUTE"),
-        mapper::MEMBEROF_LDAP_ATTRIBUTE,
-        mapper::USE_REALM_ROLES_MAPPING,
-        mapper::CLIENT_ID
-    ]),
-    ProviderDescriptor::new("user-attribute-ldap-mapper").settings(settings![
-        mapper::USER_MODEL_ATTRIBUTE,
-        mapper::LDAP_ATTRIBUTE,
-        mapper::READ_ONLY,
-        mapper::ALWAYS_READ_VALUE_FROM_LDAP,
-        mapper::IS_BINARY_ATTRIBUTE,
-        mapper::BINARY_ATTRIBUTE_DECODER,
-        mapper::IS_MANDATORY_IN_LDAP,
-        mapper::ATTRIBUTE_DEFAULT_VALUE,
-        mapper::ATTRIBUTE_FORCE_DEFAULT
-    ]),
+    ProviderDescriptor::new("msad-user-account-control-mapper")
+        .name("Active Directory account state")
+        .help("Follows disabled accounts and expired passwords in Active Directory.")
+        .settings(settings![
+            mapper::LDAP_PASSWORD_POLICY_HINTS_ENABLED,
+            mapper::ALWAYS_READ_ENABLED_VALUE_FROM_LDAP
+        ]),
+    ProviderDescriptor::new("role-ldap-mapper")
+        .name("Roles")
+        .help("Turns the directory's groups into roles of their members.")
+        .settings(settings![
+            mapper::ROLES_DN,
+            mapper::ROLES_RELATIVE_CREATE_DN,
+            mapper::ROLE_NAME_LDAP_ATTRIBUTE,
+            mapper::ROLE_OBJECT_CLASSES,
+            mapper::MEMBERSHIP_LDAP_ATTRIBUTE,
+            mapper::MEMBERSHIP_ATTRIBUTE_TYPE,
+            mapper::MEMBERSHIP_USER_LDAP_ATTRIBUTE,
+            mapper::ROLES_LDAP_FILTER,
+            mapper::MODE,
+            mapper::USER_ROLES_RETRIEVE_STRATEGY
+                .label("User Roles Retrieve Strategy")
+                .options(&["LOAD_ROLES_BY_MEMBER_ATTRIBUTE", "GET_ROLES_FROM_USER_MEMBEROF_ATTRIBUTE"])
+                .initial("LOAD_ROLES_BY_MEMBER_ATTRIBUTE"),
+            mapper::MEMBEROF_LDAP_ATTRIBUTE,
+            mapper::USE_REALM_ROLES_MAPPING,
+            mapper::CLIENT_ID
+        ]),
+    ProviderDescriptor::new("user-attribute-ldap-mapper")
+        .name("User attribute")
+        .help("Copies an LDAP attribute, such as mail, to an attribute of the user.")
+        .settings(settings![
+            mapper::USER_MODEL_ATTRIBUTE,
+            mapper::LDAP_ATTRIBUTE,
+            mapper::READ_ONLY,
+            mapper::ALWAYS_READ_VALUE_FROM_LDAP,
+            mapper::IS_BINARY_ATTRIBUTE,
+            mapper::BINARY_ATTRIBUTE_DECODER,
+            mapper::IS_MANDATORY_IN_LDAP,
+            mapper::ATTRIBUTE_DEFAULT_VALUE,
+            mapper::ATTRIBUTE_FORCE_DEFAULT
+        ]),
 ];
 
 /// The entities that a mapper synchronizes in both directions.

@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     Error,
-    admin::organizations::{InvitationInput, Invitations, Members, OrganizationInput},
+    admin::organizations::{HomeProvider, InvitationInput, Invitations, Members, OrganizationInput, Routing},
 };
 use keyraft_model::{Conflict, Invitation, Organization};
 use serde_json::json;
@@ -50,6 +50,8 @@ async fn organization_operations_deny_unprivileged_actors() {
         write leave_group(realm, alice, group);
         write link_organization_identity_provider(realm, &acme.id, "idp");
         write unlink_organization_identity_provider(realm, &acme.id, "idp");
+        write route_organization(realm, acme, "idp", Routing::default());
+        write set_up_organization(realm, input, HomeProvider::Stored("idp"), Routing::default());
         write invite(realm, acme, &InvitationInput::default(), &Emails);
         write invite_user(realm, acme, &alice.user.id, &Emails);
         write resend_invitation(realm, acme, &invitation.id, &Emails);

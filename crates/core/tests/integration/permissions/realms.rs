@@ -107,6 +107,9 @@ async fn event_and_identity_provider_operations_deny_unprivileged_actors() {
         write examine_saml_response(realm, "up", ("https://id.test", "https://id.test/endpoint"), "<a/>");
         read reload_identity_provider_keys(realm, "up");
         write delete_identity_provider(realm, "up");
+        write test_unsaved_identity_provider(realm, None, &provider, "");
+        write test_unsaved_identity_provider(realm, Some("up"), &provider, "");
+        write propose_provider_config(realm, "oidc", "not a URL");
         write discover_provider_config(realm, "oidc", "not a URL");
         write add_identity_provider_mapper(realm, &mapper);
         write update_identity_provider_mapper(realm, "id", &mapper);

@@ -115,6 +115,7 @@ async fn user_operations_deny_unprivileged_actors() {
         write test_directory_connection(realm, &ConnectionTestInput::default());
         write directory_capabilities(realm, &ConnectionTestInput::default());
         write diagnose_directory(realm, &"ldap".into());
+        write diagnose_unsaved_directory(realm, None, &keyraft_core::admin::components::ComponentInput::default());
         write unlink_users(realm, &"ldap".into());
         write remove_linked_users(realm, &"ldap".into());
         write check_action_email(realm, alice, options, &Emails);
