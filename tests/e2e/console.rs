@@ -16,6 +16,7 @@ mod inspector;
 mod keys;
 mod organizations;
 mod provider_connection;
+mod provider_set_up;
 mod providers;
 mod realms;
 mod roles;

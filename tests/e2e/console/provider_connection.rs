@@ -40,13 +40,15 @@ async fn identity_provider_test_names_the_step_that_fails() -> Result<()> {
     }
     assert_eq!(keyraft.read(&reload).await?, false);
 
-    for (path, change, field) in [
-        (page, ("config/jwksUrl", ""), "jwksUrl"),
-        (page, ("config/pkceEnabled", "true"), "pkceMethod"),
-        ("identity-providers/new/apple", ("config/clientSecret", "no key"), "clientSecret"),
-    ] {
+    for (path, change, field) in
+        [(page, ("config/jwksUrl", ""), "jwksUrl"), (page, ("config/pkceEnabled", "true"), "pkceMethod")]
+    {
         let refused = console.try_submit(path, &[change]).await?;
         assert!(refused.has(&format!("[name='config/{field}'][aria-invalid]")), "{}", refused.text());
     }
+    let fields =
+        ["config/clientId", "config/clientSecret", "config/teamId", "config/keyId"].map(|key| (key, "x"));
+    let keyless = console.try_submit("identity-providers/new/apple", &fields).await?;
+    assert!(keyless.has("[name='config/clientSecret'][aria-invalid]"), "{}", keyless.text());
     Ok(())
 }

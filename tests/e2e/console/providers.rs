@@ -47,11 +47,23 @@ async fn identity_provider_is_imported_edited_mapped_and_deleted() -> Result<()>
     assert!(target.ends_with("/new/oidc?issuer=partner"), "{target}");
     let url = format!("{}/.well-known/openid-configuration", realm.issuer());
     let form = console.submit(import, &[("fromUrl", &url)]).await?;
-    assert!(console.post(&form, &[("alias", "a b")]).await?.has("[name=alias][aria-invalid]"));
-    let fields = [("alias", "partner"), ("displayName", MARKUP), ("config/clientSecret", "hidden-secret")];
+    assert!(form.texts("dd").contains(&realm.endpoint("token")), "{}", form.text());
+    assert!(
+        console
+            .post(&form, &[("alias", "a b"), ("config/clientId", "c")])
+            .await?
+            .has("[name=alias][aria-invalid]")
+    );
+    let fields = [
+        ("alias", "partner"),
+        ("displayName", MARKUP),
+        ("config/clientId", "c"),
+        ("config/clientSecret", "hidden-secret"),
+    ];
     assert!(!console.post(&form, &fields).await?.ok()?.0.body.contains("hidden-secret"));
     let (page, api) = ("identity-providers/partner", realm.path("/identity-provider/instances/partner"));
     let mut stored = keyraft.read(&api).await?;
+    assert_eq!(stored["config"]["pkceEnabled"], "true");
     assert_eq!(stored["config"]["tokenUrl"], format!("{}/protocol/openid-connect/token", realm.issuer()));
     assert_eq!((&stored["config"]["clientSecret"], &stored["displayName"]), (&json!(MASK), &json!(MARKUP)));
 
@@ -80,7 +92,12 @@ async fn identity_provider_is_imported_edited_mapped_and_deleted() -> Result<()>
     assert_eq!(escalation.status(), 403);
     assert_eq!(manager.get("user-federation").await?.status(), 403);
 
-    let list = console.submit("identity-providers/new/google", &[("alias", "new")]).await?;
+    let list = console
+        .submit(
+            "identity-providers/new/google",
+            &[("alias", "new"), ("config/clientId", "c"), ("config/clientSecret", "s")],
+        )
+        .await?;
     assert!(console.follow(&list, "new").await?.text().contains("of the type Google"));
     for path in [format!("{page}/mappers"), format!("{page}/history"), format!("{mapper}/history")] {
         console.open(&path).await?;
@@ -98,11 +115,26 @@ async fn federation_provider_keeps_its_secret_and_releases_its_users() -> Result
     let realm = keyraft.realm("console-federation", json!({})).await?;
     let mut console = Console::of(&realm).await?;
     assert!(console.open("user-federation").await?.text().contains("has no user federation provider"));
-    console.submit("user-federation/new/kerberos", &[("name", "tickets")]).await?;
+    let service = [
+        ("config/kerberosRealm", "EXAMPLE.TEST"),
+        ("config/serverPrincipal", "HTTP/id@EXAMPLE.TEST"),
+        ("config/keyTab", "missing.keytab"),
+    ];
+    let tested = console.test_connection("user-federation/new/kerberos", &service).await?.text();
+    assert!(tested.contains("The step “Read the keytab” failed"), "{tested}");
+    console.submit("user-federation/new/kerberos", &service).await?;
+    // Listing users asks the directory, which closes every connection.
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+    let url = format!("ldap://{}", listener.local_addr()?);
+    tokio::spawn(async move { while listener.accept().await.is_ok() {} });
     let fields = [
         ("name", MARKUP),
-        ("config/editMode", "READ_ONLY"),
-        ("config/connectionUrl", "ldaps://ldap.example"),
+        ("config/vendor", "ad"),
+        ("config/usernameLDAPAttribute", "sAMAccountName"),
+        ("config/startTls", "true"),
+        ("config/usersDn", "dc=example"),
+        ("config/bindDn", "cn=service"),
+        ("config/connectionUrl", url.as_str()),
         ("config/bindCredential", "hidden-secret"),
     ];
     let created = console.submit("user-federation/new/ldap", &fields).await?;
@@ -111,10 +143,19 @@ async fn federation_provider_keeps_its_secret_and_releases_its_users() -> Result
     let (page, api) = (format!("user-federation/{id}"), realm.path(&format!("/components/{id}")));
     let mut stored = keyraft.read(&api).await?;
     assert_eq!(stored["config"]["bindCredential"], json!([MASK]));
+    for (key, value) in [
+        ("editMode", "READ_ONLY"),
+        ("uuidLDAPAttribute", "objectGUID"),
+        ("usernameLDAPAttribute", "sAMAccountName"),
+        ("connectionPooling", "false"),
+    ] {
+        assert_eq!(stored["config"][key], json!([value]), "{key}");
+    }
     console.submit(&page, &[("config/editMode", "UNSYNCED")]).await?;
     stored["config"]["editMode"] = json!(["UNSYNCED"]);
     assert_eq!(keyraft.read(&api).await?, stored);
-    let moved = console.try_submit(&page, &[("config/connectionUrl", "ldaps://other.example")]).await?;
+    let moved =
+        console.try_submit(&page, &[("config/connectionUrl", &url.replace("ldap:", "ldaps:"))]).await?;
     assert!(moved.has("[name='config/bindCredential'][aria-invalid]"), "{}", moved.text());
 
     for name in ["a", "b"] {
@@ -122,7 +163,7 @@ async fn federation_provider_keeps_its_secret_and_releases_its_users() -> Result
     }
     let defaults = console.open(&format!("{page}/mappers")).await?;
     let types = console.follow(&defaults, "Add mapper").await?;
-    let form = console.follow(&types, "hardcoded-ldap-group-mapper").await?;
+    let form = console.follow(&types, "Fixed group").await?;
     let mapper_id =
         console.post(&form, &[("name", MARKUP), ("config/group", "/a")]).await?.ok()?.last_segment();
     let (mapper, children) = (

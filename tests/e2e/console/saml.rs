@@ -143,6 +143,14 @@ async fn new_provider_validates_signatures() -> Result<()> {
         keyless.text()
     );
     upload(&realm, &mut console, path, &[("alias", "file")], &document).await?;
+    let tested = console.test_connection(path, &[("fromUrl", &listener.url)]).await?.text();
+    assert!(tested.contains("No step failed"), "{tested}");
+    realm.change(json!({"organizationsEnabled": true})).await?;
+    let organization =
+        [("name", "Org"), ("domains", "org.test"), ("provider", "saml"), ("metadataUrl", &listener.url)];
+    assert!(
+        console.submit("organizations/set-up", &organization).await?.texts("td").contains(&"saml".to_owned())
+    );
     console.submit(path, &[("alias", "url"), ("fromUrl", &listener.url)]).await?;
     let mut fields = vec![
         ("alias", "hand"),

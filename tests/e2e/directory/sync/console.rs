@@ -3,11 +3,17 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use keyraft_harness::ldap::OpenLdap;
+use keyraft_harness::{Agent, ldap::OpenLdap};
 use serde_json::json;
 
-use super::people;
-use crate::{console::Console, keyraft};
+use super::{FULL, Lab, people};
+use crate::{
+    brokering::event_where,
+    console::{Console, administrator},
+    flow_engine::submit,
+    keyraft,
+    shop::Shop,
+};
 
 #[tokio::test]
 async fn console_adds_tests_and_syncs_an_ldap_provider() -> Result<()> {
@@ -16,7 +22,7 @@ async fn console_adds_tests_and_syncs_an_ldap_provider() -> Result<()> {
     let realm = keyraft.realm("sync-console", json!({})).await?;
     let mut console = Console::of(&realm).await?;
     let active = console.open("user-federation/new/ldap?vendor=ad").await?;
-    assert_eq!(active.attributes("[name='config/uuidLDAPAttribute']", "value"), ["objectGUID"]);
+    assert!(active.text().contains("it becomes objectGUID"), "{}", active.text());
     let fields = [
         ("name", "staff"),
         ("config/editMode", "READ_ONLY"),
@@ -37,6 +43,12 @@ async fn console_adds_tests_and_syncs_an_ldap_provider() -> Result<()> {
     let passed = console.submit(&test, &[]).await?.text();
     assert!(passed.contains("Every step succeeded") && !passed.contains(OpenLdap::PASSWORD), "{passed}");
 
+    let mistyped =
+        console.test_connection(&page, &[("config/usersDn", "ou=peple,dc=example,dc=test")]).await?.text();
+    assert!(mistyped.contains("ou=peple,dc=example,dc=test: the DN does not exist"), "{mistyped}");
+    let moved = console.test_connection(&page, &[("config/connectionUrl", &ldap.tls_url())]).await?;
+    assert!(moved.has("[name='config/bindCredential'][aria-invalid]"), "{}", moved.text());
+
     ldap.freeze(true)?;
     let running = console.submit(&format!("{page}/sync/triggerFullSync"), &[]).await?;
     ldap.freeze(false)?;
@@ -51,5 +63,40 @@ async fn console_adds_tests_and_syncs_an_ldap_provider() -> Result<()> {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     assert_eq!(keyraft.read(&realm.path("/users/count")).await?, 4, "three users and the administrator");
+    Ok(())
+}
+
+#[tokio::test]
+async fn shared_email_address_is_named_in_the_sync_result_and_the_event() -> Result<()> {
+    let (Some(ldap), keyraft) = (OpenLdap::start().await?, keyraft().await?) else { return Ok(()) };
+    let second = people(&ldap, 2)?.remove(1);
+    ldap.replace(&second, "mail", &["u0@example.test"])?;
+    let lab = Lab::new(&keyraft, &ldap, "sync-conflict", json!({"editMode": "READ_ONLY"})).await?;
+    let (realm, page) = (&lab.realm, format!("user-federation/{}/sync", lab.provider));
+    realm.change(json!({"eventsEnabled": true})).await?;
+    let reason =
+        format!("the entry {second} has the email address u0@example.test, which belongs to the user u0");
+
+    lab.sync(FULL).await?;
+    let shown = Console::of(realm).await?.open(&page).await?.text();
+    assert!(shown.contains(&reason), "{shown}");
+    let viewer = administrator(realm, "viewer", &["view-realm"]).await?;
+    assert!(!Console::as_user(realm, &viewer).await?.open(&page).await?.text().contains("u0@example.test"));
+
+    let (shop, mut agent) = (Shop::open(realm, "shop").await?, Agent::new(&keyraft));
+    let ambiguous = format!("the entries {} and {second} have the same mail", OpenLdap::person_dn("u0"));
+    for (name, expected) in
+        [("U1", json!(reason)), ("nobody", json!(null)), ("u0@example.test", json!(ambiguous))]
+    {
+        if name.contains('@') {
+            lab.try_sync("remove-imported-users").await?;
+        }
+        let form = agent.open(&shop.authorize(&[])?).await?;
+        let refused =
+            submit(&mut agent, &form, &[("username", name), ("password", OpenLdap::PASSWORD)]).await?;
+        assert!(refused.body.contains("Invalid username or password") && !refused.body.contains(&second));
+        let event = event_where(realm, "LOGIN_ERROR", |event| event["details"]["username"] == name).await?;
+        assert_eq!((&event["error"], &event["details"]["reason"]), (&json!("user_not_found"), &expected));
+    }
     Ok(())
 }

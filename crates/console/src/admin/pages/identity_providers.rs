@@ -1,16 +1,15 @@
 //! Identity providers.
 
 mod create;
+pub(super) mod discovery;
+pub(super) mod fields;
 mod mappers;
-mod saml;
-mod test;
+pub(super) mod saml;
+pub(super) mod test;
 
 use keyraft_core::{
     Field as Subject,
-    admin::{
-        identity_providers as providers,
-        identity_providers::{Provider, connection::signs_in},
-    },
+    admin::{identity_providers as providers, identity_providers::connection::signs_in},
     broker::{defects, mappers::mappers_of},
     identity::fine_grained::Protected,
 };
@@ -23,11 +22,7 @@ use crate::admin::{form::provider, history, prelude::*};
 
 const PATH: &str = "identity-providers";
 
-const API: &str = "identity-provider/instances";
-
-/// The keys and labels of the fields that name a flow.
-const FLOWS: [(&str, &str); 2] =
-    [("firstBrokerLoginFlowAlias", "First login flow"), ("postBrokerLoginFlowAlias", "Post login flow")];
+pub(super) const API: &str = "identity-provider/instances";
 
 pub(super) fn routes() -> Vec<Route> {
     use Permission::{ManageIdentityProviders as Manage, ViewIdentityProviders as View};
@@ -52,18 +47,18 @@ pub(super) fn routes() -> Vec<Route> {
 
 /// The URL that the provider must accept as redirect URI.
 pub(super) fn redirect_uri(cx: &Context, alias: &str) -> String {
-    format!("{}/{}", cx.origin.issuer(&cx.realm.settings), path!("broker/{}/endpoint", alias))
+    endpoint(&cx.origin.issuer(&cx.realm.settings), alias)
 }
 
-/// Adds the redirect URI to a page, or a warning if the type signs nobody in.
-fn with_usage(page: Page, provider_id: &str, redirect_uri: String) -> Page {
-    if signs_in(provider_id) {
-        page.with(Facts::new().with("Redirect URI", Text::code(redirect_uri)))
-    } else if matches!(provider_id, "jwt-authorization-grant" | "kubernetes" | "spiffe") {
-        page
-    } else {
-        page.with(Notice::warning("Providers of this type are stored, but sign nobody in."))
-    }
+fn endpoint(issuer: &str, alias: &str) -> String {
+    format!("{issuer}/{}", path!("broker/{}/endpoint", alias))
+}
+
+/// The warning for a type that is of no use.
+fn unused_type(provider_id: &str) -> Option<Notice> {
+    let is_used =
+        signs_in(provider_id) || matches!(provider_id, "jwt-authorization-grant" | "kubernetes" | "spiffe");
+    (!is_used).then(|| Notice::warning("Providers of this type are stored, but sign nobody in."))
 }
 
 /// Whether a path with this alias leads to its provider.
@@ -131,59 +126,8 @@ pub(super) fn undescribed(config: &Value, known: &[Field]) -> Vec<Field> {
     fields.filter(|field| known.iter().all(|own| own.key != field.key)).collect()
 }
 
-/// The fields of `config` that a type of provider has, under their headings.
-fn config_groups(kind: &Provider, is_new: bool) -> Vec<(&'static str, Vec<Field>)> {
-    if kind.id == SAML {
-        return saml::fields::groups(is_new);
-    }
-    let mut fields: Vec<_> = kind.common_settings().map(described).collect();
-    fields.extend(kind.settings.iter().map(described));
-    vec![("Connection", fields)]
-}
-
-/// Adds the fields of a provider to a form. `config` is the masked configuration that the form starts with.
-fn with_fields<'a>(
-    cx: &'a Context,
-    form: Form<'a>,
-    groups: Vec<(&'static str, Vec<Field>)>,
-    config: &Value,
-) -> Form<'a> {
-    let known: Vec<_> = groups.iter().flat_map(|(_, fields)| fields).cloned().collect();
-    let other = undescribed(config, &known);
-    let flows = FLOWS.map(|(key, label)| {
-        let flows = keyraft_core::admin::flows::top_level(&cx.realm.flows).into_iter();
-        let flows = flows.filter(|flow| cx.has(Permission::ViewFlows) && flow.provider_id != "client-flow");
-        let choices = flows.map(|flow| Choice::from(flow.alias.as_str()));
-        Field::select(key, label, [Choice::new("", "Not set")].into_iter().chain(choices))
-            .when_empty(Value::Null)
-    });
-    let form = form.fields([Field::text("displayName", "Display name"), Field::toggle("enabled", "Enabled")]);
-    groups
-        .into_iter()
-        .fold(form, |form, (heading, fields)| form.heading(heading).fields(fields))
-        .heading("Sign-in")
-        .fields([
-            Field::toggle("trustEmail", "Trust email addresses"),
-            Field::toggle("linkOnly", "Account linking only"),
-            Field::toggle("hideOnLogin", "Hide on the sign-in page"),
-            Field::toggle("storeToken", "Store tokens"),
-            Field::toggle("addReadTokenRoleOnCreate", "New users can read stored tokens"),
-        ])
-        .fields(flows)
-        .heading("Other configuration")
-        .fields(other)
-        .map_body(|body| {
-            // `core` reports a flow that was deleted as an internal error, as Keycloak does.
-            let is_missing = |alias: &str| !alias.is_empty() && cx.realm.flow_by_alias(alias).is_none();
-            match FLOWS.iter().find(|(key, _)| body[key].as_str().is_some_and(is_missing)) {
-                Some((key, _)) => Err(invalid(key, "This flow does not exist. Choose another.")),
-                None => Ok(body),
-            }
-        })
-}
-
 /// Moves an error of `core` to its field, where Keycloak's message names the field differently.
-fn at_field(error: Error) -> Error {
+pub(super) fn at_field(error: Error) -> Error {
     let (field, rule) = match error {
         Error::Invalid { field, rule } => (field, rule),
         other => return other,
@@ -235,12 +179,20 @@ async fn list(cx: Context) -> Result<Page, Error> {
 async fn settings(cx: Context) -> Result<Reply, Error> {
     let idp = idp(&cx)?;
     let current = Value::from(providers::shown(&idp, false));
-    let groups = providers::provider(&idp.provider_id).map(|kind| config_groups(kind, false));
-    let form = with_fields(&cx, Form::edit(current.clone()), groups.unwrap_or_default(), &current["config"]);
+    let mut form = fields::edit(&cx, &idp, &current);
+    if signs_in(&idp.provider_id) {
+        let (cx, alias) = (&cx, idp.alias.as_str());
+        form = form.test(test::BUTTON, move |submission| async move {
+            test::unsaved(cx, Some(alias), &submission.input()?).await
+        });
+    }
     let page = if idp.provider_id == SAML {
         saml::with_usage(&cx, frame(&cx, &idp), &idp)
     } else {
-        with_usage(frame(&cx, &idp), &idp.provider_id, redirect_uri(&cx, &idp.alias))
+        let uri = Text::copyable("the redirect URI", redirect_uri(&cx, &idp.alias));
+        frame(&cx, &idp)
+            .with_all(unused_type(&idp.provider_id))
+            .with_all(signs_in(&idp.provider_id).then(|| Facts::new().with("Redirect URI", uri)))
     };
     form.serve(&cx, page, async |submission| {
         let input = submission.input()?;

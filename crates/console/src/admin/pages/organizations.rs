@@ -4,6 +4,8 @@ mod identity_providers;
 mod invitations;
 mod members;
 mod of_user;
+pub(super) mod routing;
+mod set_up;
 mod settings;
 
 use http::StatusCode;
@@ -19,6 +21,7 @@ pub(super) fn routes() -> Vec<Route> {
         Route::page("organizations", Permission::QueryOrganizations, list)
             .api(["GET organizations", "GET organizations/count"]),
         Route::action("organizations/new", ManageOrganizations, settings::create).api(["POST organizations"]),
+        set_up::route(),
         Route::edit("organizations/{org-id}", ViewOrganizations, ManageOrganizations, settings::edit)
             .fresh()
             .api(["GET organizations/{org-id}", "PUT organizations/{org-id}"]),
@@ -131,7 +134,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let page = Page::new(
         "Organizations",
         format!("This realm has {}.", count(total, "organization", "organizations")),
-    );
+    )
+    .action(cx.link("Set up with a provider", set_up::PATH).button());
     let create = cx.link("Create organization", "organizations/new");
     if total == 0 {
         let body = json!({"name": "acme", "domains": [{"name": "acme.example"}]});

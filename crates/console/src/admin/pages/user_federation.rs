@@ -4,6 +4,7 @@ mod fields;
 mod mappers;
 mod settings;
 mod sync;
+mod test;
 
 use keyraft_core::{
     admin::components,
@@ -12,7 +13,6 @@ use keyraft_core::{
 };
 use keyraft_model::{Component, EntityKind, HasSettings as _, setting::directory_config};
 
-use self::settings::VENDORS;
 use crate::admin::{history, prelude::*};
 
 const PATH: &str = "user-federation";
@@ -35,6 +35,7 @@ pub(super) fn routes() -> Vec<Route> {
         Route::action(format!("{one}/remove-imported-users"), ManageRealm, remove_users)
             .fresh()
             .api(["POST user-storage/{id}/remove-imported-users"]),
+        Route::action(format!("{one}/test"), ManageRealm, test::test).api(["POST testLDAPConnection"]),
         Route::page(format!("{one}/history"), ViewRealm, show_history),
     ];
     routes.extend(mappers::routes());
@@ -50,11 +51,12 @@ fn name(component: &Component) -> &str {
     component.name.as_deref().filter(|name| !name.is_empty()).unwrap_or(&component.provider_id)
 }
 
+/// The name of a type of provider or mapper.
 fn type_name(provider_id: &str) -> &str {
     match provider_id {
         "ldap" => "LDAP",
         "kerberos" => "Kerberos",
-        other => other,
+        other => components::provider(federation::LDAP_MAPPER, other).map_or(other, |kind| kind.name),
     }
 }
 
@@ -138,23 +140,11 @@ async fn list(cx: Context) -> Result<Page, Error> {
 async fn create(cx: Context) -> Result<Reply, Error> {
     let kind = components::provider(USER_STORAGE, cx.parameter("provider"));
     let kind = kind.ok_or(Error::NotFound(EntityKind::ProviderType))?;
-    let mut page =
-        subpage(&cx, "Add provider", format!("Add a provider of the type {}.", type_name(kind.id)));
-    let mut config = json!({});
-    if kind.id == "ldap" {
-        let chosen =
-            VENDORS.iter().find(|vendor| cx.query.get("vendor") == Some(vendor.id)).unwrap_or(&VENDORS[0]);
-        let tab = |vendor: &settings::Vendor| {
-            cx.link(vendor.name, &format!("{PATH}/new/ldap?vendor={}", vendor.id))
-                .current(vendor.id == chosen.id)
-        };
-        page = page
-            .detail("Choose the kind of server first: it fills in the attributes.")
-            .tabs(VENDORS.iter().map(tab));
-        config = chosen.config();
-    }
+    let page = subpage(&cx, "Add a user federation provider", format!("Its type is {}.", type_name(kind.id)));
+    let config = settings::initial(kind.id, cx.query.get("vendor"));
     let form = fields::new(&kind.into(), USER_STORAGE, cx.realm.id.as_str(), "Add provider", &config);
-    form.cancel(cx.link("Cancel", PATH))
+    test::with_button(&cx, form.map_body(|body| Ok(settings::unpooled_with_start_tls(body))), None)
+        .cancel(cx.link("Cancel", PATH))
         .serve(&cx, page, async |submission| {
             let storage =
                 cx.core.admin().create_component(&cx.actor, &cx.realm, &submission.input()?).await?;
@@ -170,7 +160,10 @@ async fn edit(
     kind: Option<&components::AdaptedProvider>,
     page: Page,
 ) -> Result<Reply, Error> {
-    let form = fields::edit(component, kind);
+    let mut form = fields::edit(component, kind);
+    if component.provider_type == USER_STORAGE && kind.is_some() {
+        form = test::with_button(cx, form, Some(&component.id));
+    }
     form.serve(cx, page, async |submission| {
         cx.core.admin().update_component(&cx.actor, &cx.realm, &component.id, &submission.input()?).await?;
         Ok(cx.saved())

@@ -61,6 +61,7 @@ const ACTIONS: &[Entry] = &[
     ("Create client scope", "client-scopes/new", "add new client scope"),
     ("Create role", "roles/new", "add new role"),
     ("Create group", "groups/new", "add new group"),
+    ("Set up an organization", "organizations/set-up", "domain provider partner customer sso"),
     ("Create organization", "organizations/new", "add new organization"),
     ("Create realm", "realms/new", "add new realm"),
     ("Import realm", "realms/import", ""),
@@ -72,7 +73,9 @@ fn is_offered(cx: &Context, path: &str) -> bool {
     let home = &cx.principal().realm;
     cx.link("", path).is_allowed()
         && match path {
-            "organizations" | "organizations/new" => cx.realm.organizations_enabled(),
+            "organizations" | "organizations/new" | "organizations/set-up" => {
+                cx.realm.organizations_enabled()
+            }
             "permissions" => cx.core.admin_permissions_enabled(&cx.realm),
             "realms/new" | "realms/import" => cx.actor.may_create_realms(),
             "cluster" => {

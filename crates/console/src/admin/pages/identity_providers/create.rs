@@ -1,13 +1,11 @@
 //! Adds an identity provider, by hand or from its discovery document.
 
 use keyraft_core::admin::identity_providers::{
-    self as providers, IdentityProviderInput, Provider, discovery,
+    self as providers, IdentityProviderInput, Provider, connection::signs_in, discovery::propose,
 };
-use keyraft_model::{EntityKind, JsonObject};
+use keyraft_model::{EntityKind, JsonObject, setting::broker_config};
 
-use super::{
-    API, PATH, SAML, at_field, config_groups, is_addressable, redirect_uri, saml, with_fields, with_usage,
-};
+use super::{API, PATH, SAML, at_field, discovery, fields, is_addressable, saml, test, unused_type};
 use crate::admin::prelude::*;
 
 /// The configuration key that records the URL of a discovery document.
@@ -29,7 +27,7 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 pub(super) fn page(cx: &Context, lede: impl Into<String>) -> Page {
-    Page::new("Add an identity provider", lede).crumb(cx.link("Identity providers", PATH))
+    Page::new("Add an identity provider", lede).named().crumb(cx.link("Identity providers", PATH))
 }
 
 async fn choose(cx: Context) -> Result<Page, Error> {
@@ -41,7 +39,7 @@ async fn choose(cx: Context) -> Result<Page, Error> {
     };
     Ok(page(&cx, "Choose the type of provider.")
         .action(cx.link("Import SAML metadata", saml::FROM_METADATA).button())
-        .action(cx.link("Import a discovery document", &format!("{PATH}/new/import")).primary())
+        .action(cx.link("Import a discovery document", &format!("{PATH}/new/import")).button())
         .with(Columns::halves().first(table("Protocols", true)).second(table("Public services", false))))
 }
 
@@ -58,26 +56,54 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         providers::provider(cx.parameter("provider_id")).ok_or(Error::NotFound(EntityKind::ProviderType))?;
     let is_saml = kind.id == SAML;
     let config = if is_saml { saml::fields::defaults() } else { imported(&cx, kind) };
-    let form = Form::action("Add identity provider")
-        .initial(json!({"alias": kind.id, "providerId": kind.id, "enabled": true, "config": config}))
-        .field(alias_field())
+    let is_imported = !is_saml && config != json!({});
+    let source = (discovery::TYPES.contains(&kind.id) && !is_imported).then(discovery::field);
+    let mut form = fields::new(&cx, kind, &config, source)
+        .api_calls(|body| match body[discovery::URL].as_str() {
+            Some(url) => vec![
+                discovery::api_call(kind.id, url),
+                ApiCall::new("POST", API).body("application/json", "@provider.json"),
+            ],
+            None => vec![ApiCall::new("POST", API).json(body)],
+        })
         .cancel(cx.link("Cancel", PATH));
-    let form = with_fields(&cx, form, config_groups(kind, true), &config);
-    let lede = format!("Add a provider of the type {}. Its redirect URI contains the alias.", kind.name);
-    let page = with_usage(page(&cx, lede), kind.id, redirect_uri(&cx, kind.id))
-        .action(cx.link("Import SAML metadata", saml::FROM_METADATA).button().only_if(is_saml));
-    form.serve(&cx, page, async |submission| {
-        let input: IdentityProviderInput = submission.input()?;
-        if is_saml {
-            saml::fields::check_new(&input.config.clone().unwrap_or_default().to_attributes())?;
-        }
-        add(&cx, &input).await
-    })
-    .await
+    if signs_in(kind.id) {
+        let cx = &cx;
+        form = form.test(test::BUTTON, move |submission| async move {
+            test::unsaved(cx, None, &input(cx, kind, submission.body).await?).await
+        });
+    }
+    let page = page(&cx, format!("Its type is {}.", kind.name))
+        .action(cx.link("Import SAML metadata", saml::FROM_METADATA).button().only_if(is_saml))
+        .with_all(unused_type(kind.id))
+        .with_all(is_imported.then(|| imported_facts(kind, &config)));
+    form.serve(&cx, page, async |submission| add(&cx, &input(&cx, kind, submission.body).await?).await).await
 }
 
-pub(super) fn alias_field() -> Field {
-    Field::text("alias", "Alias").hint("It appears in URLs, and cannot be changed.").required()
+/// Lists the settings from the query. Their fields are folded, so a forged link could otherwise hide a token URL.
+fn imported_facts(kind: &Provider, config: &Value) -> Facts {
+    let values =
+        kind.common_settings().filter_map(|setting| Some((setting.label, config[setting.key].as_str()?)));
+    values.fold(Facts::new(), |facts, (label, value)| facts.with(label, Text::code(value)))
+}
+
+/// Converts the form's body into the provider to test or store.
+async fn input(cx: &Context, kind: &Provider, mut body: Value) -> Result<IdentityProviderInput, Error> {
+    if let Some(Value::String(url)) = take(&mut body, discovery::URL) {
+        return discovery::complete(cx, body, &url).await;
+    }
+    let input: IdentityProviderInput = parse_body(&body)?;
+    let config = input.config.clone().unwrap_or_default().to_attributes();
+    // A provider that only issues assertions has an issuer and no endpoints.
+    let is_located = [broker_config::AUTHORIZATION_URL, broker_config::ISSUER]
+        .iter()
+        .any(|one| config.contains_key(one.key));
+    if kind.id == SAML {
+        saml::fields::check_new(&config)?;
+    } else if discovery::TYPES.contains(&kind.id) && !is_located {
+        return Err(invalid(discovery::URL, "Enter this URL, or the provider's endpoints below."));
+    }
+    Ok(input)
 }
 
 /// Stores a provider, and redirects to its page.
@@ -89,7 +115,7 @@ pub(super) async fn add(cx: &Context, input: &IdentityProviderInput) -> Result<R
 }
 
 async fn import(cx: Context) -> Result<Reply, Error> {
-    let kinds = ["oidc", "keycloak-oidc", "oauth2"].into_iter().filter_map(providers::provider);
+    let kinds = discovery::TYPES.into_iter().filter_map(providers::provider);
     let form = Form::query("Read the document")
         .initial(json!({"providerId": "oidc"}))
         .field(Field::radios("providerId", "Type", kinds.map(|kind| (kind.id, kind.name))).required())
@@ -103,16 +129,14 @@ async fn import(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let kind = submission.text("providerId");
         let (field, config) = match (submission.text("fromUrl"), submission.file("file")) {
-            ("", Some(file)) => ("file", discovery::parse(kind, file, cx.core.sessions.view().await?.now())),
+            ("", Some(file)) => ("file", propose(kind, file, cx.core.sessions.view().await?.now())),
             (url, None) if !url.is_empty() => {
-                ("fromUrl", cx.core.admin().discover_provider_config(&cx.actor, &cx.realm, kind, url).await)
+                let proposal = cx.core.admin().propose_provider_config(&cx.actor, &cx.realm, kind, url).await;
+                ("fromUrl", proposal.map(|proposal| proposal.config))
             }
             _ => return Err(invalid("fromUrl", "Give either a URL or a file.")),
         };
-        let config = config.map_err(|error| match error {
-            Error::Invalid { rule, .. } => invalid(field, rule),
-            other => other,
-        })?;
+        let config = config.map_err(discovery::at(field))?;
         let pairs =
             config.iter().map(|(name, value)| path!("{}={}", name, value.as_str().unwrap_or_default()));
         let query = pairs.collect::<Vec<_>>().join("&");

@@ -9,6 +9,13 @@ use keyraft_model::{Conflict, EntityKind, IdentityProvider, IdentityProviderMapp
 use super::{API, PATH, described, frame, idp, idp_path, undescribed};
 use crate::admin::{history, prelude::*};
 
+const SYNC_MODES: [(&str, &str); 4] = [
+    ("INHERIT", "That of the provider"),
+    ("IMPORT", "Import: at the first sign-in"),
+    ("FORCE", "Force: at every sign-in"),
+    ("LEGACY", "Legacy"),
+];
+
 pub(super) fn routes() -> Vec<Route> {
     use Permission::{ManageIdentityProviders as Manage, ViewIdentityProviders as View};
     let (base, api) = (format!("{PATH}/{{alias}}/mappers"), format!("{API}/{{alias}}/mappers"));
@@ -79,11 +86,11 @@ fn mapper_frame(cx: &Context, idp: &IdentityProvider, mapper: &IdentityProviderM
 fn fields(kind: Option<&MapperType>) -> Vec<Field> {
     let mut fields = vec![
         Field::text("name", "Name").required(),
-        Field::select("config/syncMode", "Sync mode override", ["INHERIT", "IMPORT", "LEGACY", "FORCE"]),
+        Field::select("config/syncMode", "Sync mode override", SYNC_MODES),
     ];
     fields.extend(kind.into_iter().flat_map(|kind| kind.settings).map(|property| match property.kind {
-        Kind::Role => described(property).hint("A realm role's name, or client-id.role-name."),
-        Kind::Group => described(property).hint("The group's path, such as /staff/sales."),
+        Kind::Role => described(property).required().hint("A realm role's name, or client-id.role-name."),
+        Kind::Group => described(property).required().hint("The group's path, such as /staff/sales."),
         Kind::Map => described(property).hint(r#"JSON such as [{"key": "team", "value": "sales"}]."#),
         _ => described(property),
     }));
@@ -128,7 +135,7 @@ async fn choose(cx: Context) -> Result<Page, Error> {
     let table = Table::new("Types of mapper", [Column::new("Type"), Column::secondary("Category")])
         .rows(types.into_iter().map(row))
         .empty("Keyraft knows no mappers for this type of provider.");
-    Ok(subpage(&cx, &idp, "Add mapper", "Choose the type of mapper.").with(table))
+    Ok(subpage(&cx, &idp, "Add mapper", "Choose the type of mapper.").named().with(table))
 }
 
 async fn create(cx: Context) -> Result<Reply, Error> {
@@ -144,7 +151,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         .initial(initial)
         .fields(fields(Some(kind)))
         .cancel(cx.link("Cancel", &list_path(&idp)));
-    let page = subpage(&cx, &idp, "Add mapper", format!("Store a mapper of the type {}.", kind.name));
+    let page = subpage(&cx, &idp, "Add mapper", format!("Its type is {}.", kind.name));
     form.serve(&cx, page, async |submission| {
         let added =
             cx.core.admin().add_identity_provider_mapper(&cx.actor, &cx.realm, &submission.input()?).await;

@@ -8,6 +8,7 @@ use keyraft_model::{EntityKind, IdentityProvider};
 use keyraft_saml::broker_descriptor;
 
 pub(super) use self::import::FROM_METADATA;
+pub(in crate::admin::pages) use self::import::from_url;
 use super::{API, PATH, frame, idp, idp_path, redirect_uri};
 use crate::admin::{
     pages::{inspector::saml_message, saml::url_link},
@@ -35,10 +36,14 @@ fn provider(cx: &Context) -> Result<IdentityProvider, Error> {
 pub(super) fn with_usage(cx: &Context, page: Page, idp: &IdentityProvider) -> Page {
     let (settings, endpoint) = (Settings(idp), redirect_uri(cx, &idp.alias));
     let facts = Facts::new()
-        .with("Redirect URI", Text::code(&endpoint) + Text::meta(" The assertion consumer and logout URL."))
+        .with(
+            "Redirect URI",
+            Text::copyable("the redirect URI", &endpoint)
+                + Text::meta(" The assertion consumer and logout URL."),
+        )
         .with(
             "Service provider entity ID",
-            Text::code(settings.entity_id(&cx.origin.issuer(&cx.realm.settings))),
+            Text::copyable("the entity ID", settings.entity_id(&cx.origin.issuer(&cx.realm.settings))),
         )
         .with(
             "Service provider metadata",

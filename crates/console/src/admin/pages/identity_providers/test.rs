@@ -1,11 +1,56 @@
 //! Tests the connection to an identity provider.
 
-use keyraft_core::admin::identity_providers::connection::{Finding, Outcome, Step};
+use keyraft_core::admin::identity_providers::{
+    IdentityProviderInput,
+    connection::{Finding, Outcome, Step},
+};
 
-use super::{PATH, SAML, idp, idp_path, redirect_uri};
+use super::{PATH, SAML, at_field, idp, idp_path, redirect_uri};
 use crate::admin::prelude::*;
 
 const TITLE: &str = "Test the connection";
+
+/// The label of the button that tests a form without saving it.
+pub(in crate::admin::pages) const BUTTON: &str = "Test connection";
+
+const NO_FAILURE: &str =
+    "No step failed. Only a sign-in shows whether the provider accepts the redirect URI.";
+
+/// Tests the provider in a form. `stored` is the alias of the one that it changes.
+pub(in crate::admin::pages) async fn unsaved(
+    cx: &Context,
+    stored: Option<&str>,
+    input: &IdentityProviderInput,
+) -> Result<Vec<Notice>, Error> {
+    let uri = redirect_uri(cx, input.alias.as_deref().unwrap_or_default());
+    let findings = cx
+        .core
+        .admin()
+        .test_unsaved_identity_provider(&cx.actor, &cx.realm, stored, input, &uri)
+        .await
+        .map_err(at_field)?;
+    Ok(notices(&findings))
+}
+
+/// Tests the stored provider that a form names.
+pub(in crate::admin::pages) async fn stored(cx: &Context, alias: &str) -> Result<Vec<Notice>, Error> {
+    let uri = redirect_uri(cx, alias);
+    Ok(notices(&cx.core.admin().test_identity_provider(&cx.actor, &cx.realm, alias, &uri).await?))
+}
+
+fn notices(findings: &[Finding]) -> Vec<Notice> {
+    let notice = |finding: &Finding| {
+        let text = format!("{}: {}", label(finding.step), finding.reason);
+        match finding.outcome {
+            Outcome::Failed => Some(Notice::error(text)),
+            Outcome::Doubtful => Some(Notice::warning(text)),
+            Outcome::Passed | Outcome::Skipped => None,
+        }
+    };
+    let has_passed = findings.iter().all(|finding| finding.outcome != Outcome::Failed);
+    let summary = has_passed.then(|| Notice::success(NO_FAILURE));
+    summary.into_iter().chain(findings.iter().filter_map(notice)).collect()
+}
 
 pub(super) async fn test(cx: Context) -> Result<Reply, Error> {
     let idp = idp(&cx)?;
@@ -27,8 +72,7 @@ pub(super) async fn test(cx: Context) -> Result<Reply, Error> {
             cx.core.admin().test_identity_provider(&cx.actor, &cx.realm, &idp.alias, &redirect_uri).await?;
         let lede = match findings.iter().find(|finding| finding.outcome == Outcome::Failed) {
             Some(finding) => format!("The test failed at this step: {}.", label(finding.step)),
-            None => "No step failed. Only a sign-in shows whether the provider accepts the redirect URI."
-                .to_owned(),
+            None => NO_FAILURE.to_owned(),
         };
         let columns = [Column::new("Step"), Column::new("Result")];
         Ok(page(lede)

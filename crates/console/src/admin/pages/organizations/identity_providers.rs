@@ -3,13 +3,13 @@
 use keyraft_core::{admin::identity_providers, realm::organization_index::identity_providers_of};
 use keyraft_model::{EntityKind, IdentityProvider, Organization, text};
 
-use super::{find, frame, page_of, question};
+use super::{find, frame, page_of, question, routing};
 use crate::admin::{pages::groups::more_hint, prelude::*};
 
 const ALIAS_FIELD: &str = "alias";
 
 /// The maximum number of identity providers that the form offers at once.
-const MAX_OFFERED: usize = 100;
+pub(super) const MAX_OFFERED: usize = 100;
 
 pub(super) fn routes() -> [Route; 3] {
     use Permission::{
@@ -30,12 +30,18 @@ pub(super) fn routes() -> [Route; 3] {
 }
 
 /// The path of the list, in the console and in the admin API.
-fn list_of(organization: &Organization) -> String {
+pub(super) fn list_of(organization: &Organization) -> String {
     page_of(organization) + "/identity-providers"
 }
 
 fn link_call(organization: &Organization, alias: &str) -> ApiCall {
     ApiCall::new("POST", list_of(organization)).json(&alias.into())
+}
+
+/// The call that stores a provider with its domain.
+pub(super) fn update_call(alias: &str) -> ApiCall {
+    ApiCall::new("PUT", path!("identity-provider/instances/{}", alias))
+        .body("application/json", "@provider.json")
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {
@@ -55,10 +61,12 @@ async fn list(cx: Context) -> Result<Page, Error> {
         let name = Text::from(cx.link(alias, &path!("identity-providers/{}", alias)));
         Row::new(name + provider.display_name.as_ref().map(Text::meta))
             .cell(&provider.provider_id)
+            .cell(routing::describe(provider))
             .cell(Text::enabled(provider.is_enabled()))
             .action(cx.link("Unlink…", &(base.clone() + &path!("/{}/unlink", alias))).about(alias).dialog())
     };
-    let columns = [Column::new("Alias"), Column::secondary("Type"), Column::new("State")];
+    let columns =
+        [Column::new("Alias"), Column::tertiary("Type"), Column::secondary("Domain"), Column::new("State")];
     let table = Table::new("Identity providers", columns).rows(providers.iter().map(row)).pager(pager);
     Ok(page.action(link.primary()).with(table))
 }
@@ -71,14 +79,25 @@ async fn link(cx: Context) -> Result<Reply, Error> {
             && cx.search().is_none_or(|search| text::holds(&provider.alias, search))
     });
     let choices: Vec<_> = free.iter().take(MAX_OFFERED).map(|provider| provider.alias.clone()).collect();
+    // Only the first provider is proposed for all domains: a further one would compete with it.
+    let is_first = identity_providers_of(&cx.realm, &organization.id).next().is_none();
+    let mut initial =
+        if is_first && !organization.domains.is_empty() { routing::all_domains() } else { json!({}) };
+    if let [only] = &choices[..] {
+        initial[ALIAS_FIELD] = json!(only);
+    }
     let form = Form::action("Link identity provider")
+        .initial(initial)
         .field(
             Field::radios(ALIAS_FIELD, "Identity provider", choices)
                 .hint(more_hint(free.len(), MAX_OFFERED))
                 .required(),
         )
+        .fields(routing::fields(&cx, organization))
         .api_calls(|body| {
-            Vec::from_iter(body[ALIAS_FIELD].as_str().map(|alias| link_call(organization, alias)))
+            let Some(alias) = body[ALIAS_FIELD].as_str() else { return Vec::new() };
+            let update = routing::of(body).domain.map(|_| update_call(alias));
+            [link_call(organization, alias)].into_iter().chain(update).collect()
         })
         .cancel(cx.link("Cancel", &list_of(organization)));
     let page =
@@ -88,7 +107,7 @@ async fn link(cx: Context) -> Result<Reply, Error> {
         let alias = submission.text(ALIAS_FIELD);
         cx.core
             .admin()
-            .link_organization_identity_provider(&cx.actor, &cx.realm, &organization.id, alias)
+            .route_organization(&cx.actor, &cx.realm, organization, alias, routing::of(&submission.body))
             .await?;
         Ok(cx.done(&list_of(organization), format!("The identity provider {alias} is linked.")))
     })

@@ -7,9 +7,9 @@ use keyraft_core::{
 use keyraft_model::Organization;
 
 use super::{find, frame, page_of, question};
-use crate::admin::prelude::*;
+use crate::admin::{pages::identity_providers::at_field, prelude::*};
 
-const DOMAINS: &str = "domains";
+pub(super) const DOMAINS: &str = "domains";
 
 /// The form's list of the verified domains. The representation has a flag on each domain instead.
 const VERIFIED: &str = "verified";
@@ -17,13 +17,35 @@ const VERIFIED: &str = "verified";
 /// The maximum number of managed members that a confirmation counts.
 const MAX_COUNTED: u16 = 1_000;
 
+/// Derives an alias from a name: its words in lower case, joined by hyphens.
+fn alias_of(name: &str) -> String {
+    let name = name.to_lowercase();
+    let words = name.split(|letter: char| !letter.is_alphanumeric()).filter(|word| !word.is_empty());
+    words.collect::<Vec<_>>().join("-")
+}
+
+/// The alias of a new organization, which follows its name.
+pub(super) fn new_alias() -> Field {
+    Field::text("alias", "Alias")
+        .hint("Its name in scopes and tokens, without spaces. It cannot be changed later.")
+        .required()
+        .follows("name", alias_of)
+}
+
+pub(super) fn domains_field() -> Field {
+    Field::lines(DOMAINS, "Email domains").hint(
+        "Write one on each line, such as example.com or *.example.com. Sign-in finds the \
+             organization by the domain of a user's email address.",
+    )
+}
+
 /// Adds the fields of an organization; `None` for a new one.
 fn with_fields<'a>(form: Form<'a>, stored: Option<&Organization>) -> Form<'a> {
     let alias = match stored {
-        Some(_) => "Its name in scopes and tokens. It cannot be changed.",
-        None => {
-            "Its name in scopes and tokens, without spaces. It cannot be changed later. If empty, it is the name."
-        }
+        Some(_) => Field::text("alias", "Alias")
+            .hint("Its name in scopes and tokens. It cannot be changed.")
+            .read_only(true),
+        None => new_alias(),
     };
     let domains = stored.into_iter().flat_map(|stored| &stored.domains);
     let domains: Vec<_> = domains.map(|domain| domain.name.as_str()).collect();
@@ -33,7 +55,7 @@ fn with_fields<'a>(form: Form<'a>, stored: Option<&Organization>) -> Form<'a> {
     });
     form.fields([
         Field::text("name", "Name").required(),
-        Field::text("alias", "Alias").hint(alias).read_only(stored.is_some()),
+        alias,
         Field::toggle("enabled", "Enabled")
             .hint("While it is disabled, its managed members cannot sign in, and no invitation can be sent.")
             .default("true"),
@@ -41,10 +63,7 @@ fn with_fields<'a>(form: Form<'a>, stored: Option<&Organization>) -> Form<'a> {
         Field::text("redirectUrl", "Redirect URL")
             .hint("New members go there after they accept an invitation. If empty, they go to their account.")
             .when_empty(Value::Null),
-        Field::lines(DOMAINS, "Email domains").hint(
-            "Write one on each line, such as example.com or *.example.com. Sign-in finds the \
-             organization by the domain of a user's email address.",
-        ),
+        domains_field(),
     ])
     .fields(verified)
     .field(Field::attributes("attributes", "Attributes"))
@@ -52,7 +71,7 @@ fn with_fields<'a>(form: Form<'a>, stored: Option<&Organization>) -> Form<'a> {
 }
 
 /// Turns the form's two lists of domain names into the representation's list of domains.
-fn with_domain_objects(mut body: Value) -> Value {
+pub(super) fn with_domain_objects(mut body: Value) -> Value {
     let verified = take(&mut body, VERIFIED).unwrap_or_default();
     let is_verified = |name: &str| strings(&verified).any(|own| own == name.to_lowercase());
     let domain = |name: &str| json!({"name": name, "verified": is_verified(name)});
@@ -63,18 +82,17 @@ fn with_domain_objects(mut body: Value) -> Value {
 pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
     let page = Page::new("Create organization", "Name a company or team whose users you manage together.")
         .crumb(cx.link("Organizations", "organizations"));
-    let form =
-        with_fields(Form::action("Create organization"), None).cancel(cx.link("Cancel", "organizations"));
+    let form = with_fields(Form::action("Create organization"), None)
+        .essentials(["name", "alias", DOMAINS])
+        .cancel(cx.link("Cancel", "organizations"));
     form.serve(&cx, page, async |submission| {
-        match cx.core.admin().create_organization(&cx.actor, &cx.realm, &submission.input()?).await {
-            Ok(created) => {
-                Ok(cx.done(&page_of(&created), format!("The organization {} is created.", created.name)))
-            }
-            Err(Error::Invalid { field: keyraft_core::Field::ReservedAlias, rule }) => {
-                Err(invalid("alias", rule))
-            }
-            Err(error) => Err(error),
-        }
+        let created = cx
+            .core
+            .admin()
+            .create_organization(&cx.actor, &cx.realm, &submission.input()?)
+            .await
+            .map_err(at_field)?;
+        Ok(cx.done(&page_of(&created), format!("The organization {} is created.", created.name)))
     })
     .await
 }
@@ -138,4 +156,18 @@ pub(super) async fn delete(cx: Context) -> Result<Reply, Error> {
         Ok(cx.done("organizations", format!("The organization {name} is deleted.")))
     })
     .await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn alias_has_the_words_of_the_name_and_no_reserved_character() {
+        for (name, alias) in
+            [("Partner Inc", "partner-inc"), (" Müller & Söhne (EU) ", "müller-söhne-eu"), ("?!", "")]
+        {
+            assert_eq!(alias_of(name), alias);
+        }
+    }
 }

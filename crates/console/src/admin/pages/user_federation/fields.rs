@@ -4,12 +4,86 @@ use keyraft_core::{
     admin::components::{self, AdaptedProvider, AdaptedSetting},
     realm::federation::USER_STORAGE,
 };
-use keyraft_model::Component;
+use keyraft_model::{
+    Component, Setting,
+    setting::{directory_config as directory, ldap_mapper_config as mapper},
+    settings,
+};
 
-use super::settings;
+use super::settings::{kerberos, ldap};
 use crate::admin::{form::provider, pages::identity_providers::undescribed, prelude::*};
 
-/// Adds the fields of a component to a form. `config` is its masked configuration.
+/// The sections that are open on the page of a stored component.
+const OPEN: [&str; 5] = ["General", "Connection", "Service", "Users", "Configuration"];
+
+/// The settings that the form of a new component shows at once. A type that is not listed shows all.
+const ESSENTIALS: [(&str, &[Setting]); 6] = [
+    (
+        "ldap",
+        settings![
+            directory::VENDOR,
+            directory::CONNECTION_URL,
+            directory::START_TLS,
+            directory::AUTH_TYPE,
+            directory::BIND_DN,
+            directory::BIND_CREDENTIAL,
+            directory::USERS_DN,
+            directory::USERNAME_LDAP_ATTRIBUTE,
+            directory::EDIT_MODE
+        ],
+    ),
+    (
+        "kerberos",
+        settings![
+            directory::KERBEROS_REALM,
+            directory::SERVER_PRINCIPAL,
+            directory::KEY_TAB,
+            directory::ALLOW_PASSWORD_AUTHENTICATION
+        ],
+    ),
+    (
+        "user-attribute-ldap-mapper",
+        settings![
+            mapper::LDAP_ATTRIBUTE,
+            mapper::USER_MODEL_ATTRIBUTE,
+            mapper::READ_ONLY,
+            mapper::ALWAYS_READ_VALUE_FROM_LDAP
+        ],
+    ),
+    (
+        "certificate-ldap-mapper",
+        settings![
+            mapper::LDAP_ATTRIBUTE,
+            mapper::USER_MODEL_ATTRIBUTE,
+            mapper::ALWAYS_READ_VALUE_FROM_LDAP,
+            mapper::IS_BINARY_ATTRIBUTE,
+            mapper::IS_DER_FORMATTED
+        ],
+    ),
+    (
+        "group-ldap-mapper",
+        settings![
+            mapper::GROUPS_DN,
+            mapper::GROUP_OBJECT_CLASSES,
+            mapper::MEMBERSHIP_LDAP_ATTRIBUTE,
+            mapper::MODE,
+            mapper::GROUPS_PATH
+        ],
+    ),
+    (
+        "role-ldap-mapper",
+        settings![
+            mapper::ROLES_DN,
+            mapper::ROLE_OBJECT_CLASSES,
+            mapper::MEMBERSHIP_LDAP_ATTRIBUTE,
+            mapper::MODE,
+            mapper::USE_REALM_ROLES_MAPPING,
+            mapper::CLIENT_ID
+        ],
+    ),
+];
+
+/// Adds the fields of a component to a form. `config` is its masked configuration, or `null` for a new one.
 fn with_fields(
     form: Form<'static>,
     provider_type: &str,
@@ -17,8 +91,8 @@ fn with_fields(
     config: &Value,
 ) -> Form<'static> {
     let mut groups = match kind.filter(|_| provider_type == USER_STORAGE).map(|kind| kind.id) {
-        Some("ldap") => settings::ldap(),
-        Some("kerberos") => settings::kerberos(),
+        Some("ldap") => ldap(config.is_null()),
+        Some("kerberos") => kerberos(config.is_null()),
         _ => Vec::new(),
     };
     let mut fields: Vec<Field> = groups.iter().flat_map(|(_, fields)| fields.clone()).collect();
@@ -34,7 +108,8 @@ fn with_fields(
     groups.push((if arranged == 0 { "Configuration" } else { "Other settings" }, fields.split_off(arranged)));
     let groups = groups.into_iter().filter(|(_, fields)| !fields.is_empty());
     groups.fold(form.field(Field::text("name", "Name").required()), |form, (heading, fields)| {
-        form.heading(heading).fields(fields.into_iter().map(Field::in_list))
+        let form = if OPEN.contains(&heading) { form.heading(heading) } else { form.folded(heading) };
+        form.fields(fields.into_iter().map(Field::in_list))
     })
 }
 
@@ -46,9 +121,14 @@ pub(super) fn new(
     submit: &str,
     config: &Value,
 ) -> Form<'static> {
-    let initial =
-        json!({"providerId": kind.id, "providerType": provider_type, "parentId": parent, "config": config});
-    with_fields(Form::action(submit).initial(initial), provider_type, Some(kind), &Value::Null)
+    let initial = json!({
+        "name": super::type_name(kind.id), "providerId": kind.id, "providerType": provider_type, "parentId": parent,
+        "config": config,
+    });
+    let form = with_fields(Form::action(submit).initial(initial), provider_type, Some(kind), &Value::Null);
+    let Some((_, essentials)) = ESSENTIALS.iter().find(|(id, _)| *id == kind.id) else { return form };
+    let keys = essentials.iter().map(|setting| Field::key_in("config", setting.key));
+    form.essentials(["name".to_owned()].into_iter().chain(keys))
 }
 
 /// The form that edits a component.

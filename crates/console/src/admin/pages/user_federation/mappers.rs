@@ -10,7 +10,7 @@ use keyraft_core::{
 };
 use keyraft_model::{Component, EntityKind};
 
-use super::{PATH, edit, fields, frame, name, storage, storage_path, sync};
+use super::{PATH, edit, fields, frame, name, storage, storage_path, sync, type_name};
 use crate::admin::{history, prelude::*};
 
 pub(super) fn routes() -> Vec<Route> {
@@ -69,7 +69,7 @@ fn subpage(cx: &Context, storage: &Component, title: &str, lede: impl Into<Strin
 /// The head and tabs of a mapper's pages.
 fn mapper_frame(cx: &Context, storage: &Component, mapper: &Component) -> Page {
     let base = mapper_path(storage, mapper);
-    let lede = format!("{} is a mapper of the type {}.", name(mapper), mapper.provider_id);
+    let lede = format!("{} is a mapper of the type {}.", name(mapper), type_name(&mapper.provider_id));
     let page = subpage(cx, storage, name(mapper), lede);
     syncs(mapper)
         .iter()
@@ -102,7 +102,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
     mappers.sort_by_key(|mapper| name(mapper));
     let (mappers, pager) = Paging::of(&cx).slice(&cx, mappers);
     let row = |mapper: &Component| {
-        Row::new(cx.link(name(mapper), &mapper_path(storage, mapper))).cell(Text::code(&mapper.provider_id))
+        Row::new(cx.link(name(mapper), &mapper_path(storage, mapper))).cell(type_name(&mapper.provider_id))
     };
     let table = Table::new("Mappers", [Column::new("Name"), Column::secondary("Type")]);
     Ok(page.action(add.primary()).with(table.rows(mappers.into_iter().map(row)).pager(pager)))
@@ -110,11 +110,17 @@ async fn list(cx: Context) -> Result<Page, Error> {
 
 async fn choose(cx: Context) -> Result<Page, Error> {
     let storage = storage(&cx, "parentId")?;
-    let link = |id: &str| cx.link(id, &(list_path(storage) + &path!("/new/{}", id)));
-    let table = Table::new("Types of mapper", [Column::new("Type")])
-        .rows(types(storage).iter().map(|kind| Row::new(link(kind.id))))
+    let mut types: Vec<_> =
+        types(storage).iter().filter_map(|kind| components::provider(LDAP_MAPPER, kind.id)).collect();
+    types.sort_by_key(|kind| kind.name);
+    let rows = types.iter().map(|kind| {
+        let link = cx.link(kind.name, &(list_path(storage) + &path!("/new/{}", kind.id)));
+        Row::new(Text::from(link) + Text::meta(kind.id)).cell(kind.help)
+    });
+    let table = Table::new("Types of mapper", [Column::new("Type"), Column::secondary("Effect")])
+        .rows(rows)
         .empty("Only LDAP providers have mappers.");
-    Ok(subpage(&cx, storage, "Add mapper", "Choose the type of mapper.").with(table))
+    Ok(subpage(&cx, storage, "Add mapper", "Choose the type of mapper.").named().with(table))
 }
 
 async fn create(cx: Context) -> Result<Reply, Error> {
@@ -123,7 +129,8 @@ async fn create(cx: Context) -> Result<Reply, Error> {
     let kind = kind.ok_or(Error::NotFound(EntityKind::MapperType))?;
     let form = fields::new(&kind, LDAP_MAPPER, storage.id.as_str(), "Add mapper", &json!({}))
         .cancel(cx.link("Cancel", &list_path(storage)));
-    let page = subpage(&cx, storage, "Add mapper", format!("Add a mapper of the type {}.", kind.id));
+    let effect = components::provider(LDAP_MAPPER, kind.id).map_or("", |kind| kind.help);
+    let page = subpage(&cx, storage, "Add mapper", effect);
     form.serve(&cx, page, async |submission| {
         let mapper = cx.core.admin().create_component(&cx.actor, &cx.realm, &submission.input()?).await?;
         Ok(cx.done(&mapper_path(storage, &mapper), "The mapper is added."))

@@ -11,15 +11,15 @@ use crate::admin::{form::provider, prelude::*};
 pub(super) type Groups = Vec<(&'static str, Vec<Field>)>;
 
 /// A kind of directory server, with the values that Keycloak's console suggests for it.
-pub(super) struct Vendor {
-    pub(super) id: &'static str,
-    pub(super) name: &'static str,
+struct Vendor {
+    id: &'static str,
+    name: &'static str,
     /// The username and RDN attribute.
     username: &'static str,
     uuid: &'static str,
 }
 
-pub(super) const VENDORS: [Vendor; 5] = [
+const VENDORS: [Vendor; 5] = [
     Vendor { id: "other", name: "OpenLDAP and others", username: "uid", uuid: "entryUUID" },
     Vendor { id: "ad", name: "Active Directory", username: "cn", uuid: "objectGUID" },
     Vendor { id: "rhds", name: "389 and Red Hat Directory Server", username: "uid", uuid: "nsuniqueid" },
@@ -27,67 +27,87 @@ pub(super) const VENDORS: [Vendor; 5] = [
     Vendor { id: "edirectory", name: "eDirectory", username: "uid", uuid: "guid" },
 ];
 
+const VENDOR: &str = "config/vendor";
+
 impl Vendor {
-    /// The configuration that a new provider's form starts with.
-    pub(super) fn config(&self) -> Value {
-        let classes = if self.id == "ad" {
+    fn with_id(id: &str) -> &'static Self {
+        VENDORS.iter().find(|vendor| vendor.id == id).unwrap_or(&VENDORS[0])
+    }
+
+    fn object_classes(&self) -> &'static str {
+        if self.id == "ad" {
             "person, organizationalPerson, user"
         } else {
             "inetOrgPerson, organizationalPerson"
-        };
-        json!({
-            "vendor": [self.id],
-            "usernameLDAPAttribute": [self.username],
-            "rdnLDAPAttribute": [self.username],
-            "uuidLDAPAttribute": [self.uuid],
-            "userObjectClasses": [classes],
-            "searchScope": ["1"],
-            "pagination": ["true"],
-        })
+        }
     }
+}
+
+/// The configuration that a new provider's form starts with.
+pub(super) fn initial(provider_id: &str, vendor: Option<&str>) -> Value {
+    if provider_id != "ldap" {
+        return json!({"editMode": ["READ_ONLY"]});
+    }
+    let vendor = Vendor::with_id(vendor.unwrap_or_default());
+    json!({"editMode": ["READ_ONLY"], "vendor": [vendor.id], "searchScope": ["1"], "pagination": ["true"]})
+}
+
+/// Turns off pooling, which is on by default, for a new provider with `StartTLS`. They exclude each other.
+pub(super) fn unpooled_with_start_tls(mut body: Value) -> Value {
+    if body["config"][directory_config::START_TLS.key][0] == "true" {
+        body["config"][directory_config::CONNECTION_POOLING.key] = json!(["false"]);
+    }
+    body
+}
+
+/// The field of a setting that a new provider requires. A stored one may lack it.
+fn needed(setting: Setting, is_new: bool) -> Field {
+    field(if is_new { setting.required() } else { setting })
 }
 
 fn field<T: Copy>(setting: Setting<T>) -> Field {
     provider::field("config", setting)
 }
 
-fn general(modes: &[&str], hint: &str) -> [Field; 3] {
+fn general(modes: &[(&str, &str)]) -> [Field; 3] {
     [
         field(directory_config::ENABLED),
         field(directory_config::PRIORITY),
-        Field::select("config/editMode", "Edit mode", modes.iter().copied()).hint(hint),
+        Field::select("config/editMode", "Edit mode", modes.iter().copied()),
     ]
 }
 
-fn kerberos_service() -> [Field; 4] {
+fn kerberos_service(is_new: bool) -> [Field; 4] {
     [
-        field(directory_config::KERBEROS_REALM),
-        field(directory_config::SERVER_PRINCIPAL),
-        field(directory_config::KEY_TAB),
+        needed(directory_config::KERBEROS_REALM, is_new),
+        needed(directory_config::SERVER_PRINCIPAL, is_new),
+        needed(directory_config::KEY_TAB, is_new),
         field(directory_config::TRUST_TRANSITED_REALMS),
     ]
 }
 
-pub(super) fn kerberos() -> Groups {
-    let hint = "With READ_ONLY, its users cannot change their password.";
+pub(super) fn kerberos(is_new: bool) -> Groups {
+    let modes = [
+        ("READ_ONLY", "Read-only: users cannot change their password"),
+        ("UNSYNCED", "Unsynced: a new password is kept here"),
+    ];
     let users = vec![
         field(directory_config::ALLOW_PASSWORD_AUTHENTICATION),
         field(directory_config::UPDATE_PROFILE_FIRST_LOGIN),
     ];
-    vec![
-        ("General", general(&["READ_ONLY", "UNSYNCED"], hint).into()),
-        ("Service", kerberos_service().into()),
-        ("Users", users),
-    ]
+    vec![("General", general(&modes).into()), ("Service", kerberos_service(is_new).into()), ("Users", users)]
 }
 
-pub(super) fn ldap() -> Groups {
-    let hint = "READ_ONLY refuses changes to users, WRITABLE writes them to the directory, UNSYNCED keeps them here.";
-    let [enabled, priority, mode] = general(&["READ_ONLY", "WRITABLE", "UNSYNCED"], hint);
-    let vendor =
-        Field::select("config/vendor", "Vendor", VENDORS.iter().map(|vendor| (vendor.id, vendor.name)));
+pub(super) fn ldap(is_new: bool) -> Groups {
+    let modes = [
+        ("READ_ONLY", "Read-only: users cannot be changed"),
+        ("WRITABLE", "Writable: changes go to the directory"),
+        ("UNSYNCED", "Unsynced: changes are kept here"),
+    ];
+    let [enabled, priority, mode] = general(&modes);
+    let vendor = Field::select(VENDOR, "Vendor", VENDORS.iter().map(|vendor| (vendor.id, vendor.name)));
     let mut kerberos = vec![field(directory_config::ALLOW_KERBEROS_AUTHENTICATION)];
-    kerberos.extend(kerberos_service());
+    kerberos.extend(kerberos_service(is_new));
     kerberos.extend([
         field(directory_config::KRB_PRINCIPAL_ATTRIBUTE),
         field(directory_config::USE_KERBEROS_FOR_PASSWORD_AUTHENTICATION),
@@ -99,25 +119,33 @@ pub(super) fn ldap() -> Groups {
     ];
     vec![
         ("General", vec![enabled, priority, vendor, mode.required()]),
-        ("Connection", connection()),
-        ("Users", users()),
+        ("Connection", connection(is_new)),
+        ("Users", users(is_new)),
         ("Synchronization", synchronization()),
         ("Passwords", passwords),
         ("Kerberos", kerberos),
     ]
 }
 
-fn connection() -> Vec<Field> {
+fn connection(is_new: bool) -> Vec<Field> {
+    let (mut start_tls, mut pooling) =
+        (field(directory_config::START_TLS), field(directory_config::CONNECTION_POOLING));
+    let mut credential = needed(directory_config::BIND_CREDENTIAL, is_new);
+    if is_new {
+        pooling = pooling.only_if(&start_tls.key, &["false"]);
+        start_tls = start_tls.hint("Encrypts an ldap:// connection.");
+        credential = credential.hint("The service account's password.");
+    }
     vec![
-        field(directory_config::CONNECTION_URL),
-        field(directory_config::START_TLS),
-        field(directory_config::CONNECTION_POOLING),
+        needed(directory_config::CONNECTION_URL, is_new),
+        start_tls,
+        pooling,
         field(directory_config::CONNECTION_TIMEOUT.kind(Kind::Integer)),
         field(directory_config::READ_TIMEOUT.kind(Kind::Integer)),
         Field::select("config/authType", "Bind type", [("simple", "DN and password"), ("none", "Anonymous")])
             .default("simple"),
-        field(directory_config::BIND_DN),
-        field(directory_config::BIND_CREDENTIAL),
+        needed(directory_config::BIND_DN, is_new),
+        credential,
         Field::select("config/referral", "Referrals", [("ignore", "Ignore"), ("follow", "Follow")])
             .default("ignore")
             .hint("A referral points to entries on another server."),
@@ -125,16 +153,20 @@ fn connection() -> Vec<Field> {
     ]
 }
 
-fn users() -> Vec<Field> {
+fn users(is_new: bool) -> Vec<Field> {
+    let of_vendor = |setting: Setting, default: fn(&Vendor) -> &'static str| {
+        let field = field(setting);
+        if is_new { field.follows(VENDOR, move |id| default(Vendor::with_id(id)).to_owned()) } else { field }
+    };
     vec![
-        field(directory_config::USERS_DN),
+        needed(directory_config::USERS_DN, is_new),
         Field::select("config/searchScope", "Search scope", [("1", "One level"), ("2", "Subtree")])
             .default("2"),
-        field(directory_config::USER_OBJECT_CLASSES),
+        of_vendor(directory_config::USER_OBJECT_CLASSES, Vendor::object_classes),
         field(directory_config::CUSTOM_USER_SEARCH_FILTER),
-        field(directory_config::USERNAME_LDAP_ATTRIBUTE),
-        field(directory_config::RDN_LDAP_ATTRIBUTE),
-        field(directory_config::UUID_LDAP_ATTRIBUTE),
+        of_vendor(directory_config::USERNAME_LDAP_ATTRIBUTE, |vendor| vendor.username),
+        of_vendor(directory_config::RDN_LDAP_ATTRIBUTE, |vendor| vendor.username),
+        of_vendor(directory_config::UUID_LDAP_ATTRIBUTE, |vendor| vendor.uuid),
         field(directory_config::RELATIVE_CREATE_DN),
         field(directory_config::TRUST_EMAIL),
     ]

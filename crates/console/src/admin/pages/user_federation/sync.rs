@@ -1,13 +1,10 @@
-//! The syncs of an LDAP provider and of its mappers, and the test of its settings.
+//! The syncs of an LDAP provider and of its mappers.
 
 use keyraft_core::{
-    directory::{Step, StepResult, SyncKind, SyncRun, kerberos::takes_tickets},
+    directory::{SyncKind, SyncRun},
     realm::federation::is_ldap,
 };
-use keyraft_model::{
-    Component, EntityKind, HasSettings as _,
-    setting::{directory_config, ldap_mapper_config},
-};
+use keyraft_model::{Component, EntityKind, HasSettings as _, setting::ldap_mapper_config};
 
 use super::{PATH, frame, mappers, name, storage, storage_path};
 use crate::admin::prelude::*;
@@ -28,11 +25,10 @@ pub(super) fn routes() -> Vec<Route> {
         )
         .fresh()
         .api([mapper]),
-        Route::action(format!("{PATH}/{{id}}/test"), ManageRealm, test).api(["POST testLDAPConnection"]),
     ]
 }
 
-fn ldap(cx: &Context) -> Result<&Component, Error> {
+pub(super) fn ldap(cx: &Context) -> Result<&Component, Error> {
     storage(cx, "id").ok().filter(|storage| is_ldap(storage)).ok_or(Error::NotFound(EntityKind::LdapProvider))
 }
 
@@ -61,7 +57,16 @@ fn describe(cx: &Context, storage: &Component, run: &SyncRun, until: &str) -> Fa
         .with("Added", run.result.added.to_string())
         .with("Updated", run.result.updated.to_string())
         .with("Removed", number(run.result.removed))
-        .with("Failed (see the server's log)", number(run.result.failed))
+        .with("Failed", number(run.result.failed))
+}
+
+/// Lists the reasons for the entries that a sync skipped.
+fn skipped(run: &SyncRun) -> Option<Table> {
+    let unlisted = run.result.failed.saturating_sub(run.skipped.len() as u64);
+    let rest = (unlisted > 0).then(|| format!("The server's log has the reasons for {unlisted} more."));
+    let reasons = run.skipped.iter().map(|reason| format!("Skipped because {reason}.")).chain(rest);
+    (run.result.failed > 0)
+        .then(|| Table::new("Skipped entries", [Column::new("Reason")]).rows(reasons.map(Row::new)))
 }
 
 async fn status(cx: Context) -> Result<Page, Error> {
@@ -90,7 +95,10 @@ async fn status(cx: Context) -> Result<Page, Error> {
             None if run.result.failed > 0 => Notice::warning("It finished, but skipped some entries."),
             None => Notice::success("It finished."),
         };
-        Section::new("Last sync").with(outcome).with(describe(&cx, storage, run, "Ended"))
+        Section::new("Last sync")
+            .with(outcome)
+            .with(describe(&cx, storage, run, "Ended"))
+            .with_all(skipped(run))
     });
     let page = frame(&cx, storage).with(users).with_all(running).with_all(last);
     Ok(if status.running.is_some() { page.refresh(REFRESH) } else { page })
@@ -159,76 +167,6 @@ async fn start(
         let message =
             if started.is_ignored { "Another sync is in progress." } else { "The sync has started." };
         Ok(cx.done(&status, message))
-    })
-    .await
-}
-
-fn step_name(step: Step) -> &'static str {
-    match step {
-        Step::Url => "Read the connection settings",
-        Step::Connection => "Connect",
-        Step::Tls => "Encrypt the connection",
-        Step::Bind => "Bind",
-        Step::UsersDn => "Read the users DN",
-        Step::FirstUser => "Read a user",
-        Step::Keytab => "Read the keytab",
-        Step::Kdc => "Ask the KDC",
-    }
-}
-
-fn report(page: Page, steps: &[StepResult]) -> Page {
-    let failed = steps.iter().find_map(|step| Some((step_name(step.step), step.failure.as_ref()?)));
-    let summary = failed.map_or_else(
-        || Notice::success("Every step succeeded."),
-        |(step, failure)| Notice::error(format!("The step “{step}” failed: {}", failure.message)),
-    );
-    let row = |step: &StepResult| {
-        let result = match &step.failure {
-            Some(failure) => Text::state(State::Failed, &failure.message),
-            None => Text::state(State::On, "Succeeded"),
-        };
-        Row::new(step_name(step.step)).cell(Text::code(&step.subject)).cell(result)
-    };
-    let table = Table::new(
-        "Steps of the test",
-        [Column::new("Step"), Column::secondary("Subject"), Column::new("Result")],
-    );
-    let user = steps.iter().find(|step| !step.attributes.is_empty()).map(|step| {
-        let facts = step
-            .attributes
-            .iter()
-            .fold(Facts::new(), |facts, (name, values)| facts.with(name, values.join(", ")));
-        Section::new("The first user").with(facts)
-    });
-    page.with(summary).with(table.rows(steps.iter().map(row))).with_all(user)
-}
-
-async fn test(cx: Context) -> Result<Reply, Error> {
-    let storage = storage(&cx, "id").ok().filter(|of| takes_tickets(of)).map_or_else(|| ldap(&cx), Ok)?;
-    let body = json!({
-        "action": "testAuthentication",
-        "componentId": storage.id,
-        "connectionUrl": storage.config(directory_config::CONNECTION_URL.key),
-        "startTls": storage.config(directory_config::START_TLS.key),
-        "authType": storage.config(directory_config::AUTH_TYPE.key),
-        "bindDn": storage.config(directory_config::BIND_DN.key),
-        "bindCredential": keyraft_model::secrets::MASKED,
-    });
-    let form = Form::query("Test").cancel(cx.link("Cancel", &storage_path(storage)));
-    let form = if is_ldap(storage) {
-        form.initial(body)
-            .consequence("With the saved settings, it connects to each server, binds and reads one user.")
-    } else {
-        form.api_calls(|_| Vec::new())
-            .consequence("It reads the keytab and, for password authentication, asks the KDC.")
-    };
-    let page = |lede: String| {
-        super::subpage(&cx, "Test", lede).crumb(cx.link(name(storage), &storage_path(storage)))
-    };
-    form.serve(&cx, page(format!("Test the provider {}?", name(storage))), async |_| {
-        let steps = cx.core.diagnose_directory(&cx.actor, &cx.realm, &storage.id).await?;
-        let again = cx.link("Test again", &format!("{}/test", storage_path(storage))).button().post();
-        Ok(report(page(format!("The provider {} was tested.", name(storage))).action(again), &steps).into())
     })
     .await
 }

@@ -8,7 +8,10 @@ use keyraft_wire::saml::signature::Certificate;
 
 use crate::admin::{
     form::provider,
-    pages::saml::{KEY_NAMES, NAME_ID_FORMATS, SIGNATURE_ALGORITHMS},
+    pages::{
+        identity_providers::fields::Groups,
+        saml::{KEY_NAMES, NAME_ID_FORMATS, SIGNATURE_ALGORITHMS},
+    },
     prelude::*,
 };
 
@@ -19,10 +22,10 @@ pub(in crate::admin::pages::identity_providers) fn defaults() -> Value {
     json!({"validateSignature": "true", "postBindingResponse": "true", "syncMode": "IMPORT"})
 }
 
-/// The fields under their headings. A stored provider may lack values that a new one needs.
-pub(in crate::admin::pages::identity_providers) fn groups(is_new: bool) -> Vec<(&'static str, Vec<Field>)> {
+/// The fields under their headings.
+pub(in crate::admin::pages::identity_providers) fn groups() -> Groups {
     vec![
-        ("Connection", connection(is_new)),
+        ("Connection", connection()),
         ("Responses", responses()),
         ("Users", users()),
         ("Requests", requests()),
@@ -48,11 +51,10 @@ pub(in crate::admin::pages::identity_providers) fn check_new(config: &Attributes
     }
 }
 
-fn connection(is_new: bool) -> Vec<Field> {
-    let needed = |field: Field| if is_new { field.required() } else { field };
+fn connection() -> Vec<Field> {
     vec![
-        needed(field(broker_config::IDP_ENTITY_ID)),
-        needed(field(broker_config::SINGLE_SIGN_ON_SERVICE_URL)),
+        field(broker_config::IDP_ENTITY_ID),
+        field(broker_config::SINGLE_SIGN_ON_SERVICE_URL),
         field(broker_config::ENTITY_ID),
     ]
 }
@@ -66,7 +68,7 @@ fn responses() -> Vec<Field> {
         ),
         field(broker_config::SIGNING_CERTIFICATE),
         field(broker_config::USE_METADATA_DESCRIPTOR_URL),
-        field(broker_config::METADATA_DESCRIPTOR_URL),
+        field(broker_config::METADATA_DESCRIPTOR_URL.depends_on(broker_config::USE_METADATA_DESCRIPTOR_URL)),
         field(broker_config::WANT_ASSERTIONS_SIGNED),
         field(broker_config::WANT_ASSERTIONS_ENCRYPTED),
         field(broker_config::ENCRYPTION_ALGORITHM).choices(algorithms),
@@ -87,7 +89,8 @@ fn users() -> Vec<Field> {
         field(broker_config::NAME_ID_POLICY_FORMAT).choices(NAME_ID_FORMATS).default(NAME_ID_FORMATS[0].0),
         field(broker_config::ALLOW_CREATE),
         field(broker_config::PRINCIPAL_TYPE).choices(principals).default("SUBJECT"),
-        field(broker_config::PRINCIPAL_ATTRIBUTE),
+        field(broker_config::PRINCIPAL_ATTRIBUTE)
+            .only_if(field(broker_config::PRINCIPAL_TYPE).key, &["ATTRIBUTE", "FRIENDLY_ATTRIBUTE"]),
         field(broker_config::CASE_SENSITIVE_ORIGINAL_USERNAME),
         field(broker_config::TRUST_USERNAME),
         field(broker_config::SYNC_MODE),
@@ -140,5 +143,5 @@ fn metadata() -> Vec<Field> {
 }
 
 fn field<T: Copy>(setting: Setting<T>) -> Field {
-    provider::field("config", setting)
+    provider::field("config", setting).essential()
 }

@@ -9,7 +9,7 @@ use keyraft_wire::saml::uri::NAME_ID_TRANSIENT;
 
 use crate::admin::{
     pages::{
-        identity_providers::{API, PATH, create},
+        identity_providers::{API, PATH, create, discovery::at, fields, test},
         saml::{PROTOCOL, given_metadata, metadata_fields},
     },
     prelude::*,
@@ -28,18 +28,27 @@ pub(super) fn route() -> Route {
 }
 
 async fn import(cx: Context) -> Result<Reply, Error> {
+    let cx = &cx;
     let form = Form::action("Add identity provider")
-        .consequence("The provider is enabled, and its responses must be signed by a certificate in the metadata.")
+        .consequence(
+            "The provider is enabled, and its responses must be signed by a certificate in the metadata.",
+        )
         .consequence("If the metadata describes several providers, the first is used.")
-        .field(create::alias_field().default(PROTOCOL))
-        .field(Field::text("displayName", "Display name"))
+        .field(fields::alias().default(PROTOCOL))
+        .fields([fields::display_name(), fields::redirect_uri(cx)])
+        .heading("Metadata")
+        .field(
+            Field::text("fromUrl", "Metadata URL").hint("Keyraft keeps fetching the certificates from it."),
+        )
+        .fields(metadata_fields())
+        .folded("Users")
         .field(Field::text("principalAttribute", "Principal attribute").hint(
-            "Optional. The name of an attribute that identifies users, for a provider that sends only transient \
+            "The name of an attribute that identifies users, for a provider that sends only transient \
              name IDs.",
         ))
-        .heading("Metadata")
-        .field(Field::text("fromUrl", "Metadata URL").hint("Keyraft keeps fetching the certificates from it."))
-        .fields(metadata_fields())
+        .test(test::BUTTON, move |submission| async move {
+            test::unsaved(cx, None, &input(cx, &submission).await?).await
+        })
         .api_calls(|_| {
             vec![
                 ApiCall::new("POST", IMPORT).part("providerId=saml").part("file=@metadata.xml"),
@@ -47,25 +56,36 @@ async fn import(cx: Context) -> Result<Reply, Error> {
             ]
         })
         .cancel(cx.link("Cancel", PATH));
-    let page = create::page(&cx, "Add a SAML provider from its metadata: a URL, a file or text.")
+    let page = create::page(cx, "Add a SAML provider from its metadata: a URL, a file or text.")
         .action(cx.link("Enter it by hand", &format!("{PATH}/new/{PROTOCOL}")).button());
-    form.serve(&cx, page, async |submission| {
-        let (key, config) = match (submission.text("fromUrl"), &given_metadata(&submission)[..]) {
-            ("", [(key, metadata)]) => (*key, discovery::parse(PROTOCOL, metadata, cx.now())),
-            (url, []) if !url.is_empty() => (
-                "fromUrl",
-                cx.core.admin().discover_provider_config(&cx.actor, &cx.realm, PROTOCOL, url).await,
-            ),
-            _ => return Err(invalid("fromUrl", "Give one of a URL, a file and the text.")),
-        };
-        let config = config.map_err(|error| match error {
-            Error::Invalid { rule, .. } => invalid(key, rule),
-            other => other,
-        })?;
-        let provider = representation(&submission.input()?, config).map_err(|fault| invalid(key, fault))?;
-        create::add(&cx, &IdentityProviderInput::from_object(provider)?).await
-    })
-    .await
+    form.serve(cx, page, async |submission| create::add(cx, &input(cx, &submission).await?).await).await
+}
+
+async fn input(cx: &Context, submission: &Submission) -> Result<IdentityProviderInput, Error> {
+    match (submission.text("fromUrl"), &given_metadata(submission)[..]) {
+        ("", [(key, metadata)]) => {
+            let config = discovery::parse(PROTOCOL, metadata, cx.now()).map_err(at(key))?;
+            provider(&submission.body, key, config)
+        }
+        (url, []) if !url.is_empty() => from_url(cx, &submission.body, "fromUrl", url).await,
+        _ => Err(invalid("fromUrl", "Give one of a URL, a file and the text.")),
+    }
+}
+
+/// Builds a provider from an [`ImportForm`] and the metadata at the URL in the field `key`.
+pub(in crate::admin::pages) async fn from_url(
+    cx: &Context,
+    form: &Value,
+    key: &str,
+    url: &str,
+) -> Result<IdentityProviderInput, Error> {
+    let config = cx.core.admin().discover_provider_config(&cx.actor, &cx.realm, PROTOCOL, url).await;
+    provider(form, key, config.map_err(at(key))?)
+}
+
+fn provider(form: &Value, key: &str, config: JsonObject) -> Result<IdentityProviderInput, Error> {
+    let provider = representation(&parse_body(form)?, config).map_err(|fault| invalid(key, fault))?;
+    IdentityProviderInput::from_object(provider)
 }
 
 #[derive(Deserialize)]

@@ -1,0 +1,236 @@
+//! The fields of an identity provider, in sections.
+
+use keyraft_core::admin::identity_providers::{self as providers, Provider, connection::signs_in};
+use keyraft_model::{IdentityProvider, Setting, setting::broker_config as config, settings};
+
+use super::{SAML, described, discovery, endpoint, saml, undescribed};
+use crate::admin::{pages::organizations::routing, prelude::*};
+
+/// Fields under their headings.
+pub(super) type Groups = Vec<(&'static str, Vec<Field>)>;
+
+/// The keys and labels of the fields that name a flow.
+const FLOWS: [(&str, &str); 2] =
+    [("firstBrokerLoginFlowAlias", "First login flow"), ("postBrokerLoginFlowAlias", "Post login flow")];
+
+const REDIRECT_URI: &str = "redirectUri";
+
+const CONNECTION: &str = "Connection";
+const ORGANIZATION: &str = "Organization";
+const ENDPOINTS: &str = "Endpoints and keys";
+const LOGOUT: &str = "Logout";
+const ASSERTIONS: &str = "Grants and assertions";
+const OTHER: &str = "Requests and users";
+
+/// The sections that are open on the page of a stored provider.
+const OPEN: [&str; 2] = [CONNECTION, ORGANIZATION];
+
+/// The settings of each section. Any other is beside the one that it depends on, or else in [`OTHER`].
+const SECTIONS: [(&str, &[Setting]); 4] = [
+    (
+        CONNECTION,
+        settings![
+            config::DEFAULT_SCOPE,
+            config::CLIENT_AUTH_METHOD,
+            config::CLIENT_ASSERTION_SIGNING_ALG,
+            config::CLIENT_ASSERTION_AUDIENCE,
+            config::JWT_X509_HEADERS_ENABLED,
+            config::PKCE_ENABLED
+        ],
+    ),
+    (
+        ENDPOINTS,
+        settings![
+            config::AUTHORIZATION_URL,
+            config::TOKEN_URL,
+            config::USER_INFO_URL,
+            config::TOKEN_INTROSPECTION_URL,
+            config::ISSUER,
+            config::VALIDATE_SIGNATURE,
+            config::USE_JWKS_URL,
+            config::JWKS_URL,
+            config::ALLOWED_CLOCK_SKEW
+        ],
+    ),
+    (
+        LOGOUT,
+        settings![
+            config::LOGOUT_URL,
+            config::BACKCHANNEL_SUPPORTED,
+            config::SEND_ID_TOKEN_ON_LOGOUT,
+            config::SEND_CLIENT_ID_ON_LOGOUT
+        ],
+    ),
+    (
+        ASSERTIONS,
+        settings![
+            config::JWT_AUTHORIZATION_GRANT_ENABLED,
+            config::JWT_AUTHORIZATION_GRANT_ALLOWED_CLOCK_SKEW,
+            config::ALLOW_CLIENT_ID_AS_AUDIENCE,
+            config::SUPPORTS_CLIENT_ASSERTIONS
+        ],
+    ),
+];
+
+/// The settings that a type requires, and those that it also asks for at once.
+fn essentials(kind: &Provider) -> (Vec<Setting>, Vec<Setting>) {
+    let (id, secret) = (config::CLIENT_ID, config::CLIENT_SECRET);
+    match kind.id {
+        "oidc" | "keycloak-oidc" => (vec![id], vec![secret]),
+        "oauth2" => {
+            (vec![id], vec![secret, config::AUTHORIZATION_URL, config::TOKEN_URL, config::USER_INFO_URL])
+        }
+        SAML => (
+            vec![config::IDP_ENTITY_ID, config::SINGLE_SIGN_ON_SERVICE_URL],
+            vec![config::SIGNING_CERTIFICATE],
+        ),
+        "jwt-authorization-grant" => (
+            vec![config::ISSUER],
+            vec![config::USE_JWKS_URL.untyped(), config::JWKS_URL, config::PUBLIC_KEY_SIGNATURE_VERIFIER],
+        ),
+        "kubernetes" => (vec![], vec![config::ISSUER]),
+        "spiffe" => (vec![config::TRUST_DOMAIN, config::BUNDLE_ENDPOINT], vec![]),
+        "apple" => (vec![id, secret, config::TEAM_ID, config::KEY_ID], vec![]),
+        "openshift-v4" => (vec![id, secret, config::BASE_URL], vec![]),
+        _ => (
+            vec![id, secret],
+            vec![config::HOSTED_DOMAIN, config::TENANT_ID, config::KEY, config::SANDBOX.untyped()],
+        ),
+    }
+}
+
+fn key(setting: &Setting) -> String {
+    Field::key_in("config", setting.key)
+}
+
+fn has(settings: &[Setting], key: &str) -> bool {
+    settings.iter().any(|setting| setting.key == key)
+}
+
+fn section(setting: &Setting) -> &'static str {
+    let key = setting.dependency.map_or(setting.key, |other| other.key);
+    SECTIONS.iter().find(|(_, settings)| has(settings, key)).map_or(OTHER, |(heading, _)| heading)
+}
+
+/// The field of a setting. Its section is folded as a whole.
+fn field(setting: &Setting, is_new: bool) -> Field {
+    let (field, method) = (described(setting).essential(), key(&config::CLIENT_AUTH_METHOD));
+    let is = |settings: &[Setting]| has(settings, setting.key);
+    if is(&[config::CLIENT_ASSERTION_SIGNING_ALG, config::CLIENT_ASSERTION_AUDIENCE]) {
+        field.only_if(method, &["client_secret_jwt", "private_key_jwt"])
+    } else if is(&[config::JWT_X509_HEADERS_ENABLED.untyped()]) {
+        field.only_if(method, &["private_key_jwt"])
+    } else if is(&[config::JWKS_URL]) {
+        field.only_if(key(&config::USE_JWKS_URL.untyped()), &["true"])
+    } else if is(&[config::PKCE_METHOD]) && is_new {
+        field.default("S256")
+    } else {
+        field
+    }
+}
+
+/// The fields of `config` that a type of provider has. A stored provider may lack values that a new one requires.
+fn groups(kind: &Provider, is_new: bool) -> Groups {
+    let (required, optional) = essentials(kind);
+    let is_essential = |setting: &Setting| has(&required, setting.key) || has(&optional, setting.key);
+    let under = |heading| {
+        let settings = kind.common_settings().chain(kind.settings);
+        let own = settings.filter(|one| heading == if is_essential(one) { CONNECTION } else { section(one) });
+        (heading, own.map(|setting| field(setting, is_new)).collect())
+    };
+    let mut groups = if kind.id == SAML {
+        saml::fields::groups()
+    } else {
+        [CONNECTION, ENDPOINTS, OTHER, LOGOUT, ASSERTIONS].map(under).into()
+    };
+    for field in groups.iter_mut().flat_map(|(_, fields)| fields) {
+        if is_new && has(&required, &field.name()) {
+            *field = field.clone().required();
+        }
+    }
+    groups
+}
+
+pub(super) fn alias() -> Field {
+    Field::text("alias", "Alias").hint("It appears in URLs, and cannot be changed.").required()
+}
+
+pub(super) fn display_name() -> Field {
+    Field::text("displayName", "Display name").hint("Its name on the sign-in page.")
+}
+
+/// The redirect URI for the text of the field `alias`.
+pub(in crate::admin::pages) fn redirect_uri(cx: &Context) -> Field {
+    let issuer = cx.origin.issuer(&cx.realm.settings);
+    Field::output(REDIRECT_URI, "Redirect URI")
+        .hint("Register it at the provider. It contains the alias.")
+        .follows("alias", move |alias| endpoint(&issuer, if alias.is_empty() { "ALIAS" } else { alias }))
+}
+
+/// The form that creates a provider, starting with `config`. `source` is the field of its discovery URL.
+pub(super) fn new<'a>(cx: &'a Context, kind: &Provider, config: &Value, source: Option<Field>) -> Form<'a> {
+    let form = Form::action("Add identity provider")
+        .initial(json!({"alias": kind.id, "providerId": kind.id, "enabled": true, "config": config}))
+        .field(alias())
+        .fields(signs_in(kind.id).then(|| redirect_uri(cx)))
+        .fields(source);
+    let (required, optional) = essentials(kind);
+    let first = ["alias", "displayName", REDIRECT_URI, discovery::URL].map(str::to_owned);
+    let keys = first.into_iter().chain(required.iter().chain(&optional).map(key));
+    with_fields(cx, form, groups(kind, true), config).essentials(keys.chain(["enabled".to_owned()]))
+}
+
+/// The form that edits a provider. `current` is its masked representation.
+pub(super) fn edit<'a>(cx: &'a Context, idp: &IdentityProvider, current: &Value) -> Form<'a> {
+    let mut groups =
+        providers::provider(&idp.provider_id).map(|kind| groups(kind, false)).unwrap_or_default();
+    if let Some(organization) = idp.organization_id.as_ref().and_then(|id| cx.realm.organizations.find(id)) {
+        let mut fields = Vec::from(routing::fields(cx, organization));
+        let visibility = [
+            config::ORG_BROKER_LOGIN_HIDE_WHEN_ORG_UNKNOWN,
+            config::ORG_BROKER_LOGIN_SHOW_WHEN_LINKED_ELSEWHERE,
+        ];
+        fields.extend(visibility.map(|setting| described(&setting.untyped())));
+        groups.insert(groups.len().min(1), (ORGANIZATION, fields));
+    }
+    with_fields(cx, Form::edit(current.clone()), groups, &current["config"])
+}
+
+/// Adds the fields of a provider to a form. `config` is the masked configuration that the form starts with.
+fn with_fields<'a>(cx: &'a Context, form: Form<'a>, groups: Groups, config: &Value) -> Form<'a> {
+    let known: Vec<_> = groups.iter().flat_map(|(_, fields)| fields).cloned().collect();
+    let other = undescribed(config, &known);
+    let flows = FLOWS.map(|(key, label)| {
+        let flows = keyraft_core::admin::flows::top_level(&cx.realm.flows).into_iter();
+        let flows = flows.filter(|flow| cx.has(Permission::ViewFlows) && flow.provider_id != "client-flow");
+        let choices = flows.map(|flow| Choice::from(flow.alias.as_str()));
+        Field::select(key, label, [Choice::new("", "Not set")].into_iter().chain(choices))
+            .when_empty(Value::Null)
+    });
+    let form = form.fields([display_name(), Field::toggle("enabled", "Enabled")]);
+    groups
+        .into_iter()
+        .fold(form, |form, (heading, fields)| {
+            let form = if OPEN.contains(&heading) { form.heading(heading) } else { form.folded(heading) };
+            form.fields(fields)
+        })
+        .folded("Sign-in")
+        .fields([
+            Field::toggle("trustEmail", "Trust email addresses"),
+            Field::toggle("linkOnly", "Account linking only"),
+            Field::toggle("hideOnLogin", "Hide on the sign-in page"),
+            Field::toggle("storeToken", "Store tokens"),
+            Field::toggle("addReadTokenRoleOnCreate", "New users can read stored tokens"),
+        ])
+        .fields(flows)
+        .folded("Other configuration")
+        .fields(other)
+        .map_body(|body| {
+            // `core` reports a flow that was deleted as an internal error, as Keycloak does.
+            let is_missing = |alias: &str| !alias.is_empty() && cx.realm.flow_by_alias(alias).is_none();
+            match FLOWS.iter().find(|(key, _)| body[key].as_str().is_some_and(is_missing)) {
+                Some((key, _)) => Err(invalid(key, "This flow does not exist. Choose another.")),
+                None => Ok(body),
+            }
+        })
+}

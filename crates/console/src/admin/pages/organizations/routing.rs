@@ -1,0 +1,50 @@
+//! The fields that route an organization's email domain to an identity provider.
+
+use keyraft_core::{
+    admin::organizations::Routing,
+    broker::organizations::{ANY, DOMAIN},
+};
+use keyraft_model::{
+    HasSettings as _, IdentityProvider, Organization,
+    setting::broker_config::ORG_BROKER_REDIRECT_MODE_EMAIL_MATCHES as REDIRECT,
+};
+
+use super::may_view;
+use crate::admin::{form::provider, prelude::*};
+
+const ALL_DOMAINS: &str = "All of the organization's domains";
+
+/// The domain and the redirect switch, as keys of the provider's `config`.
+pub(in crate::admin::pages) fn fields(cx: &Context, organization: &Organization) -> [Field; 2] {
+    let own = organization.domains.iter().filter(|_| may_view(cx, organization));
+    let names: Vec<_> = own.map(|domain| domain.name.as_str()).collect();
+    let choices =
+        [("", "None"), (ANY, ALL_DOMAINS)].into_iter().chain(names.iter().map(|name| (*name, *name)));
+    let domain = Field::select(Field::key_in("config", DOMAIN), "Domain", choices)
+        .hint("The provider creates only users with an email address in it.")
+        .when_empty(Value::Null);
+    [domain, redirect()]
+}
+
+pub(super) fn redirect() -> Field {
+    provider::field("config", REDIRECT)
+        .hint("Users who have no password or passkey here go straight to the provider.")
+}
+
+/// The initial values of a form that routes all domains.
+pub(super) fn all_domains() -> Value {
+    json!({"config": {DOMAIN: ANY, REDIRECT.key: "true"}})
+}
+
+/// Reads the fields from a form's body.
+pub(super) fn of(body: &Value) -> Routing<'_> {
+    let config = &body["config"];
+    Routing { domain: config[DOMAIN].as_str(), redirects: REDIRECT.parse(config[REDIRECT.key].as_str()) }
+}
+
+/// Describes the domain that a provider serves.
+pub(super) fn describe(provider: &IdentityProvider) -> Text {
+    let Some(domain) = provider.config(DOMAIN) else { return "None".into() };
+    Text::from(if domain == ANY { ALL_DOMAINS } else { domain })
+        + provider.setting(REDIRECT).then_some(", with redirect")
+}

@@ -1,0 +1,126 @@
+//! Creates an organization with its domains and its identity provider, from one form.
+
+use keyraft_core::admin::{identity_providers::IdentityProviderInput, organizations::HomeProvider};
+use keyraft_model::{ListKey, setting::broker_config};
+
+use super::{
+    identity_providers::{MAX_OFFERED, list_of, update_call},
+    routing,
+    settings::{self, DOMAINS},
+};
+use crate::admin::{
+    pages::{
+        identity_providers::{self, API, described, discovery, fields, saml, test},
+        saml::PROTOCOL as SAML,
+    },
+    prelude::*,
+};
+
+pub(super) const PATH: &str = "organizations/set-up";
+
+/// The field that chooses among [`OIDC`], [`SAML`] and [`STORED`].
+const SOURCE: &str = "provider";
+const OIDC: &str = "oidc";
+/// The choice of an existing provider, and the field with its alias.
+const STORED: &str = "existing";
+const METADATA_URL: &str = "metadataUrl";
+
+pub(super) fn route() -> Route {
+    Route::action(PATH, Permission::ManageOrganizationIdentityProviders, set_up)
+        .fresh()
+        .api(["POST organizations".to_owned(), format!("POST {API}")])
+}
+
+fn provider_fields(cx: &Context) -> Vec<Field> {
+    let all = cx.realm.identity_providers.sorted_by(ListKey::Alias);
+    let free = all
+        .filter(|provider| provider.organization_id.is_none() && cx.has(Permission::ViewIdentityProviders));
+    let free: Vec<_> = free.map(|provider| provider.alias.as_str()).take(MAX_OFFERED + 1).collect();
+    let mut sources = vec![(OIDC, "OpenID Connect"), (SAML, "SAML")];
+    sources.extend((!free.is_empty()).then_some((STORED, "A provider that this realm has already")));
+    let stored = if free.len() > MAX_OFFERED {
+        Field::text(STORED, "Provider alias")
+    } else {
+        Field::select(STORED, "Provider alias", free)
+    };
+    let of = |source, field: Field| field.required().only_if(SOURCE, &[source]);
+    vec![
+        Field::radios(SOURCE, "Members sign in with", sources).default(OIDC).required(),
+        fields::redirect_uri(cx).only_if(SOURCE, &[OIDC, SAML]),
+        of(OIDC, discovery::field()),
+        of(OIDC, described(&broker_config::CLIENT_ID)),
+        of(OIDC, described(&broker_config::CLIENT_SECRET)),
+        of(SAML, Field::text(METADATA_URL, "Metadata URL")),
+        of(STORED, stored),
+        routing::redirect(),
+    ]
+}
+
+/// The organization's representation in the form's body.
+fn organization(body: &Value) -> Value {
+    settings::with_domain_objects(
+        json!({"name": body["name"], "alias": body["alias"], DOMAINS: body[DOMAINS]}),
+    )
+}
+
+/// Builds the provider to create, which has the organization's name and alias; `None` if an existing one is chosen.
+async fn new_provider(cx: &Context, submission: &Submission) -> Result<Option<IdentityProviderInput>, Error> {
+    let (body, source) = (&submission.body, submission.text(SOURCE));
+    let provider = json!({"alias": body["alias"], "displayName": body["name"], "providerId": source, "config": body["config"]});
+    let mut input = match source {
+        OIDC => discovery::complete(cx, provider, submission.text(discovery::URL)).await?,
+        SAML => saml::from_url(cx, &provider, METADATA_URL, submission.text(METADATA_URL)).await?,
+        _ => return Ok(None),
+    };
+    // Its button would show the organization's name to every visitor.
+    let hidden = broker_config::ORG_BROKER_LOGIN_HIDE_WHEN_ORG_UNKNOWN.key;
+    input.config.get_or_insert_default().0.insert(hidden.to_owned(), Some("true".to_owned()));
+    Ok(Some(input))
+}
+
+async fn test_provider(cx: &Context, submission: Submission) -> Result<Vec<Notice>, Error> {
+    match new_provider(cx, &submission).await? {
+        Some(input) => test::unsaved(cx, None, &input).await,
+        None => test::stored(cx, submission.text(STORED)).await,
+    }
+}
+
+fn api_calls(body: &Value) -> Vec<ApiCall> {
+    let text = |key: &str| body[key].as_str().unwrap_or_default();
+    let create = ApiCall::new("POST", "organizations").json(&organization(body));
+    let read = match text(SOURCE) {
+        OIDC => discovery::api_call(OIDC, text(discovery::URL)),
+        SAML => discovery::api_call(SAML, text(METADATA_URL)),
+        _ => return vec![create, update_call(text(STORED))],
+    };
+    vec![create, read, ApiCall::new("POST", API).body("application/json", "@provider.json")]
+}
+
+async fn set_up(cx: Context) -> Result<Reply, Error> {
+    let form = Form::action("Create organization")
+        .initial(routing::all_domains())
+        .heading("Organization")
+        .fields([
+            Field::text("name", "Name").required(),
+            settings::new_alias(),
+            settings::domains_field().required(),
+        ])
+        .heading("Identity provider")
+        .fields(provider_fields(&cx))
+        .test(test::BUTTON, |submission| test_provider(&cx, submission))
+        .api_calls(api_calls)
+        .cancel(cx.link("Cancel", "organizations"));
+    let lede = "Users with an email address in its domains sign in at its provider, and become its members.";
+    let page = Page::new("Set up an organization", lede).crumb(cx.link("Organizations", "organizations"));
+    form.serve(&cx, page, async |submission| {
+        let (input, routing) = (parse_body(&organization(&submission.body))?, routing::of(&submission.body));
+        let new = new_provider(&cx, &submission).await?;
+        let provider =
+            new.as_ref().map_or_else(|| HomeProvider::Stored(submission.text(STORED)), HomeProvider::New);
+        let created =
+            cx.core.admin().set_up_organization(&cx.actor, &cx.realm, &input, provider, routing).await;
+        let created = created.map_err(identity_providers::at_field)?;
+        Ok(cx.done(&list_of(&created), format!("The organization {} is set up.", created.name)))
+    })
+    .await
+}
