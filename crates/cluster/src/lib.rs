@@ -37,7 +37,7 @@ mod view;
 
 pub use cluster::{Cluster, Group, MapUsage, Metrics, Settings, Timing};
 pub use discovery::{Discovery, DnsNames};
-pub use engine::peer_queries::CacheSource;
+pub use engine::peer_queries::{CacheSource, RefusalSource};
 pub use engine::types::Member;
 pub use error::Error;
 pub use log_targets::NOISY_LOG_TARGETS;

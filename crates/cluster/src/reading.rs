@@ -6,7 +6,7 @@ use futures::future::BoxFuture;
 use keyraft_model::{ClientUuid, RealmId, UserId};
 
 use crate::{
-    Applied, CacheSource, Cluster, Error, View,
+    Applied, CacheSource, Cluster, Error, RefusalSource, View,
     backing::SessionOwner,
     command::{ChangeRecord, Used},
     session::{Kind, UserSession},
@@ -202,6 +202,17 @@ impl Cluster {
     /// Serves this node's cache to the other members, which query it while the database is unavailable.
     pub fn serve_cache(&self, source: Arc<dyn CacheSource>) {
         self.engine().serve_cache(source);
+    }
+
+    /// Returns each other member's answer to a search of its recent refusals; `None` for one that does not respond in
+    /// time or does not know the query.
+    pub fn search_peer_refusals(&self, query: Vec<u8>) -> BoxFuture<'_, Vec<Option<Vec<u8>>>> {
+        Box::pin(self.engine().search_peer_refusals(query))
+    }
+
+    /// Serves this node's recent refusals to the other members.
+    pub fn serve_refusals(&self, source: Arc<dyn RefusalSource>) {
+        self.engine().serve_refusals(source);
     }
 
     /// Waits until every member has applied the writes acknowledged before this call. Members that are unresponsive for

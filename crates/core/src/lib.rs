@@ -131,7 +131,7 @@ impl Core {
             Arc::clone(&writers),
         ));
         let events = Events::default();
-        events.attach(Arc::clone(&caches));
+        events.attach(Arc::clone(&caches), &cluster);
         let sessions = Sessions::new(cluster.clone()).with_store(store.clone());
         cluster.serve_cache(Arc::new(disk_cache.clone()));
         Self(ErasedArc::new(Parts {

@@ -7,6 +7,7 @@
 mod deferred_start;
 
 use std::{
+    net::IpAddr,
     path::PathBuf,
     sync::Arc,
     time::{Duration, Instant},
@@ -19,7 +20,7 @@ use keyraft_cluster::{Cluster, OperatorHandle};
 use keyraft_core::{
     Core,
     runtime::supervised_tasks::{SupervisedTasks, TaskHeartbeat},
-    services::{jobs::Job, outbound::Outbound},
+    services::{events::refusals, jobs::Job, outbound::Outbound},
     storage::{
         database_backing::DatabaseBacking,
         disk_cache::DiskCache,
@@ -33,11 +34,11 @@ use keyraft_crypto::{
     seal::{DataKeys, MasterKeys},
 };
 use keyraft_login::{Login, protocol::Protocols};
-use keyraft_model::{DurationMs, Realm, UnixMs};
+use keyraft_model::{DurationMs, Event, Realm, UnixMs};
 use keyraft_oidc::{Oidc, OpenIdConnect};
 use keyraft_saml::SamlProtocol;
 use keyraft_store::{Db, Error as StoreError};
-use keyraft_web::{RealmSource, RequestOrigin, assets, layers, page};
+use keyraft_web::{RealmSource, RequestId, RequestOrigin, assets, layers, page, pages::Cause};
 use tokio::runtime::Handle;
 
 use self::deferred_start::DeferredStart;
@@ -332,6 +333,7 @@ fn router(config: &Config, core: &Core) -> Router {
     let names = Arc::new(config.names());
     let path = names.relative_path.trim_end_matches('/').to_owned();
     let router = if path.is_empty() { router } else { nest_below(&path, router) };
+    core.events.set_request_id_source(|| RequestId::current().to_string());
     layers(router, names, Realms(core.clone()))
 }
 
@@ -361,6 +363,20 @@ impl RealmSource for Realms {
 
     async fn informed(&self) -> bool {
         self.0.cluster.wait_until_current().await
+    }
+
+    fn report_error_page(&self, realm: Option<&Realm>, id: RequestId, ip: Option<IpAddr>, cause: Cause) {
+        self.0.events.remember(&Event {
+            kind: refusals::ERROR_PAGE.to_owned(),
+            realm_id: realm.map(|realm| realm.id.clone()).unwrap_or_default(),
+            client_id: cause.client_id,
+            user_id: cause.user_id,
+            ip_address: ip.map(|ip| ip.to_string()),
+            error: Some(cause.key),
+            details: [("reason".to_owned(), cause.about)].into_iter().collect(),
+            error_id: Some(id.to_string()),
+            ..Event::default()
+        });
     }
 
     fn clock_advance(&self) -> DurationMs {

@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_web::pages::{ErrorPage, advice, log_error_page};
+use keyraft_web::pages::{Cause, ErrorPage, advice};
 use keyraft_web::{Fields, Frame, Locales, Messages, RequestId};
 
 use crate::{protocol::Browser, realm_request::RealmRequest, view};
@@ -87,12 +87,12 @@ fn render(
     let frame = Frame::new(t, req.realm.title(), &req.origin.root);
     let text = t.with(sentence.key, &[sentence.argument]);
     let advice = advice(t, sentence.key, sentence.argument);
-    log_error_page(sentence.status, sentence.key, sentence.argument);
     let page = ErrorPage {
         t,
         frame: &frame,
         sentence: &text,
         advice: explanation.or(advice.as_deref()),
+        cause: Cause::new(sentence.key, sentence.argument),
         id: req.id.unwrap_or_else(RequestId::current),
         at: req.origin.at,
         back,
@@ -105,12 +105,12 @@ fn render(
 pub fn description(req: &RealmRequest, query: &Fields, text: &str) -> Response {
     let t = texts(req, query);
     let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
-    log_error_page(StatusCode::BAD_REQUEST, text, "");
     let page = ErrorPage {
         t: &t,
         frame: &frame,
         sentence: text,
         advice: None,
+        cause: Cause::new(text, ""),
         id: req.id.unwrap_or_else(RequestId::current),
         at: req.origin.at,
         back: None,

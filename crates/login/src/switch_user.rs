@@ -5,7 +5,7 @@ use http::StatusCode;
 use keyraft_cluster::session::Kind;
 use keyraft_core::Error;
 use keyraft_model::EventType;
-use keyraft_web::{Page, pages::log_error_page};
+use keyraft_web::Page;
 
 use crate::{auth_context::AuthContext, extractors::FormSubmission, identity, pages::NotAdmittedPage, view};
 
@@ -24,8 +24,8 @@ pub(crate) fn page(cx: &AuthContext) -> Response {
         is_signed_in: cx.identity.is_some(),
         back: back.as_deref(),
     };
-    log_error_page(StatusCode::FORBIDDEN, "clientNotAdmitted", "");
-    Page::new(&page, &t).status(StatusCode::FORBIDDEN).into_response()
+    let response = Page::new(&page, &t).status(StatusCode::FORBIDDEN).into_response();
+    view::cause(cx, "clientNotAdmitted", "").attach(response)
 }
 
 /// `POST`: signs the browser out, because single sign-on would choose the same user again, and restarts the login.

@@ -26,6 +26,17 @@ pub struct Event {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
     pub details: Attributes,
+    /// The id of a failure's request, which its error page shows. It is stored, but not part of Keycloak's format.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error_id: Option<String>,
+}
+
+impl Event {
+    /// Returns the usernames and email addresses that the user entered or an identity provider sent.
+    pub fn entered_names(&self) -> impl Iterator<Item = &str> {
+        let details = ["username", "identity_provider_identity", "email"].into_iter();
+        details.filter_map(|name| Some(self.details.get(name)?.trim())).filter(|name| !name.is_empty())
+    }
 }
 
 /// A change by an administrator, as Keycloak's `AdminEventRepresentation`.

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use keyraft_model::{Event, RealmId, UnixMs};
+use keyraft_model::{Event, RealmId, UnixMs, text::lower};
 
 use crate::{
     Db, Error, Source, Sql, Tx, bulk, doc,
@@ -59,6 +59,8 @@ pub struct Filter {
     pub client_id: String,
     /// The user id; empty for any.
     pub user_id: String,
+    /// One of [`Event::entered_names`], in any letter case; empty for any. It has no column, so it shortens the pages.
+    pub entered_name: String,
     /// The IP address; empty for any.
     pub ip: String,
     /// Whether only failures match. Their types end in `_ERROR`.
@@ -77,6 +79,7 @@ impl Default for Filter {
             kind: String::new(),
             client_id: String::new(),
             user_id: String::new(),
+            entered_name: String::new(),
             ip: String::new(),
             only_failures: false,
             from: i64::MIN,
@@ -209,7 +212,12 @@ pub async fn list(
     let is_full = i64::try_from(rows.len()).is_ok_and(|count| count == limit);
     let end = rows.last().filter(|_| is_full).map(|row| Cursor::of(sql, row)).transpose()?;
     let stored = |row| Ok(Stored { id: Row::text(row, sql, 2)?, event: doc::read(sql, row, 3)? });
-    Ok((rows.iter().map(stored).collect::<Result<_, Error>>()?, end))
+    let mut page: Vec<Stored> = rows.iter().map(stored).collect::<Result<_, Error>>()?;
+    if !filter.entered_name.is_empty() {
+        let wanted = lower(&filter.entered_name);
+        page.retain(|stored| stored.event.entered_names().any(|name| lower(name) == wanted));
+    }
+    Ok((page, end))
 }
 
 /// Finds an event by id.

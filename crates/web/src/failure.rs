@@ -10,8 +10,11 @@ use serde_json::json;
 use crate::extract::{Fields, Locales};
 use crate::layout::Frame;
 use crate::messages::Messages;
-use crate::pages::{ErrorPage, json};
+use crate::pages::{Cause, ErrorPage, json};
 use crate::{RequestId, accept, time};
+
+/// The message key of an internal error.
+pub(crate) const INTERNAL: &str = "internalServerError";
 
 tokio::task_local! {
     /// The request that this task handles, for failure pages that are rendered outside a handler.
@@ -41,7 +44,7 @@ pub async fn wrong_method() -> Response {
 /// Responds with 404, as JSON with this `error` or as a page.
 pub fn no_page(request_headers: &HeaderMap, id: Option<RequestId>, error: &str) -> Response {
     if accept::names_html(request_headers) {
-        return page(request_headers, StatusCode::NOT_FOUND, "pageNotFound", id);
+        return page(request_headers, StatusCode::NOT_FOUND, Cause::new("pageNotFound", error), id);
     }
     json(StatusCode::NOT_FOUND, &json!({ "error": error }))
 }
@@ -49,7 +52,7 @@ pub fn no_page(request_headers: &HeaderMap, id: Option<RequestId>, error: &str) 
 /// Responds with a generic 500 and the request id. The cause is logged under the same id.
 pub fn internal(request_headers: &HeaderMap, id: Option<RequestId>) -> Response {
     if accept::names_html(request_headers) {
-        return page(request_headers, StatusCode::INTERNAL_SERVER_ERROR, "internalServerError", id);
+        return page(request_headers, StatusCode::INTERNAL_SERVER_ERROR, Cause::new(INTERNAL, ""), id);
     }
     let description = "For more on this error consult the server log.";
     let mut body = json!({ "error": "unknown_error", "error_description": description });
@@ -71,7 +74,12 @@ pub(crate) fn realm_closed(request_headers: &HeaderMap, id: RequestId) -> Respon
 
 fn retry_later(request_headers: &HeaderMap, id: RequestId, description: &str) -> Response {
     let mut response = if accept::names_html(request_headers) {
-        page(request_headers, StatusCode::SERVICE_UNAVAILABLE, "tryAgainLater", Some(id))
+        page(
+            request_headers,
+            StatusCode::SERVICE_UNAVAILABLE,
+            Cause::new("tryAgainLater", description),
+            Some(id),
+        )
     } else {
         let body = json!({ "error": "temporarily_unavailable", "error_description": description });
         json(StatusCode::SERVICE_UNAVAILABLE, &body)
@@ -86,15 +94,17 @@ pub(crate) fn bad_host() -> Response {
     json(StatusCode::BAD_REQUEST, &json!({ "error": "invalid_request", "error_description": description }))
 }
 
-fn page(request_headers: &HeaderMap, status: StatusCode, key: &str, id: Option<RequestId>) -> Response {
+fn page(request_headers: &HeaderMap, status: StatusCode, cause: Cause, id: Option<RequestId>) -> Response {
     let t = Messages::without_realm(&Locales::read(request_headers, &Fields::default()));
     let root = HERE.try_with(|here| Arc::clone(&here.root)).unwrap_or_default();
     let frame = Frame::new(&t, "", &root);
     let advice = t.get("tryAgainLater");
+    let sentence = t.get(&cause.key).into_owned();
     let page = ErrorPage {
         t: &t,
         frame: &frame,
-        sentence: &t.get(key),
+        sentence: &sentence,
+        cause,
         advice: (status == StatusCode::INTERNAL_SERVER_ERROR).then_some(&*advice),
         id: id.unwrap_or_else(RequestId::current),
         at: time::now(),

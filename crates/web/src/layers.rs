@@ -10,7 +10,7 @@ use std::{
     any::Any,
     convert::Infallible,
     future::Future,
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr},
     sync::{Arc, Weak},
     task::{Context, Poll},
     time::Duration,
@@ -40,6 +40,7 @@ use crate::{
     guard,
     headers::{BodyKind, BrowserHeaders},
     hostname::{Hostname, forward_auth::Endpoint},
+    pages::Cause,
     request_id::{self, MakeRandomId},
 };
 
@@ -60,6 +61,9 @@ pub trait RealmSource: Clone + Send + Sync + 'static {
     /// Returns the same once this node has applied the known commits, which takes only a moment while contact is
     /// recent.
     fn informed(&self) -> impl Future<Output = bool> + Send;
+
+    /// Receives the cause of every error page and of every other response that shows its request id.
+    fn report_error_page(&self, _realm: Option<&Realm>, _id: RequestId, _ip: Option<IpAddr>, _cause: Cause) {}
 
     /// Returns the time by which a test has advanced this node's clock.
     fn clock_advance(&self) -> DurationMs {
@@ -207,6 +211,7 @@ where
         let is_for_application = Endpoint::parse(request.uri().path(), &kit.root).is_some();
         let admitted = HERE.sync_scope(here.clone(), || kit.admit(request, id, is_known));
         let origin = admitted.as_ref().ok().and_then(|request| request.extensions().get::<RequestOrigin>());
+        let ip = origin.map(|origin| origin.client_ip);
         if let Some(origin) = origin.filter(|origin| origin.root != *here.root) {
             here.root = Arc::from(origin.root.as_str());
         }
@@ -223,13 +228,18 @@ where
             {
                 response = failure::realm_closed(&wishes, id);
             }
-            kit.put_headers(realm, asked, &mut response).await;
+            let realm = kit.put_headers(realm, asked, &mut response).await;
             if is_for_application {
                 // The browser would apply it to the application's host and its subdomains.
                 response.headers_mut().remove(header::STRICT_TRANSPORT_SECURITY);
             }
+            let mut cause = response.extensions_mut().remove::<Cause>();
             if response.status() == StatusCode::INTERNAL_SERVER_ERROR {
                 name(id, &mut response);
+                cause.get_or_insert_with(|| Cause::new(failure::INTERNAL, ""));
+            }
+            if let Some(cause) = cause {
+                kit.realms.report_error_page(realm.as_deref(), id, ip, cause);
             }
             Ok(response)
         });
@@ -274,8 +284,13 @@ impl<R: RealmSource> Kit<R> {
         Ok(request)
     }
 
-    /// Adds the realm's security headers to a response.
-    async fn put_headers(&self, realm: Option<String>, asked: BodyKind, response: &mut Response) {
+    /// Adds the realm's security headers to a response, and returns the realm.
+    async fn put_headers(
+        &self,
+        realm: Option<String>,
+        asked: BodyKind,
+        response: &mut Response,
+    ) -> Option<Arc<Realm>> {
         let found = async {
             match realm {
                 Some(name) => self.realms.realm(&name).await,
@@ -286,12 +301,13 @@ impl<R: RealmSource> Kit<R> {
         let is_away = response.status() == StatusCode::SERVICE_UNAVAILABLE;
         let found = if is_away { timeout(IN_MEMORY, found).await.unwrap_or_default() } else { found.await };
         let headers =
-            found.map_or_else(|| Arc::clone(&self.headers.default), |realm| self.headers.of(&realm));
+            found.as_ref().map_or_else(|| Arc::clone(&self.headers.default), |realm| self.headers.of(realm));
         headers.apply(asked, response);
         if is_away {
             let headers = response.headers_mut();
             headers.entry(header::RETRY_AFTER).or_insert(const { HeaderValue::from_static("2") });
         }
+        found
     }
 }
 

@@ -27,6 +27,8 @@ pub struct ErrorPage<'a> {
     pub sentence: &'a str,
     /// Advice on what to do.
     pub advice: Option<&'a str>,
+    /// The cause, which administrators find by the id.
+    pub cause: Cause,
     /// The request's id, in the log too.
     pub id: RequestId,
     /// The time of the error.
@@ -40,10 +42,11 @@ pub struct ErrorPage<'a> {
 impl ErrorPage<'_> {
     /// Responds with the page, or with JSON if the caller prefers it.
     pub fn respond(&self, request_headers: &HeaderMap, status: StatusCode) -> Response {
-        if accept::prefers_json(request_headers) {
-            return json(status, &serde_json::json!({ "error": self.sentence }));
-        }
-        Page::new(self, self.t).status(status).into_response()
+        self.cause.clone().attach(if accept::prefers_json(request_headers) {
+            json(status, &serde_json::json!({ "error": self.sentence }))
+        } else {
+            Page::new(self, self.t).status(status).into_response()
+        })
     }
 
     /// Returns the page title after "Error:".
@@ -81,13 +84,35 @@ impl ErrorPage<'_> {
     }
 }
 
-/// Logs that a request was rejected with an error page.
-///
-/// The line has the request id that the page shows. `why` is the message key and `about` its argument. Internal errors
-/// are logged where their cause is known.
-pub fn log_error_page(status: StatusCode, why: &str, about: &str) {
-    if status.is_client_error() {
-        tracing::warn!(status = status.as_u16(), why, about, "request rejected with an error page");
+/// The cause of an error page, for the log and for administrators. The user does not see it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Cause {
+    /// The message key, or the message if it has none.
+    pub key: String,
+    /// A detail, such as the invalid parameter; may be empty.
+    pub about: String,
+    /// The client ID, if known.
+    pub client_id: Option<String>,
+    /// The user's id, if known.
+    pub user_id: Option<String>,
+}
+
+impl Cause {
+    /// Creates a cause without a client or a user.
+    pub fn new(key: &str, about: &str) -> Self {
+        Self { key: key.to_owned(), about: about.to_owned(), ..Self::default() }
+    }
+
+    /// Logs the cause under the request's id, and adds it to the response for the middleware to report.
+    ///
+    /// Internal errors are logged where their source is known.
+    pub fn attach(self, mut response: Response) -> Response {
+        if response.status().is_client_error() {
+            let (status, why, about) = (response.status().as_u16(), self.key.as_str(), self.about.as_str());
+            tracing::warn!(status, why, about, "request rejected with an error page");
+        }
+        response.extensions_mut().insert(self);
+        response
     }
 }
 

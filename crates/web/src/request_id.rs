@@ -38,6 +38,18 @@ impl RequestId {
         Self(std::array::from_fn(letter))
     }
 
+    /// Parses an id as a person passes it on: in any letter case, with or without the hyphen, with O for 0 and I or L
+    /// for 1, and perhaps followed by the time that the error page copies with it.
+    pub fn parse(text: &str) -> Option<Self> {
+        let word = text.split_whitespace().next()?;
+        let letters = word.bytes().filter(|byte| *byte != b'-').map(|byte| match byte.to_ascii_uppercase() {
+            b'O' => Some(b'0'),
+            b'I' | b'L' => Some(b'1'),
+            letter => LETTERS.contains(&letter).then_some(letter),
+        });
+        letters.collect::<Option<Vec<u8>>>()?.try_into().ok().map(Self)
+    }
+
     /// Reads the id that `SetRequestIdLayer` assigned, or creates one if the request did not pass that layer.
     pub(crate) fn of(extensions: &Extensions) -> Self {
         let text = extensions.get::<HeaderId>().map(|id| id.header_value().as_bytes());
@@ -89,6 +101,17 @@ impl<S: Send + Sync> FromRequestParts<S> for RequestId {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_id_is_parsed_as_people_pass_it_on() {
+        let parsed = |text| RequestId::parse(text).map(|id| id.to_string());
+        for text in ["7K01-QX1M", " 7kol-qxim ", "7K01QX1M", "7K01-QX1M 2026-11-24T09:41:07Z"] {
+            assert_eq!(parsed(text).as_deref(), Some("7K01-QX1M"), "{text}");
+        }
+        for text in ["", "lena", "7K01-QX1MM", "7K01-QX1U", "7K01-QXé"] {
+            assert_eq!(parsed(text), None, "{text}");
+        }
+    }
 
     #[test]
     fn an_id_is_two_groups_of_four() {

@@ -1,5 +1,5 @@
-//! Peer queries outside Raft: apply progress, peers that the leader cannot reach, cached documents and database
-//! availability.
+//! Peer queries outside Raft: apply progress, peers that the leader cannot reach, cached documents, database
+//! availability and recent refusals.
 
 use std::{
     collections::BTreeSet,
@@ -30,7 +30,7 @@ use crate::{
     },
 };
 
-/// The timeout for a peer's cache lookup.
+/// The timeout for a lookup on a peer.
 const LOOKUP_TIMEOUT: Duration = Duration::from_millis(500);
 /// The maximum time for which a peer waits for an entry on behalf of the requesting node.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -46,6 +46,8 @@ enum Query {
     Silent(Vec<u64>, u64),
     /// Asks whether the peer can reach the database.
     Rows,
+    /// Searches the recent refusals.
+    Refusals(Vec<u8>),
 }
 
 /// The reply to a query. Variants may only be appended.
@@ -59,12 +61,20 @@ enum QueryReply {
     Silent(Vec<u64>),
     /// Whether the peer can reach the database.
     Rows(bool),
+    /// The matching refusals, if the peer understood the search.
+    Refusals(Option<Vec<u8>>),
 }
 
 /// This node's disk cache, as served to peers. The implementation seals the documents.
 pub trait CacheSource: Send + Sync + fmt::Debug + 'static {
     /// Returns the cached document with this key.
     fn copy(&self, key: Vec<u8>) -> BoxFuture<'static, Option<Vec<u8>>>;
+}
+
+/// This node's recent refusals, as served to peers. The implementation encodes queries and answers.
+pub trait RefusalSource: Send + Sync + fmt::Debug + 'static {
+    /// Returns the matching refusals; `None` if the query cannot be decoded.
+    fn search(&self, query: &[u8]) -> Option<Vec<u8>>;
 }
 
 /// Handles queries from peers.
@@ -74,11 +84,18 @@ pub(crate) struct PeerQueries {
     leader_contact: Arc<LeaderContact>,
     source: OnceLock<Arc<dyn CacheSource>>,
     rows: OnceLock<Arc<dyn Backing>>,
+    refusals: OnceLock<Arc<dyn RefusalSource>>,
 }
 
 impl PeerQueries {
     pub(crate) fn new(applied: watch::Receiver<u64>, leader_contact: Arc<LeaderContact>) -> Self {
-        Self { applied, leader_contact, source: OnceLock::new(), rows: OnceLock::new() }
+        Self {
+            applied,
+            leader_contact,
+            source: OnceLock::new(),
+            rows: OnceLock::new(),
+            refusals: OnceLock::new(),
+        }
     }
 
     /// Sets the cache that is served to peers. Only the first call has an effect.
@@ -109,6 +126,10 @@ impl PeerQueries {
                 Some(rows) => async move { QueryReply::Rows(rows.position().await.is_ok()) }.boxed(),
                 None => future::ready(QueryReply::Rows(false)).boxed(),
             },
+            Query::Refusals(query) => {
+                let found = self.refusals.get().and_then(|source| source.search(&query));
+                future::ready(QueryReply::Refusals(found)).boxed()
+            }
         }
     }
 }
@@ -150,7 +171,10 @@ impl Engine {
         let answers = self.proposer.ask(&self.proposer.others(), &Query::Copy(key), LOOKUP_TIMEOUT).await;
         let copy = |(_, answer)| match answer {
             QueryReply::Copy(copy) => copy,
-            QueryReply::Applied(_) | QueryReply::Silent(_) | QueryReply::Rows(_) => None,
+            QueryReply::Applied(_)
+            | QueryReply::Silent(_)
+            | QueryReply::Rows(_)
+            | QueryReply::Refusals(_) => None,
         };
         answers.into_iter().filter_map(copy).collect()
     }
@@ -159,6 +183,23 @@ impl Engine {
     pub(crate) fn serve_cache(&self, source: Arc<dyn CacheSource>) {
         if let Some(peer_queries) = &self.peer_queries {
             peer_queries.serve(source);
+        }
+    }
+
+    /// Returns one entry for each other member: its matching refusals, or `None` if it gave no answer.
+    pub(crate) async fn search_peer_refusals(&self, query: Vec<u8>) -> Vec<Option<Vec<u8>>> {
+        let others = self.proposer.others();
+        let answers = self.proposer.ask(&others, &Query::Refusals(query), LOOKUP_TIMEOUT).await;
+        let found = |(_, answer)| if let QueryReply::Refusals(found) = answer { found } else { None };
+        let mut answers: Vec<_> = answers.into_iter().map(found).collect();
+        answers.resize(others.len(), None);
+        answers
+    }
+
+    /// Serves this node's recent refusals to other members.
+    pub(crate) fn serve_refusals(&self, source: Arc<dyn RefusalSource>) {
+        if let Some(peer_queries) = &self.peer_queries {
+            drop(peer_queries.refusals.set(source));
         }
     }
 

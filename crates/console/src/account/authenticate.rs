@@ -23,6 +23,7 @@ use keyraft_web::{
     cookies::{self, Lifetime},
     extract::query_value,
     failure, page,
+    pages::Cause,
 };
 use serde::Deserialize;
 
@@ -76,7 +77,7 @@ pub(super) async fn authenticate<'a>(
     let client = core.client(&realm, ACCOUNT).await.map_err(failed)?.filter(|client| client.client.enabled);
     let console = core.client(&realm, CLIENT).await.map_err(failed)?;
     let (client, console) = client.zip(console).ok_or_else(|| absent(DISABLED_MESSAGE))?;
-    let refuse = |status, key| Box::new(error_page(&realm, request, None, status, key));
+    let refuse = |status, key| Box::new(error_page(&realm, request, None, status, &Cause::new(key, "")));
 
     let issuer = request.origin.issuer(&realm.settings);
     let mut cookies = CookieJar::read(&request.headers, &request.origin, &realm.settings);
@@ -107,7 +108,11 @@ pub(super) async fn authenticate<'a>(
     let user = match admitted.await.map_err(failed)? {
         Ok(user) => Arc::clone(&user),
         Err(Refusal::SecondFactor) => return Err(sign_in()),
-        Err(refusal) => return Err(refuse(StatusCode::FORBIDDEN, message_of(refusal))),
+        Err(refusal) => {
+            let user_id = Some(identity.session.user.to_string());
+            let cause = Cause { user_id, ..Cause::new(message_of(refusal), &refusal.to_string()) };
+            return Err(Box::new(error_page(&realm, request, None, StatusCode::FORBIDDEN, &cause)));
+        }
     };
     // Prevents evading the client's level or flow with a login to a weaker client.
     if has_own_login(&realm, &console.client) && !identity.session.clients.contains_key(&console.client.id) {
@@ -127,7 +132,8 @@ pub(super) async fn authenticate<'a>(
         return Err(Box::new(signed_in.redirect(Outcome::of_response(&request.query))));
     }
     if !signed_in.account.may(place.roles()) {
-        return Err(Box::new(signed_in.error_page(StatusCode::FORBIDDEN, "accessDenied")));
+        let about = format!("needs the account role {}", place.roles().join(" or "));
+        return Err(Box::new(signed_in.error_page(StatusCode::FORBIDDEN, "accessDenied", &about)));
     }
     Ok(signed_in)
 }

@@ -32,7 +32,7 @@ pub(super) async fn serve(
         Some(form) => Box::pin(submit(&signed_in, form)).await,
     };
     result.unwrap_or_else(|error| match error {
-        Error::Denied(_) => signed_in.error_page(StatusCode::FORBIDDEN, "accessDenied"),
+        Error::Denied(reason) => signed_in.error_page(StatusCode::FORBIDDEN, "accessDenied", reason),
         // The form names a credential or client that has been deleted since.
         Error::NotFound(_) if form.is_some() => signed_in.redirect(Some(Outcome::OUT_OF_DATE)),
         error => unavailable(&request, &error),

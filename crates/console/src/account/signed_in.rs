@@ -8,8 +8,11 @@ use keyraft_core::{ClientView, RealmView, UserRecord, realm::required_actions::A
 use keyraft_login::identity::Identity;
 use keyraft_model::user_attribute;
 use keyraft_web::{
-    CookieJar, Frame, Locales, Messages, Notice, Page, csrf, extract::query_value, headers::ContentPolicy,
-    page, pages::ErrorPage,
+    CookieJar, Frame, Locales, Messages, Notice, Page, csrf,
+    extract::query_value,
+    headers::ContentPolicy,
+    page,
+    pages::{Cause, ErrorPage},
 };
 
 use super::{
@@ -34,23 +37,24 @@ pub(super) fn with_frame<R>(
     render(&Frame::new(&t, realm.title(), &request.origin.root))
 }
 
-/// Returns an error page with the message `key`.
+/// Returns an error page with the message of `cause`.
 pub(super) fn error_page(
     realm: &RealmView,
     request: &PageRequest,
     user: Option<&UserRecord>,
     status: StatusCode,
-    key: &str,
+    cause: &Cause,
 ) -> Response {
     let home = format!("{}/account", request.origin.realm_path(&realm.settings));
     with_frame(realm, request, user, |frame| {
-        let t = frame.t;
+        let (t, key) = (frame.t, cause.key.as_str());
         let (sentence, advice) = (t.get(key), keyraft_web::pages::advice(t, key, ""));
         let page = ErrorPage {
             t,
             frame,
             sentence: &sentence,
             advice: advice.as_deref(),
+            cause: Cause { client_id: Some(CLIENT.to_owned()), ..cause.clone() },
             id: request.id,
             at: request.origin.at,
             back: None,
@@ -86,8 +90,9 @@ impl SignedInUser<'_> {
         response
     }
 
-    pub(super) fn error_page(&self, status: StatusCode, key: &str) -> Response {
-        error_page(&self.account.realm, self.request, Some(&self.account.user), status, key)
+    pub(super) fn error_page(&self, status: StatusCode, key: &str, about: &str) -> Response {
+        let cause = Cause { user_id: Some(self.account.user.user.id.to_string()), ..Cause::new(key, about) };
+        error_page(&self.account.realm, self.request, Some(&self.account.user), status, &cause)
     }
 
     /// Redirects to this page, which then reports `outcome`.

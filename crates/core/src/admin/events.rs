@@ -1,6 +1,7 @@
 //! Lists and clears stored events.
 
 pub mod activity;
+pub mod refusals;
 pub mod settings;
 
 use keyraft_model::{AdminEvent, EventType, Operation, ResourceType, UnixMs};

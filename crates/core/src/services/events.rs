@@ -6,10 +6,16 @@
 
 pub mod notices;
 mod queue;
+pub mod refusals;
 pub mod storage;
 
-use std::{cell::RefCell, collections::BTreeMap};
+use std::{
+    cell::RefCell,
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
+};
 
+use keyraft_cluster::Cluster;
 use keyraft_model::{Event, EventType, Realm};
 pub use keyraft_store::events::{Filter, Stored};
 pub(crate) use storage::prune;
@@ -23,6 +29,7 @@ pub fn represent(stored: &Stored) -> serde_json::Value {
     if let Ok(serde_json::Value::Object(event)) = serde_json::to_value(&stored.event) {
         fields.extend(event);
     }
+    fields.shift_remove("errorId");
     if stored.event.details.is_empty() {
         fields.shift_remove("details");
     }
@@ -32,15 +39,33 @@ pub fn represent(stored: &Stored) -> serde_json::Value {
 /// The event sink.
 #[derive(Clone, Debug, Default)]
 pub struct Events {
-    queue: std::sync::Arc<queue::Queue>,
-    pub(crate) notices: std::sync::Arc<notices::Notices>,
-    caches: std::sync::Arc<std::sync::OnceLock<std::sync::Arc<Caches>>>,
+    queue: Arc<queue::Queue>,
+    pub(crate) notices: Arc<notices::Notices>,
+    caches: Arc<OnceLock<Arc<Caches>>>,
+    pub(crate) refusals: Arc<refusals::Memory>,
+    /// The source of a refusal's time.
+    cluster: Arc<OnceLock<Cluster>>,
+    request_id: Arc<OnceLock<fn() -> String>>,
 }
 
 impl Events {
-    /// Attaches the caches, from which the sink reads which realms store events.
-    pub(crate) fn attach(&self, caches: std::sync::Arc<Caches>) {
+    /// Attaches the caches, from which the sink reads which realms store events, and serves refusals to peers.
+    pub(crate) fn attach(&self, caches: Arc<Caches>, cluster: &Cluster) {
         let _ = self.caches.set(caches);
+        let _ = self.cluster.set(cluster.clone());
+        cluster.serve_refusals(self.refusals.clone());
+    }
+
+    /// Sets the function that returns the id of the current request, once, before requests are served.
+    pub fn set_request_id_source(&self, current: fn() -> String) {
+        let _ = self.request_id.set(current);
+    }
+
+    /// Adds an error event or a [`refusals::ERROR_PAGE`] to this node's recent refusals.
+    pub fn remember(&self, refusal: &Event) {
+        if let Some(cluster) = self.cluster.get() {
+            self.refusals.record(refusal, cluster.local_view().now());
+        }
     }
 
     /// Sets the types that the `email` listener reports, once, before requests are served.
@@ -66,7 +91,12 @@ impl Events {
             );
         }
         counter(kind.clone()).increment(1);
-        self.enqueue(event);
+        if error.is_none() {
+            return self.enqueue(event);
+        }
+        let event = Event { error_id: self.request_id.get().map(|current| current()), ..event.clone() };
+        self.remember(&event);
+        self.enqueue(&event);
     }
 
     /// Records a success in `realm`. Most events are successes, so the event is built only if it will be logged,

@@ -1,7 +1,7 @@
 use askama::Template as _;
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_web::layout::Link;
-use keyraft_web::pages::{ErrorPage, FormPostPage};
+use keyraft_web::pages::{Cause, ErrorPage, FormPostPage};
 use keyraft_web::{Frame, Messages, Notice, RequestId, Tone};
 
 use super::*;
@@ -181,6 +181,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         frame: &frame,
         sentence: &sentence,
         advice: Some(&advice),
+        cause: Cause::default(),
         id: RequestId::random(),
         at: UnixMs(1_795_513_267_000),
         back: Some("https://shop.example/"),

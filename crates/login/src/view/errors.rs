@@ -8,7 +8,7 @@ use keyraft_web::{
     Frame, Messages, Page, RequestId, RequestOrigin,
     extract::Locales,
     failure,
-    pages::{ErrorPage, advice, log_error_page},
+    pages::{Cause, ErrorPage, advice},
 };
 use keyraft_wire::oauth::redirect_uri;
 
@@ -24,8 +24,7 @@ pub(crate) fn error(cx: &AuthContext, status: StatusCode, key: &str) -> Response
     let sentence = t.get(key).into_owned();
     // The page has a restart button, so advice is shown only if restarting would not help.
     let advice = advice(&t, key, "").filter(|advice| *advice != t.get("goBackAndStartAgain"));
-    log_error_page(status, key, "");
-    page(cx, &t, status, &sentence, advice.as_deref())
+    page(cx, &t, status, cause(cx, key, ""), &sentence, advice.as_deref())
 }
 
 /// Like [`error`], for a message that may name an identity provider.
@@ -36,8 +35,7 @@ pub(crate) fn error_naming(cx: &AuthContext, status: StatusCode, key: &str, name
 /// Like [`error`], for a message with arguments.
 pub(crate) fn error_with(cx: &AuthContext, status: StatusCode, key: &str, arguments: &[&str]) -> Response {
     let t = texts(cx);
-    log_error_page(status, key, "");
-    page(cx, &t, status, &t.with(key, arguments), None)
+    page(cx, &t, status, cause(cx, key, ""), &t.with(key, arguments), None)
 }
 
 /// Renders the error for an unavailable step, naming the step and the contact.
@@ -45,8 +43,7 @@ pub(crate) fn step_not_available(cx: &AuthContext, name: &str) -> Response {
     let t = texts(cx);
     let sentence = t.with("stepNotAvailable", &[name]).into_owned();
     let advice = t.get("stepNotAvailableHelp").into_owned();
-    log_error_page(StatusCode::BAD_REQUEST, "stepNotAvailable", name);
-    page(cx, &t, StatusCode::BAD_REQUEST, &sentence, Some(&advice))
+    page(cx, &t, StatusCode::BAD_REQUEST, cause(cx, "stepNotAvailable", name), &sentence, Some(&advice))
 }
 
 /// The flow requires a membership that the user lacks: of the named organization, or of any.
@@ -54,30 +51,44 @@ pub(crate) fn not_member(cx: &AuthContext, organization: Option<&str>) -> Respon
     let t = texts(cx);
     let key = if organization.is_some() { "notMemberOfOrganization" } else { "notMemberOfAnyOrganization" };
     let sentence = t.with(key, organization.as_slice()).into_owned();
-    log_error_page(StatusCode::FORBIDDEN, key, "");
-    page(cx, &t, StatusCode::FORBIDDEN, &sentence, None)
+    page(cx, &t, StatusCode::FORBIDDEN, cause(cx, key, ""), &sentence, None)
 }
 
 /// Renders the error for an invited user who is already a member.
 pub(crate) fn already_member(cx: &AuthContext, username: &str, organization: &str) -> Response {
     let t = texts(cx);
     let sentence = t.with("orgMemberAlready", &[username, organization]).into_owned();
-    log_error_page(StatusCode::BAD_REQUEST, "orgMemberAlready", "");
-    page(cx, &t, StatusCode::BAD_REQUEST, &sentence, None)
+    page(cx, &t, StatusCode::BAD_REQUEST, cause(cx, "orgMemberAlready", ""), &sentence, None)
 }
 
 /// Renders the error for a browser in which another user is signed in.
 pub(crate) fn other_user(cx: &AuthContext, name: &str) -> Response {
     let t = texts(cx);
     let sentence = t.with("differentUserAuthenticated", &[name]).into_owned();
-    log_error_page(StatusCode::BAD_REQUEST, "differentUserAuthenticated", "");
-    cx.with_cookies(page(cx, &t, StatusCode::BAD_REQUEST, &sentence, None))
+    cx.with_cookies(page(
+        cx,
+        &t,
+        StatusCode::BAD_REQUEST,
+        cause(cx, "differentUserAuthenticated", ""),
+        &sentence,
+        None,
+    ))
+}
+
+/// Returns the cause of an error page, with the login's client and user.
+pub(crate) fn cause(cx: &AuthContext, key: &str, about: &str) -> Cause {
+    Cause {
+        client_id: Some(cx.request.client_id.clone()),
+        user_id: cx.user.as_ref().map(|user| user.user.id.to_string()),
+        ..Cause::new(key, about)
+    }
 }
 
 fn page(
     cx: &AuthContext,
     t: &Messages,
     status: StatusCode,
+    cause: Cause,
     sentence: &str,
     advice: Option<&str>,
 ) -> Response {
@@ -91,12 +102,13 @@ fn page(
         frame: &frame,
         sentence,
         advice,
+        cause,
         id: RequestId::current(),
         at: cx.now,
         back: back.as_deref(),
         restart: Some(&restart),
     };
-    Page::new(&page, t).status(status).into_response()
+    page.respond(&HeaderMap::new(), status)
 }
 
 /// Renders the page for a form of another step, with links to continue or restart the same request.
@@ -160,8 +172,9 @@ pub(crate) fn fail(t: &Messages, frame: &Frame<'_>, at: UnixMs, error: &Error) -
     }
     let (sentence, advice) = (t.get(key), advice(t, key, ""));
     let advice = advice.as_deref();
-    let page = ErrorPage { t, frame, sentence: &sentence, advice, id, at, back: None, restart: None };
-    let mut response = Page::new(&page, t).status(status).into_response();
+    let cause = Cause::new(key, "");
+    let page = ErrorPage { t, frame, sentence: &sentence, advice, cause, id, at, back: None, restart: None };
+    let mut response = page.respond(&HeaderMap::new(), status);
     if status == StatusCode::SERVICE_UNAVAILABLE {
         response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("2"));
     }
@@ -230,12 +243,13 @@ fn plain(req: &BrowserRequest, status: StatusCode, key: &str, exits: ExitLinks<'
     let t = Messages::for_locale(&req.realm.settings, &Locales::read(&req.headers, &req.query));
     let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
     let (sentence, advice) = (t.get(key), advice(&t, key, ""));
-    log_error_page(status, key, "");
+    let client_id = req.query.filled("client_id").map(str::to_owned);
     let page = ErrorPage {
         t: &t,
         frame: &frame,
         sentence: &sentence,
         advice: advice.as_deref(),
+        cause: Cause { client_id, ..Cause::new(key, "") },
         id: RequestId::current(),
         at: req.origin.at,
         back: exits.back,

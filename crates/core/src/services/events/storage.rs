@@ -45,8 +45,11 @@ impl Core {
 }
 
 /// Writes queued events until the store is closed. They stay queued while the database is unavailable.
+///
+/// Also expires the recent refusals, which every node must do for itself.
 pub async fn write_behind(core: Core, heartbeat: TaskHeartbeat) {
     while !core.store.is_closed() {
+        core.events.refusals.expire(core.cluster.local_view().now());
         let next = tokio::select! {
             next = core.events.queue.next(BATCH) => next,
             () = tokio::time::sleep(RETRY_DELAY) => {

@@ -85,6 +85,7 @@ async fn event_and_identity_provider_operations_deny_unprivileged_actors() {
         read revision(realm, "id");
         read last_edit(realm, "settings");
         read record_revision(realm, keyraft_core::admin::revisions::Revision::default());
+        read find_refusals(realm, keyraft_core::admin::events::refusals::RefusalSearch::default());
         read find_event(realm, "id");
         read find_admin_event(realm, "id");
         read sign_in_activity(realm, 1);

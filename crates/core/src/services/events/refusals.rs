@@ -1,0 +1,236 @@
+//! Remembers this node's recent refusals, whether or not their realms store events.
+//!
+//! A refusal is an error event, or an error page, reduced to what explains it. Unauthenticated callers cause refusals
+//! at will, so their number, size and age are limited.
+
+#[cfg(test)]
+mod tests;
+
+use std::{
+    collections::{HashMap, VecDeque},
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use keyraft_cluster::RefusalSource;
+use keyraft_model::{DurationMs, Event, EventType, RealmId, UnixMs, text};
+use serde::{Deserialize, Serialize};
+
+/// The time for which a refusal is remembered.
+pub const MAX_AGE: DurationMs = DurationMs(24 * 3_600_000);
+/// The most refusals that a search returns.
+pub const MAX_FOUND: usize = 100;
+/// The most refusals of one realm and [`Traffic`].
+const MAX_OF_QUEUE: usize = 1_000;
+/// The most refusals on a node.
+const MAX_TOTAL: usize = 10_000;
+/// The most bytes of one value.
+const MAX_VALUE: usize = 400;
+/// The most bytes of all values of a refusal that a caller can influence.
+const MAX_BYTES: usize = 1_600;
+/// The least time between two deletions of old refusals.
+const EXPIRY_INTERVAL: DurationMs = DurationMs(60_000);
+
+/// The type of a refusal that has no event. Its `error` is the page's message key.
+pub const ERROR_PAGE: &str = "ERROR_PAGE";
+
+/// The details that are kept, most useful first. Any other may identify a session, a code or a token.
+const DETAILS: [&str; 11] = [
+    "username",
+    "reason",
+    "redirect_uri",
+    "identity_provider",
+    "user_federation",
+    "error_description",
+    "client_policy_error_detail",
+    "restricted_client_id",
+    "identity_provider_identity",
+    "email",
+    "limit",
+];
+
+/// The usual answers to a device that polls, which refuse nothing.
+const POLLS: [&str; 2] = ["authorization_pending", "slow_down"];
+
+/// A search for refusals. It is sent to other nodes as JSON.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Query {
+    /// The realm; `None` for all.
+    pub(crate) realm: Option<RealmId>,
+    /// The time of the search.
+    pub(crate) now: UnixMs,
+    /// The client ID that must match.
+    pub(crate) client_id: Option<String>,
+    /// The terms of which one must match, unless there are none.
+    pub(crate) terms: Vec<Term>,
+}
+
+/// A value by which a refusal is found.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Term {
+    ErrorId(String),
+    UserId(String),
+    /// A username or an email address as it was entered, in lower case.
+    Name(String),
+}
+
+impl Query {
+    /// Whether an event has the client and one of the terms.
+    pub(crate) fn matches(&self, event: &Event) -> bool {
+        let has = |term: &Term| match term {
+            Term::ErrorId(id) => event.error_id.as_ref() == Some(id),
+            Term::UserId(id) => event.user_id.as_ref() == Some(id),
+            Term::Name(name) => event.entered_names().any(|entered| text::lower(entered) == *name),
+        };
+        (self.client_id.is_none() || self.client_id == event.client_id)
+            && (self.terms.is_empty() || self.terms.iter().any(has))
+    }
+}
+
+/// Separates the queues of a realm, so that an application that retries an expired token evicts no sign-in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Traffic {
+    SignIns,
+    Tokens,
+}
+
+impl Traffic {
+    fn of(event: &Event) -> Self {
+        match EventType::from_name(&event.kind) {
+            Some(
+                EventType::RefreshTokenError
+                | EventType::IntrospectTokenError
+                | EventType::UserInfoRequestError
+                | EventType::ClientLoginError
+                | EventType::PermissionTokenError
+                | EventType::TokenExchangeError,
+            ) => Self::Tokens,
+            _ => Self::SignIns,
+        }
+    }
+}
+
+/// The recent refusals of one node.
+#[derive(Debug, Default)]
+pub(crate) struct Memory(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    /// The refusals, oldest first. No queue is empty.
+    queues: HashMap<(RealmId, Traffic), VecDeque<Event>>,
+    total: usize,
+    next_expiry: UnixMs,
+}
+
+impl Memory {
+    /// Remembers a refusal. An error page adds nothing if its request has emitted an event.
+    pub(super) fn record(&self, event: &Event, now: UnixMs) {
+        let Some(refusal) = reduce(event) else { return };
+        let state = &mut *self.state();
+        let queue = state.queues.entry((event.realm_id.clone(), Traffic::of(event))).or_default();
+        if event.kind == ERROR_PAGE && queue.iter().rev().any(|known| known.error_id == event.error_id) {
+            return;
+        }
+        queue.push_back(Event { time: now, ..refusal });
+        if queue.len() > MAX_OF_QUEUE {
+            queue.pop_front();
+        } else if state.total < MAX_TOTAL {
+            state.total += 1;
+        } else {
+            state.evict_from_longest();
+        }
+    }
+
+    /// Deletes the refusals that are too old. Frequent calls are cheap.
+    pub(super) fn expire(&self, now: UnixMs) {
+        let state = &mut *self.state();
+        if now < state.next_expiry {
+            return;
+        }
+        state.next_expiry = now.plus(EXPIRY_INTERVAL);
+        state.queues.retain(|_, queue| {
+            queue.retain(|refusal| is_recent(refusal, now));
+            queue.shrink_to_fit();
+            !queue.is_empty()
+        });
+        state.total = state.queues.values().map(VecDeque::len).sum();
+    }
+
+    /// Returns the newest matches, newest first.
+    pub(crate) fn find(&self, query: &Query) -> Vec<Event> {
+        let state = self.state();
+        let is_wanted = |realm: &RealmId| query.realm.as_ref().is_none_or(|wanted| wanted == realm);
+        let queues = state.queues.iter().filter(|((realm, _), _)| is_wanted(realm));
+        let mut found: Vec<&Event> = queues
+            .flat_map(|(_, queue)| queue.iter().rev())
+            .filter(|refusal| is_recent(refusal, query.now) && query.matches(refusal))
+            .collect();
+        found.sort_by_key(|refusal| std::cmp::Reverse(refusal.time));
+        found.into_iter().take(MAX_FOUND).cloned().collect()
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    /// Prevents a flood in some realms from evicting the refusals of quieter ones.
+    fn evict_from_longest(&mut self) {
+        let Some((key, queue)) = self.queues.iter_mut().max_by_key(|(_, queue)| queue.len()) else { return };
+        queue.pop_front();
+        if queue.is_empty() {
+            let key = key.clone();
+            self.queues.remove(&key);
+        }
+    }
+}
+
+impl RefusalSource for Memory {
+    fn search(&self, query: &[u8]) -> Option<Vec<u8>> {
+        serde_json::to_vec(&self.find(&serde_json::from_slice(query).ok()?)).ok()
+    }
+}
+
+fn is_recent(refusal: &Event, now: UnixMs) -> bool {
+    now < refusal.time.plus(MAX_AGE)
+}
+
+/// Reduces an event to what explains it, within the size limits; `None` if it is no refusal.
+pub(crate) fn reduce(event: &Event) -> Option<Event> {
+    let error = event.error.as_deref().filter(|error| !POLLS.contains(error))?;
+    let mut left = MAX_BYTES;
+    let mut keep = |value: &str| {
+        let kept = &value[..value.floor_char_boundary(left.min(MAX_VALUE))];
+        left -= kept.len();
+        kept.to_owned()
+    };
+    let mut refusal = Event {
+        time: event.time,
+        kind: event.kind.clone(),
+        realm_id: event.realm_id.clone(),
+        ip_address: event.ip_address.clone(),
+        error_id: event.error_id.clone(),
+        error: Some(keep(error)),
+        user_id: event.user_id.as_deref().map(&mut keep),
+        client_id: event.client_id.as_deref().map(&mut keep),
+        ..Event::default()
+    };
+    for name in DETAILS {
+        let Some(value) = event.details.get(name) else { continue };
+        let kept = if name == "redirect_uri" { keep(&without_secrets(value)) } else { keep(value) };
+        if !kept.is_empty() {
+            refusal.details.insert(name.to_owned(), kept);
+        }
+    }
+    Some(refusal)
+}
+
+/// Replaces a URI's user information, query and fragment, which may hold a password or a token, with an ellipsis.
+fn without_secrets(uri: &str) -> String {
+    let (start, rest) = uri.find(['?', '#']).map_or((uri, ""), |at| (&uri[..=at], "…"));
+    let user_information = start.split_once("://").and_then(|(scheme, after)| {
+        let at = after.split('/').next()?.rfind('@')?;
+        Some(format!("{scheme}://…{}", &after[at..]))
+    });
+    user_information.unwrap_or_else(|| start.to_owned()) + rest
+}
