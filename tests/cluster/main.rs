@@ -45,6 +45,7 @@ mod partitions;
 mod passkeys;
 mod races;
 mod recovery_codes;
+mod refusals;
 mod saml_libraries;
 mod saml_names;
 mod shop;

@@ -18,7 +18,7 @@ use self::{
     sessions::Sessions,
     site::Site,
 };
-use super::{is_healthy, ran, skipped};
+use super::{is_healthy, ran, refusals, skipped};
 
 const THIS_BUILD: &str = env!("CARGO_BIN_EXE_keyraft");
 /// The number of logins in progress while a node is replaced.
@@ -189,5 +189,23 @@ async fn every_step_of_a_login_continues_on_the_other_release_under_either_leade
         deployment.warnings()
     );
     ran("every step of a login on the other release", began);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn search_for_refusals_includes_or_reports_a_node_of_the_last_release() -> Result<()> {
+    let (began, channel) = (Instant::now(), CibaChannel::start().await?);
+    let Some(mut deployment) = Deployment::start(&channel).await? else { return Ok(()) };
+    for place in [1, 2] {
+        deployment.replace(place, THIS_BUILD).await?;
+    }
+    refusals::refuse_on_every_node(&deployment.nodes).await?;
+
+    deployment.balancer.route(Route::Any, deployment.urls(&[1])?);
+    let page = refusals::search(&deployment.nodes.in_public()?).await?;
+    let answered = if page.contains(refusals::NOT_ASKED) { 2 } else { 3 };
+    ensure!(page.contains(&format!("{answered} refusals were found.")), "{page}");
+    deployment.serve_from_all().await?;
+    ran(&format!("refusals from {answered} nodes of two releases"), began);
     Ok(())
 }

@@ -19,6 +19,7 @@ mod provider_connection;
 mod provider_set_up;
 mod providers;
 mod realms;
+mod refusals;
 mod roles;
 mod saml;
 mod settings;

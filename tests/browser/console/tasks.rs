@@ -1,6 +1,7 @@
 //! An administrator's ordinary tasks, each from the realm's home page to a real sign-in or refusal.
 
 mod providers;
+mod refusals;
 mod settings;
 mod task;
 

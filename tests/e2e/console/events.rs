@@ -131,7 +131,7 @@ async fn events_are_filtered_shown_exported_and_cleared() -> Result<()> {
     let list = console.open("events?user=alice&order=asc").await?;
     let sentences = [
         format!("alice signed in to {MARKUP}."),
-        format!("alice failed to sign in to {MARKUP}. invalid_user_credentials"),
+        format!("alice failed to sign in to {MARKUP}. The password or another credential was not accepted."),
     ];
     assert_eq!(list.texts("tbody th"), sentences);
     for (query, rows) in [

@@ -18,6 +18,7 @@ mod keys;
 mod mappers;
 mod organizations;
 mod realms;
+mod refusals;
 mod role_mappings;
 mod roles;
 mod saml;
@@ -53,6 +54,7 @@ pub(super) fn routes() -> Vec<Route> {
         mappers::routes(),
         organizations::routes(),
         realms::routes(),
+        refusals::routes(),
         roles::routes(),
         server::routes(),
         sessions::routes(),

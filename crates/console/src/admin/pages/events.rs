@@ -2,6 +2,7 @@
 
 mod filter;
 mod sentence;
+mod types;
 
 use keyraft_core::{
     admin::events::activity::MAX_COUNTED,
@@ -10,7 +11,8 @@ use keyraft_core::{
 use keyraft_model::{AdminEvent, EntityKind, EventType, UnixMs};
 use keyraft_web::time;
 
-pub(super) use self::sentence::Names;
+pub(super) use self::{filter::text as filter_text, sentence::Names};
+use super::refusals::{self, causes};
 use crate::admin::{csv, prelude::*, ui::number};
 
 /// The maximum number of events in an export, and the deepest row that paging reaches.
@@ -79,6 +81,14 @@ fn with_filters(cx: &Context, path: &str) -> String {
     here.split_once('?').map_or_else(|| path.to_owned(), |(_, query)| format!("{path}?{query}"))
 }
 
+pub(super) fn tabs(cx: &Context) -> [Link; 3] {
+    [
+        cx.link("User events", "events"),
+        cx.link(refusals::TITLE, refusals::PATH),
+        cx.link("Admin events", "events/admin"),
+    ]
+}
+
 /// The head, tabs and filters of a list. A live list has no filter form, because each reload would reset it.
 fn frame(cx: &Context, log: Log, lede: String, filters: Filters) -> Page {
     let is_live = cx.query.get("live") == Some("true");
@@ -90,7 +100,7 @@ fn frame(cx: &Context, log: Log, lede: String, filters: Filters) -> Page {
         .action(cx.link(label, &cx.here_with(&[("live", live), ("first", "")])).button())
         .action(cx.link("Export CSV…", &with_filters(cx, &format!("{}/export", log.path()))).button())
         .action(cx.link("Clear…", &format!("{}/clear", log.path())).button().dialog())
-        .tabs([cx.link("User events", "events"), cx.link("Admin events", "events/admin")])
+        .tabs(tabs(cx))
         .with_all((!is_enabled).then(|| Notice::warning(notice)));
     if !is_live {
         return page.with(filters);
@@ -144,7 +154,11 @@ async fn user_events(cx: Context) -> Result<Page, Error> {
     let (mut names, mut rows) = (Names::new(&cx), Vec::new());
     for Stored { id, event } in &events {
         let (sentence, ip) = (names.user_event(event).await?, event.ip_address.as_deref());
-        rows.push(row(&cx, Log::User, id, event.time, sentence, ip.unwrap_or_default()));
+        let cause = event
+            .error
+            .as_ref()
+            .map(|_| Text::from(" ") + Text::state(State::Failed, causes::of(event).summary));
+        rows.push(row(&cx, Log::User, id, event.time, sentence + cause, ip.unwrap_or_default()));
     }
     let page = frame(&cx, Log::User, user_lede(&cx).await?, filter::user_controls(&cx));
     Ok(page.with(table(Log::User, rows).pager(pager)))
@@ -188,11 +202,17 @@ async fn user_event(cx: Context) -> Result<Page, Error> {
         .with("Client", link("client", &event.client_id))
         .with("IP address", link("ip", &event.ip_address))
         .with("Session", session)
-        .with("Error", event.error.as_ref().map(Text::code));
+        .with("Error", event.error.as_ref().map(Text::code))
+        .with("Error id", event.error_id.as_ref().map(Text::code));
+    let cause = match event.error {
+        Some(_) => Some(refusals::explain(&cx, Rows::default(), event, Text::default()).await?),
+        None => None,
+    };
     let facts = event.details.iter().fold(facts, |facts, (name, value)| facts.with(name, value));
-    Ok(Page::new("User event", format!("{} at {}.", event.kind, time::readable(event.time)))
+    Ok(Page::new("User event", format!("{} at {}.", types::label(&event.kind), time::readable(event.time)))
         .crumb(cx.link("Events", "events"))
         .with(Paragraph::new(sentence))
+        .with_all(cause)
         .with(facts)
         .with(Section::new("As JSON").with(Code::json("the event", &represent(&stored)))))
 }
@@ -258,15 +278,16 @@ fn admin_csv(events: &[AdminEvent]) -> String {
 async fn export(cx: Context, log: Log) -> Result<Reply, Error> {
     let query = match log {
         Log::User => filter::user_api_query(&filter::of_user_events(&cx).await?),
-        Log::Admin => filter::admin_api_query(&filter::of_admin_events(&cx).await?),
+        Log::Admin => Some(filter::admin_api_query(&filter::of_admin_events(&cx).await?)),
     };
-    let (list, call) = (with_filters(&cx, log.path()), format!("{}?max={MAX_EVENTS}{query}", log.api()));
+    let list = with_filters(&cx, log.path());
+    let call = query.map(|query| format!("{}?max={MAX_EVENTS}{query}", log.api()));
     let page = Page::new("Export CSV", format!("Export the {} of this view?", log.name()))
         .crumb(cx.link("Events", &list));
     let form = Form::query("Download CSV")
         .consequence(format!("The file has the first {} events that match the filters.", number(MAX_EVENTS)))
         .consequence("Choose dates in the list to export the others.")
-        .api_calls(|_| vec![ApiCall::new("GET", &call)])
+        .api_calls(|_| call.iter().map(|call| ApiCall::new("GET", call)).collect())
         .cancel(cx.link("Cancel", &list));
     form.serve(&cx, page, async |_| {
         let body = if log == Log::User {

@@ -4,6 +4,7 @@
 
 mod entities;
 mod pages;
+mod refusals;
 
 use askama::Template;
 use keyraft_model::text;
@@ -87,7 +88,12 @@ fn settings(cx: &Context, query: &Query<'_>, index: Vec<(&'static str, Vec<Field
     let fields = allowed.flat_map(|(path, fields)| fields.into_iter().map(move |field| (path, field)));
     let found =
         best(fields, |(_, field)| query.rank(&field.name(), &[&field.label, &field.key, &field.hint]));
-    found.into_iter().map(|(path, field)| Hit::new(cx, "Setting", field.label, path)).collect()
+    let hit = |(path, field): (&str, Field)| {
+        let anchor =
+            if path == "clients" { String::new() } else { format!("#{}", Field::anchor(&field.key)) };
+        Hit::new(cx, "Setting", field.label, &format!("{path}{anchor}"))
+    };
+    found.into_iter().map(hit).collect()
 }
 
 async fn search(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, Error> {
@@ -99,6 +105,7 @@ async fn search(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, Error> {
     hits.extend(entities::realms(cx, query).await?);
     hits.extend(settings(cx, query, setting_index()));
     hits.extend(entities::by_id(cx, query.text).await?);
+    hits.extend(refusals::matching(cx, query.text).await?);
     Ok(hits)
 }
 
@@ -117,7 +124,8 @@ async fn show(cx: Context) -> Result<Page, Error> {
         (Some(_), found) => count(found, "result matches.", "results match."),
     };
     let page = Page::new("Find", lede).with(Filters::new(&cx).search("Name, setting or id"));
-    Ok(page.with(Results { hits }))
+    let page = if cx.search().is_none() { page.named() } else { page };
+    Ok(page.with(Results { hits }).with_all(refusals::full_search(&cx)))
 }
 
 #[cfg(test)]

@@ -106,6 +106,8 @@ struct Control {
     kind: &'static str,
     /// Values with their labels.
     options: Vec<(String, String)>,
+    /// Further options, under headings.
+    groups: Vec<(&'static str, Vec<(String, String)>)>,
 }
 
 impl Filters {
@@ -138,7 +140,7 @@ impl Filters {
         label: &'static str,
         kind: &'static str,
     ) -> Self {
-        self.controls.push(Control { name, label, kind, options: Vec::new() });
+        self.controls.push(Control { name, label, kind, options: Vec::new(), groups: Vec::new() });
         self
     }
 
@@ -150,7 +152,18 @@ impl Filters {
         options: impl IntoIterator<Item = (impl Into<String>, impl Into<String>)>,
     ) -> Self {
         let options = options.into_iter().map(|(value, label)| (value.into(), label.into())).collect();
-        self.controls.push(Control { name, label, kind: "text", options });
+        self.controls.push(Control { name, label, kind: "text", options, groups: Vec::new() });
+        self
+    }
+
+    /// Adds options under headings to the list that was added last.
+    pub(in crate::admin) fn option_groups(
+        mut self,
+        groups: impl IntoIterator<Item = (&'static str, Vec<(String, String)>)>,
+    ) -> Self {
+        if let Some(control) = self.controls.last_mut() {
+            control.groups.extend(groups);
+        }
         self
     }
 

@@ -17,6 +17,7 @@ pub(in crate::admin) struct Text {
 #[derive(Clone, Debug)]
 enum Span {
     Plain(String),
+    LineBreak,
     Strong(String),
     Code(String),
     Meta(String),
@@ -41,6 +42,10 @@ pub(in crate::admin) enum State {
 impl askama::filters::HtmlSafe for Text {}
 
 impl Text {
+    pub(in crate::admin) fn line_break() -> Self {
+        Self::of(Span::LineBreak)
+    }
+
     fn of(span: Span) -> Self {
         Self { spans: vec![span] }
     }

@@ -107,7 +107,8 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     if view.client.is_saml() {
         page = page.with_all(saml::notices(&cx, &view.client)).with(saml::setup::links(&cx, &view.client));
     }
-    serve(&cx, &view, page, form).await
+    let refusals = crate::admin::pages::refusals::of_client(&cx, &view.client).await?;
+    serve(&cx, &view, page.with_all(refusals), form).await
 }
 
 /// The fields of the Settings tab.

@@ -28,7 +28,8 @@ fn with_common_controls(cx: &Context, filters: Filters) -> Filters {
 pub(super) fn user_controls(cx: &Context) -> Filters {
     let filters = Filters::new(cx)
         .facets("result", [("", "All"), ("failed", "Failed")])
-        .select("type", "Type", options(EventType::ALL))
+        .select("type", "Type", [("", "Any")])
+        .option_groups(super::types::grouped())
         .input("client", "Client ID", "text");
     with_common_controls(cx, filters)
 }
@@ -43,7 +44,8 @@ pub(super) fn admin_controls(cx: &Context) -> Filters {
     with_common_controls(cx, filters)
 }
 
-fn text<'a>(cx: &'a Context, name: &str) -> Result<&'a str, Error> {
+/// The value of a filter, within the limits.
+pub(in crate::admin::pages) fn text<'a>(cx: &'a Context, name: &str) -> Result<&'a str, Error> {
     let value = cx.query.get(name).unwrap_or_default().trim();
     if value.chars().count() > MAX_VALUE || value.contains(char::is_control) {
         return Err(invalid(
@@ -94,19 +96,32 @@ async fn is_user_id(cx: &Context, realm: &RealmView, text: &str) -> Result<bool,
     Ok(!text.is_empty() && cx.core.user(realm, &text.into()).await?.is_some())
 }
 
+/// Filters by a user's id or name, by the id of a deleted user, or else by an unknown name as it was entered.
+async fn of_user(cx: &Context, text: &str) -> Result<Filter, Error> {
+    let by_id = |id: &str| Filter { user_id: id.to_owned(), ..Filter::default() };
+    if text.is_empty() || !cx.has(Permission::ViewUsers) || is_user_id(cx, &cx.realm, text).await? {
+        return Ok(by_id(text));
+    }
+    if let Some(id) = user_id(cx, &cx.realm, text).await? {
+        return Ok(by_id(&id));
+    }
+    if !cx.core.admin().list_events(&cx.actor, &cx.realm, by_id(text), &[], (0, 1)).await?.is_empty() {
+        return Ok(by_id(text));
+    }
+    Ok(Filter { entered_name: text.to_owned(), only_failures: true, ..Filter::default() })
+}
+
 pub(super) async fn of_user_events(cx: &Context) -> Result<(Filter, Vec<EventType>), Error> {
     let ((from, to), user) = (period(cx)?, text(cx, "user")?);
-    let by_name =
-        if is_user_id(cx, &cx.realm, user).await? { None } else { user_id(cx, &cx.realm, user).await? };
+    let of_user = of_user(cx, user).await?;
     let filter = Filter {
         client_id: text(cx, "client")?.to_owned(),
-        user_id: by_name.unwrap_or_else(|| user.to_owned()),
         ip: text(cx, "ip")?.to_owned(),
-        only_failures: cx.query.get("result") == Some("failed"),
+        only_failures: of_user.only_failures || cx.query.get("result") == Some("failed"),
         from: from.unwrap_or(i64::MIN),
         to: to.unwrap_or(i64::MAX),
         ascending: cx.query.get("order") == Some("asc"),
-        ..Filter::default()
+        ..of_user
     };
     Ok((filter, named(cx, "type", EventType::from_name)?))
 }
@@ -148,13 +163,17 @@ fn api_query(pairs: Vec<(&str, &str)>, from: Option<i64>, to: Option<i64>, ascen
     all.map(|(name, value)| path!("&{}={}", name, value)).collect::<Vec<_>>().concat()
 }
 
-pub(super) fn user_api_query((filter, kinds): &(Filter, Vec<EventType>)) -> String {
+/// Returns `None` for an unknown name, by which the admin API cannot filter.
+pub(super) fn user_api_query((filter, kinds): &(Filter, Vec<EventType>)) -> Option<String> {
     let mut pairs =
         vec![("user", &*filter.user_id), ("client", &filter.client_id), ("ipAddress", &filter.ip)];
     let kinds = if kinds.is_empty() && filter.only_failures { EventType::ALL } else { kinds };
     let wanted = kinds.iter().filter(|kind| !filter.only_failures || kind.as_str().ends_with("_ERROR"));
     pairs.extend(wanted.map(|kind| ("type", kind.as_str())));
-    api_query(pairs, Some(filter.from), Some(filter.to), filter.ascending)
+    filter
+        .entered_name
+        .is_empty()
+        .then(|| api_query(pairs, Some(filter.from), Some(filter.to), filter.ascending))
 }
 
 pub(super) fn admin_api_query(filter: &AdminFilter) -> String {

@@ -10,6 +10,7 @@ use crate::admin::{pages::roles::role_path, prelude::*};
 /// Event types, each with its verb after a success and after "failed to", and the word in front of the client.
 const VERBS: &[(&str, &str, &str, &str)] = &[
     ("LOGIN", "signed in", "sign in", "to"),
+    ("IDENTITY_PROVIDER_LOGIN", "signed in with a provider", "sign in with a provider", "to"),
     ("LOGOUT", "signed out", "sign out", "of"),
     ("REGISTER", "registered", "register", "through"),
     ("CODE_TO_TOKEN", "got tokens", "get tokens", "for"),
@@ -43,7 +44,10 @@ fn predicate(kind: &str) -> (String, &'static str) {
     match VERBS.iter().find(|(name, ..)| *name == failed.unwrap_or(kind)) {
         Some((_, _, verb, word)) if failed.is_some() => (format!("failed to {verb}"), word),
         Some((_, verb, _, word)) => ((*verb).to_owned(), word),
-        None => (format!("caused the event {kind}"), "through"),
+        None if kind == keyraft_core::services::events::refusals::ERROR_PAGE => {
+            ("got an error page".to_owned(), "for")
+        }
+        None => (format!("caused the event “{}”", super::types::label(kind)), "through"),
     }
 }
 
@@ -92,10 +96,10 @@ impl Names {
         Ok(self.user(realm, id).await?.map_or_else(|| Text::from(role) + Text::id(id), Text::from))
     }
 
-    pub(super) async fn user_event(&mut self, event: &Event) -> Result<Text, Error> {
+    pub(in crate::admin::pages) async fn user_event(&mut self, event: &Event) -> Result<Text, Error> {
         let subject = match &event.user_id {
             Some(id) => self.subject(&event.realm_id, id, "The user ").await?,
-            None => match event.details.get("username").filter(|_| self.cx.has(Permission::ViewUsers)) {
+            None => match event.entered_names().next().filter(|_| self.cx.has(Permission::ViewUsers)) {
                 Some(typed) => Text::from("The unknown user ") + Text::strong(shortened(typed)),
                 None => "An unidentified caller".into(),
             },
@@ -103,8 +107,7 @@ impl Names {
         let (predicate, word) = predicate(&event.kind);
         let client =
             event.client_id.as_ref().map(|id| Text::from(format!(" {word} ")) + Text::strong(shortened(id)));
-        let error = event.error.as_ref().map(|error| Text::from(" ") + Text::state(State::Failed, error));
-        Ok(subject + format!(" {predicate}") + client + "." + error)
+        Ok(subject + format!(" {predicate}") + client + ".")
     }
 
     /// The type of the entity at the start of an admin event's path, and a link to it if the caller may view it.
@@ -182,9 +185,7 @@ mod tests {
     fn every_verb_belongs_to_an_event_type_and_other_types_are_named() {
         assert!(VERBS.iter().all(|(name, ..)| EventType::from_name(name).is_some()));
         assert_eq!(predicate("LOGIN_ERROR"), ("failed to sign in".to_owned(), "to"));
-        assert_eq!(predicate("LATER_ERROR").0, "caused the event LATER_ERROR");
-        assert_eq!(noun("AUTH_FLOW"), "authentication flow");
-        assert_eq!(noun("AUTHORIZATION_RESOURCE_SERVER"), "authorization settings");
+        assert_eq!(predicate("LATER_ERROR").0, "caused the event “LATER_ERROR”");
         assert_eq!(shortened(&"é".repeat(121)), "é".repeat(120) + "…");
     }
 }

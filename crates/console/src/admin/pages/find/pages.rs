@@ -3,7 +3,7 @@
 use keyraft_core::realm::admin_roles::MASTER;
 
 use super::{Hit, Query, best};
-use crate::admin::prelude::*;
+use crate::admin::{pages::refusals, prelude::*};
 
 /// A name, a path, and further words that find it.
 type Entry = (&'static str, &'static str, &'static str);
@@ -33,6 +33,7 @@ const MAIN: &[Entry] = &[
 
 const OTHERS: &[Entry] = &[
     ("SAML message", "inspector/saml", "decode examine assertion"),
+    (refusals::TITLE, refusals::PATH, "failed login error id troubleshoot why cannot sign in"),
     ("Admin events", "events/admin", "audit log changes"),
     ("Revocation", "sessions/revocation", "not-before push"),
     ("Required actions", "authentication/required-actions", ""),

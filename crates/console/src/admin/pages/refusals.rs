@@ -1,0 +1,184 @@
+//! Refused sign-ins, each with its cause and a link to the fix: the search page, and sections for other pages.
+
+pub(super) mod causes;
+mod fixes;
+
+use keyraft_core::{
+    admin::{
+        events::refusals::{MAX_SCANNED, RefusalSearch, Refusals, STORED_DAYS},
+        users::UserQuery,
+    },
+    services::events::refusals::{MAX_AGE, MAX_FOUND},
+};
+use keyraft_model::{Client, Event, User};
+use keyraft_web::RequestId;
+
+use super::events::{self, Names};
+use crate::admin::{prelude::*, ui::number};
+
+pub(super) const PATH: &str = "events/refusals";
+pub(super) const TITLE: &str = "Refused sign-ins";
+
+/// The most refusals in a section of another page.
+const MAX_IN_SECTION: usize = 3;
+/// The most users with the same email address that a search includes.
+const MAX_USERS: i64 = 10;
+
+/// The details that follow a cause, with their labels.
+const DETAILS: [(&str, &str); 7] = [
+    ("redirect_uri", "Redirect URI"),
+    ("identity_provider", "Identity provider"),
+    ("reason", "Reason"),
+    ("error_description", "The provider's message"),
+    ("client_policy_error_detail", "Policy"),
+    ("restricted_client_id", "Restricted client"),
+    ("limit", "Limit"),
+];
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::page(PATH, Permission::ViewEvents, show)]
+}
+
+/// The path of the search for a text.
+pub(super) fn search_path(text: &str) -> String {
+    PATH.to_owned() + &path!("?q={}", text)
+}
+
+/// The users with this username or email address whom the caller may view.
+async fn users_named(cx: &Context, name: &str) -> Result<Vec<User>, Error> {
+    let named = cx.core.find_stored_user(&cx.realm, name).await?.filter(|record| cx.may_view(record));
+    let mut users: Vec<User> = named.iter().map(|record| record.user.clone()).collect();
+    if name.contains('@') && cx.has(Permission::ViewUsers) {
+        let query = UserQuery { email: Some(name.to_owned()), exact: Some(true), ..UserQuery::default() };
+        users.extend(cx.core.admin().list_users(&cx.actor, &cx.realm, &query, 0, Some(MAX_USERS)).await?);
+    }
+    Ok(users)
+}
+
+/// Narrows a search to a text, which may be an error id, a user id, a username or an email address.
+pub(super) async fn search(cx: &Context, text: &str, within: RefusalSearch<'_>) -> Result<Refusals, Error> {
+    let error_id = RequestId::parse(text).map(|id| id.to_string());
+    let name = Some(text).filter(|text| !text.is_empty());
+    let users = if name.is_some() { users_named(cx, text).await? } else { Vec::new() };
+    let search = RefusalSearch { error_id: error_id.as_deref(), name, users: &users, ..within };
+    cx.core.admin().find_refusals(&cx.actor, &cx.realm, search).await
+}
+
+/// A link to the same search in the realm that the error id belongs to.
+pub(super) async fn elsewhere(cx: &Context, refusals: &Refusals, text: &str) -> Result<Option<Link>, Error> {
+    let Some(id) = &refusals.other_realm else { return Ok(None) };
+    Ok(cx.core.realm_unless_closed(id).await?.map(|realm| {
+        let label = format!("This error id belongs to the realm {}.", realm.name);
+        Link::to(label, cx.url_in(&realm.name, &search_path(text)))
+    }))
+}
+
+/// Adds a row with the cause and the remedy, followed by `facts`, and the link to the fix.
+pub(super) async fn explain(cx: &Context, rows: Rows, refusal: &Event, facts: Text) -> Result<Rows, Error> {
+    let cause = causes::of(refusal);
+    let text = Text::strong(cause.summary) + " " + cause.remedy + facts;
+    Ok(rows.with(text, cause.fix.link(cx, refusal).await?.map(Link::button)))
+}
+
+async fn list(cx: &Context, refusals: &[Event]) -> Result<Rows, Error> {
+    let (mut names, mut rows) = (Names::new(cx), Rows::default());
+    for refusal in refusals {
+        let is_about_uri = refusal.error.as_deref() == Some("invalid_redirect_uri");
+        let details = DETAILS.iter().filter(|(name, _)| is_about_uri || *name != "redirect_uri");
+        let details =
+            details.filter_map(|(name, label)| Some(format!("{label}: {}", refusal.details.get(*name)?)));
+        let labeled =
+            [("Error id", &refusal.error_id), ("Code", &refusal.error), ("IP address", &refusal.ip_address)];
+        let ids: Vec<_> = labeled
+            .iter()
+            .filter_map(|(label, value)| Some(format!("{label} {}", value.as_ref()?)))
+            .collect();
+        let facts = Text::line_break()
+            + names.user_event(refusal).await?
+            + " "
+            + Text::time(refusal.time)
+            + Text::join(details.map(Text::meta), "")
+            + Text::meta(ids.join(" · "));
+        rows = explain(cx, rows, refusal, facts).await?;
+    }
+    Ok(rows)
+}
+
+/// Warns of what a search could not read.
+fn gaps(refusals: &Refusals) -> impl Iterator<Item = Notice> + use<> {
+    let nodes = (refusals.nodes_not_asked > 0).then(|| {
+        let nodes = count(refusals.nodes_not_asked, "node", "nodes");
+        format!("{nodes} could not be asked, so refusals may be missing. A node that is down or runs an older release does not answer.")
+    });
+    let stored = refusals.has_unread_events.then(|| {
+        let most = number(MAX_SCANNED);
+        format!("Some stored events were not searched. A search reads at most the newest {most} failures; the filters of User events reach all.")
+    });
+    nodes.into_iter().chain(stored).map(Notice::warning)
+}
+
+async fn show(cx: Context) -> Result<Page, Error> {
+    let (text, client) = (events::filter_text(&cx, "q")?, events::filter_text(&cx, "client")?);
+    let client_id = Some(client).filter(|client| !client.is_empty());
+    let within = RefusalSearch { client_id, includes_stored: true, ..RefusalSearch::default() };
+    let mut refusals = search(&cx, text, within).await?;
+    let lede = match refusals.found.len() {
+        0 => "No refusal was found.".to_owned(),
+        MAX_FOUND => format!("These are the newest {MAX_FOUND} refusals."),
+        found => count(found, "refusal was found.", "refusals were found."),
+    };
+    let (shown, pager) = Paging::of(&cx).slice(&cx, std::mem::take(&mut refusals.found));
+    let label =
+        if cx.has(Permission::ViewUsers) { "Error id, username or email" } else { "Error id or user id" };
+    let remembered = format!(
+        "Each node remembers its latest refusals for up to {} hours, or until it restarts. ",
+        MAX_AGE.0 / 3_600_000
+    );
+    let stored = if cx.realm.events_enabled {
+        format!("The stored events of the last {STORED_DAYS} days are searched too.").into()
+    } else {
+        events::not_stored(&cx, "Store user events to keep them longer.")
+    };
+    let (rows, other_realm) = (list(&cx, &shown).await?, elsewhere(&cx, &refusals, text).await?);
+    Ok(Page::new(TITLE, lede)
+        .detail(Text::from(remembered) + stored)
+        .tabs(events::tabs(&cx))
+        .with(Filters::new(&cx).search(label).input("client", "Client ID", "text"))
+        .with_all(other_realm.map(Paragraph::new))
+        .with_all(gaps(&refusals))
+        .with(rows)
+        .with_all((!shown.is_empty()).then_some(pager)))
+}
+
+/// The newest refusal of each of the latest few causes.
+pub(super) fn latest_causes(refusals: &Refusals) -> Vec<Event> {
+    let mut seen = std::collections::HashSet::new();
+    let distinct = refusals.found.iter().filter(|refusal| seen.insert(causes::of(refusal).summary));
+    distinct.take(MAX_IN_SECTION).cloned().collect()
+}
+
+async fn section(cx: &Context, search: RefusalSearch<'_>, all: &str) -> Result<Option<Section>, Error> {
+    // After a submission, the review of the change or its errors come first.
+    if cx.posted.is_some() || !cx.has(Permission::ViewEvents) {
+        return Ok(None);
+    }
+    let refusals = cx.core.admin().find_refusals(&cx.actor, &cx.realm, search).await?;
+    if refusals.found.is_empty() {
+        return Ok(None);
+    }
+    let rows = list(cx, &latest_causes(&refusals)).await?;
+    let section = Section::new("Recent refusals").action(cx.link("All refusals", all));
+    Ok(Some(section.with_all(gaps(&refusals)).with(rows)))
+}
+
+/// The refusals of a client that the nodes remember; `None` if there are none or the caller may not view events.
+pub(super) async fn of_client(cx: &Context, client: &Client) -> Result<Option<Section>, Error> {
+    let search = RefusalSearch { client_id: Some(&client.client_id), ..RefusalSearch::default() };
+    section(cx, search, &(PATH.to_owned() + &path!("?client={}", client.client_id))).await
+}
+
+/// Like [`of_client`], for a user.
+pub(super) async fn of_user(cx: &Context, user: &User) -> Result<Option<Section>, Error> {
+    let search = RefusalSearch { users: std::slice::from_ref(user), ..RefusalSearch::default() };
+    section(cx, search, &search_path(&user.username)).await
+}
