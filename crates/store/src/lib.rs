@@ -65,6 +65,7 @@ pub mod role_lists;
 pub mod roles;
 pub mod server_state;
 pub mod sessions;
+pub mod user_jobs;
 pub mod users;
 pub mod webhook_messages;
 
@@ -126,6 +127,8 @@ pub fn statements() -> Vec<Sql> {
         role_lists::ALL,
         roles::ALL,
         server_state::ALL,
+        user_jobs::ALL,
+        user_jobs::rows::ALL,
         users::ALL,
         users::holdings::ALL,
         users::federated_identities::ALL,

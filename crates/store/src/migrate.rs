@@ -57,6 +57,7 @@ const FILES: &[(&str, &str)] = &[
     ("0019", include_str!("../../../migrations/0019_broker_session_tokens.sql")),
     ("0020", include_str!("../../../migrations/0020_webhooks.sql")),
     ("0021", include_str!("../../../migrations/0021_keycloak_migration.sql")),
+    ("0022", include_str!("../../../migrations/0022_user_jobs.sql")),
 ];
 const LEASE: &str = "migrate";
 const LEASE_MS: i64 = 30_000;

@@ -64,6 +64,9 @@ statements! {
     SWEEP_BRANDING_IMAGE = sweep!("branding_image", "id");
     SWEEP_BROKER_LOGIN = sweep!("broker_login", "id");
     SWEEP_WEBHOOK_MESSAGE = sweep!("webhook_message", "endpoint_id", "id");
+    SWEEP_USER_JOB = sweep!("user_job", "id");
+    SWEEP_USER_JOB_INPUT = sweep!("user_job_input", "job_id", "n");
+    SWEEP_USER_JOB_RESULT = sweep!("user_job_result", "job_id", "n");
     SWEEP_MIGRATED_SESSION = sweep!("migrated_session", "sid");
     SWEEP_AUTHZ_SCOPE = sweep!("authz_scope", "client_id", "id");
     SWEEP_AUTHZ_RESOURCE = sweep!("authz_resource", "client_id", "id");
@@ -80,7 +83,10 @@ statements! {
     SWEEP_COUNT = "DELETE FROM usr_count WHERE realm_id = $1";
 }
 
-const SWEEPS: [Sql; 36] = [
+const SWEEPS: [Sql; 39] = [
+    SWEEP_USER_JOB,
+    SWEEP_USER_JOB_INPUT,
+    SWEEP_USER_JOB_RESULT,
     SWEEP_AUTHZ_SERVER,
     SWEEP_AUTHZ_SCOPE,
     SWEEP_AUTHZ_RESOURCE,

@@ -159,7 +159,10 @@ async fn managed_members_are_found_across_pages() {
 }
 
 /// Tables and their rows. In `role_composite`, more than a batch share the first key column.
-const OF_REALM: [(&str, &str); 11] = [
+const OF_REALM: [(&str, &str); 14] = [
+    ("user_job", "u, 'finished', '', n, n, '', 0, '', ''"),
+    ("user_job_input", "'x', n, ''"),
+    ("user_job_result", "'x', n, 'done', ''"),
     ("usr_role", "u, 'x'"),
     ("usr_naming", "u, n, '', '', ''"),
     ("role_composite", "'x', u"),

@@ -20,4 +20,5 @@ mod sessions;
 mod skip;
 mod statements;
 mod support;
+mod user_jobs;
 mod webhook_messages;

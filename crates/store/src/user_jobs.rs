@@ -1,0 +1,289 @@
+//! Stores imports of users and bulk actions with their leases, and the files that wait for an import.
+
+pub mod rows;
+
+use keyraft_model::{RealmId, UnixMs};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    Db, Error, Source, Sql, Tx,
+    source::{Row, args},
+    sql::statements,
+};
+
+statements! {
+    PUT = "INSERT INTO user_job (realm_id, id, state, author_id, at_ms, due_ms, holder, claims, doc, progress) \
+           VALUES ($1, $2, $3, $4, $5, $6, '', 0, $7, $8) ON CONFLICT (realm_id, id) DO UPDATE SET \
+           state = excluded.state, author_id = excluded.author_id, at_ms = excluded.at_ms, due_ms = excluded.due_ms, \
+           holder = '', claims = 0, doc = excluded.doc, progress = excluded.progress";
+    FIND = "SELECT id, state, author_id, at_ms, due_ms, doc, progress FROM user_job \
+            WHERE realm_id = $1 AND id = $2 AND (state = 'running' OR due_ms > $3)";
+    NEWEST = "SELECT id, state, author_id, at_ms, due_ms, doc, progress FROM user_job \
+              WHERE realm_id = $1 AND state <> '' AND ($2 OR author_id = $3) AND (state = 'running' OR due_ms > $4) \
+              ORDER BY at_ms DESC, id DESC LIMIT $5 OFFSET $6";
+    OLDER_FILES = "SELECT realm_id, id FROM user_job WHERE realm_id = $1 AND state = '' AND author_id = $2 \
+                   ORDER BY at_ms DESC, id DESC LIMIT 100 OFFSET $3";
+    COUNT_RUNNING = "SELECT count(*) FROM (SELECT id FROM user_job WHERE realm_id = $1 AND state = 'running' \
+                     LIMIT $2) AS page";
+    CLAIMABLE = "SELECT realm_id, id FROM user_job WHERE due_ms <= $1 AND state = 'running' ORDER BY due_ms LIMIT 100";
+    EXPIRED = "SELECT realm_id, id FROM user_job WHERE due_ms <= $1 AND state <> 'running' ORDER BY due_ms LIMIT 100";
+    CLAIM = "UPDATE user_job SET holder = $3, due_ms = $4, claims = claims + 1 \
+             WHERE realm_id = $1 AND id = $2 AND state = 'running' AND due_ms <= $5 RETURNING claims, progress";
+    RENEW = "UPDATE user_job SET due_ms = $4 WHERE realm_id = $1 AND id = $2 AND holder = $3 AND state = 'running'";
+    ADVANCE = "UPDATE user_job SET progress = $4, claims = 0 WHERE realm_id = $1 AND id = $2 AND holder = $3 \
+               RETURNING state";
+    RELEASE = "UPDATE user_job SET holder = '', state = $4, due_ms = $5 \
+               WHERE realm_id = $1 AND id = $2 AND holder = $3 AND state = 'running'";
+    /// The holder stays, so that it can store the result of the row that it has begun.
+    CANCEL = "UPDATE user_job SET state = 'cancelled', due_ms = $3 WHERE realm_id = $1 AND id = $2 AND state = 'running'";
+    DELETE = "DELETE FROM user_job WHERE realm_id = $1 AND id = $2";
+}
+
+const TABLE: &str = "user_job";
+
+/// The state of a job.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum JobState {
+    /// It has rows left.
+    Running,
+    /// Every row has a result.
+    Finished,
+    /// An administrator has cancelled it.
+    Cancelled,
+    /// The server has given it up.
+    Stopped,
+}
+
+impl JobState {
+    /// Its name in the database and in the admin API.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Running => "running",
+            Self::Finished => "finished",
+            Self::Cancelled => "cancelled",
+            Self::Stopped => "stopped",
+        }
+    }
+
+    fn from_name(name: &str) -> Option<Self> {
+        [Self::Running, Self::Finished, Self::Cancelled, Self::Stopped]
+            .into_iter()
+            .find(|state| state.as_str() == name)
+    }
+}
+
+/// The key of a job or a file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Key {
+    /// Its realm.
+    pub realm: RealmId,
+    /// Its id.
+    pub id: String,
+}
+
+impl std::fmt::Display for Key {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}/{}", self.realm, self.id)
+    }
+}
+
+/// A job or a file.
+#[derive(Clone, Debug)]
+pub struct Record {
+    /// Its key.
+    pub key: Key,
+    /// The job's state; `None` for a file, and while the input is written.
+    pub state: Option<JobState>,
+    /// The administrator who owns it.
+    pub author: String,
+    /// The time of its submission.
+    pub time: UnixMs,
+    /// The time from which a running job may be claimed, and any other record deleted.
+    pub due: UnixMs,
+    /// Its description, which is sealed in the database.
+    pub doc: String,
+    /// The job's progress.
+    pub progress: String,
+}
+
+/// The right to work on a job. Every write of its holder is refused once the job has been claimed again.
+#[derive(Clone, Debug)]
+pub struct Lease {
+    /// The job.
+    pub key: Key,
+    /// A random id of the claim.
+    pub holder: String,
+}
+
+fn from_row(on: &impl Source, realm: &RealmId, sql: Sql, row: &Row) -> Result<Record, Error> {
+    let key = Key { realm: realm.clone(), id: row.text(sql, 0)? };
+    Ok(Record {
+        state: JobState::from_name(&row.text(sql, 1)?),
+        author: row.text(sql, 2)?,
+        time: UnixMs(row.int(sql, 3)?),
+        due: UnixMs(row.int(sql, 4)?),
+        doc: on.sealer().open(TABLE, &key.to_string(), "doc", &row.text(sql, 5)?).map_err(Error::Seal)?,
+        progress: row.text(sql, 6)?,
+        key,
+    })
+}
+
+fn keys(sql: Sql, rows: &[Row]) -> Result<Vec<Key>, Error> {
+    rows.iter().map(|row| Ok(Key { realm: row.id(sql, 0)?, id: row.text(sql, 1)? })).collect()
+}
+
+/// Inserts or replaces a record, without a holder.
+///
+/// # Errors
+/// [`Error::Unavailable`], [`Error::Seal`].
+pub async fn put(tx: &Tx, record: &Record) -> Result<(), Error> {
+    let Record { key, state, author, time, due, doc, progress } = record;
+    let doc = tx.sealer().seal(TABLE, &key.to_string(), "doc", doc).map_err(Error::Seal)?;
+    let state = state.map_or("", JobState::as_str);
+    tx.exec(PUT, args![key.realm.as_str(), &key.id, state, author, time.0, due.0, doc, progress])
+        .await
+        .map(drop)
+}
+
+/// Finds a record that has not expired.
+///
+/// # Errors
+/// [`Error::Unavailable`], [`Error::Seal`].
+pub async fn find(on: &impl Source, key: &Key, now: UnixMs) -> Result<Option<Record>, Error> {
+    let row = on.row(FIND, args![key.realm.as_str(), &key.id, now.0]).await?;
+    row.map(|row| from_row(on, &key.realm, FIND, &row)).transpose()
+}
+
+/// Returns a page of the jobs of a realm or of one author that have not expired, newest first.
+///
+/// # Errors
+/// [`Error::Unavailable`], [`Error::Seal`].
+pub async fn newest(
+    on: &impl Source,
+    realm: &RealmId,
+    author: Option<&str>,
+    now: UnixMs,
+    (first, max): (i64, i64),
+) -> Result<Vec<Record>, Error> {
+    let args = args![realm.as_str(), author.is_none(), author.unwrap_or_default(), now.0, max, first];
+    on.rows(NEWEST, args).await?.iter().map(|row| from_row(on, realm, NEWEST, row)).collect()
+}
+
+/// Returns an author's files, except for the newest `keep`.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn older_files(
+    on: &impl Source,
+    realm: &RealmId,
+    author: &str,
+    keep: i64,
+) -> Result<Vec<Key>, Error> {
+    keys(OLDER_FILES, &on.rows(OLDER_FILES, args![realm.as_str(), author, keep]).await?)
+}
+
+/// Counts a realm's running jobs, up to `limit`.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn count_running(on: &impl Source, realm: &RealmId, limit: i64) -> Result<i64, Error> {
+    on.row(COUNT_RUNNING, args![realm.as_str(), limit]).await?.map_or(Ok(0), |row| row.int(COUNT_RUNNING, 0))
+}
+
+/// Returns the running jobs that have been without a holder for the longest time.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn claimable(on: &impl Source, now: UnixMs) -> Result<Vec<Key>, Error> {
+    keys(CLAIMABLE, &on.rows(CLAIMABLE, args![now.0]).await?)
+}
+
+/// Acquires a lease, unless the job has a holder or has ended. Returns the number of claims since the last result, and
+/// the progress.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn claim(
+    tx: &Tx,
+    lease: &Lease,
+    now: UnixMs,
+    until: UnixMs,
+) -> Result<Option<(i64, String)>, Error> {
+    let Lease { key, holder } = lease;
+    let row = tx.row(CLAIM, args![key.realm.as_str(), &key.id, holder, until.0, now.0]).await?;
+    row.map(|row| Ok((row.int(CLAIM, 0)?, row.text(CLAIM, 1)?))).transpose()
+}
+
+/// Extends a lease, unless it is lost.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn renew(db: &Db, Lease { key, holder }: &Lease, until: UnixMs) -> Result<(), Error> {
+    db.exec_autocommit(RENEW, args![key.realm.as_str(), &key.id, holder, until.0]).await.map(drop)
+}
+
+/// Stores results with the progress, unless the lease is lost. Returns whether the holder may continue.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn advance(
+    tx: &Tx,
+    lease: &Lease,
+    progress: &str,
+    results: &[rows::StoredResult],
+) -> Result<bool, Error> {
+    let Lease { key, holder } = lease;
+    let Some(row) = tx.row(ADVANCE, args![key.realm.as_str(), &key.id, holder, progress]).await? else {
+        return Ok(false);
+    };
+    rows::put_results(tx, key, results).await?;
+    Ok(row.text(ADVANCE, 0)? == JobState::Running.as_str())
+}
+
+/// Gives up a lease and leaves the job in `state` until `due`. Returns `false` if the lease is lost or the job cancelled.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn release(
+    tx: &Tx,
+    Lease { key, holder }: &Lease,
+    state: JobState,
+    due: UnixMs,
+) -> Result<bool, Error> {
+    Ok(tx.exec(RELEASE, args![key.realm.as_str(), &key.id, holder, state.as_str(), due.0]).await? > 0)
+}
+
+/// Cancels a job. Returns `false` if it is not running.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn cancel(tx: &Tx, key: &Key, expires: UnixMs) -> Result<bool, Error> {
+    Ok(tx.exec(CANCEL, args![key.realm.as_str(), &key.id, expires.0]).await? > 0)
+}
+
+/// Deletes a record with its input and results, in batches.
+///
+/// # Errors
+/// [`Error::Unavailable`]; the record then remains, and the next call deletes the rest.
+pub async fn delete(db: &Db, key: &Key) -> Result<(), Error> {
+    rows::delete_input(db, key).await?;
+    rows::delete_results(db, key).await?;
+    db.exec_autocommit(DELETE, args![key.realm.as_str(), &key.id]).await.map(drop)
+}
+
+/// Deletes the expired records of all realms.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn prune(db: &Db, now: UnixMs) -> Result<(), Error> {
+    loop {
+        let expired = keys(EXPIRED, &db.rows(EXPIRED, args![now.0]).await?)?;
+        if expired.is_empty() {
+            return Ok(());
+        }
+        for key in &expired {
+            delete(db, key).await?;
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! Stores the input and the results of a user job. The input can hold passwords, so it is sealed.
+
+use super::Key;
+use crate::{Db, Error, Source, Sql, Tx, bulk, source::args, sql::statements};
+
+statements! {
+    INSERT_INPUT = "INSERT INTO user_job_input (realm_id, job_id, n, doc) VALUES ($1, $2, $3, $4)";
+    FIND_INPUT = "SELECT doc FROM user_job_input WHERE realm_id = $1 AND job_id = $2 AND n = $3 LIMIT 1";
+    DELETE_INPUT = "DELETE FROM user_job_input WHERE (realm_id, job_id, n) IN (SELECT realm_id, job_id, n \
+                    FROM user_job_input WHERE realm_id = $1 AND job_id = $2 AND n >= $3 ORDER BY n LIMIT $4) RETURNING n";
+    PUT_RESULT = "INSERT INTO user_job_result (realm_id, job_id, n, outcome, doc) VALUES ($1, $2, $3, $4, $5) \
+                  ON CONFLICT (realm_id, job_id, n) DO UPDATE SET outcome = excluded.outcome, doc = excluded.doc";
+    RESULTS = "SELECT doc FROM user_job_result WHERE realm_id = $1 AND job_id = $2 AND n >= $3 AND n < $4 \
+               AND ($5 = '' OR outcome = $5) ORDER BY n LIMIT $6 OFFSET $7";
+    DELETE_RESULTS = "DELETE FROM user_job_result WHERE (realm_id, job_id, n) IN (SELECT realm_id, job_id, n \
+                      FROM user_job_result WHERE realm_id = $1 AND job_id = $2 AND n >= $3 ORDER BY n LIMIT $4) RETURNING n";
+}
+
+const INPUT: &str = "user_job_input";
+
+/// The result of one row.
+#[derive(Clone, Debug)]
+pub struct StoredResult {
+    /// The row's position, from 0.
+    pub position: u32,
+    /// The name by which results are filtered.
+    pub outcome: &'static str,
+    /// The result.
+    pub doc: String,
+}
+
+/// Inserts parts of the input, each with its number.
+///
+/// # Errors
+/// [`Error::Unavailable`], [`Error::Seal`].
+pub async fn insert_input(tx: &Tx, key: &Key, parts: &[(u32, String)]) -> Result<(), Error> {
+    let mut rows = Vec::with_capacity(parts.len());
+    for (number, part) in parts {
+        let sealed = tx.sealer().seal(INPUT, &format!("{key}/{number}"), "doc", part).map_err(Error::Seal)?;
+        rows.push(args![key.realm.as_str(), &key.id, i64::from(*number), sealed]);
+    }
+    bulk::insert(tx, INSERT_INPUT, rows).await
+}
+
+/// Finds a part of the input.
+///
+/// # Errors
+/// [`Error::Unavailable`], [`Error::Seal`].
+pub async fn find_input(on: &impl Source, key: &Key, number: u32) -> Result<Option<String>, Error> {
+    let Some(row) = on.row(FIND_INPUT, args![key.realm.as_str(), &key.id, i64::from(number)]).await? else {
+        return Ok(None);
+    };
+    let sealed = row.text(FIND_INPUT, 0)?;
+    on.sealer().open(INPUT, &format!("{key}/{number}"), "doc", &sealed).map(Some).map_err(Error::Seal)
+}
+
+/// Deletes the input, in batches.
+///
+/// # Errors
+/// [`Error::Unavailable`]; the next call deletes the remaining parts.
+pub async fn delete_input(db: &Db, key: &Key) -> Result<(), Error> {
+    delete_in_batches(db, DELETE_INPUT, key, 50).await
+}
+
+/// Stores results in place of those of a dry run.
+pub(super) async fn put_results(tx: &Tx, key: &Key, results: &[StoredResult]) -> Result<(), Error> {
+    let row = |result: &StoredResult| {
+        args![key.realm.as_str(), &key.id, i64::from(result.position), result.outcome, &result.doc]
+    };
+    bulk::insert(tx, PUT_RESULT, results.iter().map(row).collect()).await
+}
+
+/// Returns a page of the results of the first `processed` rows. Later results are those of a dry run.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn results(
+    on: &impl Source,
+    key: &Key,
+    processed: u32,
+    outcome: Option<&str>,
+    (first, max): (i64, i64),
+) -> Result<Vec<String>, Error> {
+    let (from, offset) = if outcome.is_some() { (0, first) } else { (first, 0) };
+    let args = args![
+        key.realm.as_str(),
+        &key.id,
+        from,
+        i64::from(processed),
+        outcome.unwrap_or_default(),
+        max,
+        offset
+    ];
+    on.rows(RESULTS.uncached(), args).await?.iter().map(|row| row.text(RESULTS, 0)).collect()
+}
+
+pub(super) async fn delete_results(db: &Db, key: &Key) -> Result<(), Error> {
+    delete_in_batches(db, DELETE_RESULTS, key, 500).await
+}
+
+/// Each batch starts after the last one, so that it does not step over deleted index entries.
+async fn delete_in_batches(db: &Db, sql: Sql, key: &Key, batch: u16) -> Result<(), Error> {
+    let mut from = 0;
+    loop {
+        let args = args![key.realm.as_str(), &key.id, from, i64::from(batch)];
+        let deleted = db.rows_autocommit(sql.uncached(), args).await?;
+        if deleted.len() < usize::from(batch) {
+            return Ok(());
+        }
+        for row in deleted {
+            from = row.int(sql, 0)?.max(from);
+        }
+    }
+}
