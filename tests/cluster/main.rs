@@ -50,6 +50,7 @@ mod saml_libraries;
 mod saml_names;
 mod shop;
 mod upgrade;
+mod user_jobs;
 mod vault;
 mod versions;
 mod webhooks;

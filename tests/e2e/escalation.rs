@@ -10,6 +10,7 @@ mod coverage;
 mod delegated;
 mod further;
 mod gains;
+mod jobs;
 mod policies;
 mod sign_in;
 mod stronger;

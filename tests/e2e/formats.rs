@@ -12,6 +12,7 @@ mod migration;
 mod revisions;
 mod single_use;
 mod state;
+mod user_jobs;
 
 use anyhow::{Context as _, Result, ensure};
 use http::Method;
@@ -54,6 +55,7 @@ async fn use_everything(fixture: &Fixture) -> Result<()> {
     brokering::check(fixture).await.context("a brokered login")?;
     authorization::check(fixture).await.context("a resource server")?;
     migration::check(fixture).await.context("migrated sessions")?;
+    user_jobs::check(fixture).await.context("user jobs")?;
     revisions::check(fixture).await.context("console revisions")?;
     check_writes_survive_restarts(fixture).await
 }

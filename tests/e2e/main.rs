@@ -130,6 +130,7 @@ mod token_confusion;
 mod traces;
 mod transfer;
 mod unauthorized;
+mod user_jobs;
 mod user_profile;
 mod vault;
 mod verifier;

@@ -38,6 +38,8 @@ pub(crate) async fn admits(
             let (_, change, target) = role_holder(value("type"), value("id"));
             (change, target)
         }
+        // Each row of a job checks its own user.
+        _ if pattern.starts_with("user-jobs") => (Permission::QueryUsers, Target::Fixed(Collection::Users)),
         _ => (route.permission, Target::of(pattern, value)),
     };
     let Target::User(id) = &target else { return Ok(actor.may(realm, permission, target.resource(None))) };

@@ -220,7 +220,7 @@ async fn missing_parent(
 }
 
 fn limit(route: &Route) -> usize {
-    let is_import = matches!(route.path, "/admin/realms" | "~/partialImport")
+    let is_import = matches!(route.path, "/admin/realms" | "~/partialImport" | "~/user-jobs")
         || route.path.strip_prefix(routes::RESOURCE_SERVER) == Some("/import");
     let imports = route.method == "POST" && is_import;
     if imports { MAX_IMPORT } else { MAX_BODY }

@@ -66,6 +66,7 @@ mod sessions;
 mod ui_ext;
 mod unbuilt;
 mod user_groups;
+mod user_jobs;
 mod user_sessions;
 mod user_storage;
 mod users;

@@ -41,6 +41,7 @@ fn document() -> Value {
             Some(described) => described.body,
             None if (route.method, route.path) == ("POST", "~/branding/images") => Body::Binary,
             None if route.path.starts_with("~/webhooks") => webhook_body(route),
+            None if route.path.starts_with("~/user-jobs/") => Body::None,
             None if matches!(route.method, "POST" | "PUT") => Body::Object(""),
             None => Body::None,
         };

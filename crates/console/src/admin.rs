@@ -23,6 +23,7 @@ mod sign_in;
 mod ui;
 
 use axum::{Router, routing::get};
+pub use error::describe_row;
 use keyraft_oidc::Oidc;
 pub use route::{Route, route_of, routes};
 

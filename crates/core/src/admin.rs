@@ -39,6 +39,7 @@ pub mod role_lists;
 pub mod roles;
 pub mod second_factor;
 pub mod session_lists;
+pub mod user_jobs;
 mod user_profile;
 pub mod users;
 pub mod webhooks;

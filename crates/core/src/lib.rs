@@ -93,6 +93,8 @@ pub struct Parts {
     pub(crate) log: ChangeLog,
     /// This node's state of the job lease.
     pub(crate) job_lease: JobLease,
+    /// Wakes this node's worker for user jobs.
+    pub(crate) user_job_submitted: tokio::sync::Notify,
     /// This node's side of the abuse limit counters.
     pub(crate) abuse_counters: auth::abuse_limits::Counters,
     /// The failed passwords that this node has counted against an abuse limit.
@@ -158,6 +160,7 @@ impl Core {
             peers: Peers::over(cluster),
             log,
             job_lease: JobLease::default(),
+            user_job_submitted: tokio::sync::Notify::new(),
             abuse_counters: auth::abuse_limits::Counters::default(),
             recent_failures: auth::abuse_limits::RecentFailures::default(),
             features: std::sync::OnceLock::new(),

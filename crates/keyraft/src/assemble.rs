@@ -108,6 +108,7 @@ pub(crate) async fn open(
     spawn_task(&loops, "disk cache", &core, keyraft_core::storage::disk_cache::fill::run);
     spawn_task(&loops, "events", &core, keyraft_core::services::events::write_behind);
     spawn_event_mail(&loops, config, &core);
+    spawn_user_jobs(&loops, &core);
     if core.vault.is_configured() {
         spawn_task(&loops, "vault", &core, keyraft_core::realm::vault::follow);
     }
@@ -149,6 +150,17 @@ fn spawn_event_mail(loops: &SupervisedTasks, config: &Config, core: &Core) {
             pulse,
         )
     });
+}
+
+/// Starts this node's worker for imports of users and bulk actions.
+fn spawn_user_jobs(loops: &SupervisedTasks, core: &Core) {
+    use keyraft_core::admin::user_jobs::worker::{self, Texts};
+    let texts = Texts {
+        email: keyraft_oidc::emails::without_request,
+        describe: keyraft_console::admin::describe_row,
+    };
+    let core = core.clone();
+    loops.start("user jobs", move |pulse| worker::run(core.clone(), texts, pulse));
 }
 
 /// Returns the jobs that run on one node for the whole cluster.

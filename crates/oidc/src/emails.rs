@@ -26,6 +26,30 @@ pub struct EmailRequest<'a> {
     pub headers: &'a HeaderMap,
 }
 
+/// Renders an email of a user job, in the recipient's language or else the realm's.
+pub fn without_request(
+    realm: &RealmView,
+    base_url: &str,
+    to: &str,
+    recipient: &User,
+    content: EmailContent<'_>,
+) -> Message {
+    let origin = keyraft_web::extract::OriginInfo {
+        client_ip: std::net::Ipv4Addr::UNSPECIFIED.into(),
+        is_peer_trusted: false,
+        https: base_url.starts_with("https:"),
+        base: base_url.to_owned(),
+        backchannel: None,
+        admin: None,
+        root: String::new(),
+        at: UnixMs(0),
+        user_agent: None,
+        mutual_tls: None,
+        client_certificate: None,
+    };
+    EmailRequest { realm, origin: &origin.into(), headers: &HeaderMap::new() }.render(to, recipient, content)
+}
+
 impl EmailContext for EmailRequest<'_> {
     fn base_url(&self) -> &str {
         self.origin.realm_base(&self.realm.settings)

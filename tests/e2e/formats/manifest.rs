@@ -23,6 +23,9 @@ pub(super) struct Manifest {
     pub(super) resource_server: Option<ResourceServer>,
     /// `None` before format 7.
     pub(super) migrated: Option<Migrated>,
+    /// The predicted outcomes of user jobs by path; empty before format 8.
+    #[serde(default)]
+    pub(super) dry_runs: BTreeMap<String, Vec<String>>,
     pub(super) states: Vec<State>,
     /// Response bodies by path.
     pub(super) admin_answers: BTreeMap<String, Value>,

@@ -1,8 +1,8 @@
-//! Operations for Keycloak's admin console, user storage and workflows, and for Keyraft's branding and
-//! webhooks.
+//! Operations for Keycloak's admin console, user storage and workflows, and for Keyraft's branding,
+//! user jobs and webhooks.
 
 use super::{Route, routes};
-use crate::{branding, ui_ext, user_storage, webhooks};
+use crate::{branding, ui_ext, user_jobs, user_storage, webhooks};
 
 routes! {
     GET "~/branding/images" AnyAdmin => branding::list;
@@ -22,6 +22,12 @@ routes! {
     GET "~/ui-ext/role-mappings/{kind}/{id}" ViewRealm => ui_ext::mappings;
     GET "~/ui-ext/sessions" ViewRealm => ui_ext::sessions;
     GET "~/ui-ext/sessions/client" ViewRealm => ui_ext::client_sessions;
+    GET "~/user-jobs" ViewUsers => user_jobs::list;
+    POST "~/user-jobs" ManageUsers => user_jobs::create;
+    GET "~/user-jobs/{id}" ViewUsers => user_jobs::read;
+    POST "~/user-jobs/{id}/cancel" ManageUsers => user_jobs::cancel;
+    GET "~/user-jobs/{id}/rows" ViewUsers => user_jobs::rows;
+    POST "~/user-jobs/{id}/run" ManageUsers => user_jobs::run;
     GET "~/user-storage/{id}/name" ViewRealm => user_storage::name;
     POST "~/user-storage/{id}/remove-imported-users" ManageRealm => user_storage::remove_imported;
     POST "~/user-storage/{id}/sync" SyncUsers => user_storage::sync;

@@ -1,7 +1,7 @@
 //! Describes the errors of `core` to an administrator.
 
 use http::StatusCode;
-use keyraft_core::{Error, realm::user_profile::Fault};
+use keyraft_core::{Error, admin::user_jobs, realm::user_profile::Fault};
 use keyraft_model::Conflict;
 use keyraft_web::{Messages, RequestId};
 
@@ -60,6 +60,13 @@ pub(super) fn describe(error: &Error, id: RequestId) -> (StatusCode, Vec<Problem
         }
     };
     (status, vec![Problem::at(field, message)])
+}
+
+/// Describes the error of a row in a user job, in the words of the console's forms.
+pub fn describe_row(error: &Error) -> Vec<user_jobs::Problem> {
+    let id = RequestId::random();
+    let (_, problems) = tracing::error_span!("user job", %id).in_scope(|| describe(error, id));
+    problems.into_iter().map(|problem| user_jobs::Problem::at(&problem.field, problem.message)).collect()
 }
 
 fn conflict(what: Conflict, name: &str) -> String {

@@ -128,20 +128,9 @@ impl Administration<'_> {
             LinkAction::ResetPassword => {
                 ("/reset-password-email", Some(vec![action_id::UPDATE_PASSWORD.to_owned()]))
             }
-            LinkAction::Execute(actions) => {
-                if !actions
-                    .iter()
-                    .all(|alias| realm.required_actions.iter().any(|known| known.alias == *alias))
-                {
-                    return Err(invalid("actions", "Provided invalid required actions"));
-                }
-                ("/execute-actions-email", Some(actions))
-            }
+            LinkAction::Execute(actions) => ("/execute-actions-email", Some(actions)),
         };
-        let sets_password = actions.iter().flatten().any(|action| action == action_id::UPDATE_PASSWORD);
-        if sets_password && !federation::may_reset_password(realm, user) {
-            return Err(invalid("actions", "Can't reset password as account is read only"));
-        }
+        check_actions(realm, user, actions.as_deref().unwrap_or_default())?;
         let purpose = if actions.is_some() { Purpose::ExecuteActions } else { Purpose::VerifyEmail };
         let seconds = options.lifespan.unwrap_or(realm.action_token_generated_by_admin_lifespan);
         let (lifespan, now) = (DurationMs::from_secs(seconds.max(0)), self.sessions.view().await?.now());
@@ -183,6 +172,18 @@ impl Administration<'_> {
         };
         Ok(send.await)
     }
+}
+
+/// Checks that a link may ask these required actions of a user.
+pub(super) fn check_actions(realm: &RealmView, user: &User, actions: &[String]) -> Result<(), Error> {
+    if !actions.iter().all(|alias| realm.required_actions.iter().any(|known| known.alias == *alias)) {
+        return Err(invalid("actions", "Provided invalid required actions"));
+    }
+    let sets_password = actions.iter().any(|action| action == action_id::UPDATE_PASSWORD);
+    if sets_password && !federation::may_reset_password(realm, user) {
+        return Err(invalid("actions", "Can't reset password as account is read only"));
+    }
+    Ok(())
 }
 
 fn address_of(user: &User) -> Option<&str> {

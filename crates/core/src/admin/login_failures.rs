@@ -67,12 +67,8 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         let mut path = "attack-detection/brute-force/users".to_owned();
         if let Some(user) = user {
-            self.require_user(actor, realm, Permission::ManageUsers, user).await?;
-            if self.sessions.view().await?.failures(&realm.id, user).is_none() {
+            if !self.check_clear_failures(actor, realm, user).await? {
                 return Ok(());
-            }
-            if !self.may_clear_failures_of(actor, realm, user).await? {
-                return Err(Error::Denied("the user has permissions that the caller lacks"));
             }
             attempts::clear(&self.sessions, &realm.id, Some(user)).await?;
             path = format!("{path}/{user}");
@@ -81,6 +77,23 @@ impl Administration<'_> {
             Box::pin(self.clear_all_failures(actor, realm)).await?;
         }
         self.write_audit(&actor.audit(realm, Operation::Delete, ResourceType::UserLoginFailure, path)).await
+    }
+
+    /// Checks that the actor may clear a user's failures, and returns whether there are any.
+    pub(super) async fn check_clear_failures(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+    ) -> Result<bool, Error> {
+        self.require_user(actor, realm, Permission::ManageUsers, user).await?;
+        if self.sessions.view().await?.failures(&realm.id, user).is_none() {
+            return Ok(false);
+        }
+        if !self.may_clear_failures_of(actor, realm, user).await? {
+            return Err(Error::Denied("the user has permissions that the caller lacks"));
+        }
+        Ok(true)
     }
 
     /// Prevents privilege escalation: clearing a more privileged user's failures allows unlimited guesses at their password.

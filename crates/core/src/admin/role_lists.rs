@@ -250,7 +250,7 @@ impl Administration<'_> {
 }
 
 /// Rejects roles that the caller may not map, or that grant a permission that the caller lacks.
-fn check_grants(
+pub(super) fn check_grants(
     realm: &RealmView,
     holder: RolesOf<'_>,
     roles: &[RoleId],

@@ -16,8 +16,9 @@ use std::borrow::Cow;
 
 use keyraft_crypto::Secret;
 use keyraft_model::{
-    ClientUuid, Conflict, Credential, EntityKind, GroupId, MultiAttributes, Operation, ResourceType, UnixMs,
-    User, UserId, action_id::UPDATE_PASSWORD, credential_type::PASSWORD, text as fold, user_attribute,
+    ClientUuid, Conflict, Credential, EntityKind, Group, GroupId, MultiAttributes, Operation, ResourceType,
+    UnixMs, User, UserId, action_id::UPDATE_PASSWORD, credential_type::PASSWORD, text as fold,
+    user_attribute,
 };
 use keyraft_store::{Source, credentials, users};
 pub use keyraft_store::{UserQuery, users::search};
@@ -73,13 +74,44 @@ impl Administration<'_> {
         realm: &RealmView,
         input: &UserInput,
     ) -> Result<User, Error> {
+        self.create_user_with_id(actor, realm, input, UserId::random()).await
+    }
+
+    /// Checks a new user as [`Self::create_user`] does, without hashing or writing. Returns them with the realm's defaults.
+    pub(super) async fn check_new_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &UserInput,
+        id: UserId,
+    ) -> Result<UserRecord, Error> {
+        let (user, groups, _) = self.build_user(actor, realm, input, id).await?;
+        let policy = PasswordPolicy::of(realm.password_policy.as_deref());
+        for credential in input.credentials() {
+            let Some(password) = credential.value.as_deref() else { continue };
+            check_new(&policy, &user, &Secret::new(password)).await.map_err(Error::Password)?;
+        }
+        let mut record = UserRecord { user, groups, ..UserRecord::default() };
+        Origin::apply_defaults(realm, &mut record);
+        actor.require_no_gain(realm, None, &record)?;
+        Ok(record)
+    }
+
+    /// Validates a new user except for their credentials. Returns them with their groups and the current time.
+    async fn build_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &UserInput,
+        id: UserId,
+    ) -> Result<(User, Vec<GroupId>, UnixMs), Error> {
         require_creator(actor, realm, input)?;
         let attributes = requested_attributes(input, None);
-        names::are_free_for_admin(&self.store, realm, &attributes, None).await?;
+        names::are_free_for_admin(&self.store, realm, &attributes, Some(&id)).await?;
         let values = check(realm, &attributes, None)?;
         let now = self.sessions.view().await?.now();
         let mut user = User {
-            id: UserId::random(),
+            id,
             email_verified: input.email_verified.unwrap_or(false),
             enabled: input.enabled.unwrap_or(false),
             created_timestamp: input.created_timestamp.unwrap_or(now.0),
@@ -91,7 +123,18 @@ impl Administration<'_> {
         for identity in identities.iter().filter_map(FederatedIdentityInput::to_identity) {
             user.add_federated_identity(&identity);
         }
-        let groups = initial_groups(realm, input, actor)?;
+        Ok((user, initial_groups(realm, input, actor)?, now))
+    }
+
+    /// As [`Self::create_user`], with an id that the server has chosen beforehand.
+    pub(super) async fn create_user_with_id(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &UserInput,
+        id: UserId,
+    ) -> Result<User, Error> {
+        let (mut user, groups, now) = self.build_user(actor, realm, input, id).await?;
         let new = self.new_credentials(realm, &user, input, now, &actor.request().ip).await?;
         add_temporary(&mut user, &new);
         let password = federated::plain_password(input).map(|new| new.password);
@@ -354,6 +397,12 @@ fn require_creator(actor: &Actor, realm: &RealmView, input: &UserInput) -> Resul
     actor.require(realm, Permission::ManageUsers, Resource::AllUsers)
 }
 
+/// Returns the group with a path that a representation names.
+pub(super) fn group_at<'a>(realm: &'a RealmView, path: &str) -> Result<&'a Group, Error> {
+    let message = || format!("Unable to find group specified by path: {path}");
+    realm.groups.find_by_path(path).ok_or_else(|| invalid("groups", message()))
+}
+
 /// Returns the groups that the representation names by path.
 fn initial_groups(
     realm: &RealmView,
@@ -362,8 +411,7 @@ fn initial_groups(
 ) -> Result<Vec<GroupId>, Error> {
     let mut groups = Vec::new();
     for path in representation.groups.as_deref().unwrap_or_default() {
-        let message = || format!("Unable to find group specified by path: {path}");
-        let group = realm.groups.find_by_path(path).ok_or_else(|| invalid("groups", message()))?;
+        let group = group_at(realm, path)?;
         actor.require(realm, Permission::ManageGroupMembership, Resource::Group(&group.id))?;
         if !may_join(realm, &group.id, actor) {
             return Err(Error::Denied("the group carries more authority than its giver has"));

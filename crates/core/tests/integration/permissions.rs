@@ -9,6 +9,7 @@ mod groups;
 mod organizations;
 mod realms;
 mod roles;
+mod user_jobs;
 mod users;
 
 use std::sync::Arc;

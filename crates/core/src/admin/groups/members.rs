@@ -72,6 +72,22 @@ impl Administration<'_> {
         group: &Group,
     ) -> Result<(), Error> {
         let (of, user) = (&realm.id, &record.user);
+        self.check_join_group(actor, realm, record, group).await?;
+        self.change_directory_group(actor, realm, record, group, Edit::Add).await?;
+        let audit = self.audit_membership(actor, realm, Operation::Create, user, group).await?;
+        self.write_audited(&audit, async |tx| users::join_group(&tx, of, &user.id, &group.id).await).await?;
+        Ok(())
+    }
+
+    /// The checks of [`Self::join_group`].
+    pub(in crate::admin) async fn check_join_group(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+        group: &Group,
+    ) -> Result<(), Error> {
+        let user = &record.user;
         let tree = require_manager(actor, realm, record, &group.id)?;
         if let Tree::Organization(id) = tree {
             if user.membership(&id.into()).is_none() {
@@ -82,11 +98,7 @@ impl Administration<'_> {
             }
         }
         require_permissions_of_group(actor, realm, &group.id)?;
-        self.require_control_of_member(actor, realm, record, &group.id).await?;
-        self.change_directory_group(actor, realm, record, group, Edit::Add).await?;
-        let audit = self.audit_membership(actor, realm, Operation::Create, user, group).await?;
-        self.write_audited(&audit, async |tx| users::join_group(&tx, of, &user.id, &group.id).await).await?;
-        Ok(())
+        self.require_control_of_member(actor, realm, record, &group.id).await
     }
 
     /// Removes a user from a group. It succeeds if the user is not a member.

@@ -23,7 +23,11 @@ const CLIENT_BATCH: i64 = 500;
 
 impl Actor {
     /// Returns the query for those of its matches that the actor may view; `None` if there can be none.
-    pub(super) fn restrict<'a>(&self, realm: &RealmView, query: &'a UserQuery) -> Option<Cow<'a, UserQuery>> {
+    pub(in crate::admin) fn restrict<'a>(
+        &self,
+        realm: &RealmView,
+        query: &'a UserQuery,
+    ) -> Option<Cow<'a, UserQuery>> {
         if self.has(Permission::ViewUsers) {
             return Some(Cow::Borrowed(query));
         }

@@ -3,7 +3,7 @@
 use keyraft_model::{JsonObject, Operation, User};
 use serde_json::{Value, json};
 
-use super::{UserInput, UserPatch, may_have_credentials};
+use super::{UserInput, UserPatch, may_have_credentials, validate_update};
 use crate::{
     Error, RealmView, UserRecord,
     admin::Administration,
@@ -35,6 +35,18 @@ impl Administration<'_> {
         let audit =
             actor.audit_user(realm, Operation::Update, &record.user.id, "").patch(UserInput::CLASS, patch);
         self.update_user_with(actor, &audit, realm, record, &|stored| as_update(stored, patch)).await
+    }
+
+    /// Checks a patch without credentials as [`Self::patch_user`] does, and writes nothing.
+    pub(in crate::admin) async fn check_user_patch(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+        UserPatch(patch): &UserPatch,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
+        validate_update(&self.store, realm, record, &as_update(&record.user, patch)?, actor).await.map(drop)
     }
 }
 

@@ -47,9 +47,8 @@ impl Target {
             ["clients", "{client-uuid}", ..] => return Self::Client(value("client-uuid").into()),
             ["roles-by-id", "{role-id}", ..] => return Self::Role(value("role-id").into()),
             ["organizations", "{org-id}", ..] => return Self::Organization(value("org-id").into()),
-            ["users" | "attack-detection" | "sessions" | "logout-all", ..] | ["roles", _, "users"] => {
-                Collection::Users
-            }
+            ["users" | "user-jobs" | "attack-detection" | "sessions" | "logout-all", ..]
+            | ["roles", _, "users"] => Collection::Users,
             ["groups", ..] => Collection::Groups,
             [
                 "clients"

@@ -1,0 +1,138 @@
+//! `user-jobs`: imports of users and bulk actions.
+
+use std::collections::BTreeMap;
+
+use keyraft_core::admin::{
+    user_jobs::{ImportRow, JobAction, JobInput, MAX_PAGE, Outcome, Subjects, Submitter},
+    users::UserQuery,
+};
+use keyraft_model::{JsonObject, UserId};
+use serde::{Deserialize, Deserializer, de::Error as _};
+use serde_json::{Value, json};
+
+use crate::{context::Context, error::Error, query::DEFAULT_MAX, reply::Reply};
+
+/// The body of `POST user-jobs`. Unknown fields are refused, because a misspelt `dryRun` must not start a real run.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct Submission {
+    #[serde(deserialize_with = "strict_action")]
+    action: JobAction,
+    dry_run: Option<bool>,
+    label: Option<String>,
+    rows: Option<Vec<ImportRow>>,
+    user_ids: Option<Vec<UserId>>,
+    filter: Option<JsonObject>,
+}
+
+/// Reads an action. Serde alone ignores the unknown fields of one that has no options, such as a misplaced `dryRun`.
+fn strict_action<'de, D: Deserializer<'de>>(deserializer: D) -> Result<JobAction, D::Error> {
+    let fields = JsonObject::deserialize(deserializer)?;
+    let action = JobAction::deserialize(json!(fields)).map_err(D::Error::custom)?;
+    let known = json!(action);
+    match fields.iter().find(|(name, value)| !value.is_null() && known.get(name).is_none()) {
+        Some((name, _)) => Err(D::Error::custom(format!("unknown field `{name}` of the action"))),
+        None => Ok(action),
+    }
+}
+
+/// The conditions of `GET users`, all of which must match.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct Filter {
+    search: Option<String>,
+    username: Option<String>,
+    email: Option<String>,
+    first_name: Option<String>,
+    last_name: Option<String>,
+    exact: Option<bool>,
+    enabled: Option<bool>,
+    email_verified: Option<bool>,
+    attributes: Option<BTreeMap<String, String>>,
+}
+
+fn query(filter: JsonObject) -> Result<UserQuery, Error> {
+    // A search ignores an empty condition, so an unset variable in a script would select every user.
+    let is_empty = |value: &Value| match value {
+        Value::String(text) => text.trim().is_empty(),
+        Value::Object(attributes) => attributes.is_empty() || attributes.contains_key(""),
+        other => other.is_null(),
+    };
+    if let Some((name, _)) = filter.iter().find(|(_, value)| is_empty(value)) {
+        return Err(Error::message(format!("The condition {name} of the filter is empty")));
+    }
+    let Filter { search, username, email, first_name, last_name, exact, enabled, email_verified, attributes } =
+        serde_json::from_value(filter.into())
+            .map_err(|error| Error::message(format!("Invalid filter: {error}")))?;
+    let attributes = attributes.into_iter().flatten().collect();
+    Ok(UserQuery {
+        search,
+        username,
+        email,
+        first_name,
+        last_name,
+        exact,
+        enabled,
+        email_verified,
+        attributes,
+        ..UserQuery::default()
+    })
+}
+
+/// `POST user-jobs`.
+pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
+    cx.require_media_type("application/json")?;
+    let Submission { action, dry_run, label, rows, user_ids, filter } =
+        serde_json::from_slice(&cx.body).map_err(|error| Error::message(format!("Invalid job: {error}")))?;
+    let subjects = match (rows, user_ids, filter) {
+        (Some(rows), None, None) => Subjects::Rows(rows),
+        (None, Some(ids), None) => Subjects::Users(ids),
+        (None, None, Some(filter)) => Subjects::Matching(Box::new(query(filter)?)),
+        _ => return Err(Error::message("A job needs exactly one of rows, userIds and filter")),
+    };
+    let input =
+        JobInput { action, subjects, dry_run: dry_run.unwrap_or(false), label: label.unwrap_or_default() };
+    let job = cx.core.admin().start_user_job(&cx.actor, &cx.realm, submitter(&cx), input).await?;
+    Ok(Reply::CreatedWith(cx.child_url(&job.id), json!(job)))
+}
+
+/// `GET user-jobs?first=&max=`: newest first.
+pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
+    Ok(Reply::Json(json!(cx.core.admin().list_user_jobs(&cx.actor, &cx.realm, page(&cx)?).await?)))
+}
+
+/// `GET user-jobs/{id}`.
+pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
+    Ok(Reply::Json(json!(cx.core.admin().user_job(&cx.actor, &cx.realm, cx.parameter("id")).await?)))
+}
+
+/// `GET user-jobs/{id}/rows?outcome=&first=&max=`.
+pub(crate) async fn rows(cx: Context) -> Result<Reply, Error> {
+    let unknown = || Error::message("outcome must be created, done, skipped or failed");
+    let outcome =
+        cx.query.filled("outcome").map(|name| Outcome::from_name(name).ok_or_else(unknown)).transpose()?;
+    let found =
+        cx.core.admin().user_job_rows(&cx.actor, &cx.realm, cx.parameter("id"), outcome, page(&cx)?).await?;
+    Ok(Reply::Json(json!(found)))
+}
+
+/// `POST user-jobs/{id}/run`: runs a finished dry run with effect.
+pub(crate) async fn run(cx: Context) -> Result<Reply, Error> {
+    let job = cx.core.admin().run_user_job(&cx.actor, &cx.realm, submitter(&cx), cx.parameter("id")).await?;
+    Ok(Reply::Json(json!(job)))
+}
+
+/// `POST user-jobs/{id}/cancel`.
+pub(crate) async fn cancel(cx: Context) -> Result<Reply, Error> {
+    cx.core.admin().cancel_user_job(&cx.actor, &cx.realm, cx.parameter("id")).await?;
+    Ok(Reply::NoContent)
+}
+
+fn submitter(cx: &Context) -> Submitter<'_> {
+    Submitter { principal: &cx.principal, base_url: cx.origin.realm_base(&cx.realm.settings) }
+}
+
+fn page(cx: &Context) -> Result<(i64, i64), Error> {
+    let page = cx.query.page(Some(DEFAULT_MAX))?;
+    Ok((page.offset(), page.limit().unwrap_or(MAX_PAGE)))
+}

@@ -1,0 +1,103 @@
+//! The administrator in whose name a job runs.
+//!
+//! A job stores who they are, never what they may do. Otherwise an administrator could keep their permissions after a
+//! dismissal by starting long jobs before it.
+
+use std::collections::HashSet;
+
+use keyraft_model::{ClientUuid, RealmId, RoleId, UserId};
+use serde::{Deserialize, Serialize};
+
+use super::Submitter;
+use crate::{
+    Core, Error, RealmView,
+    auth::eligibility,
+    directory::Purpose,
+    identity::actor::{Actor, RequestInfo, Resource},
+    realm::admin_roles::{Permission, Principal},
+};
+
+/// The ids of a [`Principal`], and the facts of their request.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Author {
+    realm: RealmId,
+    user: UserId,
+    client: ClientUuid,
+    scopes: Vec<String>,
+    token_roles: Option<HashSet<RoleId>>,
+    /// Whether fine-grained permissions admitted them, and not the role `manage-users`.
+    is_delegated: bool,
+    ip: String,
+    issuer: Option<String>,
+    pub(super) username: String,
+    pub(super) base_url: String,
+}
+
+/// Returns the owner of the actor's jobs and files. User ids are unique only within a realm.
+pub(super) fn id_of(actor: &Actor) -> Result<String, Error> {
+    let details = actor.auth_details().ok_or(Error::Denied("only an administrator has jobs"))?;
+    Ok(format!("{}/{}", details.realm_id, details.user_id))
+}
+
+/// Checks that the actor may manage some users, and returns [`id_of`] them. Each row checks its own user.
+pub(super) fn require_manager(actor: &Actor, realm: &RealmView) -> Result<String, Error> {
+    let permission = if actor.has_grants() { Permission::QueryUsers } else { Permission::ManageUsers };
+    actor.require(realm, permission, Resource::AllUsers)?;
+    id_of(actor)
+}
+
+impl Author {
+    pub(super) fn new(
+        actor: &Actor,
+        Submitter { principal, base_url }: Submitter<'_>,
+    ) -> Result<Self, Error> {
+        let details = actor
+            .auth_details()
+            .filter(|details| {
+                details.realm_id == principal.realm.id && details.user_id == principal.user.user.id
+            })
+            .ok_or(Error::Denied("a job runs in the name of its caller"))?;
+        Ok(Self {
+            realm: details.realm_id,
+            user: details.user_id,
+            client: details.client_id,
+            scopes: principal.scopes.clone(),
+            token_roles: principal.token_roles.clone(),
+            is_delegated: !actor.has(Permission::ManageUsers),
+            ip: details.ip_address,
+            issuer: actor.request().issuer.clone(),
+            username: principal.user.user.username.clone(),
+            base_url: base_url.to_owned(),
+        })
+    }
+
+    /// Returns the author with the permissions that they have now. The inner error says why their job must stop.
+    pub(super) async fn actor(
+        &self,
+        core: &Core,
+        target: &RealmView,
+    ) -> Result<Result<Actor, String>, Error> {
+        let Some(principal) = self.principal(core).await? else {
+            return Ok(Err("The account or the client that started this job was deleted.".to_owned()));
+        };
+        if let Err(cause) = eligibility::check(&principal.realm, &principal.client, &principal.user) {
+            return Ok(Err(format!("The author of this job can no longer sign in: {cause}.")));
+        }
+        let request = RequestInfo { ip: self.ip.clone(), issuer: self.issuer.clone(), resource_path: None };
+        let actor = core.administrator(&principal, target).await?.with_request(request);
+        let lost_role = !self.is_delegated && !actor.has(Permission::ManageUsers);
+        if lost_role || require_manager(&actor, target).is_err() {
+            return Ok(Err("The author of this job may no longer manage users.".to_owned()));
+        }
+        Ok(Ok(actor))
+    }
+
+    async fn principal(&self, core: &Core) -> Result<Option<Principal>, Error> {
+        let Some(realm) = core.realm_by_id(&self.realm).await? else { return Ok(None) };
+        let user = core.current_user(&realm, &self.user, Purpose::Token).await?;
+        let client = core.client_by_id(&realm, &self.client).await?;
+        let (scopes, token_roles) = (self.scopes.clone(), self.token_roles.clone());
+        Ok(user.zip(client).map(|(user, client)| Principal { realm, user, client, scopes, token_roles }))
+    }
+}
