@@ -29,6 +29,7 @@ mod session_memory;
 mod setup;
 mod table;
 mod uma;
+mod user_jobs;
 mod user_search;
 mod worker;
 
@@ -68,6 +69,8 @@ enum Benchmark {
     Saml(saml::Options),
     /// Measure the UMA grant with few and with many resources.
     Uma(uma::Options),
+    /// Measure an import of users and bulk actions, with logins beside them.
+    UserJobs(user_jobs::Options),
     /// Run one node of the cluster benchmark.
     #[command(hide = true)]
     Node(cluster::log::NodeOptions),
@@ -92,7 +95,8 @@ fn main() -> Result<()> {
             | Benchmark::Overload(_)
             | Benchmark::Realms(_)
             | Benchmark::Saml(_)
-            | Benchmark::Uma(_),
+            | Benchmark::Uma(_)
+            | Benchmark::UserJobs(_),
         )
         | None => tokio::runtime::Builder::new_current_thread(),
     };
@@ -112,6 +116,7 @@ fn main() -> Result<()> {
         Some(Benchmark::Realms(options)) => runtime.block_on(realms::run(&options)),
         Some(Benchmark::Saml(options)) => runtime.block_on(saml::run(&options)),
         Some(Benchmark::Uma(options)) => runtime.block_on(uma::run(&options)),
+        Some(Benchmark::UserJobs(options)) => runtime.block_on(user_jobs::run(&options)),
         Some(Benchmark::Cluster(options)) => runtime.block_on(cluster::run(options)),
         None => runtime.block_on(compare::run(cli.options)),
     }
