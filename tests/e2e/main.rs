@@ -65,6 +65,7 @@ mod hashes;
 mod hostnames;
 mod ids;
 mod import_migrations;
+mod import_users;
 mod imported_hashes;
 mod invitations;
 mod jwt_grant;

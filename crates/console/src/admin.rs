@@ -7,7 +7,6 @@
 
 mod access;
 mod context;
-mod csv;
 mod dispatch;
 mod error;
 mod form;
@@ -26,6 +25,9 @@ use axum::{Router, routing::get};
 pub use error::describe_row;
 use keyraft_oidc::Oidc;
 pub use route::{Route, route_of, routes};
+pub(crate) use ui::number;
+
+use crate::spreadsheet::csv;
 
 /// Returns the routes of the console.
 pub fn router(oidc: Oidc) -> Router {

@@ -3,6 +3,7 @@
 //! Every setting in the settings table is a flag of every command that reads the configuration, so that a flag can
 //! neither be missing nor differ from its setting.
 
+pub(crate) mod import_users;
 mod keycloak;
 pub(crate) mod migrate;
 
@@ -83,6 +84,8 @@ pub(crate) enum Command {
     },
     /// Import realms exported by Keycloak or Keyraft, while the server is stopped.
     Import(Import),
+    /// Import users from a CSV file into a running server, through the admin API.
+    ImportUsers(import_users::ImportUsers),
     /// Move realms from Keycloak, with their sessions and tokens.
     Migrate {
         /// The subcommand.
@@ -329,6 +332,14 @@ pub(crate) struct Apply {
     /// Delete objects that are missing from the file, in the sections that the file contains.
     #[arg(long)]
     pub(crate) prune: bool,
+    /// The server and the administrator.
+    #[command(flatten)]
+    pub(crate) connection: Connection,
+}
+
+/// Options of the commands that call the admin API.
+#[derive(Debug, Args)]
+pub(crate) struct Connection {
     /// Base URL of the server.
     #[arg(long, value_name = "URL", default_value = "http://localhost:8080")]
     pub(crate) server: String,

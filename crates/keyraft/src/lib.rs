@@ -31,7 +31,7 @@ pub fn run() -> ExitCode {
             // Invalid settings have the code of an invalid command line.
             let code = if error.is::<config::Problems>() {
                 2
-            } else if error.is::<commands::Blocked>() {
+            } else if error.is::<commands::Blocked>() || error.is::<commands::FailedRows>() {
                 3
             } else {
                 1

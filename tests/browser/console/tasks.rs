@@ -3,6 +3,7 @@
 mod providers;
 mod refusals;
 mod settings;
+mod spreadsheet;
 mod task;
 
 use self::task::Task;

@@ -16,6 +16,22 @@ pub(super) async fn upload(
     fields: &[(&str, &str)],
     file: &str,
 ) -> Result<Screen> {
+    let answer = send_upload(keyraft, console, screen, fields, file).await?;
+    Screen::new(Answer {
+        url: answer.url().clone(),
+        status: answer.status().as_u16(),
+        body: answer.text().await?,
+    })
+}
+
+/// Like [`upload`], and returns the response with its headers.
+pub(super) async fn send_upload(
+    keyraft: &Keyraft,
+    console: &Console,
+    screen: &Screen,
+    fields: &[(&str, &str)],
+    file: &str,
+) -> Result<reqwest::Response> {
     let mut form = screen.form()?;
     form.fields.retain(|(name, _)| name != "file" && fields.iter().all(|(replaced, _)| replaced != name));
     let own = form.fields.iter().map(|(name, value)| (name.as_str(), value.as_str()));
@@ -29,9 +45,7 @@ pub(super) async fn upload(
     let cookies: Vec<_> =
         console.agent.cookies().iter().map(|(name, value)| format!("{name}={value}")).collect();
     let request = keyraft.http().post(form.action.clone()).header(header::COOKIE, cookies.join("; "));
-    let answer =
-        request.header(header::CONTENT_TYPE, "multipart/form-data; boundary=end").body(body).send().await?;
-    Screen::new(Answer { url: form.action, status: answer.status().as_u16(), body: answer.text().await? })
+    Ok(request.header(header::CONTENT_TYPE, "multipart/form-data; boundary=end").body(body).send().await?)
 }
 
 /// Signs in to `master` as a new user with one realm role, or with one role of a realm's management client.

@@ -1,5 +1,6 @@
 //! Users: their profile, credentials, emails, groups, consents, links and impersonation.
 
+mod jobs;
 mod list;
 
 use anyhow::Result;
@@ -292,7 +293,7 @@ async fn lesser_roles_see_and_change_only_what_the_api_allows() -> Result<()> {
         manager.try_submit(&format!("{user}/identity-provider-links/new"), &link).await?.status(),
         400
     );
-    let report = manager.submit(&format!("users/bulk/disable?id={}&id={}", root.id, alice.id), &[]).await?;
+    let report = manager.run_job(&format!("users/bulk/disable?id={}&id={}", root.id, alice.id), &[]).await?;
     assert_eq!(report.texts("tbody .state"), ["Failed", "Done"]);
     assert_eq!(each(&realm, "/users?enabled=false", "username").await?, ["alice"]);
     Ok(())

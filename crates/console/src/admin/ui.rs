@@ -16,7 +16,8 @@ pub(super) use link::Link;
 pub(super) use lists::{Filters, Pager, Paging};
 pub(super) use page::Page;
 pub(super) use table::{Column, Row, Table};
-pub(super) use text::{State, Text, count, number};
+pub(crate) use text::number;
+pub(super) use text::{State, Text, count};
 
 /// A part of a page: any askama template.
 pub(super) trait Component: Display + Send + Sync + 'static {}

@@ -266,6 +266,19 @@ impl Server {
         Ok(location.and_then(|location| location.rsplit('/').next()).unwrap_or_default().to_owned())
     }
 
+    /// Sends a `POST`, and returns the body of its response.
+    ///
+    /// # Errors
+    /// As [`Self::get`].
+    pub(super) async fn post<T: DeserializeOwned>(
+        &mut self,
+        path: &str,
+        body: Option<&Value>,
+    ) -> anyhow::Result<T> {
+        let response = self.send(Method::POST, path, body).await?;
+        json(accepted(response, "POST", path).await?).await
+    }
+
     /// Reads the selected realm's settings and flows in export format, and what `query` adds. This POST changes nothing.
     pub(super) async fn export<T: DeserializeOwned>(&mut self, query: &str) -> anyhow::Result<T> {
         let response = self.send(Method::POST, &format!("partial-export{query}"), None).await?;

@@ -29,7 +29,7 @@ mod users;
 mod validation;
 mod webhooks;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use keyraft_core::{
     realm::admin_roles::MASTER,
     transfer::{
@@ -37,7 +37,7 @@ use keyraft_core::{
         realm_data::Representation,
     },
 };
-use keyraft_crypto::{Secret, password::Hasher};
+use keyraft_crypto::password::Hasher;
 
 use self::{
     desired::Desired,
@@ -45,10 +45,7 @@ use self::{
     pass::{Job, Mode, Pass},
     plan::Plan,
 };
-use super::{
-    admin_client::{Address, Login, Server},
-    bootstrap_admin::read,
-};
+use super::{admin_client::Server, connection};
 use crate::cli::{Apply, print_error, print_line};
 
 /// A realm that has passed validation.
@@ -62,13 +59,7 @@ struct Checked {
 /// Runs `keyraft apply`.
 pub(super) fn run(options: &Apply) -> anyhow::Result<()> {
     let realms = read_realms(options)?;
-    let address = Address {
-        url: &options.server,
-        option: "--server",
-        connect_to: options.connect_to.as_deref(),
-        roots: &[],
-    };
-    let mut server = Server::new(&address, login(options)?)?;
+    let mut server = connection::server(&options.connection)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(Box::pin(apply_all(&mut server, realms, options)))
 }
@@ -89,22 +80,6 @@ fn read_realms(options: &Apply) -> anyhow::Result<Vec<Representation>> {
 
 fn name_of(realm: &Representation) -> &str {
     realm.get(Realm::KEY).and_then(|name| name.as_str()).unwrap_or_default()
-}
-
-fn login(options: &Apply) -> anyhow::Result<Login> {
-    let realm = options.login_realm.clone();
-    if let (Some(id), Some(variable)) = (&options.client_id, &options.secret_env) {
-        return Ok(Login { realm, name: id.clone(), secret: Secret::new(read(variable)?), is_client: true });
-    }
-    let name = options.username.clone();
-    let secret = match &options.password_env {
-        Some(variable) => Secret::new(read(variable)?),
-        None if !std::io::IsTerminal::is_terminal(&std::io::stdin()) => {
-            bail!("no password: name the variable that holds it, as in --password:env VARIABLE")
-        }
-        None => Secret::new(rpassword::prompt_password(format!("Password of {name}: "))?),
-    };
-    Ok(Login { realm, name, secret, is_client: false })
 }
 
 async fn apply_all(server: &mut Server, realms: Vec<Representation>, options: &Apply) -> anyhow::Result<()> {

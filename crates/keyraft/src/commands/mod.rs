@@ -6,17 +6,20 @@ mod bootstrap_admin;
 mod build;
 mod cluster;
 mod config;
+mod connection;
 mod db;
 mod doctor;
 mod export;
 mod health;
 mod import;
+mod import_users;
 mod migrate;
 mod offline;
 mod repair;
 mod start;
 
 pub(crate) use import::first_start;
+pub(crate) use import_users::FailedRows;
 pub(crate) use migrate::Blocked;
 pub(crate) use repair::warn_of_lockout;
 
@@ -47,6 +50,7 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
         Command::Apply(options) => apply::run(&options),
         Command::Export(options) => export::run(options),
         Command::Import(options) => import::run(options),
+        Command::ImportUsers(options) => import_users::run(&options),
         Command::Migrate { verb } => migrate::run(verb),
         Command::Repair(options) => repair::run(options),
     }

@@ -72,7 +72,7 @@ async fn selected_users_are_previewed_changed_and_reported() -> Result<()> {
         assert_eq!(console.open("users").await?.texts("tbody .state"), ["Locked out", "Enabled", "Enabled"]);
         let credentials = console.open(&format!("users/{}/credentials", alice.id)).await?.text();
         assert!(credentials.contains("alice is locked out until") && credentials.contains("Failed sign-ins"));
-        console.submit(&unlock, &[]).await?;
+        console.run_job(&unlock, &[]).await?;
         assert_eq!(
             read(format!("/attack-detection/brute-force/users/{}", alice.id)).await?["disabled"],
             false
@@ -84,18 +84,18 @@ async fn selected_users_are_previewed_changed_and_reported() -> Result<()> {
     assert_eq!(preview.texts(".lede, tbody th"), ["Sign out 2 users?", "alice", "bob"]);
     assert!(preview.text().contains("1 selected user no longer exists."));
     assert_eq!(read(format!("/users/{}/sessions", bob.id)).await?[0]["username"], "bob");
-    assert_eq!(console.post(&preview, &[]).await?.texts("tbody .state"), ["Done", "Done"]);
+    assert_eq!(console.run_job(&bulk("sign-out"), &[]).await?.texts("tbody .state"), ["Done", "Done"]);
     assert_eq!(read(format!("/users/{}/sessions", bob.id)).await?, json!([]));
 
-    console.submit(&bulk("disable"), &[]).await?;
+    console.run_job(&bulk("disable"), &[]).await?;
     assert_eq!(each(&realm, "/users?enabled=false", "username").await?, ["alice", "bob"]);
-    console.submit(&bulk("enable"), &[]).await?;
+    console.run_job(&bulk("enable"), &[]).await?;
     assert!(each(&realm, "/users?enabled=false", "username").await?.is_empty());
     let group = realm.create("/groups", json!({"name": MARKUP})).await?;
-    console.submit(&bulk("add-to-group"), &[("groups", &group)]).await?;
+    console.run_job(&bulk("add-to-group"), &[("groups", &group)]).await?;
     assert_eq!(each(&realm, &format!("/groups/{group}/members"), "username").await?, ["alice", "bob"]);
     for action in ["VERIFY_EMAIL", "CONFIGURE_TOTP"] {
-        console.submit(&bulk("require-action"), &[("requiredActions", action)]).await?;
+        console.run_job(&bulk("require-action"), &[("requiredActions", action)]).await?;
     }
     assert_eq!(
         read(format!("/users/{}", bob.id)).await?["requiredActions"],
@@ -104,7 +104,7 @@ async fn selected_users_are_previewed_changed_and_reported() -> Result<()> {
 
     let others: Vec<_> = (0..23).map(|n| format!("id={n}")).collect();
     assert_eq!(console.get(&format!("{}&{}", bulk("delete"), others.join("&"))).await?.status(), 400);
-    console.submit(&bulk("delete"), &[]).await?;
+    console.run_job(&bulk("delete"), &[]).await?;
     assert_eq!(each(&realm, "/users", "username").await?, ["root"]);
     Ok(())
 }

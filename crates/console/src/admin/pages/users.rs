@@ -11,6 +11,9 @@ mod export;
 mod federated_identities;
 mod groups;
 mod impersonation;
+mod import;
+mod invitation;
+mod jobs;
 mod list;
 mod lockout;
 mod profile;
@@ -37,6 +40,8 @@ pub(super) fn routes() -> Vec<Route> {
     };
     let parts = [
         list::routes(),
+        import::routes(),
+        jobs::routes(),
         export::routes(),
         bulk::routes(),
         details::routes(),

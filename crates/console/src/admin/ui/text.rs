@@ -150,7 +150,7 @@ impl<T: Into<Text>> std::ops::Add<T> for Text {
 }
 
 /// Formats an integer with thousands separators.
-pub(in crate::admin) fn number(value: impl Display) -> String {
+pub(crate) fn number(value: impl Display) -> String {
     let digits = value.to_string();
     let mut grouped = String::new();
     for (index, digit) in digits.char_indices() {

@@ -36,6 +36,7 @@ const OTHERS: &[Entry] = &[
     (refusals::TITLE, refusals::PATH, "failed login error id troubleshoot why cannot sign in"),
     ("Admin events", "events/admin", "audit log changes"),
     ("Revocation", "sessions/revocation", "not-before push"),
+    ("Jobs", "users/jobs", "imports bulk actions progress"),
     ("Required actions", "authentication/required-actions", ""),
     ("Second factor", "authentication/second-factor", "require 2fa mfa two-factor multi-factor"),
     ("Password policy", "authentication/password-policy", ""),
@@ -58,6 +59,7 @@ const OTHERS: &[Entry] = &[
 
 const ACTIONS: &[Entry] = &[
     ("Create user", "users/new", "add new user"),
+    ("Import users", "users/import", "csv spreadsheet excel upload invite"),
     ("Add a client", "clients/new", "create new client application"),
     ("Create client scope", "client-scopes/new", "add new client scope"),
     ("Create role", "roles/new", "add new role"),

@@ -1,24 +1,27 @@
-//! Actions on the users that are selected in the list.
-//!
-//! Each user is changed by an operation of their own, so a refusal does not stop the others.
+//! Actions on many users. Each is confirmed here, and then runs as a job.
 
-use std::{collections::HashSet, sync::Arc};
+mod selection;
 
-use keyraft_core::{UserRecord, admin::users::UserPatch};
-use keyraft_model::{User, UserId};
-
-use super::{
-    ACTIONS_FIELD, groups, is_caller,
-    lockout::{self, Lockout},
-    required_actions, state, user_path,
+use keyraft_core::{
+    admin::user_jobs::{JobAction, JobInput},
+    identity::actor::Resource,
 };
-use crate::admin::{error, prelude::*};
+use keyraft_model::GroupId;
 
-/// The maximum number of users in one action.
-const MAX_USERS: usize = 25;
+use self::selection::{ALL, Selection, is_by_filter};
+use super::{
+    ACTIONS_FIELD, groups, invitation, is_caller, jobs, list::with_filters, lockout, required_actions,
+};
+use crate::admin::prelude::*;
+
+const PATHS_FIELD: &str = "groupPaths";
+
+/// The field in which the administrator repeats the number of users to delete.
+const COUNT_FIELD: &str = "count";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Action {
+pub(super) enum Action {
+    Invite,
     Unlock,
     Enable,
     Disable,
@@ -29,19 +32,43 @@ enum Action {
 }
 
 impl Action {
-    const ALL: [Self; 7] =
-        [Self::Unlock, Self::Enable, Self::Disable, Self::Join, Self::Require, Self::SignOut, Self::Delete];
+    const ALL: [Self; 8] = [
+        Self::Invite,
+        Self::Unlock,
+        Self::Enable,
+        Self::Disable,
+        Self::Join,
+        Self::Require,
+        Self::SignOut,
+        Self::Delete,
+    ];
 
-    /// Its last path segment, its name, and its admin API operation.
-    fn names(self) -> (&'static str, &'static str, &'static str) {
+    /// The action of a job; `None` for an import.
+    pub(super) fn of(action: &JobAction) -> Option<Self> {
+        Some(match action {
+            JobAction::Import { .. } => return None,
+            JobAction::Invite(_) => Self::Invite,
+            JobAction::Unlock => Self::Unlock,
+            JobAction::Enable => Self::Enable,
+            JobAction::Disable => Self::Disable,
+            JobAction::AddToGroup { .. } => Self::Join,
+            JobAction::RequireAction { .. } => Self::Require,
+            JobAction::SignOut => Self::SignOut,
+            JobAction::Delete => Self::Delete,
+        })
+    }
+
+    /// Its last path segment and its name.
+    fn names(self) -> (&'static str, &'static str) {
         match self {
-            Self::Unlock => ("unlock", "Unlock", "DELETE attack-detection/brute-force/users/{userId}"),
-            Self::Enable => ("enable", "Enable", "PATCH users/{user-id}"),
-            Self::Disable => ("disable", "Disable", "PATCH users/{user-id}"),
-            Self::Join => ("add-to-group", "Add to group", "PUT users/{user-id}/groups/{groupId}"),
-            Self::Require => ("require-action", "Require action", "PATCH users/{user-id}"),
-            Self::SignOut => ("sign-out", "Sign out", "POST users/{user-id}/logout"),
-            Self::Delete => ("delete", "Delete", "DELETE users/{user-id}"),
+            Self::Invite => ("invite", "Invite"),
+            Self::Unlock => ("unlock", "Unlock"),
+            Self::Enable => ("enable", "Enable"),
+            Self::Disable => ("disable", "Disable"),
+            Self::Join => ("add-to-group", "Add to group"),
+            Self::Require => ("require-action", "Require action"),
+            Self::SignOut => ("sign-out", "Sign out"),
+            Self::Delete => ("delete", "Delete"),
         }
     }
 
@@ -49,8 +76,13 @@ impl Action {
         format!("users/bulk/{}", self.names().0)
     }
 
+    fn link(self, cx: &Context, path: &str) -> Link {
+        cx.link(format!("{}…", self.names().1), path)
+            .only_if(self != Self::Unlock || cx.realm.brute_force_protected)
+    }
+
     /// The verb and its object, such as "Unlock 3 users".
-    fn phrase(self, users: usize) -> String {
+    pub(super) fn phrase(self, users: impl std::fmt::Display) -> String {
         let users = count(users, "user", "users");
         match self {
             Self::Join => format!("Add {users} to groups"),
@@ -61,6 +93,7 @@ impl Action {
 
     fn consequence(self) -> &'static str {
         match self {
+            Self::Invite => "Each gets an email with a link to choose a password.",
             Self::Unlock => lockout::STAYS_DISABLED,
             Self::Enable => "They can sign in again, and their failed sign-ins are cleared.",
             Self::Disable => "They cannot sign in or refresh tokens until they are enabled.",
@@ -73,157 +106,142 @@ impl Action {
         }
     }
 
-    /// The merge patch of an action that changes fields of the user.
-    fn patch(self, user: &User, body: &Value) -> Value {
-        if self != Self::Require {
-            return json!({"enabled": self == Self::Enable});
-        }
-        let added = strings(&body[ACTIONS_FIELD])
-            .filter(|action| user.required_actions.iter().all(|own| own != action));
-        let actions: Vec<_> = user.required_actions.iter().map(String::as_str).chain(added).collect();
-        json!({"requiredActions": actions})
+    fn field(self, cx: &Context) -> Option<Field> {
+        Some(match self {
+            Self::Invite => invitation::lifespan_field(cx),
+            // The chooser's search has the same query parameter as the search for users.
+            Self::Join if is_by_filter(cx) => {
+                Field::lines(PATHS_FIELD, "Groups to join").picker(Picker::Group).required()
+            }
+            Self::Join => groups::chooser(cx, &[]),
+            Self::Require => required_actions(cx).required(),
+            Self::Delete if is_by_filter(cx) => {
+                Field::text(COUNT_FIELD, "Number of users").hint("Type it to confirm.").required()
+            }
+            _ => return None,
+        })
     }
 
-    fn api_calls(self, cx: &Context, user: &User, body: &Value) -> Vec<ApiCall> {
-        vec![match self {
-            Self::Join => return groups::join_calls(cx, user, body),
-            Self::Unlock => lockout::api_call(user),
-            Self::Enable | Self::Disable | Self::Require => {
-                ApiCall::new("PATCH", user_path(user)).json(&self.patch(user, body))
+    fn job_action(self, cx: &Context, body: &Value) -> Result<JobAction, Error> {
+        Ok(match self {
+            Self::Invite => JobAction::Invite(invitation::of(body)),
+            Self::Unlock => JobAction::Unlock,
+            Self::Enable => JobAction::Enable,
+            Self::Disable => JobAction::Disable,
+            Self::Join => JobAction::AddToGroup { groups: group_ids(cx, body)? },
+            Self::Require => {
+                JobAction::RequireAction { actions: strings(&body[ACTIONS_FIELD]).map(Into::into).collect() }
             }
-            Self::SignOut => ApiCall::new("POST", format!("{}/logout", user_path(user))),
-            Self::Delete => ApiCall::new("DELETE", user_path(user)),
-        }]
+            Self::SignOut => JobAction::SignOut,
+            Self::Delete => JobAction::Delete,
+        })
     }
+}
 
-    async fn run(self, cx: &Context, record: &UserRecord, body: &Value) -> Result<(), Error> {
-        let (core, actor, realm, user) = (&cx.core, &cx.actor, &*cx.realm, &record.user);
-        match self {
-            Self::Unlock => core.admin().clear_login_failures(actor, realm, Some(&user.id)).await,
-            Self::Enable | Self::Disable | Self::Require => {
-                let patch = UserPatch(self.patch(user, body).as_object().cloned().unwrap_or_default());
-                core.admin().patch_user(actor, realm, record, &patch).await
-            }
-            Self::Join => {
-                for group in groups::chosen(cx, body) {
-                    core.admin().join_group(actor, realm, record, group).await?;
-                }
-                Ok(())
-            }
-            Self::SignOut => core.admin().log_out_user(actor, realm, &user.id).await,
-            Self::Delete => core.admin().delete_user(actor, realm, user).await,
-        }
-    }
+fn group_ids(cx: &Context, body: &Value) -> Result<Vec<GroupId>, Error> {
+    let typed = strings(&body[PATHS_FIELD]).map(|path| {
+        let group = cx.realm.groups.find_by_path(path);
+        group
+            .filter(|group| cx.may(Permission::ManageGroupMembership, Resource::Group(&group.id)))
+            .ok_or_else(|| {
+                invalid(PATHS_FIELD, format!("There is no group {path} whose members you manage."))
+            })
+    });
+    groups::chosen(cx, body).into_iter().map(Ok).chain(typed).map(|group| Ok(group?.id.clone())).collect()
 }
 
 pub(super) fn routes() -> Vec<Route> {
     let route = |action: Action| {
         let route = Route::action(action.path(), Permission::ManageUsers, move |cx| confirm(cx, action));
-        let route = route.api([action.names().2]);
+        let route = route.api([jobs::START]);
         if matches!(action, Action::Unlock | Action::SignOut) { route } else { route.fresh() }
     };
-    Action::ALL.map(route).into()
+    Action::ALL
+        .into_iter()
+        .map(route)
+        .chain([Route::page("users/bulk", Permission::ManageUsers, choose)])
+        .collect()
 }
 
-/// The buttons of the list.
+/// The buttons for the ticked rows of the list.
 pub(super) fn links(cx: &Context) -> impl Iterator<Item = Link> {
-    Action::ALL.into_iter().map(|action| {
-        let link = cx.link(format!("{}…", action.names().1), &action.path());
-        link.only_if(action != Action::Unlock || cx.realm.brute_force_protected)
-    })
+    Action::ALL.into_iter().map(|action| action.link(cx, &action.path()))
 }
 
-/// The selected users that exist, and the number of those that do not.
-async fn selected(cx: &Context) -> Result<(Vec<Arc<UserRecord>>, usize), Error> {
-    let mut seen = HashSet::new();
-    let ids: Vec<_> = cx.query.all("id").filter(|id| seen.insert(*id)).map(UserId::from).collect();
-    if ids.len() > MAX_USERS {
-        return Err(invalid("", format!("Select at most {MAX_USERS} users. Nothing was changed.")));
+/// The links below the list: to the actions on all of its pages, and to the jobs.
+pub(super) fn footer(cx: &Context, is_filtered: bool) -> Paragraph {
+    let text = if is_filtered { "Act on all users that match…" } else { "Act on all users…" };
+    let links = [cx.link(text, &with_filters(cx, "users/bulk")), cx.link("Jobs", "users/jobs")];
+    Paragraph::new(Text::join(links.into_iter().filter(Link::is_allowed).map(Link::button), " "))
+}
+
+/// Offers the actions for all users that match.
+async fn choose(cx: Context) -> Result<Page, Error> {
+    let total = Selection::matching(&cx).await?.total;
+    let offers = Action::ALL.into_iter().map(|action| {
+        let path = with_filters(&cx, &action.path());
+        let mark = if path.contains('?') { '&' } else { '?' };
+        (action.consequence(), action.link(&cx, &format!("{path}{mark}{}={}", ALL.0, ALL.1)).button())
+    });
+    let offers = offers.filter(|(_, link)| total > 0 && link.is_allowed());
+    Ok(Page::new("Bulk actions", count(total, "user is selected.", "users are selected."))
+        .crumb(cx.link("Users", &with_filters(&cx, "users")))
+        .with(offers.fold(Rows::default(), |rows, (text, link)| rows.with(text, [link]))))
+}
+
+/// The warning for an action that can end the administrator's own session.
+fn own_account_warning(cx: &Context, action: Action, selection: &Selection) -> Option<Notice> {
+    if !matches!(action, Action::Disable | Action::SignOut | Action::Delete) {
+        None
+    } else if selection.shown.iter().any(|user| is_caller(cx, user)) {
+        Some(Notice::warning("Your own account is selected. Your console session ends."))
+    } else {
+        (selection.total > selection.shown.len() && cx.principal().realm.id == cx.realm.id).then(|| {
+            Notice::warning("This includes your own account if it matches. Your console session then ends.")
+        })
     }
-    let mut records = Vec::new();
-    for id in &ids {
-        records.extend(cx.core.user(&cx.realm, id).await?.filter(|record| cx.may_view(record)));
-    }
-    let missing = ids.len() - records.len();
-    Ok((records, missing))
 }
 
 async fn confirm(cx: Context, action: Action) -> Result<Reply, Error> {
-    let (records, missing) = selected(&cx).await?;
-    if records.is_empty() {
+    let selection = Selection::of(&cx).await?;
+    if selection.total == 0 {
         return Ok(cx.done("users", "No existing user was selected."));
     }
-    let head = |lede: String| {
-        let notice = count(missing, "selected user no longer exists.", "selected users no longer exist.");
-        let page = Page::new(action.names().1, lede).crumb(cx.link("Users", "users"));
-        page.with_all((missing > 0).then(|| Notice::warning(notice)))
-    };
-    let phrase = action.phrase(records.len());
-    let page = head(format!("{phrase}?"))
-        .detail(format!(
-            "One action takes at most {MAX_USERS} users. If one fails, the others are still changed."
-        ))
-        .with(preview(&cx, &records).await?)
-        .with_all((action == Action::Join).then(|| groups::search(&cx)));
-    let mut form = match action {
-        Action::Delete => Form::destructive(phrase),
-        Action::Join => Form::action(phrase).field(groups::chooser(&cx, &[])),
-        Action::Require => Form::action(phrase).field(required_actions(&cx).required()),
-        _ => Form::action(phrase),
-    };
-    form = form
+    let (phrase, by_filter) = (action.phrase(selection.total), is_by_filter(&cx));
+    let list = if by_filter { with_filters(&cx, "users") } else { "users".to_owned() };
+    let missing =
+        count(selection.missing, "selected user no longer exists.", "selected users no longer exist.");
+    let page = Page::new(action.names().1, format!("{phrase}?"))
+        .detail("If it fails for one user, it continues with the others.")
+        .crumb(cx.link("Users", &list))
+        .with_all((selection.missing > 0).then(|| Notice::warning(missing)))
+        .with_all(own_account_warning(&cx, action, &selection))
+        .with_all(invitation::warning(&cx).filter(|_| action == Action::Invite))
+        .with(selection.table(&cx).await?)
+        .with_all((action == Action::Join && !by_filter).then(|| groups::search(&cx)));
+    let form = if action == Action::Delete { Form::destructive(phrase) } else { Form::action(phrase) };
+    let form = form
+        .fields(action.field(&cx))
         .consequence(action.consequence())
         .api_calls(|body| {
-            records.iter().flat_map(|record| action.api_calls(&cx, &record.user, body)).collect()
+            let parts = action.job_action(&cx, body).ok().zip(selection.api_field());
+            parts
+                .into_iter()
+                .map(|(action, (key, users))| jobs::start_call(&json!({"action": action, key: users})))
+                .collect()
         })
-        .cancel(cx.link("Cancel", "users"));
-    let ends_session = matches!(action, Action::Disable | Action::SignOut | Action::Delete);
-    if ends_session && records.iter().any(|record| is_caller(&cx, &record.user)) {
-        form = form.consequence(Text::strong("Your own account is selected. Your console session ends."));
-    }
+        .cancel(cx.link("Cancel", &list));
     form.serve(&cx, page, async |submission| {
-        let (mut rows, mut failed) = (Vec::new(), 0);
-        for record in &records {
-            let result = action.run(&cx, record, &submission.body).await;
-            failed += usize::from(result.is_err());
-            let link = cx.link(&record.user.username, &user_path(&record.user));
-            let exists = action != Action::Delete || result.is_err();
-            rows.push(Row::new(link.only_if(exists)).cell(outcome(&cx, result)));
+        let is_confirmed = submission.text(COUNT_FIELD).replace(',', "").parse() == Ok(selection.total);
+        if action == Action::Delete && by_filter && !is_confirmed {
+            return Err(invalid(
+                COUNT_FIELD,
+                count(selection.total, "user matches now.", "users match now."),
+            ));
         }
-        let done = count(records.len() - failed, "user", "users");
-        let lede = if failed == 0 {
-            format!("Done for {done}.")
-        } else {
-            format!("Done for {done}, failed for {failed}.")
-        };
-        let report = Table::new("Results", [Column::new("Username"), Column::new("Result")]).rows(rows);
-        // The history records only a page with a successful status.
-        let status = if failed == records.len() { http::StatusCode::CONFLICT } else { http::StatusCode::OK };
-        Ok(head(lede)
-            .status(status)
-            .action(cx.link("Back to the list", "users").primary())
-            .with(report)
-            .into())
+        let (action, subjects) = (action.job_action(&cx, &submission.body)?, selection.subjects());
+        let input = JobInput { action, subjects, dry_run: false, label: String::new() };
+        Ok(cx.done(&jobs::start(&cx, input).await?, ""))
     })
     .await
-}
-
-async fn preview(cx: &Context, records: &[Arc<UserRecord>]) -> Result<Table, Error> {
-    let ids: Vec<_> = records.iter().map(|record| record.user.id.clone()).collect();
-    let statuses = cx.core.admin().brute_force_statuses(&cx.actor, &cx.realm, &ids).await?;
-    let rows = records.iter().zip(&statuses).map(|(record, status)| {
-        let user = &record.user;
-        Row::new(cx.link(&user.username, &user_path(user))).cell(state(cx, user, Lockout::of(cx, status)))
-    });
-    Ok(Table::new("Selected users", [Column::new("Username"), Column::new("State")]).rows(rows))
-}
-
-fn outcome(cx: &Context, result: Result<(), Error>) -> Text {
-    let Err(error) = result else { return Text::state(State::On, "Done") };
-    let describe = |problem: error::Problem| match problem.field.as_str() {
-        "" => problem.message,
-        field => format!("{field}: {}", problem.message),
-    };
-    let reasons: Vec<_> = error::describe(&error, cx.id).1.into_iter().map(describe).collect();
-    Text::state(State::Failed, "Failed") + Text::meta(reasons.join(" "))
 }

@@ -11,7 +11,10 @@ use keyraft_model::{
 use keyraft_web::time::rfc3339;
 
 use super::list::{View, with_filters};
-use crate::admin::{csv, prelude::*, ui::number};
+use crate::{
+    admin::{csv, prelude::*, ui::number},
+    spreadsheet::VALUE_SEPARATOR,
+};
 
 const SKIP_FIELD: &str = "first";
 
@@ -109,7 +112,10 @@ fn cells(cx: &Context, user: &User, last_sign_in: Option<UnixMs>) -> Vec<String>
         last_sign_in.map(rfc3339).unwrap_or_default(),
     ];
     let values = user_profile::values_of(user);
-    cells.extend(attributes(cx).map(|name| values.get(name).map(|list| list.join("##")).unwrap_or_default()));
+    cells.extend(
+        attributes(cx)
+            .map(|name| values.get(name).map(|list| list.join(VALUE_SEPARATOR)).unwrap_or_default()),
+    );
     if has_unmanaged(cx) {
         cells.push(json!(cx.realm.profile().unmanaged(user, Editor::Admin)).to_string());
     }

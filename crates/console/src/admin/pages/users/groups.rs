@@ -98,7 +98,7 @@ pub(super) fn chosen<'a>(cx: &'a Context, body: &Value) -> Vec<&'a Group> {
     strings(&body[GROUPS_FIELD]).filter_map(|id| cx.realm.groups.find(&GroupId::from(id))).collect()
 }
 
-pub(super) fn join_calls(cx: &Context, user: &User, body: &Value) -> Vec<ApiCall> {
+fn join_calls(cx: &Context, user: &User, body: &Value) -> Vec<ApiCall> {
     let call = |group: &Group| ApiCall::new("PUT", path!("users/{}/groups/{}", user.id, group.id));
     chosen(cx, body).into_iter().map(call).collect()
 }

@@ -102,6 +102,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let whose = if cx.has(Permission::ViewUsers) { "This realm has" } else { "You may view" };
     let page = Page::new("Users", format!("{whose} {}.", count(total, "user", "users")));
     let page = page.action(management::tab(&cx, "users").button());
+    let page = page.action(cx.link("Import CSV…", "users/import").button());
     let create = cx.link("Create user", "users/new");
     if total == 0 && !view.is_filtered() {
         let call = ApiCall::new("POST", "users").json(&json!({"username": "alice", "enabled": true}));
@@ -122,7 +123,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
         .action(cx.link("Export CSV…", &with_filters(&cx, "users/export")).button())
         .action(create.primary())
         .with(filters)
-        .with(bulk::links(&cx).fold(table, Table::bulk)))
+        .with(bulk::links(&cx).fold(table, Table::bulk))
+        .with(bulk::footer(&cx, view.is_filtered())))
 }
 
 async fn table(cx: &Context, users: &[User]) -> Result<Table, Error> {

@@ -7,7 +7,7 @@ const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠
 ///
 /// Every cell is quoted, so that a semicolon or a tab cannot start a new cell in a spreadsheet
 /// that splits on them too. A cell that could run as a formula gets a leading apostrophe.
-pub(super) fn line<'a>(cells: impl IntoIterator<Item = &'a str>) -> String {
+pub(crate) fn line<'a>(cells: impl IntoIterator<Item = &'a str>) -> String {
     let quoted: Vec<String> = cells.into_iter().map(quote).collect();
     quoted.join(",") + "\r\n"
 }
@@ -17,7 +17,14 @@ fn quote(cell: &str) -> String {
     format!("\"{guard}{}\"", cell.replace('"', "\"\""))
 }
 
+/// Removes the apostrophe that [`line()`] puts before a formula.
+pub(super) fn unguard(cell: &str) -> &str {
+    cell.strip_prefix('\'').filter(|rest| is_formula(rest)).unwrap_or(cell)
+}
+
 fn is_formula(cell: &str) -> bool {
+    // A value that looks guarded already is guarded again, so that an import restores it.
+    let cell = cell.trim_start_matches('\'');
     let is_blank = |c: char| c.is_whitespace() || c.is_control() || c == '\u{feff}';
     cell.starts_with(['\t', '\r', '\n']) || cell.trim_start_matches(is_blank).starts_with(FORMULA_STARTS)
 }

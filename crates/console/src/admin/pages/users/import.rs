@@ -1,0 +1,181 @@
+//! The import of users from a CSV file: the upload, and the mapping of its columns, which starts a dry run.
+
+use keyraft_core::admin::user_jobs::{Existing, JobAction, JobInput, Subjects, Upload};
+
+use super::{invitation, jobs};
+use crate::{
+    admin::{prelude::*, ui::number},
+    spreadsheet::{self, Format, MAX_BYTES, MAX_ROWS, Mapping, Sheet, Target, Unreadable, excerpt},
+};
+
+const TITLE: &str = "Import users";
+const FILE_FIELD: &str = "file";
+const INVITE_FIELD: &str = "invite";
+const EXISTING_FIELD: &str = "existing";
+
+/// The fields of the upload that set the file's format. The mapping page has them in its query.
+const FORMAT_FIELDS: [&str; 3] = ["separator", "encoding", "headerRow"];
+
+/// The size of the preview.
+const PREVIEW_ROWS: usize = 3;
+
+const EXAMPLE: &str = "username,email,firstName,lastName,groups\nann,ann@example.com,Ann,Lee,/staff";
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        // A file just above the limit still arrives, and gets its error at the field.
+        Route::action("users/import", Permission::ManageUsers, upload)
+            .fresh()
+            .max_body(MAX_BYTES + (1 << 20)),
+        Route::action("users/import/{upload-id}", Permission::ManageUsers, map).fresh().api([jobs::START]),
+    ]
+}
+
+async fn upload(cx: Context) -> Result<Reply, Error> {
+    let page = Page::new(TITLE, "Save your spreadsheet as CSV, with a heading above each column.")
+        .detail("You match the columns and see a dry run before anything changes.")
+        .crumb(cx.link("Users", "users"))
+        .with(Folded::new("Show an example", Code::new("the example", EXAMPLE)));
+    let limits = format!("At most {} users and {} MiB.", number(MAX_ROWS), MAX_BYTES >> 20);
+    let [separator, encoding, header_row] = FORMAT_FIELDS;
+    let form = Form::query("Continue")
+        .field(Field::file(FILE_FIELD, "CSV file").required().hint(limits))
+        .folded("File format")
+        .fields([
+            Field::text(separator, "Separator").hint("Detected if empty. One character, tab or space."),
+            Field::text(encoding, "Encoding")
+                .hint("Detected if empty. A name such as windows-1250 or shift_jis."),
+            Field::text(header_row, "Header row")
+                .hint("Detected if empty. The number of the row with the headings."),
+        ])
+        .cancel(cx.link("Cancel", "users"));
+    form.serve(&cx, page, async |submission| {
+        let format = format(|key| submission.text(key))?;
+        let bytes = submission.file(FILE_FIELD).map(|bytes| bytes.to_vec()).unwrap_or_default();
+        let bytes = blocking(move || Sheet::read(&bytes, &format).map(|_| bytes)).await?;
+        let upload = Upload { name: submission.file_name(FILE_FIELD).to_owned(), bytes };
+        let id = cx.core.admin().save_user_upload(&cx.actor, &cx.realm, &upload).await?;
+        let query = FORMAT_FIELDS.map(|key| path!("{}={}", key, submission.text(key))).join("&");
+        Ok(cx.done(&(path!("users/import/{}?", id) + &query), ""))
+    })
+    .await
+}
+
+fn format<'a>(value: impl Fn(&str) -> &'a str) -> Result<Format, Error> {
+    let [separator, encoding, row] =
+        FORMAT_FIELDS.map(|key| Some(value(key).to_owned()).filter(|text| !text.is_empty()));
+    let [.., row_field] = FORMAT_FIELDS;
+    let header_row =
+        row.map(|row| row.parse()).transpose().map_err(|_| invalid(row_field, "Write a row's number."))?;
+    Ok(Format { separator, encoding, header_row })
+}
+
+/// Reads a file on a thread that serves no requests.
+async fn blocking<T: Send + 'static>(
+    read: impl FnOnce() -> Result<T, Unreadable> + Send + 'static,
+) -> Result<T, Error> {
+    keyraft_core::runtime::blocking(read).await?.map_err(|cause| invalid(FILE_FIELD, cause.to_string()))
+}
+
+async fn map(cx: Context) -> Result<Reply, Error> {
+    let id = cx.parameter("upload-id");
+    let Upload { name, bytes } = cx.core.admin().user_upload(&cx.actor, &cx.realm, id).await?;
+    let format = format(|key| cx.query.get(key).unwrap_or_default())?;
+    let sheet = blocking(move || Sheet::read(&bytes, &format)).await?;
+    let page =
+        Page::new(TITLE, format!("{} has {}.", excerpt(&name), count(sheet.row_count, "user", "users")))
+            .detail(sheet.describe())
+            .crumb(cx.link("Users", "users"))
+            .with_all(sheet.notes.iter().map(Notice::warning))
+            .with_all(unrecognized(&cx, &sheet))
+            .with_all(invitation::warning(&cx));
+    let form = Form::query("Start dry run")
+        .heading("Columns")
+        .fields(column_fields(&cx, &sheet))
+        .heading("For every user")
+        .fields(options(&cx))
+        .api_calls(|body| {
+            let rows = json!([{"line": 2, "user": {"username": "ann", "email": "ann@example.com"}}]);
+            vec![jobs::start_call(&json!({"action": action(body), "dryRun": true, "rows": rows}))]
+        })
+        .cancel(cx.link("Choose another file", "users/import"));
+    form.serve(&cx, page, async |submission| {
+        let target = |column: &spreadsheet::Column| {
+            let key = column_key(column);
+            Target::from_key(submission.text(&key), cx.realm.profile())
+                .ok_or_else(|| invalid(&key, "Choose a field."))
+        };
+        let targets = sheet.columns.iter().map(target).collect::<Result<_, _>>()?;
+        let (mapping, realm) = (Mapping { targets, grants: submission.input()? }, cx.realm.clone());
+        let subjects = Subjects::Rows(blocking(move || mapping.rows(&sheet, realm.profile())).await?);
+        let input = JobInput { action: action(&submission.body), subjects, dry_run: true, label: name };
+        let job_page = jobs::start(&cx, input).await?;
+        Ok(cx.done(&(job_page + &path!("?{}={}", jobs::UPLOAD, id)), ""))
+    })
+    .await
+}
+
+fn column_key(column: &spreadsheet::Column) -> String {
+    format!("column{}", column.letters())
+}
+
+/// The warning about columns whose heading names no field.
+fn unrecognized(cx: &Context, sheet: &Sheet) -> Option<Notice> {
+    let unknown = sheet
+        .columns
+        .iter()
+        .filter(|column| Target::of_heading(&column.heading, cx.realm.profile()).is_none());
+    let names = unknown.map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let text = Text::from(format!(
+        "Not imported unless you choose a field: column {names}. Add further fields in the "
+    )) + cx.link("user profile", "settings/user-profile")
+        + ".";
+    (!names.is_empty()).then(|| Notice::warning(text))
+}
+
+/// One field for each column, with its first values as a preview.
+fn column_fields(cx: &Context, sheet: &Sheet) -> Vec<Field> {
+    let (profile, rows) = (cx.realm.profile(), sheet.rows().take(PREVIEW_ROWS).collect::<Vec<_>>());
+    let field = |(index, column): (usize, &spreadsheet::Column)| {
+        let heading = column.heading.as_str();
+        let target = Target::of_heading(heading, profile).unwrap_or(Target::Skip);
+        let preview = if target == Target::Password || heading.to_lowercase().contains("password") {
+            "Passwords are not shown.".to_owned()
+        } else {
+            let show = |cell: &str| if cell.is_empty() { "(empty)".to_owned() } else { excerpt(cell) };
+            rows.iter().map(|(_, cells)| show(&cells[index])).collect::<Vec<_>>().join(" · ")
+        };
+        let label =
+            if heading.is_empty() { format!("Column {}", column.letters()) } else { excerpt(heading) };
+        let choices =
+            Target::offered(heading, profile).into_iter().map(|target| (target.key(), target.label()));
+        Field::select(column_key(column), label, choices).default(target.key()).hint(preview)
+    };
+    sheet.columns.iter().enumerate().map(field).collect()
+}
+
+fn options(cx: &Context) -> [Field; 5] {
+    let existing = [
+        Choice::new("skip", "Skip the row"),
+        Choice::new("update", "Update the user").hint("Empty cells and passwords change nothing."),
+    ];
+    [
+        Field::lines("groups", "Add to groups")
+            .picker(Picker::Group)
+            .hint("One on each line. New users also join the realm's default groups."),
+        Field::lines("roles", "Assign roles")
+            .picker(Picker::PolicyRole)
+            .hint("One on each line. New users also get the realm's default roles."),
+        Field::radios(EXISTING_FIELD, "If the username exists", existing).default("skip"),
+        Field::toggle(INVITE_FIELD, "Send invitations")
+            .hint("Each new, enabled user gets a link to choose a password."),
+        invitation::lifespan_field(cx).only_if(INVITE_FIELD, &["true"]),
+    ]
+}
+
+fn action(body: &Value) -> JobAction {
+    JobAction::Import {
+        existing: Existing::deserialize(&body[EXISTING_FIELD]).unwrap_or_default(),
+        invitation: (body[INVITE_FIELD] == true).then(|| invitation::of(body)),
+    }
+}

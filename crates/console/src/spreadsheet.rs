@@ -1,0 +1,83 @@
+//! Reads users from the CSV files that spreadsheets save, for the console and for `keyraft import-users`.
+//!
+//! A [`Sheet`] is a checked table, a [`Mapping`] says what its columns mean, and [`Mapping::rows`] makes the rows of an
+//! import job. A fault of the file is an [`Unreadable`]; a fault of one value fails only its row. Whatever is left out
+//! is named in [`Sheet::notes`] or in the mapping.
+
+pub(crate) mod csv;
+mod encoding;
+mod header;
+mod mapping;
+mod records;
+pub mod report;
+mod row;
+mod sheet;
+mod target;
+#[cfg(test)]
+mod tests;
+
+use keyraft_core::admin::user_jobs::Invitation;
+pub use keyraft_core::admin::user_jobs::{MAX_ROWS, MAX_UPLOAD as MAX_BYTES};
+use keyraft_model::action_id;
+
+pub use self::{
+    mapping::{Grants, Mapping},
+    sheet::{Column, Sheet},
+    target::Target,
+};
+
+/// The text between several values in one cell.
+pub(crate) const VALUE_SEPARATOR: &str = "##";
+
+/// The maximum number of columns that are not empty.
+const MAX_COLUMNS: usize = 100;
+
+/// The maximum length of a cell in characters, as in Excel.
+const MAX_CELL: usize = 32_767;
+
+/// The number of characters of a cell that a message or a preview repeats.
+const EXCERPT: usize = 60;
+
+/// Replaces the detection of a file's format.
+#[derive(Clone, Debug, Default)]
+pub struct Format {
+    /// One character, `tab` or `space`.
+    pub separator: Option<String>,
+    /// A label of the WHATWG Encoding Standard. A byte order mark takes precedence.
+    pub encoding: Option<String>,
+    /// The number of the row with the headings.
+    pub header_row: Option<u32>,
+}
+
+/// The reason why a file cannot be imported, and the remedy, as English sentences.
+#[derive(Debug)]
+pub struct Unreadable(String);
+
+impl std::fmt::Display for Unreadable {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Unreadable {}
+
+/// Returns the invitation to choose a password, whose link is valid for `lifespan` seconds.
+pub fn invitation(lifespan: Option<i64>) -> Invitation {
+    Invitation { actions: vec![action_id::UPDATE_PASSWORD.to_owned()], lifespan }
+}
+
+/// The start of a cell.
+pub(crate) fn excerpt(cell: &str) -> String {
+    cell.char_indices().nth(EXCERPT).map_or_else(|| cell.to_owned(), |(end, _)| format!("{}…", &cell[..end]))
+}
+
+fn quoted(cell: &str) -> String {
+    format!("{:?}", excerpt(cell))
+}
+
+/// The name of a column in a spreadsheet: 0 is `A`, and 26 is `AA`.
+fn column_letters(index: usize) -> String {
+    let mut letters = (index / 26).checked_sub(1).map(column_letters).unwrap_or_default();
+    letters.extend(('A'..='Z').nth(index % 26));
+    letters
+}

@@ -1,0 +1,68 @@
+//! Detects the encoding of a file, and decodes it.
+
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
+
+use super::{Unreadable, quoted};
+
+/// The first bytes of files that are mistaken for CSV.
+const SIGNATURES: [(&[u8], &str); 9] = [
+    (b"PK\x03\x04", "a workbook (.xlsx, .ods or .numbers) or a ZIP archive"),
+    (b"\xd0\xcf\x11\xe0", "an Excel workbook (.xls)"),
+    (b"\x1f\x8b", "a gzip archive"),
+    (b"%PDF-", "a PDF document"),
+    (b"{\\rtf", "an RTF document"),
+    (b"<?xml", "an XML document"),
+    (b"<!DOCTYPE", "a web page"),
+    (b"\xff\xfe\0\0", "UTF-32 text"),
+    (b"\0\0\xfe\xff", "UTF-32 text"),
+];
+
+/// The number of leading bytes in which UTF-16 without a byte order mark is recognized.
+const SAMPLE: usize = 1024;
+
+/// The number of adjacent non-ASCII letters that Western European words do not have.
+const FOREIGN_RUN: usize = 4;
+
+/// Decodes a file by its byte order mark, else by `label`, else by its contents. Invalid bytes become U+FFFD.
+pub(super) fn decode(bytes: &[u8], label: Option<&str>) -> Result<(String, &'static Encoding), Unreadable> {
+    if let Some((_, kind)) = SIGNATURES.iter().find(|(start, _)| bytes.starts_with(start)) {
+        return Err(Unreadable(format!("The file is {kind}. Save the sheet as \"CSV UTF-8\".")));
+    }
+    let encoding = match (Encoding::for_bom(bytes), label.map(named).transpose()?) {
+        (Some((encoding, _)), _) | (None, Some(encoding)) => encoding,
+        (None, None) => detect(bytes)?,
+    };
+    let (text, _) = encoding.decode_with_bom_removal(bytes);
+    // Programs from DOS end a file with Ctrl-Z.
+    Ok((text.trim_end_matches('\u{1a}').to_owned(), encoding))
+}
+
+fn named(label: &str) -> Result<&'static Encoding, Unreadable> {
+    Encoding::for_label_no_replacement(label.as_bytes()).ok_or_else(|| {
+        Unreadable(format!("{} is not an encoding. Write a name such as windows-1250.", quoted(label)))
+    })
+}
+
+fn detect(bytes: &[u8]) -> Result<&'static Encoding, Unreadable> {
+    let sample = &bytes[..bytes.len().min(SAMPLE)];
+    let zeros = |offset| sample.iter().skip(offset).step_by(2).filter(|byte| **byte == 0).count();
+    if zeros(0).max(zeros(1)) > sample.len() / 16 + 1 {
+        return Ok(if zeros(0) > zeros(1) { UTF_16BE } else { UTF_16LE });
+    }
+    // One word in UTF-8 decides, so that a file of mixed encodings is refused instead of garbled.
+    let mut words = bytes.split(|byte| byte.is_ascii() && !byte.is_ascii_alphabetic());
+    if bytes.is_ascii() || words.any(|word| !word.is_ascii() && str::from_utf8(word).is_ok()) {
+        return Ok(UTF_8);
+    }
+    if bytes.split(|byte| byte.is_ascii() || *byte == b'\xa0').any(|run| run.len() >= FOREIGN_RUN) {
+        return Err(Unreadable(
+            "The file is not in UTF-8, UTF-16 or Windows-1252. Save it as \"CSV UTF-8\", or name its encoding.".into(),
+        ));
+    }
+    Ok(WINDOWS_1252)
+}
+
+/// Whether a character shows that bytes were decoded with the wrong encoding, here or by an earlier program.
+pub(super) fn is_damaged(c: char) -> bool {
+    c == char::REPLACEMENT_CHARACTER || c.is_control() && !c.is_ascii_whitespace()
+}

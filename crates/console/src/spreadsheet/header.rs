@@ -1,0 +1,125 @@
+//! Finds the separator and the row with the headings.
+
+use std::cmp::Reverse;
+
+use keyraft_core::realm::user_profile::is_email;
+
+use super::{
+    Unreadable, quoted,
+    records::{Record, Records},
+    target::Target,
+};
+
+/// The separators that spreadsheets write by default.
+const USUAL: [char; 4] = [',', ';', '\t', '|'];
+
+/// Separators that also occur within headings, and therefore count only between known ones.
+const UNUSUAL: [char; 4] = [':', '^', '~', ' '];
+
+/// The number of filled rows among which the header is sought.
+const SEARCHED_ROWS: usize = 50;
+
+/// A row that may be the header if the file has this separator.
+pub(super) struct Header {
+    pub(super) separator: char,
+    pub(super) record: Record,
+    /// The number of headings that name a field.
+    known: usize,
+}
+
+impl Header {
+    /// Known headings decide. Otherwise, a header differs from a title in having several cells.
+    fn rank(&self) -> (usize, bool, Reverse<u32>, usize) {
+        let width = self.record.filled().count();
+        (self.known, width > 1, Reverse(self.record.number), width)
+    }
+
+    /// Whether this row is the header, and an earlier one only a title.
+    ///
+    /// Values such as "user" and "active" must not turn a user's row into the header, and those above it into a title.
+    fn replaces(&self, earlier: &Self) -> bool {
+        let [width, earlier_width] = [self, earlier].map(|header| header.record.filled().count());
+        self.rank() > earlier.rank() && (width > earlier_width || earlier.known == 0 && self.known == width)
+    }
+}
+
+/// Parses a separator that the user names: one character, `tab` or `space`.
+pub(super) fn parse_separator(name: &str) -> Result<char, Unreadable> {
+    match name.to_lowercase().as_str() {
+        "tab" | "\\t" => Ok('\t'),
+        "space" => Ok(' '),
+        other => other.parse().ok().filter(|c| can_separate(*c)).ok_or_else(|| {
+            Unreadable(format!(
+                "{} is not a separator. Write one punctuation mark, tab or space.",
+                quoted(name)
+            ))
+        }),
+    }
+}
+
+fn can_separate(c: char) -> bool {
+    !c.is_alphanumeric() && !matches!(c, '"' | '\r' | '\n')
+}
+
+/// Removes a first line such as `sep=;`, which Excel does not show as a row, and returns its separator.
+pub(super) fn take_declaration(text: &mut String) -> Option<char> {
+    let end = text.find(['\r', '\n'])?;
+    let (name, value) = text[..end].trim_matches('"').split_once('=')?;
+    let separator = value.chars().next().filter(|c| name.eq_ignore_ascii_case("sep") && can_separate(*c))?;
+    let ending = if text[end..].starts_with("\r\n") { 2 } else { 1 };
+    text.drain(..end + ending);
+    Some(separator)
+}
+
+/// Finds the header, with the separator and in the row that are given, if any.
+pub(super) fn find(text: &str, separator: Option<char>, row: Option<u32>) -> Result<Header, Unreadable> {
+    let separators = if separator.is_some() { separator.as_slice() } else { &USUAL };
+    let best = |separator: &char| best_row(text, *separator, row);
+    let mut found: Vec<_> = separators.iter().filter_map(best).collect();
+    if separator.is_none() && found.iter().all(|header| header.known == 0) {
+        found.extend(UNUSUAL.iter().filter_map(best).filter(|header| header.known > 1));
+    }
+    found.sort_by_key(|header| Reverse(header.rank()));
+    if let [first, second, ..] = &found[..]
+        && first.rank() == second.rank()
+        && first.record.filled().count() > 1
+    {
+        return Err(Unreadable(format!(
+            "Row {} can be split at {:?} or at {:?}. Use only one of them, or name the separator.",
+            first.record.number, first.separator, second.separator
+        )));
+    }
+    if found.iter().all(|header| header.known == 0 && header.record.cells.len() == 1) {
+        // A broken quote may have hidden the header.
+        let mut errors = separators.iter().flat_map(|c| Records::new(text, *c).take(SEARCHED_ROWS));
+        errors.try_for_each(|record| record.map(drop))?;
+    }
+    let header = found.into_iter().next().ok_or_else(|| {
+        Unreadable(
+            row.map_or_else(|| "The file is empty.".into(), |row| format!("Row {row} has no headings.")),
+        )
+    })?;
+    if header.record.filled().any(|cell| cell.contains('@') && is_email(cell)) {
+        return Err(Unreadable(format!(
+            "Row {} has an email address where a heading belongs. Add a first row with headings such as username and \
+             email, or name the header row.",
+            header.record.number
+        )));
+    }
+    Ok(header)
+}
+
+fn best_row(text: &str, separator: char, row: Option<u32>) -> Option<Header> {
+    let mut records = Records::new(text, separator).map_while(Result::ok);
+    let header = |record: Record| {
+        let known = record.filled().filter(|cell| Target::of_common_heading(cell).is_some()).count();
+        Header { separator, record, known }
+    };
+    if let Some(row) = row {
+        return records.find(|record| record.number == row).map(header);
+    }
+    records
+        .take(SEARCHED_ROWS)
+        .map(header)
+        .reduce(|best, next| if next.replaces(&best) { next } else { best })
+}

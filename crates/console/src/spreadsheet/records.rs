@@ -1,0 +1,116 @@
+//! Splits text into rows and cells (RFC 4180), with any separator and any line ending.
+//!
+//! The `csv` crate is not used: it accepts an unclosed quote, which swallows the rows after it, and it skips empty
+//! lines, which a spreadsheet counts.
+
+use super::{Unreadable, column_letters, csv};
+
+/// The maximum number of cells in a row, empty ones included. It is the width of a sheet in Excel.
+const MAX_CELLS: usize = 16_384;
+
+/// A row in which at least one cell is filled.
+pub(super) struct Record {
+    /// The row's number in a spreadsheet. A line break within a cell starts no row.
+    pub(super) number: u32,
+    pub(super) cells: Vec<String>,
+}
+
+impl Record {
+    /// The cell at an index; empty if the row ends before it.
+    pub(super) fn cell(&self, index: usize) -> &str {
+        self.cells.get(index).map_or("", String::as_str)
+    }
+
+    /// The cells that are not empty.
+    pub(super) fn filled(&self) -> impl Iterator<Item = &str> {
+        self.cells.iter().map(String::as_str).filter(|cell| !cell.is_empty())
+    }
+}
+
+/// An iterator over the rows that are not empty. It ends after an error.
+pub(super) struct Records<'a> {
+    rest: &'a str,
+    separator: char,
+    number: u32,
+}
+
+impl<'a> Records<'a> {
+    pub(super) fn new(text: &'a str, separator: char) -> Self {
+        Self { rest: text, separator, number: 0 }
+    }
+
+    fn record(&mut self) -> Result<Record, Unreadable> {
+        self.number += 1;
+        let (number, mut cells) = (self.number, Vec::new());
+        while cells.len() < MAX_CELLS {
+            let at_cell =
+                |cause| Unreadable(format!("Row {number}, column {}: {cause}", column_letters(cells.len())));
+            let cell = self.cell().map_err(at_cell)?;
+            cells.push(cell);
+            if !self.skip(self.separator) {
+                self.skip('\r');
+                self.skip('\n');
+                return Ok(Record { number, cells });
+            }
+        }
+        Err(Unreadable(format!("Row {number} has more than {MAX_CELLS} cells.")))
+    }
+
+    fn cell(&mut self) -> Result<String, &'static str> {
+        let ends = [self.separator, '\r', '\n'];
+        let is_skipped = |c| is_padding(c) && !ends.contains(&c);
+        self.rest = self.rest.trim_start_matches(is_skipped);
+        if !self.skip('"') {
+            let (cell, rest) = self.rest.split_at(self.rest.find(ends).unwrap_or(self.rest.len()));
+            self.rest = rest;
+            return Ok(clean(cell));
+        }
+        let mut cell = String::new();
+        loop {
+            let (part, rest) =
+                self.rest.split_once('"').ok_or("a quote (\") is never closed. Close or remove it.")?;
+            cell.push_str(part);
+            self.rest = rest;
+            if !self.skip('"') {
+                break;
+            }
+            cell.push('"');
+        }
+        self.rest = self.rest.trim_start_matches(is_skipped);
+        if self.rest.is_empty() || self.rest.starts_with(ends) {
+            Ok(clean(&cell).replace("\r\n", "\n").replace('\r', "\n"))
+        } else {
+            Err(
+                "a quote (\") is not closed at the end of the cell. Close it, and double any quote within the cell.",
+            )
+        }
+    }
+
+    /// Consumes a character if it comes next.
+    fn skip(&mut self, expected: char) -> bool {
+        self.rest.strip_prefix(expected).map(|rest| self.rest = rest).is_some()
+    }
+}
+
+impl Iterator for Records<'_> {
+    type Item = Result<Record, Unreadable>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        while !self.rest.is_empty() {
+            match self.record() {
+                Ok(record) if record.filled().next().is_none() => {}
+                result => return Some(result.inspect_err(|_| self.rest = "")),
+            }
+        }
+        None
+    }
+}
+
+/// Whether a character is white space, or one of the invisible marks that pasted text brings along.
+fn is_padding(c: char) -> bool {
+    c.is_whitespace() || matches!(c, '\u{feff}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2060}')
+}
+
+fn clean(cell: &str) -> String {
+    csv::unguard(cell.trim_matches(is_padding)).replace(['\u{a0}', '\u{202f}'], " ")
+}

@@ -1,0 +1,57 @@
+//! Words the results of a user job, for the console and the command line.
+
+use keyraft_core::admin::user_jobs::{JobAction, Outcome, Problem, RowResult, UserJob};
+
+use super::csv;
+
+/// The number of results that one request reads.
+pub const BATCH: u16 = 1_000;
+
+/// Returns the name of an outcome in a job, such as "Created" or "To create".
+pub fn outcome_name(job: &UserJob, outcome: Outcome) -> &'static str {
+    let (done, planned) = match outcome {
+        Outcome::Created => ("Created", "To create"),
+        Outcome::Done if matches!(job.action, JobAction::Import { .. }) => ("Updated", "To update"),
+        Outcome::Done => ("Done", "Ready"),
+        Outcome::Skipped => ("Skipped", "To skip"),
+        Outcome::Failed => ("Failed", "Invalid"),
+    };
+    if job.dry_run { planned } else { done }
+}
+
+/// Returns the outcomes that have occurred, each with its number of rows.
+pub fn outcomes(job: &UserJob) -> impl Iterator<Item = (Outcome, u32)> {
+    let all = [
+        (Outcome::Created, job.counts.created),
+        (Outcome::Done, job.counts.done),
+        (Outcome::Skipped, job.counts.skipped),
+        (Outcome::Failed, job.counts.failed),
+    ];
+    all.into_iter().filter(|(_, rows)| *rows > 0)
+}
+
+/// Returns the counts in words, such as "198 created, 2 failed".
+pub fn summary(job: &UserJob) -> String {
+    let part = |(outcome, rows)| {
+        format!("{} {}", crate::admin::number(rows), outcome_name(job, outcome).to_lowercase())
+    };
+    let parts: Vec<_> = outcomes(job).map(part).collect();
+    if parts.is_empty() { "No results".to_owned() } else { parts.join(", ") }
+}
+
+/// Returns the problems of a row, each after the name of its field.
+pub fn problems(row: &RowResult) -> String {
+    let describe = |Problem { field, message }: &Problem| {
+        if field.is_empty() { message.clone() } else { format!("{field}: {message}") }
+    };
+    row.problems.iter().map(describe).collect::<Vec<_>>().join(" ")
+}
+
+/// Returns a CSV file of failed rows. Its byte order mark makes Excel read it as UTF-8.
+pub fn error_file(rows: &[RowResult]) -> String {
+    let line = |row: &RowResult| csv::line([row.line.to_string().as_str(), &row.username, &problems(row)]);
+    ["\u{feff}".to_owned(), csv::line(["row", "username", "error"])]
+        .into_iter()
+        .chain(rows.iter().map(line))
+        .collect()
+}

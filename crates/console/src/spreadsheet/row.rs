@@ -1,0 +1,174 @@
+//! Reads the values of one user from their cells.
+
+use keyraft_core::{
+    admin::{
+        user_jobs::{ImportRow, Problem},
+        users::CredentialInput,
+    },
+    realm::user_profile::UserProfile,
+    representation::input::List,
+};
+use keyraft_model::{MultiAttributes, credential_type};
+
+use super::{Grants, Target, VALUE_SEPARATOR, quoted, target::is_settable_attribute};
+
+/// Booleans as people type them, and as spreadsheets write them in several languages.
+const TRUE: &str =
+    "true t yes y 1 on wahr ja vrai oui verdadero sí si vero verdadeiro sim waar sant prawda истина";
+const FALSE: &str = "false f no n 0 off falsch nein faux non falso não onwaar nee falskt fałsz ложь";
+
+/// The texts that a spreadsheet saves for a formula that failed.
+const FORMULA_ERRORS: [&str; 8] =
+    ["#N/A", "#REF!", "#NAME?", "#VALUE!", "#DIV/0!", "#NUM!", "#NULL!", "#ERROR!"];
+
+/// A row that is being filled.
+pub(super) struct RowBuilder<'a> {
+    profile: &'a UserProfile,
+    pub(super) row: ImportRow,
+    /// The number of values and problems in the row.
+    pub(super) values: usize,
+}
+
+impl<'a> RowBuilder<'a> {
+    pub(super) fn new(line: u32, profile: &'a UserProfile) -> Self {
+        Self { profile, row: ImportRow { line, ..ImportRow::default() }, values: 0 }
+    }
+
+    /// Reads a cell, or adds a problem to the row. An empty cell sets nothing.
+    pub(super) fn set(&mut self, target: &Target, cell: &str) {
+        if cell.is_empty() || *target == Target::Skip {
+            return;
+        }
+        let before = self.values;
+        if let Err(message) = self.read(target, cell) {
+            self.row.problems.push(Problem::at(target.name(), message));
+        }
+        self.values = self.values.max(before + 1);
+    }
+
+    pub(super) fn grant(&mut self, grants: &Grants) {
+        self.add_groups(grants.groups.iter().map(String::as_str));
+        self.add_roles(grants.roles.iter().map(String::as_str));
+    }
+
+    fn read(&mut self, target: &Target, cell: &str) -> Result<(), String> {
+        check_intact(cell)?;
+        let user = &mut self.row.user;
+        match target {
+            Target::Skip => {}
+            Target::Username => user.username = Some(cell.into()),
+            Target::Email => user.email = Some(cell.into()),
+            Target::FirstName => user.first_name = Some(cell.into()),
+            Target::LastName => user.last_name = Some(cell.into()),
+            Target::Enabled => user.enabled = Some(state(cell).map_or_else(|| boolean(cell), Ok)?),
+            Target::Disabled => {
+                user.enabled = Some(state(cell).map_or_else(|| boolean(cell).map(|is| !is), Ok)?)
+            }
+            Target::EmailVerified => user.email_verified = Some(boolean(cell)?),
+            Target::Password => user.credentials = Some(List(vec![temporary_password(cell)])),
+            Target::Groups => self.add_groups(names(cell)),
+            Target::Roles => self.add_roles(names(cell)),
+            Target::RequiredActions => {
+                self.values += names(cell).count();
+                user.required_actions.get_or_insert_default().0.extend(names(cell).map(str::to_owned));
+            }
+            Target::Attribute(name) if self.profile.attribute(name).is_some_and(|own| !own.multivalued) => {
+                self.add_attribute(name, vec![cell.into()])?;
+            }
+            Target::Attribute(name) => {
+                self.add_attribute(
+                    name,
+                    cell.split(VALUE_SEPARATOR).map(|value| value.trim().into()).collect(),
+                )?;
+            }
+            Target::UnmanagedAttributes => {
+                let attributes: MultiAttributes =
+                    serde_json::from_str(cell).map_err(|_| r#"Write JSON such as {"floor": ["3"]}."#)?;
+                for (name, values) in attributes {
+                    self.add_attribute(&name, values)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn add_attribute(&mut self, name: &str, values: Vec<String>) -> Result<(), String> {
+        if !is_settable_attribute(name, self.profile) {
+            return Err(format!("The user profile does not let administrators set {}.", quoted(name)));
+        }
+        self.values += values.len().max(1);
+        let earlier =
+            self.row.user.attributes.get_or_insert_default().0.insert(name.into(), Some(List(values)));
+        earlier.map_or(Ok(()), |_| Err(format!("Two columns set {}.", quoted(name))))
+    }
+
+    fn add_groups<'n>(&mut self, paths: impl Iterator<Item = &'n str>) {
+        for path in paths {
+            self.values += 1;
+            let path = format!("/{}", path.strip_prefix('/').unwrap_or(path));
+            self.row.user.groups.get_or_insert_default().0.push(path);
+        }
+    }
+
+    /// A client's id may be a URL, so its role follows the last slash. A leading slash marks a realm role.
+    fn add_roles<'n>(&mut self, names: impl Iterator<Item = &'n str>) {
+        for name in names {
+            self.values += 1;
+            match (name.strip_prefix('/'), name.rsplit_once('/')) {
+                (None, Some((client, role))) => {
+                    self.row.client_roles.entry(client.into()).or_default().push(role.into())
+                }
+                (role, _) => self.row.realm_roles.push(role.unwrap_or(name).into()),
+            }
+        }
+    }
+}
+
+/// Refuses a value that a spreadsheet has destroyed. The message does not repeat it, since it may be a password.
+fn check_intact(cell: &str) -> Result<(), &'static str> {
+    let is_number = |text: &str| text.replace(',', ".").parse::<f64>().is_ok();
+    if FORMULA_ERRORS.contains(&cell) {
+        Err("The cell holds the error of a formula. Correct it in the spreadsheet.")
+    } else if cell.contains("E+") && is_number(cell) {
+        Err(
+            "The spreadsheet has rounded this long number. Format the column as text, and enter the value again.",
+        )
+    } else {
+        Ok(())
+    }
+}
+
+fn boolean(cell: &str) -> Result<bool, String> {
+    let word = cell.to_lowercase();
+    let found =
+        [(TRUE, true), (FALSE, false)].into_iter().find(|(words, _)| words.split(' ').any(|own| own == word));
+    found.map(|(_, value)| value).ok_or_else(|| format!("Write true or false instead of {}.", quoted(cell)))
+}
+
+/// Whether a word for the state of an account means that it is enabled.
+fn state(cell: &str) -> Option<bool> {
+    match cell.to_lowercase().as_str() {
+        "enabled" | "active" => Some(true),
+        "disabled" | "inactive" | "blocked" | "suspended" => Some(false),
+        _ => None,
+    }
+}
+
+/// Splits a list of names. In a cell with [`VALUE_SEPARATOR`], other punctuation is part of the names.
+fn names(cell: &str) -> impl Iterator<Item = &str> {
+    let marks: &[char] = if cell.contains(VALUE_SEPARATOR) { &[] } else { &[',', ';', '|', '\n'] };
+    cell.split(VALUE_SEPARATOR)
+        .flat_map(move |part| part.split(marks))
+        .map(str::trim)
+        .filter(|name| !name.is_empty())
+}
+
+/// Everybody who has seen the file knows its passwords, so the user must replace theirs.
+fn temporary_password(value: &str) -> CredentialInput {
+    CredentialInput {
+        kind: Some(credential_type::PASSWORD.into()),
+        value: Some(value.into()),
+        temporary: Some(true),
+        ..CredentialInput::default()
+    }
+}

@@ -1,0 +1,37 @@
+//! Creates a client of the admin API from the options of a command.
+
+use anyhow::bail;
+use keyraft_crypto::Secret;
+
+use super::{
+    admin_client::{Address, Login, Server},
+    bootstrap_admin::read,
+};
+use crate::cli::Connection;
+
+/// Returns the client. It prompts for the password unless an option names its variable.
+pub(super) fn server(options: &Connection) -> anyhow::Result<Server> {
+    let address = Address {
+        url: &options.server,
+        option: "--server",
+        connect_to: options.connect_to.as_deref(),
+        roots: &[],
+    };
+    Server::new(&address, login(options)?)
+}
+
+fn login(options: &Connection) -> anyhow::Result<Login> {
+    let realm = options.login_realm.clone();
+    if let (Some(id), Some(variable)) = (&options.client_id, &options.secret_env) {
+        return Ok(Login { realm, name: id.clone(), secret: Secret::new(read(variable)?), is_client: true });
+    }
+    let name = options.username.clone();
+    let secret = match &options.password_env {
+        Some(variable) => Secret::new(read(variable)?),
+        None if !std::io::IsTerminal::is_terminal(&std::io::stdin()) => {
+            bail!("no password: name the variable that holds it, as in --password:env VARIABLE")
+        }
+        None => Secret::new(rpassword::prompt_password(format!("Password of {name}: "))?),
+    };
+    Ok(Login { realm, name, secret, is_client: false })
+}

@@ -1,0 +1,62 @@
+//! Follows a job on the server, and reads its errors.
+
+use std::time::{Duration, Instant};
+
+use anyhow::Context as _;
+use http::StatusCode;
+use keyraft_console::spreadsheet::report;
+use keyraft_core::admin::user_jobs::{JobState, RowResult, UserJob};
+
+use crate::{
+    cli::print_error,
+    commands::admin_client::{Server, has_status, segment},
+};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+const PRINT_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The time for which the server may be unreachable, as it is while a node restarts.
+const MAX_OUTAGE: Duration = Duration::from_mins(2);
+
+pub(super) fn path(job: &UserJob) -> String {
+    format!("user-jobs/{}", segment(&job.id))
+}
+
+/// Prints the progress of a job until it has ended, and returns it then.
+pub(super) async fn follow(server: &mut Server, mut job: UserJob) -> anyhow::Result<UserJob> {
+    let verb = if job.dry_run { "Checking" } else { "Importing" };
+    print_error(&format!("{verb} in job {}", job.id));
+    let (mut answered, mut printed) = (Instant::now(), Instant::now());
+    while job.state == JobState::Running {
+        if printed.elapsed() >= PRINT_INTERVAL {
+            print_error(&format!("{verb}: {} of {}", job.counts.processed(), job.total));
+            printed = Instant::now();
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let result = server.get(&path(&job)).await;
+        match &result {
+            Err(error) if answered.elapsed() < MAX_OUTAGE && !has_status(&result, StatusCode::FORBIDDEN) => {
+                print_error(&format!("warning: {error}; trying again"));
+                server.renew_token();
+                tokio::time::sleep(RETRY_INTERVAL).await;
+            }
+            _ => {
+                job = result.context(
+                    "failed to follow the job, which may still run; see Users, Jobs in the console",
+                )?;
+                answered = Instant::now();
+            }
+        }
+    }
+    Ok(job)
+}
+
+pub(super) async fn failed_rows(server: &mut Server, job: &UserJob) -> anyhow::Result<Vec<RowResult>> {
+    let mut rows = Vec::new();
+    for first in (0..job.counts.failed).step_by(report::BATCH.into()) {
+        let page = format!("{}/rows?outcome=failed&first={first}&max={}", path(job), report::BATCH);
+        rows.extend(server.get::<Vec<RowResult>>(&page).await?);
+    }
+    Ok(rows)
+}
