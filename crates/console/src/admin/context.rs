@@ -140,6 +140,15 @@ impl Context {
         actor(&self.core, &self.origin, self.principal(), realm).await
     }
 
+    /// Like [`Self::actor_in`], for a realm that this request created. Its admin roles are newer than the session's view.
+    pub(super) async fn actor_in_new(&self, realm: &RealmView) -> Result<Actor, Error> {
+        let old = self.principal();
+        let home = self.core.realm_by_id(&old.realm.id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
+        let user =
+            self.core.user(&home, &old.user.user.id).await?.ok_or(Error::NotFound(EntityKind::User))?;
+        actor(&self.core, &self.origin, &Principal { realm: home, user, ..old.clone() }, realm).await
+    }
+
     /// Returns the user in the path parameter `user-id`.
     pub(super) async fn user(&self) -> Result<Arc<UserRecord>, Error> {
         let id = UserId::from(self.parameter("user-id"));

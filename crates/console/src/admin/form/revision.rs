@@ -196,7 +196,7 @@ async fn record_elsewhere(cx: &Context, kind: Kind, revision: Revision, url: &st
         && let Some(realm) = cx.core.realm(&name).await?
     {
         let revision = Revision { path: "settings".to_owned(), ..revision };
-        return cx.core.admin().record_revision(&cx.actor_in(&realm).await?, &realm, revision).await;
+        return cx.core.admin().record_revision(&cx.actor_in_new(&realm).await?, &realm, revision).await;
     }
     cx.core.admin().record_revision(&cx.actor, &cx.realm, revision).await
 }
