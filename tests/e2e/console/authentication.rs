@@ -34,6 +34,62 @@ fn warnings(screen: &Screen) -> String {
     screen.texts(".notice.error, .notice.warn").join(" ")
 }
 
+/// Chooses a requirement in the row of a step, and saves it.
+async fn require(console: &mut Console, editor: &Screen, step: &str, value: &str) -> Result<Screen> {
+    let action = editor.0.url.join(&editor.href(step)?)?;
+    let inputs = format!("form[action={:?}] input", action.path());
+    let hidden = editor.attributes(&inputs, "name").into_iter().zip(editor.attributes(&inputs, "value"));
+    let fields = hidden.chain([("requirement".to_owned(), value.to_owned())]).collect();
+    Screen::new(console.agent.send(&Form { action, fields }).await?)
+}
+
+#[tokio::test]
+async fn requirement_is_edited_in_its_row_and_the_outcome_for_a_password_is_stated() -> Result<()> {
+    const SUBFLOW: &str = "Browser - Conditional 2FA";
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("console-rows", json!({})).await?;
+    let mut console = Console::of(&realm).await?;
+    let mut viewer =
+        Console::as_user(&realm, &administrator(&realm, "viewer", &["view-realm"]).await?).await?;
+    let list = console.open("authentication").await?;
+    let first = console.follow(&list, "browser").await?;
+    assert!(!viewer.follow(&list, "browser").await?.has("tbody select"));
+    let before = steps(&realm, "browser").await?;
+
+    assert_eq!(require(&mut console, &first, "OTP Form", "CONDITIONAL").await?.status(), 400);
+    let editor = require(&mut console, &first, "OTP Form", "REQUIRED").await?.ok()?;
+    let skipped = format!("signs in with it. Users without an OTP skip {SUBFLOW}.");
+    assert!(editor.text().contains(&skipped), "{}", editor.text());
+    assert_eq!(require(&mut console, &first, "OTP Form", "DISABLED").await?.status(), 409);
+    let editor = require(&mut console, &editor, SUBFLOW, "REQUIRED").await?.ok()?;
+    assert!(editor.text().contains("only a password sets up a second factor."), "{}", editor.text());
+    let editor = require(&mut console, &editor, "OTP Form", "ALTERNATIVE").await?.ok()?;
+    assert!(editor.text().contains("only a password is refused."), "{}", editor.text());
+
+    require(&mut console, &editor, SUBFLOW, "CONDITIONAL").await?.ok()?;
+    assert_eq!(steps(&realm, "browser").await?, before);
+    Ok(())
+}
+
+#[tokio::test]
+async fn configuration_of_every_step_shows_at_most_ten_fields() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("console-configs", json!({})).await?;
+    let mut console = Console::of(&realm).await?;
+    let flow = console.submit("authentication/flows/new", &[("alias", "all")]).await?.last_segment();
+    let providers = keyraft.read(&realm.path("/authentication/authenticator-providers")).await?;
+    assert!(column(&providers, "id").contains(&"auth-x509-client-username-form"));
+    for provider in column(&providers, "id") {
+        let step = realm
+            .create("/authentication/flows/all/executions/execution", json!({"provider": provider}))
+            .await?;
+        let form = console.open(&format!("authentication/flows/{flow}/steps/{step}/config")).await?;
+        let shown = form.texts(".setting").len() - form.texts("details:not([open]) .setting").len();
+        assert!((1..=10).contains(&shown) && !form.text().contains("Select Role"), "{provider}: {shown}");
+    }
+    Ok(())
+}
+
 #[tokio::test]
 async fn flow_is_built_warned_about_bound_and_deleted() -> Result<()> {
     let keyraft = keyraft().await?;

@@ -9,6 +9,7 @@ mod baseline;
 mod draft;
 pub(super) mod duration;
 mod field;
+pub(super) mod inline;
 mod picking;
 mod posted;
 pub(super) mod provider;

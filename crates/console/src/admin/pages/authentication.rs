@@ -11,7 +11,7 @@ mod required_actions;
 mod review;
 mod second_factor;
 mod steps;
-mod webauthn_policy;
+pub(super) mod webauthn_policy;
 
 use keyraft_core::{
     RealmView,
@@ -71,22 +71,28 @@ pub(super) fn index() -> Vec<(&'static str, Vec<Field>)> {
 
 /// The head and tabs of the area.
 fn frame(cx: &Context, lede: impl Into<String>) -> Page {
-    Page::new("Authentication", lede).tabs([
-        cx.link("Flows", "authentication"),
-        cx.link("Bindings", "authentication/bindings"),
-        cx.link("Second factor", second_factor::PATH),
-        cx.link("Required actions", required_actions::PATH),
-        cx.link("Password policy", password_policy::PATH),
-        cx.link("OTP policy", otp_policy::PATH),
-        cx.link("WebAuthn policy", webauthn_policy::TWO_FACTOR),
-        cx.link("Passwordless policy", webauthn_policy::PASSWORDLESS),
-        cx.link("CIBA policy", ciba_policy::PATH),
-        cx.link("History", "authentication/history"),
-    ])
+    Page::new("Authentication", lede)
+        .tabs([
+            cx.link("Flows", "authentication"),
+            cx.link("Bindings", "authentication/bindings"),
+            cx.link("Second factor", second_factor::PATH),
+            cx.link("Required actions", required_actions::PATH),
+            cx.link("Password policy", password_policy::PATH),
+        ])
+        .tab_group(
+            "More policies",
+            [
+                cx.link("OTP policy", otp_policy::PATH),
+                cx.link("WebAuthn policy", webauthn_policy::TWO_FACTOR),
+                cx.link("Passwordless policy", webauthn_policy::PASSWORDLESS),
+                cx.link("CIBA policy", ciba_policy::PATH),
+            ],
+        )
+        .tabs([cx.link("History", "authentication/history")])
 }
 
 async fn show_history(cx: Context) -> Result<Page, Error> {
-    let page = frame(&cx, "These changes affected how users authenticate.");
+    let page = frame(&cx, "These changes affected how users authenticate.").named();
     history::show(&cx, page, "authentication", &["authentication".to_owned()]).await
 }
 

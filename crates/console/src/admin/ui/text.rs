@@ -6,6 +6,7 @@ use askama::Template;
 use keyraft_model::UnixMs;
 
 use super::Link;
+use crate::admin::form::inline::InlineEdit;
 
 /// Inline content. Strings and links convert into it, and `+` joins it with anything that converts.
 #[derive(Clone, Debug, Default, Template)]
@@ -27,6 +28,7 @@ enum Span {
     Copyable(String, String),
     Time(UnixMs),
     Link(Link),
+    Edit(Box<InlineEdit>),
 }
 
 /// The shape in front of a word that names a state.
@@ -131,6 +133,12 @@ impl From<&String> for Text {
 impl From<Link> for Text {
     fn from(link: Link) -> Self {
         Self::of(Span::Link(link.current(false)))
+    }
+}
+
+impl From<InlineEdit> for Text {
+    fn from(edit: InlineEdit) -> Self {
+        Self::of(Span::Edit(Box::new(edit)))
     }
 }
 

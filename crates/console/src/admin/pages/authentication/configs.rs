@@ -1,6 +1,10 @@
 //! The configuration of a step.
 
-use keyraft_model::{EntityKind, Setting, setting::flow_config, settings};
+use keyraft_model::{
+    EntityKind, Setting,
+    setting::{flow_config, x509_config},
+    settings,
+};
 
 use super::{
     editor::limitation,
@@ -26,12 +30,32 @@ pub(super) fn routes() -> Vec<Route> {
     ]
 }
 
+/// The settings of an X.509 step that are not folded: how it finds the user, and whether it checks revocation.
+const X509_ESSENTIALS: [&str; 6] = [
+    x509_config::SOURCE.key,
+    x509_config::PATTERN.key,
+    x509_config::MAPPER.key,
+    x509_config::ATTRIBUTES.key,
+    x509_config::CRL.key,
+    x509_config::OCSP.key,
+];
+
 /// The fields that the step's provider describes, and those for the `amr` claim.
 fn fields(placed: &PlacedStep<'_>, is_stored: bool) -> Vec<Field> {
     let Some(described) = placed.provider() else { return Vec::new() };
     // A step does not apply the initial value to a missing key.
     let field = |setting: &Setting| {
-        provider::field("config", if is_stored { setting.without_initial() } else { *setting })
+        let field = provider::field("config", if is_stored { setting.without_initial() } else { *setting });
+        if setting.key == flow_config::COND_USER_ROLE.key {
+            // Keycloak's help text names a button of its own console.
+            field.hint("The role that the user must have. Write a client role as client.role.")
+        } else if Setting::find(x509_config::ALL, setting.key).is_some()
+            && !X509_ESSENTIALS.contains(&setting.key)
+        {
+            field.advanced()
+        } else {
+            field
+        }
     };
     let mut fields: Vec<Field> = described.settings.iter().map(field).collect();
     if placed.takes_reference() {

@@ -9,7 +9,7 @@ use keyraft_model::{EntityKind, Flow, Requirement, Support};
 use super::{
     flow, flow_path, flows, refused,
     review::{self, Finding},
-    steps::{self, PlacedStep, requirement_label},
+    steps::{self, PlacedStep},
 };
 use crate::admin::prelude::*;
 
@@ -72,7 +72,8 @@ async fn show(cx: Context) -> Result<Page, Error> {
         .with_all(review::of_flow(&cx.realm, flow).iter().map(Finding::notice))
         .with_all(flow.built_in.then(|| Paragraph::new(built_in)))
         .with_all(review::second_factor_note(&cx, flow))
-        .with(section))
+        .with(section)
+        .with(Section::new("Requirements").with(steps::legend())))
 }
 
 fn row(cx: &Context, placed: &PlacedStep<'_>) -> Row {
@@ -83,11 +84,6 @@ fn row(cx: &Context, placed: &PlacedStep<'_>) -> Row {
         Some(below) if below.provider_id == "form-flow" => Some("Form".to_owned()),
         Some(_) => Some("Subflow".to_owned()),
         None => limitation(provider).or_else(|| placed.config(cx).map(|config| config.alias.clone())),
-    };
-    let state = match requirement {
-        Requirement::Disabled => State::Off,
-        _ if step.flow.is_none() && limitation(provider).is_some() => State::Care,
-        _ => State::On,
     };
     let change = |text, page: &str| {
         cx.link(text, &format!("{path}/{page}")).about(name).only_if(!placed.parent.built_in)
@@ -104,7 +100,7 @@ fn row(cx: &Context, placed: &PlacedStep<'_>) -> Row {
     ]);
     let row = Row::new(Text::from(cx.link(name, &path)) + note.map(Text::meta))
         .depth(step.level)
-        .cell(Text::state(state, requirement_label(requirement)));
+        .cell(placed.requirement_cell(cx));
     actions.into_iter().fold(row, Row::action)
 }
 
@@ -166,7 +162,7 @@ async fn add_subflow(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, flows::subpage(&cx, flow, "Add subflow", lede), async |submission| {
         let added = cx.core.admin().add_sub_flow(&cx.actor, &cx.realm, parent, &submission.input()?).await;
         added.map_err(|error| refused(error, "alias"))?;
-        Ok(cx.done(&flow_path(flow), "The subflow is added. Open it to choose its requirement."))
+        Ok(cx.done(&flow_path(flow), "The subflow is added. Choose its requirement."))
     })
     .await
 }

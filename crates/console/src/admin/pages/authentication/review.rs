@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use keyraft_core::{
     RealmView,
     admin::flows::walk,
-    auth::conditions::ROLE_KEYS,
+    auth::{conditions::ROLE_KEYS, second_factor},
     realm::flows::providers::{self, Authenticator},
 };
 use keyraft_login::flow::{
@@ -74,7 +74,9 @@ pub(super) fn second_factor_note(cx: &Context, flow: &Flow) -> Option<Paragraph>
     if !is_bound && likely_purpose(realm, flow) != Some(Purpose::Browser) {
         return None;
     }
-    let ends = password_only(realm, &flow.alias).into_iter().map(|end| match end {
+    let ends = password_only(realm, &flow.alias);
+    let skipped = skipped_subflow(cx, flow).filter(|_| ends.contains(&PasswordOnly::Passes));
+    let ends = ends.into_iter().map(|end| match end {
         PasswordOnly::Passes => "signs in with it",
         PasswordOnly::Enrols => "sets up a second factor",
         PasswordOnly::IsRefused => "is refused",
@@ -89,10 +91,33 @@ pub(super) fn second_factor_note(cx: &Context, flow: &Flow) -> Option<Paragraph>
     } else {
         ""
     };
-    Some(Paragraph::new(
-        Text::from(format!("In this flow, a user who has only a password {ends}.{cookie} "))
-            + cx.link("Require a second factor", "authentication/second-factor")
-            + " to enforce one whatever the flow.",
+    let link = |text| Text::from(cx.link(text, super::second_factor::PATH));
+    let of_realm = if second_factor::Requirement::of(&realm.attributes) == second_factor::Requirement::Nobody
+    {
+        link("Require a second factor") + " to enforce one whatever the flow."
+    } else {
+        Text::from("After the flow, the realm ")
+            + link("requires a second factor")
+            + format!(" of {}.", super::second_factor::subjects(&realm.attributes))
+    };
+    let outcome = Text::strong(format!("In this flow, a user who has only a password {ends}."));
+    Some(Paragraph::new(outcome + skipped + cookie + " " + of_realm))
+}
+
+/// Explains why a required OTP Form is not asked of a user who has no OTP.
+fn skipped_subflow(cx: &Context, flow: &Flow) -> Option<String> {
+    let requires = |flow: &Flow, provider: &str| {
+        let mut steps = flow.executions.iter().filter(|step| step.requirement == Requirement::Required);
+        steps.any(|step| step.authenticator.as_deref() == Some(provider))
+    };
+    let steps = walk(&cx.realm, flow);
+    let conditional = steps.iter().filter(|step| step.execution.requirement == Requirement::Conditional);
+    let subflow = conditional
+        .filter_map(|step| step.flow)
+        .find(|below| requires(below, "auth-otp-form") && requires(below, "conditional-user-configured"))?;
+    Some(format!(
+        " Users without an OTP skip {}. To ask them too, make that subflow required.",
+        subflow.alias
     ))
 }
 

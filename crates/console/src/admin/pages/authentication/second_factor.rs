@@ -39,18 +39,18 @@ fn key(name: &str) -> String {
 }
 
 pub(super) fn fields() -> Vec<Field> {
-    let modes = [
-        ("nobody", "Nobody"),
-        ("listed", "Users with one of the roles or groups below"),
-        ("everybody", "Everybody"),
-    ];
+    let modes =
+        [("nobody", "Nobody"), ("listed", "Users with certain roles or groups"), ("everybody", "Everybody")];
     let [realm_roles, client_roles, groups] = LISTS.map(|(_, name)| key(name));
+    let list = |name: String, label: &str, picker| {
+        Field::lines(name, label).picker(picker).only_if(key(SECOND_FACTOR), &["listed"])
+    };
     vec![
         Field::radios(key(SECOND_FACTOR), "Require a second factor of", modes)
             .hint("This holds in every flow and grant, and under single sign-on. A passkey with a PIN or biometrics counts.").required(),
-        Field::lines(realm_roles, "Realm roles").hint("One on each line. Composite roles and the roles of groups count."),
-        Field::lines(client_roles, "Client roles").hint("One on each line, such as realm-management.manage-users."),
-        Field::lines(groups, "Groups").hint("One path on each line, such as /staff. Members of subgroups count."),
+        list(realm_roles, "Realm roles", Picker::RealmRole).hint("One on each line. Composite roles and the roles of groups count."),
+        list(client_roles, "Client roles", Picker::ClientRole).hint("One on each line, such as realm-management.manage-users."),
+        list(groups, "Groups", Picker::Group).hint("One path on each line, such as /staff. Members of subgroups count."),
     ]
 }
 
@@ -111,7 +111,7 @@ fn form<'a>(stored: &Attributes) -> Form<'a> {
     Form::edit(json!({ "attributes": current })).fields(fields())
 }
 
-fn subjects(attributes: &Attributes) -> &'static str {
+pub(super) fn subjects(attributes: &Attributes) -> &'static str {
     match Requirement::of(attributes) {
         Requirement::Nobody => "nobody",
         Requirement::Listed(_) => "some roles or groups",

@@ -7,7 +7,7 @@ use keyraft_core::{
 use keyraft_model::{AuthenticatorConfig, EntityKind, Flow, Requirement};
 
 use super::{MOVES, check_move, editor::limitation, flow, flow_path, flows, refused, review::provider_name};
-use crate::admin::prelude::*;
+use crate::admin::{form::inline::InlineEdit, prelude::*};
 
 pub(super) const ROUTE: &str = "authentication/flows/{id}/steps/{executionId}";
 
@@ -88,6 +88,36 @@ impl PlacedStep<'_> {
             || self.provider().is_some_and(|provider| !provider.settings.is_empty())
     }
 
+    /// The requirement in a table cell, where it is edited if the caller may and there is a choice.
+    pub(super) fn requirement_cell(&self, cx: &Context) -> Text {
+        let (execution, choices) = (self.step.execution, self.requirements());
+        if cx.has(Permission::ManageRealm)
+            && choices.len() > 1
+            && let Some((_, stored, _)) = REQUIREMENTS.iter().find(|(one, ..)| *one == execution.requirement)
+        {
+            let field = Field::select("requirement", format!("Requirement of {}", self.name()), choices);
+            return InlineEdit::new(cx, &self.path(), field, stored).into();
+        }
+        let provider = execution.authenticator.as_deref().unwrap_or_default();
+        let state = match execution.requirement {
+            Requirement::Disabled => State::Off,
+            _ if self.step.flow.is_none() && limitation(provider).is_some() => State::Care,
+            _ => State::On,
+        };
+        Text::state(state, requirement_label(execution.requirement))
+    }
+
+    /// The stored requirement and the others that the step can have.
+    fn requirements(&self) -> Vec<Choice> {
+        REQUIREMENTS
+            .iter()
+            .filter(|(requirement, name, _)| {
+                *requirement == self.step.execution.requirement || self.allows(name)
+            })
+            .map(|(requirement, name, hint)| Choice::new(*name, requirement_label(*requirement)).hint(*hint))
+            .collect()
+    }
+
     fn allows(&self, requirement: &str) -> bool {
         match (self.step.flow, self.provider()) {
             (Some(below), _) => catalog::sub_flow_choices(below).contains(&requirement),
@@ -116,7 +146,7 @@ pub(super) fn step(cx: &Context) -> Result<PlacedStep<'_>, Error> {
     all(cx, flow(cx)?).into_iter().find(is_it).ok_or(Error::NotFound(EntityKind::Step))
 }
 
-pub(super) fn requirement_label(requirement: Requirement) -> &'static str {
+fn requirement_label(requirement: Requirement) -> &'static str {
     match requirement {
         Requirement::Required => "Required",
         Requirement::Alternative => "Alternative",
@@ -125,17 +155,19 @@ pub(super) fn requirement_label(requirement: Requirement) -> &'static str {
     }
 }
 
+/// The meaning of each requirement.
+pub(super) fn legend() -> Facts {
+    let add = |facts: Facts, (requirement, _, meaning)| facts.with(requirement_label(requirement), meaning);
+    REQUIREMENTS.into_iter().fold(Facts::new(), add)
+}
+
 async fn settings(cx: Context) -> Result<Reply, Error> {
     let placed = step(&cx)?;
     let execution = placed.step.execution;
-    let choices = REQUIREMENTS
-        .iter()
-        .filter(|(requirement, name, _)| *requirement == execution.requirement || placed.allows(name))
-        .map(|(requirement, name, hint)| Choice::new(*name, requirement_label(*requirement)).hint(*hint));
     let mut current =
         json!({"id": execution.id, "requirement": execution.requirement, "priority": execution.priority});
     let mut fields = vec![
-        Field::radios("requirement", "Requirement", choices).required(),
+        Field::radios("requirement", "Requirement", placed.requirements()).required(),
         Field::integer("priority", "Priority").hint("A step with a lower number runs earlier.").required(),
     ];
     if let Some(below) = placed.step.flow.filter(|below| !below.built_in) {

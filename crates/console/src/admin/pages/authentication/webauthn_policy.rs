@@ -6,8 +6,11 @@ use keyraft_model::{WebAuthnPolicy, WebAuthnPolicyKind as Kind};
 use super::frame;
 use crate::admin::prelude::*;
 
-pub(super) const TWO_FACTOR: &str = "authentication/webauthn-policy";
-pub(super) const PASSWORDLESS: &str = "authentication/webauthn-passwordless-policy";
+pub(in crate::admin::pages) const TWO_FACTOR: &str = "authentication/webauthn-policy";
+pub(in crate::admin::pages) const PASSWORDLESS: &str = "authentication/webauthn-passwordless-policy";
+
+/// Keycloak's default for the name of the relying party.
+pub(in crate::admin::pages) const DEFAULT_NAME: &str = "keycloak";
 
 const PAGES: [(&str, Kind); 2] = [(TWO_FACTOR, Kind::TwoFactor), (PASSWORDLESS, Kind::Passwordless)];
 const NOT_SPECIFIED: (&str, &str) = ("not specified", "Not specified");
@@ -111,7 +114,7 @@ async fn edit(cx: Context, kind: Kind) -> Result<Reply, Error> {
     let mut stored = cx.realm.webauthn_policy(kind);
     // The admin API ignores a policy without a name. This is the name in a new realm.
     if stored.rp_entity_name.is_empty() {
-        "keycloak".clone_into(&mut stored.rp_entity_name);
+        DEFAULT_NAME.clone_into(&mut stored.rp_entity_name);
     }
     let form = Form::edit(stored.to_fields(kind))
         .fields(sign_in_fields(kind))
@@ -134,7 +137,8 @@ async fn edit(cx: Context, kind: Kind) -> Result<Reply, Error> {
         Kind::TwoFactor => "This policy applies to security keys that are a second factor.",
         Kind::Passwordless => "This policy applies to passkeys, which replace the password.",
     };
-    let page = frame(&cx, lede).detail("The settings under Registration do not affect registered keys.");
+    let page =
+        frame(&cx, lede).named().detail("The settings under Registration do not affect registered keys.");
     form.serve(&cx, page, async |submission| {
         super::patch_realm(&cx, &submission).await?;
         Ok(cx.saved())

@@ -1,0 +1,40 @@
+//! One field of another page's edit form, for a table cell.
+//!
+//! It posts to that form with a baseline of this field alone. The other fields thus keep their values, and errors,
+//! concurrent edits and the history are handled there.
+
+use askama::Template;
+use keyraft_web::csrf;
+
+use super::{Choice, Field, baseline::Baseline};
+use crate::admin::context::Context;
+
+/// A drop-down list with its own button. Choosing an option saves nothing.
+#[derive(Clone, Debug, Template)]
+#[template(path = "console/inline.html")]
+pub(in crate::admin) struct InlineEdit {
+    action: String,
+    csrf_token: String,
+    baseline: String,
+    key: String,
+    label: String,
+    choices: Vec<Choice>,
+    stored: String,
+}
+
+impl askama::filters::HtmlSafe for InlineEdit {}
+
+impl InlineEdit {
+    /// Offers the options of `field`, which the form at `path` has too. Its label must tell it from the other rows.
+    pub(in crate::admin) fn new(cx: &Context, path: &str, field: Field, stored: &str) -> Self {
+        Self {
+            action: cx.url(path),
+            csrf_token: csrf::token(&cx.session.ticket.csrf),
+            baseline: Baseline::write([(field.key.as_str(), stored)].into_iter()),
+            key: field.key,
+            label: field.label,
+            choices: field.choices,
+            stored: stored.to_owned(),
+        }
+    }
+}
