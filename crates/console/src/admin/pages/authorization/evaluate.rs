@@ -34,7 +34,7 @@ struct Question {
 }
 
 fn fields(server: &Server) -> Vec<Field> {
-    let user = Field::text("userId", "User");
+    let user = Field::text("userId", "User").picker(Picker::User);
     if server.is_admin {
         let types = targets::types(&server.cx).into_iter().map(|(name, ..)| name);
         let entity = "A username, a client ID, a group's path, a role or an organization's alias. Leave it empty to ask \
@@ -48,8 +48,10 @@ fn fields(server: &Server) -> Vec<Field> {
     vec![
         user.hint("A username. Without it, the client's service account asks."),
         Field::text("clientId", "Client")
+            .picker(Picker::Client)
             .hint("The client ID of the application that asks. The default is this client."),
         Field::lines("roleIds", "Additional roles")
+            .picker(Picker::RealmRole)
             .hint("Realm roles to add to the token, one on each line."),
         Field::lines("resources", "Resources")
             .hint("One on each line. Without resources and scopes, all are asked for."),

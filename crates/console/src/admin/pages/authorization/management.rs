@@ -83,7 +83,7 @@ pub(in crate::admin::pages) async fn serve(
     let switch = Field::toggle("enabled", "Fine-grained permissions").hint(
         "Turning it on creates a permission without policies for each scope. Turning it off deletes these permissions.",
     );
-    let form = Form::edit(json!({"enabled": found.is_some()})).field(switch);
+    let form = Form::edit(json!({"enabled": found.is_some()})).consequence("A grantee also needs query-users, query-groups or query-clients to open the console and its lists.").field(switch);
     form.serve(cx, page.with_all(table), async |submission| {
         let is_on = submission.is_on("enabled");
         cx.core.switch_management_permissions(&cx.actor, &cx.realm, protected, is_on).await?;
@@ -94,7 +94,8 @@ pub(in crate::admin::pages) async fn serve(
 
 /// The page for the permissions on all users.
 pub(super) async fn of_users(cx: Context) -> Result<Reply, Error> {
-    let page =
-        Page::new("Permissions", "These permissions apply to all users.").crumb(cx.link("Users", "users"));
+    let page = Page::new("Permissions", "These permissions apply to all users.")
+        .named()
+        .crumb(cx.link("Users", "users"));
     serve(&cx, page, Protected::Users).await
 }

@@ -47,7 +47,7 @@ pub(super) fn heading(server: &Server, policy: &Policy) -> Text {
 
 pub(super) async fn list(cx: Context) -> Result<Page, Error> {
     let server = Server::of(&cx).await?;
-    let page = server.frame("A policy is a condition for access. Permissions apply it.");
+    let page = server.frame("A policy is a condition for access. Permissions apply it.").named();
     let create = server.link("Create policy", "policies/new");
     if cx.search().is_none() && matching(&server, false).next().is_none() {
         let example = json!({"name": "Editors", "roles": [{"id": "editor"}]});
@@ -93,7 +93,7 @@ pub(super) fn type_chooser<'a>(
 
 pub(super) async fn choose_type(cx: Context) -> Result<Page, Error> {
     let server = Server::of(&cx).await?;
-    let page = server.subpage("Policies", "Create policy", "Choose what the policy tests.");
+    let page = server.subpage("Policies", "Create policy", "Choose what the policy tests.").named();
     Ok(page.with(type_chooser(&server, "policies", TYPES)))
 }
 
@@ -199,7 +199,7 @@ pub(super) async fn frame(server: &Server, policy: &Policy, lede: &str) -> Resul
         facts = facts.with("Managed by", Kind::User.link(cx, owner.as_str()).await?);
     }
     let delete = cx.link("Delete…", &(server.policy_path(policy) + "/delete")).button().dialog();
-    Ok(server.subpage(tab, &policy.name, lede).action(delete).with(facts))
+    Ok(server.subpage(tab, &policy.name, lede).named().action(delete).with(facts))
 }
 
 /// Shows a policy or permission that has no form.

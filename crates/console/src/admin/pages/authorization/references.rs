@@ -45,6 +45,17 @@ impl Kind {
         }
     }
 
+    pub(super) fn picker(self) -> Picker {
+        match self {
+            Self::User => Picker::User,
+            Self::Client => Picker::Client,
+            Self::Role => Picker::PolicyRole,
+            Self::Group => Picker::Group,
+            Self::ClientScope => Picker::ClientScope,
+            Self::Organization => Picker::Organization,
+        }
+    }
+
     /// The hint of a field with one of them on each line.
     pub(super) fn hint(self) -> String {
         format!("One on each line: {}.", self.notation())

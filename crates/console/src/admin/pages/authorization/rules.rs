@@ -85,8 +85,15 @@ fn entries(rule: &Rule) -> Vec<(String, bool)> {
 pub(super) fn fields(kind: &str) -> Vec<Field> {
     let mut fields = Vec::new();
     if let Some(list) = list_of(kind) {
-        fields.push(Field::lines(list.key, list.label).hint(list.kind.hint() + " One of them is enough."));
-        fields.extend(list.flag.map(|flag| Field::lines(flag.key, flag.label).hint(flag.hint)));
+        fields.push(
+            Field::lines(list.key, list.label)
+                .picker(list.kind.picker())
+                .hint(list.kind.hint() + " One of them is enough."),
+        );
+        fields.extend(
+            list.flag
+                .map(|flag| Field::lines(flag.key, flag.label).picker(list.kind.picker()).hint(flag.hint)),
+        );
     }
     fields.extend(match kind {
         "role" => vec![
@@ -123,8 +130,8 @@ fn time_fields() -> Vec<Field> {
         ("minute", "Minute"),
     ];
     for (key, label) in units {
-        fields.push(text(key, label));
-        fields.push(text(&format!("{key}End"), &format!("{label}, up to and including")));
+        let range = [text(key, label), text(&format!("{key}End"), &format!("{label}, up to and including"))];
+        fields.extend(if key == "hour" { range } else { range.map(Field::advanced) });
     }
     fields
 }

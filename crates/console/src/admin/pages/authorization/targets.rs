@@ -1,6 +1,9 @@
 //! What an admin permission of version 2 protects: scopes on all entities of a type, or on chosen ones.
 
-use keyraft_core::{authorization::representation::PolicyInput, identity::fine_grained::schema::EntityType};
+use keyraft_core::{
+    authorization::representation::PolicyInput, identity::fine_grained::schema::EntityType,
+    realm::admin_roles::AdminRole,
+};
 use keyraft_model::authorization::Policy;
 
 use super::{
@@ -38,6 +41,23 @@ pub(super) fn types(cx: &Context) -> Vec<(&'static str, &'static str, &'static s
     let all = EntityType::ALL.into_iter();
     let offered = all.filter(|kind| *kind != EntityType::Organizations || cx.realm.organizations_enabled());
     offered.map(|kind| (kind.name(), kind.name(), purpose(kind))).collect()
+}
+
+/// Names the admin roles that a grantee needs besides a permission.
+fn needed_roles(entities: EntityType) -> Text {
+    let (role, listed) = match entities {
+        EntityType::Clients => (AdminRole::QueryClients, "clients"),
+        EntityType::Groups => (AdminRole::QueryGroups, "groups"),
+        EntityType::Organizations => (AdminRole::QueryOrganizations, "organizations"),
+        EntityType::Roles | EntityType::Users => (AdminRole::QueryUsers, "users"),
+    };
+    let of_members = matches!(entities, EntityType::Groups | EntityType::Organizations)
+        .then(|| Text::from(", and ") + Text::code(AdminRole::QueryUsers.name()) + " to find their members");
+    Text::from("A grantee also needs the admin role ")
+        + Text::code(role.name())
+        + format!(" to open the console and list {listed}")
+        + of_members
+        + "."
 }
 
 /// What a scope lets an administrator do.
@@ -105,10 +125,19 @@ pub(super) fn with_fields<'a>(server: &Server, form: Form<'a>, entities: EntityT
     let plural = entities.name().to_lowercase();
     let scopes = entities.scopes().iter().map(|scope| Choice::from(*scope).hint(meaning(entities, scope)));
     let extent = [("chosen", format!("The {plural} named below")), ("all", format!("All {plural}"))];
-    form.fields(name_fields())
+    form.consequence(needed_roles(entities))
+        .consequence(
+            "Administrators whom the policies do not grant are denied, unless an admin role allows them.",
+        )
+        .fields(name_fields())
         .field(Field::checkboxes("scopes", "Scopes", scopes).required())
         .field(Field::radios(APPLIES_TO, "Applies to", extent).default("chosen").required())
-        .field(Field::lines("resources", entities.name()).hint(kind(entities).hint()))
+        .field(
+            Field::lines("resources", entities.name())
+                .picker(kind(entities).picker())
+                .hint(kind(entities).hint())
+                .only_if(APPLIES_TO, &["chosen"]),
+        )
         .field(policies_field(server, None).required())
         .map_body(move |mut body| {
             // The API takes an empty list for all entities, which an administrator must not get by forgetting a field.
