@@ -11,6 +11,7 @@ mod coverage;
 mod events;
 mod forms;
 mod groups;
+mod help_desk;
 mod history;
 mod inspector;
 mod keys;

@@ -75,6 +75,53 @@ fn within(console: &Console, realm: &str) -> Console {
 }
 
 #[tokio::test]
+async fn new_realm_has_the_ticked_recommendations_and_home_links_to_the_others() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let mut console = master_user(&keyraft, "founder", "admin", None).await?;
+    let remember = async |realm: &str| keyraft.realm_to_be(realm).change(json!({"rememberMe": true})).await;
+    console.submit("realms/new", &[("realm", "safe"), ("displayName", "Safe Shop")]).await?;
+    remember("safe").await?;
+    let home = within(&console, "safe").open("home").await?;
+    assert!(home.text().contains("Nothing needs attention."), "{}", home.text());
+    let safe = keyraft.read("/admin/realms/safe").await?;
+    assert_eq!(safe["webAuthnPolicyPasswordlessRpEntityName"], "Safe Shop");
+
+    let boxes = console.open("realms/new").await?.attributes("#form [checked]", "name");
+    let fields: Vec<_> = boxes.iter().map(|name| (name.as_str(), "")).chain([("realm", "bare")]).collect();
+    console.submit("realms/new", &fields).await?;
+    keyraft.admin(Method::POST, "/admin/realms", Some(json!({"realm": "by-api"}))).await?;
+    let (bare, by_api) =
+        (keyraft.read("/admin/realms/bare").await?, keyraft.read("/admin/realms/by-api").await?);
+    for name in &boxes {
+        assert!(bare[name] == by_api[name] && safe[name] != by_api[name], "{name}");
+    }
+    let verification = "webAuthnPolicyPasswordlessUserVerificationRequirement";
+    assert_eq!(safe[verification], by_api[verification]);
+
+    remember("bare").await?;
+    let fixes = within(&console, "bare").open("home").await?.attributes(".rows a[href*='#']", "href");
+    assert_eq!((boxes.len(), fixes.len()), (5, 5));
+    for (page, field) in fixes.iter().filter_map(|href| href.split_once('#')) {
+        let page = Screen::new(console.agent.open(&format!("{}{page}", keyraft.url())).await?)?;
+        assert!(page.has(&format!("[id={field:?}]")), "{field}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn creation_of_a_realm_starts_its_history() -> Result<()> {
+    let keyraft = keyraft().await?;
+    for role in ["admin", "create-realm"] {
+        let name = format!("by-{role}");
+        let mut console = master_user(&keyraft, &name, role, None).await?;
+        console.submit("realms/new", &[("realm", &name), ("eventsEnabled", "")]).await?;
+        let history = within(&console, &name).open("settings/history").await?;
+        assert!(history.texts(".timeline li").concat().contains("created"), "{}", history.text());
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn realm_is_created_listed_renamed_and_deleted() -> Result<()> {
     let keyraft = keyraft().await?;
     let mut console = master_user(&keyraft, "creator", "create-realm", None).await?;

@@ -31,6 +31,7 @@ impl Navigation {
                     link("Client scopes", "client-scopes").count(realm.scopes.len()),
                     link("Realm roles", "roles").count(realm.roles.count_of(None)),
                     link("Permissions", "permissions").only_if(cx.core.admin_permissions_enabled(realm)),
+                    link("Help desk", "help-desk"),
                     link("Sessions", "sessions"),
                     link("Events", "events"),
                     link("Webhooks", "webhooks"),

@@ -18,6 +18,7 @@ mod keys;
 mod mappers;
 mod organizations;
 mod realms;
+mod recommended;
 mod refusals;
 mod role_mappings;
 mod roles;

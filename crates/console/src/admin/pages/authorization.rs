@@ -5,6 +5,7 @@
 
 mod evaluate;
 mod explanation;
+pub(super) mod help_desk;
 pub(super) mod management;
 mod permissions;
 mod policies;
@@ -51,6 +52,7 @@ pub(super) fn routes() -> Vec<Route> {
         management::route("users", ViewRealm, ManageRealm, management::of_users)
             .api(["GET users-management-permissions", "PUT users-management-permissions"]),
     );
+    routes.push(help_desk::route());
     routes
 }
 

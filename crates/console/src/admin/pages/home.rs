@@ -7,6 +7,7 @@ mod checklist;
 use keyraft_cluster::session::Kind;
 use keyraft_core::admin::events::AdminFilter;
 
+pub(super) use self::attention::Finding;
 use super::{events::Names, sessions};
 use crate::admin::{history, prelude::*};
 

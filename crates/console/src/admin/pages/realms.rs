@@ -6,23 +6,17 @@ mod report;
 mod transfer;
 
 use keyraft_core::{
-    admin::{
-        lists::RealmSummary,
-        realms::{RealmDocument, RealmInput},
-    },
+    admin::{lists::RealmSummary, realms::RealmDocument},
     realm::admin_roles::MASTER,
-    representation::input::{AttributesInput, Input as _},
 };
-use keyraft_model::{Conflict, Realm, realm_attribute, text};
+use keyraft_model::{Conflict, Realm, text};
 
 pub(super) use self::json_file::read_upload;
+use super::recommended;
 use crate::admin::prelude::*;
 
 /// The maximum size of an import's form: the admin API's limit for the file, and room for the other fields.
 pub(super) const MAX_IMPORT: usize = 64 * 1024 * 1024 + 16 * 1024;
-
-/// The retention of a new realm's events, in seconds.
-const EVENTS_KEPT_FOR: i64 = 30 * 86_400;
 
 pub(super) fn routes() -> Vec<Route> {
     use Permission::{Anyone, ManageRealm};
@@ -114,22 +108,10 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         .fields([
             name_field(),
             Field::text("displayName", "Display name").hint("Optional. Users see it when they sign in."),
-            Field::toggle("eventsEnabled", "Keep events for 30 days")
-                .hint(
-                    "Stores sign-ins and administrators' changes, for the home page and the lists of events.",
-                )
-                .default("true"),
         ])
-        .map_body(|body| {
-            let mut realm: RealmInput = parse_body(&body)?;
-            if realm.events_enabled == Some(true) {
-                realm.events_expiration = Some(EVENTS_KEPT_FOR);
-                realm.admin_events_enabled = Some(true);
-                let key = realm_attribute::ADMIN_EVENTS_EXPIRATION.key.to_owned();
-                realm.attributes = Some(AttributesInput([(key, Some(EVENTS_KEPT_FOR.to_string()))].into()));
-            }
-            Ok(realm.to_object().into())
-        })
+        .heading("Recommended settings")
+        .fields(recommended::fields())
+        .map_body(|body| Ok(recommended::apply(body)))
         .cancel(cx.link("Cancel", "realms"));
     form.serve(&cx, page, async |submission| {
         let document = RealmDocument(submission.input()?);

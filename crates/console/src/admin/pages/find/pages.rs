@@ -17,6 +17,7 @@ const MAIN: &[Entry] = &[
     ("Client scopes", "client-scopes", "mappers claims"),
     ("Realm roles", "roles", ""),
     ("Permissions", "permissions", "fine-grained admin policies"),
+    ("Help desk", "help-desk", "helpdesk support delegate"),
     ("Sessions", "sessions", "offline"),
     ("Events", "events", "log sign-ins logins"),
     ("Webhooks", "webhooks", "endpoints deliveries"),

@@ -9,7 +9,10 @@ use keyraft_core::{
 use keyraft_model::{ClientUuid, UnixMs, User, action_id, setting::smtp_config, user_attribute};
 use keyraft_web::time;
 
-use crate::admin::prelude::*;
+use crate::admin::{
+    pages::{authorization::help_desk, recommended},
+    prelude::*,
+};
 
 /// The time before the end of a certificate from which it is reported, in seconds.
 const CERTIFICATE_NOTICE: i64 = 30 * 86_400;
@@ -29,12 +32,10 @@ const CHECKS: &[(Permission, Check)] = &[
     (Permission::ViewClients, any_redirect_host),
     (Permission::ViewClients, implicit_flow),
     (Permission::ViewRealm, ssl_not_required),
-    (Permission::ViewRealm, no_brute_force_detection),
-    (Permission::ViewEvents, events_not_stored),
 ];
 
 /// One thing that needs attention.
-pub(super) struct Finding {
+pub(in crate::admin::pages) struct Finding {
     problem: String,
     /// The consequence, or the remedy.
     hint: String,
@@ -43,7 +44,12 @@ pub(super) struct Finding {
 }
 
 impl Finding {
-    fn new(problem: impl Into<String>, hint: impl Into<String>, label: &'static str, path: &str) -> Self {
+    pub(in crate::admin::pages) fn new(
+        problem: impl Into<String>,
+        hint: impl Into<String>,
+        label: &'static str,
+        path: &str,
+    ) -> Self {
         Self { problem: problem.into(), hint: hint.into(), button: (label, path.to_owned()) }
     }
 }
@@ -70,11 +76,14 @@ pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
             core.admin().list_risky_clients(actor, realm, ClientRisk::ImplicitFlow).await?;
     }
     let of_access = access_findings(cx).await?;
+    let of_help_desk = help_desk::finding(cx).await?;
     let allowed = CHECKS.iter().filter(|(permission, _)| cx.has(*permission));
     Ok(flow_warnings(cx)
         .into_iter()
         .chain(of_access)
         .chain(allowed.filter_map(|(_, check)| check(cx, &loaded)))
+        .chain(of_help_desk)
+        .chain(recommended::findings(cx))
         .collect())
 }
 
@@ -193,24 +202,4 @@ fn ssl_not_required(cx: &Context, _: &Loaded) -> Option<Finding> {
         let hint = "Passwords and tokens may cross the network unencrypted.";
         Finding::new("SSL is not required.", hint, "Require SSL", "settings")
     })
-}
-
-fn no_brute_force_detection(cx: &Context, _: &Loaded) -> Option<Finding> {
-    (!cx.realm.brute_force_protected).then(|| {
-        let hint = "Wrong passwords never lock an account.";
-        Finding::new("Brute-force detection is off.", hint, "Open security defenses", "settings/security")
-    })
-}
-
-fn events_not_stored(cx: &Context, _: &Loaded) -> Option<Finding> {
-    let settings = cx.realm.event_settings();
-    let (problem, hint) = match (settings.events_enabled, settings.admin_events_enabled) {
-        (true, true) => return None,
-        (false, true) => ("User events are not stored.", "You cannot look up past sign-ins."),
-        (true, false) => {
-            ("Admin events are not stored.", "You cannot look up changes made through the admin API.")
-        }
-        (false, false) => ("Events are not stored.", "You cannot look up past sign-ins or changes."),
-    };
-    Some(Finding::new(problem, hint, "Store events", "settings/events"))
 }

@@ -1,0 +1,106 @@
+//! The guided set-up of a help desk: a group whose members find users and reset their passwords.
+//!
+//! It consists of ordinary entities, which `parts` describes and `setup` creates. Nothing else is stored.
+
+mod parts;
+mod setup;
+
+use keyraft_core::features::AdminPermissions;
+use keyraft_model::Group;
+
+use self::{parts::HelpDesk, setup::Request};
+use crate::admin::{pages::home::Finding, prelude::*};
+
+const PATH: &str = "help-desk";
+
+/// Prevents privilege escalation: the set-up maps an admin role, which only `realm-admin` may do once admin
+/// permissions are on.
+const AUTHOR: Permission = Permission::RealmAdmin;
+
+pub(super) fn route() -> Route {
+    Route::action(PATH, AUTHOR, show).fresh()
+}
+
+/// Reports the members who joined the group by another way than the set-up.
+pub(in crate::admin::pages) async fn finding(cx: &Context) -> Result<Option<Finding>, Error> {
+    if !cx.has(AUTHOR) || !cx.core.admin_permissions_enabled(&cx.realm) {
+        return Ok(None);
+    }
+    let desk = HelpDesk::read(cx, &cx.realm).await?;
+    let Some(group) = desk.established_group(&cx.realm) else { return Ok(None) };
+    let members = parts::members(cx, group).await?;
+    Ok(members.iter().find(|user| !desk.protects(user)).map(|user| {
+        let problem = format!("Other members of the help desk can reset the password of {}.", user.username);
+        Finding::new(problem, "Update the help desk to prevent it.", "Open the help desk", PATH)
+    }))
+}
+
+async fn show(cx: Context) -> Result<Reply, Error> {
+    let features = cx.core.features();
+    if features.admin_permissions != Some(AdminPermissions::V2) || !features.authorization {
+        let needs = "A help desk needs the features admin-fine-grained-authz:v2 and authorization.";
+        return Ok(Page::new("Help desk", needs).named().into());
+    }
+    let desk = HelpDesk::read(&cx, &cx.realm).await?;
+    let mut page = Page::new("Help desk", "Its members find users and reset their passwords.")
+        .with_all(desk.conflict(&cx).map(Notice::warning));
+    let form = if let Some(group) = desk.established_group(&cx.realm) {
+        page = page.with(status(&cx, &desk, group).await?);
+        Form::action("Update help desk").field(members_field("New members"))
+    } else {
+        first_form(&cx)
+    };
+    form.serve(&cx, page, async |submission| {
+        let request: Request = submission.input()?;
+        Box::pin(setup::run(&cx, &desk, &request)).await?;
+        Ok(cx.done(PATH, "The help desk is ready."))
+    })
+    .await
+}
+
+fn members_field(label: &str) -> Field {
+    Field::lines("members", label).picker(Picker::User).hint("One username on each line.")
+}
+
+fn first_form<'a>(cx: &Context) -> Form<'a> {
+    let form = Form::action("Set up help desk")
+        .consequence(
+            "Members can view every user, and set the password of any user who is not an administrator.",
+        )
+        .consequence("They cannot change, unlock or delete users, or remove a second factor.")
+        .field(members_field("Members").required())
+        .field(
+            Field::text("group", "Group")
+                .hint("The name of a new group, or the path of an existing one.")
+                .default("help-desk")
+                .required(),
+        )
+        .field(
+            Field::toggle("adopt", "Use the group if it exists").hint("All its members join the help desk."),
+        );
+    if cx.core.admin_permissions_enabled(&cx.realm) {
+        return form;
+    }
+    form.consequence(
+        "This turns on admin permissions. Only holders of realm-admin can then assign admin roles.",
+    )
+}
+
+async fn status(cx: &Context, desk: &HelpDesk, group: &Group) -> Result<Section, Error> {
+    let (members, pager) = Paging::of(cx).slice(cx, parts::members(cx, group).await?);
+    let rows = members.iter().map(|user| {
+        Row::new(cx.link(&user.username, &path!("users/{}", user.id))).cell(if desk.protects(user) {
+            Text::state(State::On, "Protected from other members")
+        } else {
+            Text::state(State::Care, "Not protected") + Text::meta("Update the help desk to protect it.")
+        })
+    });
+    let table = Table::new("Members", [Column::new("Member"), Column::new("Password")]).rows(rows);
+    let facts = Facts::new()
+        .with(
+            "They sign in at",
+            Text::copyable("the console's URL", cx.origin.console_url(&cx.realm.settings)),
+        )
+        .with("Group", cx.link(cx.realm.groups.path(&group.id), &path!("groups/{}/members", group.id)));
+    Ok(Section::new("Members").with(facts).with(table.empty("The group has no members.").pager(pager)))
+}

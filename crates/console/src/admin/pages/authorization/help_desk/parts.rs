@@ -1,0 +1,127 @@
+//! Reads the policies and permissions of a help desk, which are known by their names.
+
+use std::sync::Arc;
+
+use keyraft_authz::PolicySet;
+use keyraft_core::{
+    ClientView, RealmView,
+    identity::fine_grained::schema::{self, EntityType},
+};
+use keyraft_model::{
+    Group, User,
+    authorization::{Logic, Policy, Rule},
+};
+
+use crate::admin::prelude::*;
+
+/// The policy that grants the group's members.
+pub(super) const MEMBERS: &str = "help-desk-members";
+/// The permission to view all users and reset their passwords.
+pub(super) const ACCESS: &str = "help-desk-access";
+/// The policy that never grants, because it ended at [`LONG_AGO`].
+pub(super) const NOBODY: &str = "help-desk-nobody";
+/// The permission that denies `reset-password` on the members. It names each, because groups have no such scope.
+pub(super) const PROTECTION: &str = "help-desk-protection";
+
+pub(super) const LONG_AGO: &str = "2000-01-01 00:00:00";
+
+/// The most members of a help desk.
+pub(super) const MAX_MEMBERS: u16 = 500;
+
+/// A realm's admin permissions, whether or not they are switched on.
+pub(super) struct HelpDesk {
+    pub(super) client: Option<Arc<ClientView>>,
+    pub(super) set: Arc<PolicySet>,
+}
+
+impl HelpDesk {
+    pub(super) async fn read(cx: &Context, realm: &RealmView) -> Result<Self, Error> {
+        let client = cx.core.client(realm, schema::CLIENT_ID).await?;
+        let set = match &client {
+            Some(client) => match cx.core.admin().view_resource_server(&cx.actor, realm, client).await {
+                Err(Error::NotFound(_)) => Arc::default(),
+                other => other?,
+            },
+            None => Arc::default(),
+        };
+        Ok(Self { client, set })
+    }
+
+    /// The group of [`MEMBERS`], if that policy grants its direct members and no others.
+    pub(super) fn group<'a>(&self, realm: &'a RealmView) -> Option<&'a Group> {
+        let Rule::Group { groups, groups_claim } = self.positive_rule(MEMBERS)? else { return None };
+        let [only] = groups.as_slice() else { return None };
+        let is_exact = !only.extend_children && groups_claim.as_deref().is_none_or(str::is_empty);
+        realm.groups.find(&only.id).filter(|_| is_exact)
+    }
+
+    /// The group, once it has its access.
+    pub(super) fn established_group<'a>(&self, realm: &'a RealmView) -> Option<&'a Group> {
+        self.group(realm).filter(|_| self.applies(ACCESS, MEMBERS))
+    }
+
+    /// Whether [`NOBODY`] exists and never grants.
+    pub(super) fn has_denial(&self) -> bool {
+        matches!(self.positive_rule(NOBODY), Some(Rule::Time(time)) if time.not_on_or_after.as_deref() == Some(LONG_AGO))
+    }
+
+    /// Whether members are denied to reset this user's password.
+    pub(super) fn protects(&self, user: &User) -> bool {
+        let (Some(permission), Some(resource)) =
+            (self.set.policy_by_name(PROTECTION), self.set.resource_by_name(None, user.id.as_str()))
+        else {
+            return false;
+        };
+        permission.resources.contains(&resource.id)
+            && self.scopes(permission).any(|scope| scope == "reset-password")
+            && self.applies(PROTECTION, NOBODY)
+            && self.has_denial()
+    }
+
+    /// Whether a permission applies a policy.
+    pub(super) fn applies(&self, permission: &str, policy: &str) -> bool {
+        let both = self.set.policy_by_name(permission).zip(self.set.policy_by_name(policy));
+        both.is_some_and(|(permission, policy)| permission.policies.contains(&policy.id))
+    }
+
+    /// Describes another permission whose effect the help desk changes.
+    pub(super) fn conflict(&self, cx: &Context) -> Option<String> {
+        let mut others = self.set.policies().filter(|one| {
+            one.rule.is_permission()
+                && !one.policies.is_empty()
+                && ![ACCESS, PROTECTION].contains(&one.name.as_str())
+        });
+        if !cx.core.admin_permissions_enabled(&cx.realm) {
+            return Some(format!(
+                "Admin permissions are off, and turning them on puts the permission {} back in force. Turn them on \
+                 in the realm settings first.",
+                others.next()?.name
+            ));
+        }
+        let on_users = others.find(|one| {
+            one.resource_type.as_deref() == Some(EntityType::Users.name())
+                || self.scopes(one).any(|scope| scope.ends_with("-members"))
+        })?;
+        Some(format!(
+            "The permission {} also covers users. A permission denies everyone whom it does not grant, so it and a \
+             help desk restrict each other.",
+            on_users.name
+        ))
+    }
+
+    fn positive_rule(&self, name: &str) -> Option<&Rule> {
+        self.set
+            .policy_by_name(name)
+            .filter(|policy| policy.logic == Logic::Positive)
+            .map(|policy| &policy.rule)
+    }
+
+    fn scopes<'a>(&'a self, permission: &'a Policy) -> impl Iterator<Item = &'a str> {
+        permission.scopes.iter().filter_map(|id| self.set.scope(id)).map(|scope| scope.name.as_str())
+    }
+}
+
+/// Returns the members of a group, up to one more than [`MAX_MEMBERS`].
+pub(super) async fn members(cx: &Context, group: &Group) -> Result<Vec<User>, Error> {
+    cx.core.admin().list_members(&cx.actor, &cx.realm, &group.id, 0, Some(i64::from(MAX_MEMBERS) + 1)).await
+}

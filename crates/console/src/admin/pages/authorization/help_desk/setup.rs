@@ -1,0 +1,205 @@
+//! Creates what a help desk lacks, through the operations of the admin API and with its author's permissions.
+//!
+//! Each operation is a transaction of its own. The denial is stored before the grant, so a set-up that fails midway
+//! allows nothing that a complete one forbids, and running it again completes it.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use keyraft_core::{
+    RealmView,
+    admin::{
+        groups::GroupInput,
+        realms::RealmPatch,
+        role_lists::{RoleList, RolesOf},
+        roles::RoleInput,
+    },
+    realm::admin_roles::AdminRole,
+};
+use keyraft_model::{EntityKind, Group, Role, authorization::Rule};
+
+use super::parts::{self, ACCESS, HelpDesk, LONG_AGO, MAX_MEMBERS, MEMBERS, NOBODY, PROTECTION};
+use crate::admin::{pages::authorization::references::Kind, prelude::*};
+
+/// The values of the form.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Request {
+    /// The usernames of the members to add.
+    members: Vec<String>,
+    /// The name or path of the group, unless the help desk has one.
+    group: String,
+    /// Whether an existing group may be used.
+    adopt: bool,
+}
+
+/// Checks a request, and then carries it out.
+pub(super) async fn run(cx: &Context, desk: &HelpDesk, request: &Request) -> Result<(), Error> {
+    let (admin, role) = (cx.core.admin(), query_role(cx).await?);
+    let (established, is_on) =
+        (desk.established_group(&cx.realm), cx.core.admin_permissions_enabled(&cx.realm));
+    if let Some(conflict) = desk.conflict(cx).filter(|_| established.is_none() || !is_on) {
+        return Err(invalid("", conflict));
+    }
+    let existing = if established.is_some() { established } else { adopted(cx, request, role)? };
+    check_names(cx, desk, existing)?;
+    let joining = Kind::User.ids(cx, "members", &request.members).await?;
+    let members = all_members(cx, existing, &joining).await?;
+
+    let group = match existing {
+        Some(group) => group.clone(),
+        None => create_group(cx, &request.group).await?,
+    };
+    if !is_on {
+        let patch = RealmPatch(parse_body(&json!({"adminPermissionsEnabled": true}))?);
+        admin.patch_realm(&cx.actor, &*reload(cx).await?, &patch).await?;
+    }
+    let realm = admin.with_admin_permissions_client(reload(cx).await?).await;
+    store_policies(cx, &realm, &group, &members).await?;
+    if !group.roles.contains(&role.id) {
+        let list = RoleList { holder: RolesOf::Group(&group.id), client: role.client.as_ref() };
+        let role = RoleInput { id: Some(role.id.to_string()), ..RoleInput::default() };
+        admin.grant_roles(&cx.actor, &realm, list, &[role]).await?;
+    }
+    let realm = reload(cx).await?;
+    for id in &joining {
+        let record =
+            cx.core.user(&realm, &id.as_str().into()).await?.ok_or(Error::NotFound(EntityKind::User))?;
+        if !record.groups.contains(&group.id) {
+            admin.join_group(&cx.actor, &realm, &record, &group).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn reload(cx: &Context) -> Result<Arc<RealmView>, Error> {
+    cx.core.realm_by_id(&cx.realm.id).await?.ok_or(Error::NotFound(EntityKind::Realm))
+}
+
+/// The realm's own role `query-users`, which opens the console and the list of users.
+async fn query_role(cx: &Context) -> Result<&Role, Error> {
+    let own = cx.core.management_clients(&cx.realm).await?.iter().find(|(realm, _)| *realm == cx.realm.id);
+    own.and_then(|(_, client)| cx.realm.roles.find_by_name(Some(client), AdminRole::QueryUsers.name()))
+        .ok_or(Error::NotFound(EntityKind::Role))
+}
+
+/// Returns the existing group that the request names, or refuses it.
+fn adopted<'a>(cx: &'a Context, request: &Request, query_role: &Role) -> Result<Option<&'a Group>, Error> {
+    let (realm, name) = (&cx.realm, &request.group);
+    let Some(group) = realm.groups.find_by_path(name) else { return Ok(None) };
+    // Prevents privilege escalation: anyone who registers would become an administrator.
+    if realm.groups.subtree(&group.id).iter().any(|id| realm.default_groups.contains(id)) {
+        return Err(invalid("group", format!("Every new user joins {name}. Choose another group.")));
+    }
+    let held =
+        realm.roles.effective(realm.groups.with_ancestors(&group.id).into_iter().flat_map(|one| &one.roles));
+    if let Some(role) = held.iter().find(|role| role.id != query_role.id && cx.actor.is_admin_role(&role.id))
+    {
+        return Err(invalid(
+            "group",
+            format!("{name} has the admin role {}. Choose another group.", role.name),
+        ));
+    }
+    // Prevents privilege escalation: a lesser administrator may have prepared a group of that name.
+    if !request.adopt {
+        return Err(invalid(
+            "adopt",
+            format!("The group {name} exists. Tick this to use it, or choose another name."),
+        ));
+    }
+    Ok(Some(group))
+}
+
+/// Refuses to build on a policy or permission that has the name of a part, but another meaning.
+fn check_names(cx: &Context, desk: &HelpDesk, group: Option<&Group>) -> Result<(), Error> {
+    let is_same_group = desk.group(&cx.realm).zip(group).is_some_and(|(named, group)| named.id == group.id);
+    let lost_its_group = desk.set.policy_by_name(MEMBERS).is_some_and(|policy| {
+        matches!(&policy.rule, Rule::Group { groups, .. } if groups.iter().all(|one| cx.realm.groups.find(&one.id).is_none()))
+    });
+    let parts = [
+        (NOBODY, desk.has_denial()),
+        (PROTECTION, desk.applies(PROTECTION, NOBODY)),
+        (MEMBERS, is_same_group || lost_its_group),
+        (ACCESS, desk.applies(ACCESS, MEMBERS)),
+    ];
+    match parts.into_iter().find(|(name, fits)| !fits && desk.set.policy_by_name(name).is_some()) {
+        Some((name, _)) => Err(invalid(
+            "",
+            format!("{name} exists with other settings. Rename or delete it under Permissions."),
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Returns the ids of the present and the joining members.
+async fn all_members(
+    cx: &Context,
+    group: Option<&Group>,
+    joining: &[String],
+) -> Result<BTreeSet<String>, Error> {
+    let mut ids: BTreeSet<_> = joining.iter().cloned().collect();
+    if let Some(group) = group {
+        ids.extend(parts::members(cx, group).await?.iter().map(|user| user.id.to_string()));
+    }
+    // A permission that names no user is for all users.
+    if ids.is_empty() || ids.len() > MAX_MEMBERS.into() {
+        return Err(invalid("members", format!("A help desk has 1 to {MAX_MEMBERS} members.")));
+    }
+    Ok(ids)
+}
+
+async fn create_group(cx: &Context, name: &str) -> Result<Group, Error> {
+    if name.contains('/') {
+        return Err(invalid(
+            "group",
+            format!("This realm has no group {name}. Name a new one without a slash."),
+        ));
+    }
+    let input = GroupInput { name: Some(name.to_owned()), ..GroupInput::default() };
+    cx.core.admin().create_group(&cx.actor, &cx.realm, None, &input).await.map_err(|error| match error {
+        Error::Invalid { rule, .. } => invalid("group", rule),
+        other => other,
+    })
+}
+
+async fn store_policies(
+    cx: &Context,
+    realm: &RealmView,
+    group: &Group,
+    members: &BTreeSet<String>,
+) -> Result<(), Error> {
+    let (admin, desk) = (cx.core.admin(), HelpDesk::read(cx, realm).await?);
+    let client = desk.client.as_ref().ok_or(Error::NotFound(EntityKind::Client))?;
+    let nobody = json!({"description": "Never grants.", "type": "time", "notOnOrAfter": LONG_AGO});
+    let protection = json!({
+        "description": "Members of the help desk cannot reset each other's passwords.",
+        "type": "scope", "resourceType": "Users", "resources": members,
+        "scopes": ["reset-password"], "policies": [NOBODY],
+    });
+    let of_group = json!({
+        "description": "The members of the help desk.",
+        "type": "group", "logic": "POSITIVE", "groups": [{"id": group.id}],
+    });
+    let access = json!({
+        "description": "The help desk finds users and resets their passwords.",
+        "type": "scope", "resourceType": "Users", "scopes": ["view", "reset-password"], "policies": [MEMBERS],
+    });
+    // A stored `ACCESS` is kept, because an administrator may have narrowed it.
+    let parts = [
+        (NOBODY, nobody, false),
+        (PROTECTION, protection, true),
+        (MEMBERS, of_group, desk.group(realm).is_none()),
+        (ACCESS, access, false),
+    ];
+    for (name, mut body, replaces) in parts {
+        body["name"] = name.into();
+        let input = parse_body(&body)?;
+        match desk.set.policy_by_name(name) {
+            None => drop(admin.create_authz_policy(&cx.actor, realm, client, &input).await?),
+            Some(stored) if replaces => {
+                admin.update_authz_policy(&cx.actor, realm, client, &stored.id, &input).await?;
+            }
+            Some(_) => {}
+        }
+    }
+    Ok(())
+}

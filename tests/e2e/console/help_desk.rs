@@ -1,0 +1,155 @@
+//! The guided set-up of a help desk, and what its members can do.
+
+use anyhow::{Context as _, Result};
+use http::Method;
+use keyraft_harness::{Person, Realm};
+use serde_json::json;
+
+use super::{Console, MARKUP, administrator};
+use crate::keyraft;
+
+const PAGE: &str = "help-desk";
+
+/// Sets a user's password to what it is, and returns the status.
+async fn reset(console: &mut Console, user: &Person) -> Result<u16> {
+    let form = console.get(&format!("users/{}/credentials/password", user.id)).await?;
+    if form.status() != 200 {
+        return Ok(form.status());
+    }
+    Ok(console.post(&form, &[("password", &user.password), ("temporary", "")]).await?.status())
+}
+
+/// The admin API's path of the first entity in a list.
+async fn first(realm: &Realm<'_>, list: &str, query: &str) -> Result<String> {
+    let found = realm.keyraft().read(&realm.path(&format!("{list}?{query}"))).await?;
+    Ok(format!("{list}/{}", found[0]["id"].as_str().with_context(|| format!("no {query}"))?))
+}
+
+async fn policies(realm: &Realm<'_>) -> Result<String> {
+    Ok(first(realm, "/clients", "clientId=admin-permissions").await? + "/authz/resource-server/policy")
+}
+
+async fn delete(realm: &Realm<'_>, path: &str) -> Result<()> {
+    realm.keyraft().admin(Method::DELETE, &realm.path(path), None).await.map(drop)
+}
+
+async fn assert_refused(console: &mut Console, fields: &[(&str, &str)], cause: &str) -> Result<()> {
+    let answer = console.try_submit(PAGE, fields).await?;
+    assert!(
+        answer.status() == 400 && answer.texts("[role=alert]").concat().contains(cause),
+        "{}",
+        answer.text()
+    );
+    Ok(())
+}
+
+#[tokio::test]
+async fn members_reset_the_passwords_of_users_but_not_of_administrators_or_members() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("desk", json!({})).await?;
+    let (carl, dana, bob) =
+        (realm.person("carl").await?, realm.person("dana").await?, realm.person("bob").await?);
+    let auditor = administrator(&realm, "auditor", &["view-events"]).await?;
+    let gone = realm.person("gone").await?;
+    let mut root = Console::of(&realm).await?;
+    root.submit(PAGE, &[("members", "carl\ndana\ngone")]).await?;
+    delete(&realm, &format!("/users/{}", gone.id)).await?;
+
+    let mut member = Console::as_user(&realm, &carl).await?;
+    assert!(member.open("users?q=bob").await?.href("bob").is_ok());
+    for (user, status) in [(&bob, 200), (&auditor, 403), (&dana, 403), (&carl, 403)] {
+        assert_eq!(reset(&mut member, user).await?, status, "{}", user.name);
+    }
+    for page in ["delete", "impersonate", "unlock"] {
+        assert_eq!(member.get(&format!("users/{}/{page}", bob.id)).await?.status(), 403, "{page}");
+    }
+    assert_eq!(member.get(PAGE).await?.status(), 403);
+    assert_eq!(reset(&mut root, &dana).await?, 200);
+
+    let group = first(&realm, "/groups", "search=help-desk").await?;
+    keyraft.admin(Method::PUT, &realm.path(&format!("/users/{}{group}", bob.id)), None).await?;
+    delete(&realm, &format!("/users/{}{group}", dana.id)).await?;
+    assert!(root.open("home").await?.text().contains("can reset the password of bob"));
+    root.submit(PAGE, &[]).await?;
+    assert!(!root.open("home").await?.text().contains("can reset the password"));
+    assert_eq!((reset(&mut member, &bob).await?, reset(&mut member, &dana).await?), (403, 200));
+    Ok(())
+}
+
+#[tokio::test]
+async fn repeated_set_up_restores_any_missing_part() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("desk-again", json!({})).await?;
+    let (carl, dana, bob) =
+        (realm.person("carl").await?, realm.person("dana").await?, realm.person("bob").await?);
+    let mut root = Console::of(&realm).await?;
+    let mut form = root.open(PAGE).await?;
+    let fields = [("members", "carl\ndana"), ("adopt", "true")];
+    root.post(&form, &fields).await?.ok()?;
+    let (policies, mut member) = (policies(&realm).await?, Console::as_user(&realm, &carl).await?);
+
+    let parts = ["access", "members", "protection", "nobody"]
+        .map(|part| (&*policies, format!("name=help-desk-{part}")));
+    for (list, query) in parts.into_iter().chain([("/groups", "search=help-desk".to_owned())]) {
+        delete(&realm, &first(&realm, list, &query).await?).await?;
+        root.post(&form, &fields).await?.ok()?;
+        assert_eq!(
+            (reset(&mut member, &bob).await?, reset(&mut member, &dana).await?),
+            (200, 403),
+            "{query}"
+        );
+        assert_eq!(keyraft.read(&realm.path(&policies)).await?.as_array().map(Vec::len), Some(4));
+    }
+    form = root.open("settings/export").await?;
+    let export =
+        root.post(&form, &[("exportClients", "true"), ("exportGroupsAndRoles", "true")]).await?.ok()?;
+    assert!(
+        ["/help-desk", "help-desk-access", "help-desk-protection"]
+            .iter()
+            .all(|name| export.0.body.contains(name))
+    );
+    Ok(())
+}
+
+#[tokio::test]
+async fn set_up_refuses_unsuitable_groups_and_unknown_members_before_it_changes_anything() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let groups = json!([
+        {"name": "help-desk"}, {"name": "all"},
+        {"name": "admins", "clientRoles": {"realm-management": ["manage-users"]}, "subGroups": [{"name": "night"}]},
+    ]);
+    let realm = keyraft.realm("desk-groups", json!({"groups": groups, "defaultGroups": ["/all"]})).await?;
+    realm.person("carl").await?;
+    let mut root = Console::of(&realm).await?;
+    let before = crate::unauthorized::picture(&realm).await?;
+
+    for (members, group, adopt, cause) in [
+        ("carl", "help-desk", "", "The group help-desk exists."),
+        ("carl", "all", "true", "Every new user joins all."),
+        ("carl", "/admins/night", "true", "has the admin role manage-users"),
+        ("carl", "/no/such", "true", "no group /no/such"),
+        (MARKUP, "new", "", "has no user"),
+    ] {
+        assert_refused(&mut root, &[("members", members), ("group", group), ("adopt", adopt)], cause).await?;
+    }
+
+    assert_eq!(crate::unauthorized::picture(&realm).await?, before);
+    Ok(())
+}
+
+#[tokio::test]
+async fn set_up_neither_restricts_nor_revives_nor_reuses_other_permissions() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("desk-conflicts", json!({"adminPermissionsEnabled": true})).await?;
+    realm.person("carl").await?;
+    let (mut root, members) = (Console::of(&realm).await?, [("members", "carl")]);
+
+    root.submit("permissions/policies/new/user", &[("name", "help-desk-nobody"), ("users", "carl")]).await?;
+    assert_refused(&mut root, &members, "help-desk-nobody exists with other settings").await?;
+    let own = [("name", "own"), ("scopes", "view"), ("appliesTo", "all"), ("policies", "help-desk-nobody")];
+    let permission = root.submit("permissions/new/Users", &own).await?;
+    assert!(permission.text().contains("also needs the admin role query-users"));
+    assert_refused(&mut root, &members, "The permission own also covers users").await?;
+    realm.change(json!({"adminPermissionsEnabled": false})).await?;
+    assert_refused(&mut root, &members, "puts the permission own back in force").await
+}
