@@ -73,6 +73,9 @@ async fn members_reset_the_passwords_of_users_but_not_of_administrators_or_membe
     root.submit(PAGE, &[]).await?;
     assert!(!root.open("home").await?.text().contains("can reset the password"));
     assert_eq!((reset(&mut member, &bob).await?, reset(&mut member, &dana).await?), (403, 200));
+
+    keyraft.admin(Method::PUT, &realm.path(&group.replace("/groups", "/default-groups")), None).await?;
+    assert!(root.open("home").await?.text().contains("Every new user joins the help desk."));
     Ok(())
 }
 

@@ -46,12 +46,7 @@ fn fields(placed: &PlacedStep<'_>, is_stored: bool) -> Vec<Field> {
     // A step does not apply the initial value to a missing key.
     let field = |setting: &Setting| {
         let field = provider::field("config", if is_stored { setting.without_initial() } else { *setting });
-        if setting.key == flow_config::COND_USER_ROLE.key {
-            // Keycloak's help text names a button of its own console.
-            field.hint("The role that the user must have. Write a client role as client.role.")
-        } else if Setting::find(x509_config::ALL, setting.key).is_some()
-            && !X509_ESSENTIALS.contains(&setting.key)
-        {
+        if Setting::find(x509_config::ALL, setting.key).is_some() && !X509_ESSENTIALS.contains(&setting.key) {
             field.advanced()
         } else {
             field

@@ -21,13 +21,17 @@ pub(super) fn route() -> Route {
     Route::action(PATH, AUTHOR, show).fresh()
 }
 
-/// Reports the members who joined the group by another way than the set-up.
+/// Reports a help desk that users join by another way than the set-up.
 pub(in crate::admin::pages) async fn finding(cx: &Context) -> Result<Option<Finding>, Error> {
     if !cx.has(AUTHOR) || !cx.core.admin_permissions_enabled(&cx.realm) {
         return Ok(None);
     }
     let desk = HelpDesk::read(cx, &cx.realm).await?;
     let Some(group) = desk.established_group(&cx.realm) else { return Ok(None) };
+    if parts::is_default(&cx.realm, group) {
+        let (problem, hint) = ("Every new user joins the help desk.", "Remove it from the default groups.");
+        return Ok(Some(Finding::new(problem, hint, "Open default groups", "groups/defaults")));
+    }
     let members = parts::members(cx, group).await?;
     Ok(members.iter().find(|user| !desk.protects(user)).map(|user| {
         let problem = format!("Other members of the help desk can reset the password of {}.", user.username);

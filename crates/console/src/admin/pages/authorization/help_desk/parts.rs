@@ -121,6 +121,11 @@ impl HelpDesk {
     }
 }
 
+/// Whether every new user joins a group or one of its subgroups.
+pub(super) fn is_default(realm: &RealmView, group: &Group) -> bool {
+    realm.groups.subtree(&group.id).iter().any(|id| realm.default_groups.contains(id))
+}
+
 /// Returns the members of a group, up to one more than [`MAX_MEMBERS`].
 pub(super) async fn members(cx: &Context, group: &Group) -> Result<Vec<User>, Error> {
     cx.core.admin().list_members(&cx.actor, &cx.realm, &group.id, 0, Some(i64::from(MAX_MEMBERS) + 1)).await

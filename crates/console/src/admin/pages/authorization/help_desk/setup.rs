@@ -87,7 +87,7 @@ fn adopted<'a>(cx: &'a Context, request: &Request, query_role: &Role) -> Result<
     let (realm, name) = (&cx.realm, &request.group);
     let Some(group) = realm.groups.find_by_path(name) else { return Ok(None) };
     // Prevents privilege escalation: anyone who registers would become an administrator.
-    if realm.groups.subtree(&group.id).iter().any(|id| realm.default_groups.contains(id)) {
+    if parts::is_default(realm, group) {
         return Err(invalid("group", format!("Every new user joins {name}. Choose another group.")));
     }
     let held =
