@@ -13,7 +13,7 @@ use clap::{Arg, ArgMatches, Args, FromArgMatches, Parser, Subcommand, builder::V
 
 use crate::config::{Sources, section::Field, sources::fields};
 
-/// A Keycloak-compatible single sign-on server for OpenID Connect and OAuth 2.
+/// A Keycloak-compatible single sign-on server for OpenID Connect, OAuth 2 and SAML 2.0.
 #[derive(Debug, Parser)]
 #[command(
     name = "keyraft",
@@ -436,7 +436,12 @@ static FLAGS: LazyLock<Vec<Flag>> = LazyLock::new(|| {
     let flag = |field: &'static Field| {
         let text = field.text();
         let sentence = text.split("\n\n").next().unwrap_or_default().trim_end_matches('.');
-        Flag { name: field.flag(), field, help: format!("{sentence} [env: {}]", field.variable()) }
+        let default = field.stated_default().map_or_else(|| "none".to_owned(), |text| text.replace('`', ""));
+        Flag {
+            name: field.flag(),
+            field,
+            help: format!("{sentence} [default: {default}] [env: {}]", field.variable()),
+        }
     };
     fields().map(flag).collect()
 });
@@ -520,6 +525,16 @@ mod tests {
     #[test]
     fn cli_definition_is_valid() {
         Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn help_names_saml_and_states_the_default_of_every_setting() {
+        assert!(Cli::command().render_help().to_string().contains("SAML"));
+        for Flag { name, field, help } in FLAGS.iter() {
+            let stated = help.split_once("[default: ").expect("a default").1;
+            assert!(stated.contains(field.default), "{name}: {help}");
+            assert!(stated.contains(field.dev_default), "{name}: {help}");
+        }
     }
 
     #[test]

@@ -54,9 +54,9 @@ pub(crate) fn markdown() -> String {
 /// description.
 fn row(field: &Field) -> String {
     let text = field.text().replace('|', "\\|");
-    let (description, last) = text.rsplit_once("\n\n").unwrap_or((text.as_str(), ""));
-    let sentence = last.split(". Env ").next().unwrap_or_default();
-    let default = sentence.strip_prefix("Default").map_or("–", |rest| rest.trim_start_matches([':', ' ']));
+    let description = text.rsplit_once("\n\n").map_or(text.as_str(), |(description, _)| description);
+    let default =
+        field.stated_default().map_or_else(|| "–".to_owned(), |default| default.replace('|', "\\|"));
     let mut names = names(field);
     if field.secret {
         names.insert(1, format!("{}_FILE", field.variable()));

@@ -75,6 +75,13 @@ impl Field {
     pub(crate) fn text(&self) -> String {
         joined(self.docs)
     }
+
+    /// Returns the default in the words of the doc comment, whose last paragraph is "Default …. Env ….".
+    pub(crate) fn stated_default(&self) -> Option<String> {
+        let text = self.text();
+        let sentence = text.rsplit_once("\n\n")?.1.split(". Env ").next()?;
+        Some(sentence.strip_prefix("Default")?.trim_start_matches([':', ' ']).to_owned())
+    }
 }
 
 /// Joins the lines of a doc comment into paragraphs, which empty lines separate.
