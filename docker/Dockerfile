@@ -15,18 +15,19 @@ COPY crates crates
 COPY migrations migrations
 COPY tests tests
 COPY web web
-RUN apt-get update && apt-get install --yes --no-install-recommends make
+RUN apt-get update && apt-get install --yes --no-install-recommends make tzdata
 ARG PGO=false
 # Kernels for ARM have pages of up to 64 KiB, and the allocator must know the largest.
 RUN if [ "$(uname -m)" = aarch64 ]; then export JEMALLOC_SYS_WITH_LG_PAGE=16; fi \
  && if [ "$PGO" = true ]; then cargo xtask dist --pgo; else cargo xtask dist; fi \
  && cargo xtask sbom >/sbom.json
 
-# The program, the libraries that it is linked with, and the CAs that mail servers and applications are checked by.
+# The program, the libraries that it is linked with, time zones, and the CAs that mail servers and applications are checked by.
 RUN mkdir -p /image/usr/bin /image/usr/share/keyraft /image/etc/ssl/certs /image/tmp /image/var/lib /data/keyraft \
  && strip --output-file=/image/usr/bin/keyraft target/dist/keyraft \
  && ldd target/dist/keyraft | grep -o '/[^ ]*' | xargs -I{} cp --dereference --parents {} /image/ \
  && cp /sbom.json /image/usr/share/keyraft/ \
+ && cp --recursive /usr/share/zoneinfo /image/usr/share/ \
  && cp /etc/ssl/certs/ca-certificates.crt /image/etc/ssl/certs/ \
  && echo 'keyraft:x:65532:65532::/var/lib/keyraft:/usr/sbin/nologin' >/image/etc/passwd \
  && echo 'keyraft:x:65532:' >/image/etc/group \

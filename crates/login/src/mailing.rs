@@ -9,8 +9,9 @@ use keyraft_core::{
 };
 use keyraft_model::{DurationMs, Event, EventType};
 use keyraft_web::{
+    Messages,
     extract::query_value,
-    mail::{MailedLink, RenderedEmail},
+    mail::{Letterhead, MailedLink, RenderedEmail},
 };
 
 use crate::{auth_context::AuthContext, view};
@@ -51,6 +52,13 @@ pub(crate) fn with_key(url: &str, key: &str) -> String {
     url.replacen('?', &format!("?key={}&", query_value(key)), 1)
 }
 
+/// Returns the letterhead of an email about a user to the address `to`.
+pub(crate) fn letterhead(cx: &AuthContext, user: &UserRecord, to: &str) -> Letterhead {
+    let realm = &cx.browser.realm.settings;
+    let t = Messages::for_email(realm, &view::locales_of(cx, user));
+    Letterhead::new(t, cx.browser.origin.realm_base(realm), &user.user, to)
+}
+
 /// Sends an email and waits for the result.
 pub(crate) async fn send(
     cx: &AuthContext,
@@ -76,7 +84,7 @@ pub(crate) fn send_reset_later(cx: &AuthContext, user: &UserRecord, to: String, 
     let (core, realm) = (cx.core().clone(), Arc::clone(&cx.browser.realm));
     let (sent_event, failed_event) = (event(cx, kind, user, true), event(cx, kind, user, false));
     let (token, lifespan) = token(cx, Purpose::ResetCredentials, user);
-    let (url, t) = (cx.url("action-token", Some(execution), false), view::texts_for(cx, user));
+    let (url, head) = (cx.url("action-token", Some(execution), false), letterhead(cx, user, &to));
     let (user, ip) = (user.user.id.clone(), cx.browser.origin.client_ip);
     let base = cx.browser.origin.realm_base(&realm.settings).to_owned();
     keyraft_core::runtime::spans::spawn(async move {
@@ -88,7 +96,7 @@ pub(crate) fn send_reset_later(cx: &AuthContext, user: &UserRecord, to: String, 
         let sent = match key {
             Ok(key) => {
                 let link = MailedLink { href: &with_key(&url, &key), lifespan };
-                let rendered = RenderedEmail::reset_password(&t, realm.title(), link);
+                let rendered = RenderedEmail::reset_password(&head, realm.title(), link);
                 core.send_mail(&realm, &base, &message(to, rendered)).await.map_err(|error| error.to_string())
             }
             Err(error) => Err(error.to_string()),

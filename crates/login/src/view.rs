@@ -7,7 +7,7 @@ mod steps;
 use axum::response::{IntoResponse as _, Response};
 use keyraft_core::{UserRecord, auth::consent_screen::ConsentItem, realm::user_profile::Fault};
 use keyraft_model::{MultiAttributes, branding::Branding, client_attribute, user_attribute};
-use keyraft_web::{Frame, Messages, Page, headers::ContentPolicy, layout, messages::RealmLocales};
+use keyraft_web::{Frame, Locales, Messages, Page, headers::ContentPolicy, layout, messages::RealmLocales};
 
 use crate::{
     auth_context::AuthContext,
@@ -73,17 +73,18 @@ pub(crate) fn messages(browser: &Browser, ui_locales: Option<&str>) -> Messages 
 pub(crate) fn texts(cx: &AuthContext) -> Messages {
     // Prevents user enumeration: a typed username alone must not change the page's language.
     match cx.user.as_deref().filter(|_| !cx.is_unauthenticated() || cx.auth_session.link.is_some()) {
-        Some(user) => texts_for(cx, user),
+        Some(user) => Messages::for_locale(&cx.browser.realm.settings, &locales_of(cx, user))
+            .for_client(&cx.browser.client.client),
         None => messages(&cx.browser, cx.request.ui_locales.as_deref()),
     }
 }
 
-/// Returns the messages for a user: in the language just chosen, or else their locale, or else this browser's language.
-pub(crate) fn texts_for(cx: &AuthContext, user: &UserRecord) -> Messages {
+/// Returns a user's languages: the one just chosen, then their locale, then this browser's.
+pub(crate) fn locales_of(cx: &AuthContext, user: &UserRecord) -> Locales {
     let mut locales = cx.browser.locales.clone();
     locales.user = user.user.attribute(user_attribute::LOCALE).map(str::to_owned);
     locales.client = locales.client.or_else(|| cx.request.ui_locales.clone());
-    Messages::for_email(&cx.browser.realm.settings, &locales)
+    locales
 }
 
 pub(crate) fn client_name<'a>(browser: &'a Browser, t: &'a Messages) -> String {

@@ -10,6 +10,8 @@ pub const FIRST_NAME: &str = "firstName";
 pub const LAST_NAME: &str = "lastName";
 /// The user's language tag.
 pub const LOCALE: &str = "locale";
+/// The user's time zone, such as `Europe/Paris`: the source of the claim `zoneinfo`.
+pub const ZONEINFO: &str = "zoneinfo";
 /// The phone number.
 pub const PHONE_NUMBER: &str = "phoneNumber";
 /// The reason why brute force detection disabled the user.

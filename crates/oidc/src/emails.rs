@@ -10,7 +10,7 @@ use keyraft_core::{
 use keyraft_model::{Client, UnixMs, User, user_attribute};
 use keyraft_web::{
     Fields, Locales, Messages, RequestOrigin,
-    mail::{MailedLink, RenderedEmail},
+    mail::{Letterhead, MailedLink, RenderedEmail},
 };
 
 use crate::authorize::checks;
@@ -63,27 +63,37 @@ impl EmailContext for EmailRequest<'_> {
         let mut locales = Locales::read(self.headers, &Fields::default());
         locales.cookie = None;
         locales.user = recipient.attribute(user_attribute::LOCALE).map(str::to_owned);
-        let (t, title) = (&Messages::for_email(&self.realm.settings, &locales), self.realm.title());
+        let (t, title) = (Messages::for_email(&self.realm.settings, &locales), self.realm.title());
+        let head = Letterhead::new(t, self.base_url(), recipient, to);
         let mailed = |EmailLink { href, lifespan }| MailedLink { href, lifespan };
         let rendered = match content {
-            EmailContent::VerifyEmail(link) => RenderedEmail::verify_email(t, title, mailed(link)),
+            EmailContent::VerifyEmail(link) => RenderedEmail::verify_email(&head, title, mailed(link)),
             EmailContent::ExecuteActions(link, actions) => {
-                RenderedEmail::execute_actions(t, title, actions, mailed(link))
+                let head = head.with_assigned_username(&self.realm.settings, recipient);
+                RenderedEmail::execute_actions(&head, title, actions, mailed(link))
             }
             EmailContent::Invitation(link, organization) => {
-                RenderedEmail::invitation(t, &organization.name, mailed(link))
+                RenderedEmail::invitation(&head, &organization.name, mailed(link))
             }
-            EmailContent::Test => RenderedEmail::test(t),
+            EmailContent::Test => RenderedEmail::test(&head),
         };
         Message { to: to.to_owned(), subject: rendered.subject, text: rendered.text, html: rendered.html }
     }
 }
 
 /// Renders the email about an event. The request's languages do not apply, because it may be a third party's.
-pub fn about_event(realm: &RealmView, recipient: &User, notice: &Notice, at: UnixMs) -> Option<Message> {
+pub fn about_event(
+    realm: &RealmView,
+    base_url: &str,
+    recipient: &User,
+    notice: &Notice,
+    at: UnixMs,
+) -> Option<Message> {
     let user = recipient.attribute(user_attribute::LOCALE).map(str::to_owned);
     let t = Messages::for_email(&realm.settings, &Locales { user, ..Locales::default() });
+    let to = recipient.email.clone()?;
+    let head = Letterhead::new(t, base_url, recipient, &to);
     let RenderedEmail { subject, text, html } =
-        RenderedEmail::event(&t, notice.kind, &notice.credential, at, &notice.ip)?;
-    Some(Message { to: recipient.email.clone()?, subject, text, html })
+        RenderedEmail::event(&head, notice.kind, &notice.credential, at, &notice.ip)?;
+    Some(Message { to, subject, text, html })
 }

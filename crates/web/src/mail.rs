@@ -1,15 +1,16 @@
 //! Renders emails in the recipient's language, as text and as HTML.
 //!
-//! An email has at most one link, states its lifespan and says what to do if it was not requested. It loads no external
-//! resources. Sending is done elsewhere.
+//! An email has at most one link, states its lifespan and says what to do if it was not requested. It loads nothing but
+//! the realm's logo. Sending is done elsewhere.
 
 mod custom;
 mod event;
+mod letterhead;
 
 use askama::Template;
 use keyraft_model::DurationMs;
 
-pub use self::event::credential_type_key;
+pub use self::{event::credential_type_key, letterhead::Letterhead};
 use crate::layout::Link;
 use crate::messages::Messages;
 
@@ -38,7 +39,7 @@ keyraft_model::redacted_debug!(MailedLink<'_>: lifespan);
 #[derive(Template)]
 #[template(path = "mail/letter.html")]
 struct HtmlBody<'a> {
-    t: &'a Messages,
+    head: &'a Letterhead,
     subject: &'a str,
     lead: &'a str,
     actions: &'a [String],
@@ -69,116 +70,117 @@ struct MessageKeys {
 
 impl RenderedEmail {
     /// Renders the password reset email for `realm`.
-    pub fn reset_password(t: &Messages, realm: &str, link: MailedLink<'_>) -> Self {
+    pub fn reset_password(head: &Letterhead, realm: &str, link: MailedLink<'_>) -> Self {
         let keys = MessageKeys {
             subject: "passwordResetSubject",
             lead: "mailResetLead",
             link: "mailResetLink",
             ignore: "mailResetIgnore",
         };
-        Self::write(t, &keys, realm, &[], Some(link))
+        Self::write(head, &keys, realm, &[], Some(link))
     }
 
     /// Renders the email verification email for `realm`.
-    pub fn verify_email(t: &Messages, realm: &str, link: MailedLink<'_>) -> Self {
+    pub fn verify_email(head: &Letterhead, realm: &str, link: MailedLink<'_>) -> Self {
         let keys = MessageKeys {
             subject: "emailVerificationSubject",
             lead: "mailVerifyLead",
             link: "mailVerifyLink",
             ignore: "mailVerifyIgnore",
         };
-        Self::write(t, &keys, realm, &[], Some(link))
+        Self::write(head, &keys, realm, &[], Some(link))
     }
 
     /// Renders the email that confirms a new `address`: the verification email, unless it has custom texts of its own.
-    pub fn update_email(t: &Messages, realm: &str, address: &str, link: MailedLink<'_>) -> Self {
-        let (key, mut email) = ("emailUpdateConfirmationSubject", Self::verify_email(t, realm, link));
-        email.subject = t.fill_custom(key, &[realm], str::to_owned).unwrap_or(email.subject);
-        email.with_custom_bodies(t, key, address, &[], Some(link))
+    pub fn update_email(head: &Letterhead, realm: &str, address: &str, link: MailedLink<'_>) -> Self {
+        let (key, mut email) = ("emailUpdateConfirmationSubject", Self::verify_email(head, realm, link));
+        email.subject = head.t.fill_custom(key, &[realm], str::to_owned).unwrap_or(email.subject);
+        email.with_custom_bodies(head, key, address, &[], Some(link))
     }
 
     /// Renders an administrator's request to perform the named required actions in `realm`.
-    pub fn execute_actions(t: &Messages, realm: &str, actions: &[String], link: MailedLink<'_>) -> Self {
+    pub fn execute_actions(head: &Letterhead, realm: &str, actions: &[String], link: MailedLink<'_>) -> Self {
         let keys = MessageKeys {
             subject: "executeActionsSubject",
             lead: "mailActionsLead",
             link: "mailActionsLink",
             ignore: "mailActionsIgnore",
         };
-        let actions: Vec<String> = actions.iter().map(|action| action_name(t, action)).collect();
-        Self::write(t, &keys, realm, &actions, Some(link))
+        let actions: Vec<String> = actions.iter().map(|action| action_name(&head.t, action)).collect();
+        Self::write(head, &keys, realm, &actions, Some(link))
     }
 
     /// Renders an invitation to `organization`.
-    pub fn invitation(t: &Messages, organization: &str, link: MailedLink<'_>) -> Self {
+    pub fn invitation(head: &Letterhead, organization: &str, link: MailedLink<'_>) -> Self {
         let keys = MessageKeys {
             subject: "orgInviteSubject",
             lead: "mailInviteLead",
             link: "mailInviteLink",
             ignore: "mailInviteIgnore",
         };
-        Self::write(t, &keys, organization, &[], Some(link))
+        Self::write(head, &keys, organization, &[], Some(link))
     }
 
     /// Renders the email that confirms a link to the account `username` at the identity provider called `provider`.
-    pub fn link_identity(t: &Messages, provider: &str, username: &str, link: MailedLink<'_>) -> Self {
+    pub fn link_identity(head: &Letterhead, provider: &str, username: &str, link: MailedLink<'_>) -> Self {
         let keys = MessageKeys {
             subject: "identityProviderLinkSubject",
             lead: "mailLinkIdentityLead",
             link: "confirmLinkIdpContinue",
             ignore: "mailActionsIgnore",
         };
-        Self::write(t, &keys, provider, &[username.to_owned()], Some(link))
+        Self::write(head, &keys, provider, &[username.to_owned()], Some(link))
     }
 
     /// Renders the email with a link that signs in to `realm`.
-    pub fn sign_in_link(t: &Messages, realm: &str, link: MailedLink<'_>) -> Self {
+    pub fn sign_in_link(head: &Letterhead, realm: &str, link: MailedLink<'_>) -> Self {
         let keys = MessageKeys {
             subject: "mailSignInSubject",
             lead: "mailSignInLinkLead",
             link: "doLogIn",
             ignore: "mailSignInIgnore",
         };
-        Self::write(t, &keys, realm, &[], Some(link))
+        Self::write(head, &keys, realm, &[], Some(link))
     }
 
     /// Renders the email with a code that signs in to `realm`. The subject omits it, because lock screens show subjects.
-    pub fn sign_in_code(t: &Messages, realm: &str, code: &str, lifespan: DurationMs) -> Self {
+    pub fn sign_in_code(head: &Letterhead, realm: &str, code: &str, lifespan: DurationMs) -> Self {
         let keys = MessageKeys {
             subject: "mailSignInSubject",
             lead: "mailSignInCodeLead",
             link: "",
             ignore: "mailSignInIgnore",
         };
-        Self::write_with_code(t, &keys, realm, &[], None, Some((code, lifespan)))
+        Self::write_with_code(head, &keys, realm, &[], None, Some((code, lifespan)))
     }
 
     /// Renders the test email for the SMTP settings.
-    pub fn test(t: &Messages) -> Self {
+    pub fn test(head: &Letterhead) -> Self {
         let keys = MessageKeys { subject: "emailTestSubject", lead: "emailTestBody", link: "", ignore: "" };
-        Self::write(t, &keys, "", &[], None)
+        Self::write(head, &keys, "", &[], None)
     }
 
     /// Renders an email. `sender` is the name of the realm or organization.
     fn write(
-        t: &Messages,
+        head: &Letterhead,
         keys: &MessageKeys,
         sender: &str,
         actions: &[String],
         mailed: Option<MailedLink<'_>>,
     ) -> Self {
-        Self::write_with_code(t, keys, sender, actions, mailed, None)
+        Self::write_with_code(head, keys, sender, actions, mailed, None)
     }
 
     /// Renders an email that may have a code and its lifespan in place of a link.
     fn write_with_code(
-        t: &Messages,
+        head: &Letterhead,
         keys: &MessageKeys,
         sender: &str,
         actions: &[String],
         mailed: Option<MailedLink<'_>>,
         code: Option<(&str, DurationMs)>,
     ) -> Self {
+        let t = &head.t;
         let subject = t.with(keys.subject, &[sender]).into_owned();
         let (lead, text, ignore) = (t.with(keys.lead, &[sender]), t.get(keys.link), t.get(keys.ignore));
         let expires = mailed.map(|mailed| t.with("mailExpires", &[&span(t, mailed.lifespan)]).into_owned());
@@ -187,16 +189,11 @@ impl RenderedEmail {
         let (expires, code) = (expires.or(of_code).unwrap_or_default(), code.map(|(code, _)| code));
         let link = mailed.map(|mailed| Link { text: &text, href: mailed.href });
         let (lead, ignore, expires) = (&*lead, &*ignore, expires.as_str());
-        let html = HtmlBody { t, subject: &subject, lead, actions, link, code, expires, ignore }.render();
+        let html = HtmlBody { head, subject: &subject, lead, actions, link, code, expires, ignore }.render();
         let body = TextBody { lead, actions, link, code, expires, ignore }.render();
         // Writing to a string cannot fail, and an empty body would be harmless.
-        Self { text: body.unwrap_or_default(), html: html.unwrap_or_default(), subject }.with_custom_bodies(
-            t,
-            keys.subject,
-            sender,
-            actions,
-            mailed,
-        )
+        Self { text: head.frame(&body.unwrap_or_default()), html: html.unwrap_or_default(), subject }
+            .with_custom_bodies(head, keys.subject, sender, actions, mailed)
     }
 }
 
@@ -225,31 +222,40 @@ mod tests {
     const LINK: MailedLink<'static> =
         MailedLink { href: "https://id.example/?key=a&tab=b", lifespan: DurationMs::from_secs(43_200) };
 
+    fn head(tag: &str) -> Letterhead {
+        Letterhead::new(Messages::of_tag(tag), "https://id.example", &keyraft_model::User::default(), "")
+    }
+
     #[test]
     fn email_bodies_are_equivalent_and_escape_names() {
-        let email = RenderedEmail::reset_password(&Messages::of_tag("en"), "Acme <b>", LINK);
+        let email = RenderedEmail::reset_password(&head("en"), "Acme <b>", LINK);
 
         assert!(email.text.contains("Acme <b>") && email.html.contains("Acme &#60;b&#62;"), "{}", email.html);
         assert!(email.text.contains("\nhttps://id.example/?key=a&tab=b\n"), "{}", email.text);
         assert!(email.html.contains("href=\"https://id.example/?key=a&#38;tab=b\""), "{}", email.html);
         assert!(email.text.contains("12 hours"), "{}", email.text);
         let paragraphs: Vec<_> = email.text.split("\n\n").collect();
-        assert_eq!(paragraphs.len(), 3, "what it is about, the link, what else to know: {}", email.text);
+        assert_eq!(
+            paragraphs.len(),
+            4,
+            "the greeting, what it is about, the link, what else to know: {}",
+            email.text
+        );
     }
 
     #[test]
     fn email_lists_actions_in_the_recipients_language() {
         let actions = ["UPDATE_PASSWORD".to_owned(), "acme".to_owned()];
 
-        let email = RenderedEmail::execute_actions(&Messages::of_tag("de"), "Acme", &actions, LINK);
+        let email = RenderedEmail::execute_actions(&head("de"), "Acme", &actions, LINK);
 
         assert!(email.text.contains("- Passwort") && email.text.contains("- acme"), "{}", email.text);
         assert!(email.html.starts_with("<!doctype html>\n<html lang=\"de\""), "{}", email.html);
     }
 
     #[test]
-    fn email_loads_no_external_resources() {
-        let email = RenderedEmail::test(&Messages::of_tag("ar"));
+    fn email_without_a_logo_loads_no_external_resources() {
+        let email = RenderedEmail::test(&head("ar"));
 
         assert!(!email.html.contains("src=") && !email.html.contains("<link"), "{}", email.html);
         assert!(email.html.contains("dir=\"rtl\""));

@@ -1,9 +1,11 @@
-//! Formats times for display and for `<time datetime>`: UTC, whole seconds, proleptic Gregorian.
+//! Formats times for display and for `<time datetime>`: whole seconds, proleptic Gregorian, and UTC unless a zone is named.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use jiff::Timestamp;
 use keyraft_model::UnixMs;
+
+use crate::Html;
 
 /// Reads this node's clock, once per request. It is used for display, never for expiry.
 #[expect(clippy::disallowed_methods, reason = "the one place where the time of a request is taken")]
@@ -20,6 +22,18 @@ pub fn readable(at: UnixMs) -> String {
 /// `2026-11-24 09:41 UTC`: for lists, where seconds are noise.
 pub fn minute(at: UnixMs) -> String {
     format(at, "%Y-%m-%d %H:%M UTC")
+}
+
+/// `2026-11-24 10:41 (Europe/Paris)`; `None` if the system's time zone database lacks the zone.
+pub(crate) fn minute_in(at: UnixMs, zone: &str) -> Option<String> {
+    let zone = jiff::tz::TimeZone::get(zone).ok()?;
+    let local = zone.to_datetime(Timestamp::from_second(at.secs()).ok()?);
+    Some(format!("{} ({})", local.strftime("%Y-%m-%d %H:%M"), zone.iana_name()?))
+}
+
+/// A `<time>` element in UTC, which the script of the account pages converts to the browser's zone.
+pub fn element(at: UnixMs) -> Html {
+    Html::trusted(format!(r#"<time datetime="{}" dir="ltr">{}</time>"#, rfc3339(at), minute(at)))
 }
 
 /// `09:41:07 UTC`: for times within minutes of now.

@@ -73,6 +73,8 @@ async fn client_branding_lies_over_the_realms_on_every_kind_of_page() -> Result<
     let css = stylesheet(&keyraft, &page).await?;
     assert!(css.contains("--accent: #9a3412;") && css.contains("--radius: 2px"), "{css}");
     assert_sandboxed_and_cached(&get(&keyraft, &linked(&page, "img.logo", "src")?).await?, "image/png");
+    let identified = agent.open(&wiki.authorize(&[("kc_action", "UPDATE_PROFILE")])?).await?.body;
+    assert!(linked(&identified, "img.logo", "src")?.ends_with(&own), "{identified}");
 
     brand(&realm, "", &[("logo", &"0".repeat(64))]).await?;
     let page = login_page(&shop, &[]).await?;

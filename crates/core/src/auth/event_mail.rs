@@ -19,8 +19,8 @@ use crate::{
 /// The interval of heartbeats while nothing happens.
 const IDLE: Duration = Duration::from_millis(500);
 
-/// Renders the email to a user about an event at that time.
-pub type Render = fn(&RealmView, &User, &Notice, UnixMs) -> Option<Message>;
+/// Renders the email to a user about an event at that time. The string is the realm's base URL, or empty.
+pub type Render = fn(&RealmView, &str, &User, &Notice, UnixMs) -> Option<Message>;
 
 /// Sends queued notices until the store is closed. `public_url` is the server's configured URL, or empty.
 pub fn run(
@@ -74,8 +74,11 @@ async fn send(
     }
     let now = core.sessions.view().await?.now();
     let waited = i64::try_from(notice.queued.elapsed().as_millis()).unwrap_or(i64::MAX);
-    if let Some(message) = render(&realm, &record.user, notice, UnixMs(now.0.saturating_sub(waited))) {
-        match core.send_mail(&realm, realm.settings.frontend_url().unwrap_or(public_url), &message).await {
+    let base_url = realm.settings.frontend_url().unwrap_or(public_url);
+    if let Some(message) =
+        render(&realm, base_url, &record.user, notice, UnixMs(now.0.saturating_sub(waited)))
+    {
+        match core.send_mail(&realm, base_url, &message).await {
             Ok(()) => notices::count("sent"),
             Err(error) => note_failure(&realm.id, &error),
         }

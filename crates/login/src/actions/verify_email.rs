@@ -101,9 +101,9 @@ async fn send(
     let browser = &cx.browser;
     cx.core().admit_verification_mail(&browser.realm, &user.user.id, browser.origin.client_ip).await?;
     let (link, lifespan) = mailing::link(cx, Purpose::VerifyEmail, user, None).await?;
-    let t = view::texts_for(cx, user);
+    let head = mailing::letterhead(cx, user, &address);
     let rendered =
-        RenderedEmail::verify_email(&t, cx.browser.realm.title(), MailedLink { href: &link, lifespan });
+        RenderedEmail::verify_email(&head, cx.browser.realm.title(), MailedLink { href: &link, lifespan });
     if mailing::send(cx, EventType::SendVerifyEmail, user, &address, rendered).await.is_err() {
         let page = view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, "emailSendErrorMessage");
         return Ok(Err(Box::new(page)));

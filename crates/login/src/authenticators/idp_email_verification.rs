@@ -120,8 +120,8 @@ async fn send(cx: &mut AuthContext, prompt: &Prompt) -> Result<Notice, Error> {
         Err(Error::RateLimited) => return Ok(RATE_LIMITED),
         admitted => admitted?,
     }
-    let t = view::texts_for(cx, &user);
-    let (provider, username) = cx.brokered_names(&t);
+    let head = mailing::letterhead(cx, &user, &address);
+    let (provider, username) = cx.brokered_names(&head.t);
     let (token, lifespan) = mailing::token(cx, Purpose::LinkIdentityProvider, &user);
     let token = ActionToken {
         nonce: sent_to(cx, &user).map_or_else(random::uuid, |sent| sent.nonce.clone()),
@@ -130,7 +130,8 @@ async fn send(cx: &mut AuthContext, prompt: &Prompt) -> Result<Notice, Error> {
         ..token
     };
     let href = mailing::link_url(cx, &token, Some(prompt.execution.as_str())).await?;
-    let email = RenderedEmail::link_identity(&t, &provider, &username, MailedLink { href: &href, lifespan });
+    let email =
+        RenderedEmail::link_identity(&head, &provider, &username, MailedLink { href: &href, lifespan });
     if mailing::send(cx, EventType::SendIdentityProviderLink, &user, &address, email).await.is_err() {
         return Ok(SEND_FAILED);
     }

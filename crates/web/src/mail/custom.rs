@@ -2,13 +2,13 @@
 
 use askama::Template;
 
-use super::{MailedLink, RenderedEmail, span};
-use crate::{Html, Messages};
+use super::{Letterhead, MailedLink, RenderedEmail, span};
+use crate::Html;
 
 #[derive(Template)]
 #[template(path = "mail/custom.html")]
 struct CustomBody<'a> {
-    t: &'a Messages,
+    head: &'a Letterhead,
     subject: &'a str,
     body: Html,
 }
@@ -19,12 +19,13 @@ impl RenderedEmail {
     /// A text body alone is also converted to HTML, so that mail programs do not show the built-in one instead.
     pub(super) fn with_custom_bodies(
         self,
-        t: &Messages,
+        head: &Letterhead,
         subject_key: &str,
         about: &str,
         actions: &[String],
         link: Option<MailedLink<'_>>,
     ) -> Self {
+        let t = &head.t;
         let (href, realm) = (link.map_or("", |link| link.href), t.appearance().realm_title.as_str());
         let minutes = link.map(|link| (link.lifespan.secs() / 60).to_string()).unwrap_or_default();
         let (lifespan, actions) =
@@ -44,23 +45,23 @@ impl RenderedEmail {
             "emailTestSubject" => ("emailTestBody", &[realm]),
             _ => return self,
         };
-        self.with_bodies(t, key, &format!("{key}Html"), arguments, href)
+        self.with_bodies(head, key, &format!("{key}Html"), arguments, href)
     }
 
     /// Applies the custom texts of `key` and `html_key`. `href` is the email's link, or empty.
     pub(super) fn with_bodies(
         mut self,
-        t: &Messages,
+        head: &Letterhead,
         key: &str,
         html_key: &str,
         arguments: &[&str],
         href: &str,
     ) -> Self {
-        let text = t.fill_custom(key, arguments, str::to_owned);
-        let html = t.fill_custom(html_key, arguments, |text| Html::escaped(text).into_string());
+        let text = head.t.fill_custom(key, arguments, str::to_owned);
+        let html = head.t.fill_custom(html_key, arguments, |text| Html::escaped(text).into_string());
         if let Some(body) = html.or_else(|| Some(paragraphs(text.as_deref()?, href))) {
             // An email is not served from our origin, and its author also chooses the mail server.
-            let page = CustomBody { t, subject: &self.subject, body: Html::trusted(body) };
+            let page = CustomBody { head, subject: &self.subject, body: Html::trusted(body) };
             self.html = page.render().unwrap_or_default();
         }
         self.text = text.unwrap_or(self.text);

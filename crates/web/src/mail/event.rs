@@ -1,15 +1,14 @@
-//! Renders the emails of the `email` event listener. They have no link, and no text that the event's causer chose.
+//! Renders the emails of the `email` event listener. They have no link, and no text from the event's request.
 
 use askama::Template;
 use keyraft_model::{EventType, UnixMs, credential_type};
 
-use super::RenderedEmail;
-use crate::{Messages, time};
+use super::{Letterhead, RenderedEmail};
 
 #[derive(Template)]
 #[template(path = "mail/event.html")]
 struct HtmlBody<'a> {
-    t: &'a Messages,
+    head: &'a Letterhead,
     subject: &'a str,
     lead: &'a str,
     origin: &'a str,
@@ -18,11 +17,12 @@ struct HtmlBody<'a> {
 
 impl RenderedEmail {
     /// Renders the email about an event that came from `ip`, or `None` if its type has none. `credential` is a type.
-    pub fn event(t: &Messages, kind: EventType, credential: &str, at: UnixMs, ip: &str) -> Option<Self> {
+    pub fn event(head: &Letterhead, kind: EventType, credential: &str, at: UnixMs, ip: &str) -> Option<Self> {
         const SET: &str = "activityCredentialSet";
         const REMOVED: &str = "activityCredentialRemoved";
         const LOCKED: &str = "mailEventLocked";
-        let (realm, date) = (t.appearance().realm_title.as_str(), time::minute(at));
+        let t = &head.t;
+        let (realm, date) = (t.appearance().realm_title.as_str(), head.time(at));
         // The keys and positions of custom texts are those of Keycloak's templates.
         let (key, sentence, arguments): (_, _, &[&str]) = match kind {
             EventType::LoginError => ("eventLoginError", "activitySignInFailed", &[&date, ip]),
@@ -46,11 +46,15 @@ impl RenderedEmail {
         let origin = if ip.is_empty() { date.clone() } else { format!("{date}, IP {ip}") };
         let is_permanent = kind == EventType::UserDisabledByPermanentLockout;
         let advice = t.get(if is_permanent { "askAdministrator" } else { "mailEventAdvice" });
-        let html = HtmlBody { t, subject: &subject, lead: &lead, origin: &origin, advice: &advice }.render();
-        let email =
-            Self { subject, text: format!("{lead}\n\n{origin}\n\n{advice}"), html: html.unwrap_or_default() };
+        let html =
+            HtmlBody { head, subject: &subject, lead: &lead, origin: &origin, advice: &advice }.render();
+        let email = Self {
+            subject,
+            text: head.frame(&format!("{lead}\n\n{origin}\n\n{advice}")),
+            html: html.unwrap_or_default(),
+        };
         let html_key = if sentence == LOCKED { format!("{key}Html") } else { format!("{key}BodyHtml") };
-        Some(email.with_bodies(t, &format!("{key}Body"), &html_key, arguments, ""))
+        Some(email.with_bodies(head, &format!("{key}Body"), &html_key, arguments, ""))
     }
 }
 

@@ -14,13 +14,17 @@ impl Frame<'_> {
         let has_parts = theme.is_some_and(|theme| theme.header.is_some() || theme.footer.is_some());
         let is_branded = Branding { favicon: None, ..*branding } != Branding::default()
             || has_parts
-            || self.logos().is_some();
-        own.into_iter().chain(is_branded.then(|| self.branding_url(&stylesheet::path(branding)))).collect()
+            || self.t.appearance().logos(self.root).is_some();
+        own.into_iter()
+            .chain(
+                is_branded.then(|| self.t.appearance().branding_url(self.root, &stylesheet::path(branding))),
+            )
+            .collect()
     }
 
     /// Returns the logo, or nothing. It is decorative, because every page names the realm or client in text.
     pub fn logo(&self) -> Html {
-        let Some((light, dark)) = self.logos() else { return Html::escaped("") };
+        let Some((light, dark)) = self.t.appearance().logos(self.root) else { return Html::escaped("") };
         let source = |url: String| {
             format!(r#"<source media="(prefers-color-scheme: dark)" srcset="{}">"#, Html::escaped(&url))
         };
@@ -40,31 +44,34 @@ impl Frame<'_> {
 
     /// Returns the URL of the branding's favicon, or else the theme's.
     pub(crate) fn favicon(&self) -> Option<String> {
-        let uploaded = self.t.appearance().branding.favicon.map(|id| self.image_url(id));
-        uploaded.or_else(|| self.theme_image("favicon", "favicon"))
+        let appearance = self.t.appearance();
+        let uploaded = appearance.branding.favicon.map(|id| appearance.image_url(self.root, id));
+        uploaded.or_else(|| appearance.theme_image(self.root, "favicon", "favicon"))
     }
+}
 
-    /// Returns the URLs of the logo and of its version for the dark scheme.
-    fn logos(&self) -> Option<(String, Option<String>)> {
-        let logo = self.t.appearance().branding.logo;
-        let dark = logo.dark.map(|id| self.image_url(id));
+impl Appearance {
+    /// Returns the URLs of the logo and of its version for the dark scheme. `root` comes before `/resources`.
+    pub(crate) fn logos(&self, root: &str) -> Option<(String, Option<String>)> {
+        let logo = self.branding.logo;
+        let dark = logo.dark.map(|id| self.image_url(root, id));
         if let Some(light) = logo.light {
-            return Some((self.image_url(light), dark));
+            return Some((self.image_url(root, light), dark));
         }
-        let dark = dark.or_else(|| self.theme_image("logoDark", "logo-dark"));
-        Some((self.theme_image("logo", "logo").or_else(|| dark.clone())?, dark))
+        let dark = dark.or_else(|| self.theme_image(root, "logoDark", "logo-dark"));
+        Some((self.theme_image(root, "logo", "logo").or_else(|| dark.clone())?, dark))
     }
 
-    fn theme_image(&self, property: &str, stem: &str) -> Option<String> {
-        Some(format!("{}{}", self.root, self.t.appearance().theme?.image(property, stem)?))
+    fn theme_image(&self, root: &str, property: &str, stem: &str) -> Option<String> {
+        Some(format!("{root}{}", self.theme?.image(property, stem)?))
     }
 
-    fn image_url(&self, id: ImageId) -> String {
-        self.branding_url(&format!("images/{id}"))
+    fn image_url(&self, root: &str, id: ImageId) -> String {
+        self.branding_url(root, &format!("images/{id}"))
     }
 
-    fn branding_url(&self, path: &str) -> String {
-        format!("{}/resources/branding/{}/{path}", self.root, segment(&self.t.appearance().realm_id))
+    fn branding_url(&self, root: &str, path: &str) -> String {
+        format!("{root}/resources/branding/{}/{path}", segment(&self.realm_id))
     }
 }
 

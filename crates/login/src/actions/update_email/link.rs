@@ -54,8 +54,9 @@ pub(super) async fn send(
         ..token
     };
     let href = mailing::link_url(cx, &token, None).await?;
-    let t = view::texts_for(cx, user);
-    let rendered = RenderedEmail::update_email(&t, realm.title(), new, MailedLink { href: &href, lifespan });
+    let head = mailing::letterhead(cx, user, new);
+    let rendered =
+        RenderedEmail::update_email(&head, realm.title(), new, MailedLink { href: &href, lifespan });
     if mailing::send(cx, EventType::SendVerifyEmail, user, new, rendered).await.is_err() {
         let page = view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, "emailSendErrorMessage");
         return Ok(ActionOutcome::Respond(Box::new(page)));

@@ -10,13 +10,10 @@ use keyraft_core::{
     services::mail::Smtp,
 };
 use keyraft_model::{DurationMs, Event, EventType, UserId};
-use keyraft_web::{
-    Messages,
-    mail::{MailedLink, RenderedEmail},
-};
+use keyraft_web::mail::{Letterhead, MailedLink, RenderedEmail};
 
 use super::{EmailStep, provider_detail};
-use crate::{auth_context::AuthContext, authenticators::email_link, mailing, view};
+use crate::{auth_context::AuthContext, authenticators::email_link, mailing};
 
 /// The message key of the reason why no email was sent.
 type Problem = &'static str;
@@ -73,7 +70,7 @@ struct Delivery {
     ip: IpAddr,
     user: UserId,
     address: String,
-    t: Messages,
+    head: Letterhead,
     content: Content,
     lifespan: DurationMs,
     sent: Event,
@@ -96,7 +93,7 @@ impl Delivery {
             ip: origin.client_ip,
             user: recipient.user.clone(),
             address: recipient.address.to_owned(),
-            t: view::texts_for(cx, user),
+            head: mailing::letterhead(cx, user, recipient.address),
             content,
             lifespan: step.options.lifespan,
             sent: Event {
@@ -107,14 +104,14 @@ impl Delivery {
     }
 
     async fn run(self) -> Result<Result<(), Problem>, Error> {
-        let Self { core, realm, t, lifespan, .. } = &self;
+        let Self { core, realm, head, lifespan, .. } = &self;
         if !core.may_send_sign_in_mail(realm, &self.user, self.ip).await? {
             return Ok(Err("rateLimitedMessage"));
         }
         let rendered = match &self.content {
-            Content::Code(code) => RenderedEmail::sign_in_code(t, realm.title(), code, *lifespan),
+            Content::Code(code) => RenderedEmail::sign_in_code(head, realm.title(), code, *lifespan),
             Content::Link(href) => {
-                RenderedEmail::sign_in_link(t, realm.title(), MailedLink { href, lifespan: *lifespan })
+                RenderedEmail::sign_in_link(head, realm.title(), MailedLink { href, lifespan: *lifespan })
             }
         };
         let message = mailing::message(self.address.clone(), rendered);
