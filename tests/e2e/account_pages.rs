@@ -1,6 +1,8 @@
 //! The account pages, used by a browser without script.
 
 mod access;
+mod applications;
+mod confirmation;
 mod credentials;
 mod history;
 mod profile;

@@ -1,7 +1,6 @@
-// Help while typing: show password, Caps Lock hint, busy label, copy. Every page works without it.
+// Optional help on login and account pages.
 {
-  // The answer to a form has the form's address, and going back to it asks whether to send the form again.
-  // The step's own address shows the same page.
+  // Going back to a form's URL asks to resend it. The step's own URL shows the same page.
   const here = new URL(location)
   if (here.searchParams.has('session_code')) {
     here.searchParams.delete('session_code')
@@ -22,8 +21,7 @@
   setTimeout(check, 1000)
   addEventListener('focusin', check)
 
-  // "Show" is hidden until this script takes it. The field is hidden again before it is sent:
-  // password managers save from password fields only.
+  // A shown password is hidden on submit: password managers save only from password fields.
   for (const button of document.querySelectorAll('[data-show]')) {
     const field = document.getElementById(button.getAttribute('aria-controls'))
     const label = button.firstElementChild
@@ -36,7 +34,7 @@
     field.form.addEventListener('submit', () => show(false))
   }
 
-  // Caps Lock: a polite hint, never a block. It is in the page from the start, or it would not be read out.
+  // The Caps Lock hint is in the page from the start, or it would not be read out.
   for (const field of document.querySelectorAll('[data-caps]')) {
     const hint = document.createElement('p')
     const say = text => { hint.textContent = text; hint.className = text ? 'hint' : 'sr' }
@@ -51,8 +49,8 @@
     field.addEventListener('blur', () => say(''))
   }
 
-  // On submit the button says that it is working. A second press within 5 seconds is dropped, but the
-  // button is not disabled: its name is part of the form. Coming back with the Back button makes it usable again.
+  // A second press within 5 seconds is dropped. The busy button is not disabled, because its name is part of
+  // the form. Going back resets it.
   for (const form of document.forms) {
     form.addEventListener('submit', event => {
       const button = event.submitter
@@ -84,5 +82,13 @@
       await navigator.clipboard.writeText(button.dataset.copy)
       button.textContent = button.dataset.done
     })
+  }
+
+  // Shows UTC times in the browser's zone.
+  for (const time of document.querySelectorAll('.meta time')) {
+    time.textContent = new Date(time.getAttribute('datetime')).toLocaleString(document.documentElement.lang, {
+      year: 'numeric', month: 'short', day: 'numeric', hour: 'numeric', minute: 'numeric', timeZoneName: 'short',
+    })
+    time.removeAttribute('dir')
   }
 }

@@ -82,7 +82,7 @@ static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
     let sign_in_script = include_str!("../../../web/scripts/signin.js");
     vec![
         file("sign-in.css", css, sign_in),
-        file("console.css", css, console),
+        file("console.css", css, console + include_str!("../../../web/styles/account.css")),
         file("sign-in.js", js, sign_in_script.into()),
         file("submit.js", js, include_str!("../../../web/scripts/submit.js").into()),
         file("sign-out.js", js, include_str!("../../../web/scripts/signout.js").into()),

@@ -12,11 +12,12 @@ mod themed;
 
 use std::borrow::Cow;
 
-use keyraft_model::{Attributes, Realm, branding::ThemeKind, locale};
+use keyraft_model::{Attributes, Realm, UnixMs, branding::ThemeKind, locale};
 
 use crate::extract::Locales;
 use crate::layout::Html;
 use crate::theme::Appearance;
+use crate::time;
 
 pub use bundle::{Bundle, LOCALES};
 pub use languages::autonym;
@@ -133,11 +134,20 @@ impl Messages {
     /// Returns the text of a key as markup, with a link substituted for `{0}`. `link` is the key of the link's text.
     pub fn with_link(&self, key: &str, link: &str, href: &str) -> Html {
         let link = format!("<a href=\"{}\">{}</a>", Html::escaped(href), self.html(link, &[]));
+        self.with_markup(key, &link)
+    }
+
+    /// Returns the text of a key as markup, with a [`time::element`] substituted for `{0}`.
+    pub fn with_time(&self, key: &str, at: UnixMs) -> Html {
+        self.with_markup(key, &time::element(at).into_string())
+    }
+
+    fn with_markup(&self, key: &str, markup: &str) -> Html {
         let escape = |text: &str| Html::escaped(text).into_string();
         match self.find(key) {
-            Some(text) => {
-                Html::trusted(format::format(text, &[&link], &escape, &|link| link.to_owned()).into_owned())
-            }
+            Some(text) => Html::trusted(
+                format::format(text, &[markup], &escape, &|markup| markup.to_owned()).into_owned(),
+            ),
             None => Html::escaped(key),
         }
     }

@@ -32,8 +32,7 @@ struct ActivityPage<'a> {
 
 struct Entry {
     sentence: Html,
-    time: String,
-    machine_time: String,
+    time: Html,
     address: Option<String>,
 }
 
@@ -47,8 +46,7 @@ pub(super) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
         let Some(key) = sentence_key(event) else { continue };
         entries.push(Entry {
             sentence: signed_in.t.html(key, &[&subject(signed_in, event).await?]),
-            time: time::minute(event.time),
-            machine_time: time::rfc3339(event.time),
+            time: time::element(event.time),
             address: event.ip_address.clone(),
         });
     }

@@ -8,7 +8,7 @@ use axum::response::Response;
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{Error, realm::required_actions::Action};
 use keyraft_login::identity;
-use keyraft_web::{Fields, Page, device, time};
+use keyraft_web::{Fields, Page, device};
 
 use super::{
     outcome::Outcome,
@@ -72,8 +72,8 @@ async fn to_device(signed_in: &SignedInUser<'_>, session: &UserSession) -> Resul
         id: device_id(&session.sid),
         name,
         address: session.ip_address.clone(),
-        since: time::minute(session.started),
-        used: time::minute(session.last_use),
+        since: t.with_time("signedInSince", session.started),
+        used: t.with_time("lastUsed", session.last_use),
         applications: applications.join(", "),
         current: session.sid == signed_in.identity.session.sid,
     })

@@ -83,10 +83,10 @@ pub struct Device {
     pub name: String,
     /// The IP address of the login.
     pub address: String,
-    /// The time of the login.
-    pub since: String,
-    /// The time of the last use.
-    pub used: String,
+    /// The phrase with the time of the login.
+    pub since: Html,
+    /// The phrase with the time of the last use.
+    pub used: Html,
     /// The applications that it uses.
     pub applications: String,
     /// Whether it is the session of this request.

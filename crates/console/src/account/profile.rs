@@ -9,6 +9,7 @@ use keyraft_core::{
         required_actions::Action,
         user_profile::{self, Fault},
     },
+    services::mail::Smtp,
 };
 use keyraft_login::{
     pages::{Control, FieldOption, ProfileField},
@@ -27,6 +28,7 @@ use keyraft_web::{
 use super::{
     outcome::Outcome,
     pages::{Button, NavBar, Row, Status},
+    place::Place,
     service::{MANAGES, profile::fault},
     signed_in::SignedInUser,
 };
@@ -39,7 +41,7 @@ pub(super) struct ProfilePage<'a> {
     pub(super) bar: &'a NavBar,
     pub(super) notice: Option<Notice<'a>>,
     pub(super) fields: &'a [ProfileField],
-    /// The email address, if it is changed by `UPDATE_EMAIL`.
+    /// The email address, if it is changed by `UPDATE_EMAIL` or can be confirmed.
     pub(super) email: Option<Row>,
     /// The URL of the form; `None` if the profile can only be read.
     pub(super) action: Option<String>,
@@ -103,21 +105,32 @@ pub(super) async fn save(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<
     Ok(response)
 }
 
-/// Returns a row with the email address, and a button that leads to where it is changed.
+/// Returns a row with the email address, and the buttons that confirm and change it.
 pub(super) fn email_row(signed_in: &SignedInUser<'_>, name_key: &str) -> Row {
     let (t, account) = (&signed_in.t, &signed_in.account);
     let href = if account.has_email_action() {
         signed_in.action_url(Action::UpdateEmail)
     } else {
-        (is_editable(signed_in) && !account.realm.profile().guards_email).then(|| signed_in.url(""))
+        let is_in_form = is_editable(signed_in) && !account.realm.profile().guards_email;
+        (is_in_form && signed_in.place != Place::Profile).then(|| signed_in.url(""))
     };
+    let change = href.map(|href| Button::new(t, "accountChangeEmail", href));
     Row {
         name: t.get(name_key).into_owned(),
         facts: vec![account.email().map_or_else(|| t.html("notSet", &[]), Html::escaped)],
         status: email_status(signed_in),
-        buttons: href.map(|href| Button::new(t, "accountChangeEmail", href)).into_iter().collect(),
+        buttons: confirm_button(signed_in).into_iter().chain(change).collect(),
         ..Row::default()
     }
+}
+
+/// Returns the button that starts `VERIFY_EMAIL`, if the address needs it and the realm can send email.
+fn confirm_button(signed_in: &SignedInUser<'_>) -> Option<Button> {
+    let account = &signed_in.account;
+    let is_due = account.email().is_some() && !account.user.user.email_verified;
+    let href = signed_in.action_url(Action::VerifyEmail)?;
+    (is_due && Smtp::of(&account.realm.smtp_server).is_ok())
+        .then(|| Button::new(&signed_in.t, "mailVerifyLink", href))
 }
 
 fn email_status(signed_in: &SignedInUser<'_>) -> Option<Status> {
@@ -139,9 +152,9 @@ fn scopes(signed_in: &SignedInUser<'_>) -> Vec<String> {
 fn render(signed_in: &SignedInUser<'_>, values: &MultiAttributes, faults: &[Fault]) -> Response {
     let (t, account) = (&signed_in.t, &signed_in.account);
     let mut fields = fields(signed_in, values, faults);
-    let email =
-        (account.has_email_action() && account.may_view(EMAIL)).then(|| email_row(signed_in, "email"));
-    fields.retain(|field| field.name != EMAIL || email.is_none());
+    let has_row = account.has_email_action() || confirm_button(signed_in).is_some();
+    let email = (has_row && account.may_view(EMAIL)).then(|| email_row(signed_in, "email"));
+    fields.retain(|field| field.name != EMAIL || email.is_none() || !account.has_email_action());
     let (notice, status) = if faults.is_empty() {
         (signed_in.notice(), StatusCode::OK)
     } else {

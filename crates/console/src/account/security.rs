@@ -5,7 +5,7 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{Error, realm::required_actions::Action};
 use keyraft_model::{Credential, UnixMs, credential_type};
-use keyraft_web::{Fields, Frame, Messages, Notice, Page, Tone, time};
+use keyraft_web::{Fields, Frame, Messages, Notice, Page, Tone};
 
 use super::{
     links::{self, LinkRow},
@@ -224,5 +224,5 @@ impl Builder<'_> {
 
 /// Returns a text with a time. An imported credential may have none.
 fn dated(t: &Messages, key: &str, at: i64) -> Option<keyraft_web::Html> {
-    (at > 0).then(|| t.html(key, &[&time::minute(UnixMs(at))]))
+    (at > 0).then(|| t.with_time(key, UnixMs(at)))
 }

@@ -1,5 +1,6 @@
 use askama::Template as _;
 use keyraft_login::pages::ProfileField;
+use keyraft_model::UnixMs;
 use keyraft_web::Tone;
 
 use super::*;
@@ -15,13 +16,13 @@ fn bar(t: &Messages) -> NavBar {
     }
 }
 
-fn device(id: &str, name: &str, current: bool) -> Device {
+fn device(t: &Messages, id: &str, name: &str, current: bool) -> Device {
     Device {
         id: id.into(),
         name: name.into(),
         address: "192.0.2.7".into(),
-        since: "2026-11-24 08:02 UTC".into(),
-        used: "2026-11-24 09:41 UTC".into(),
+        since: t.with_time("signedInSince", UnixMs(1_795_507_320_000)),
+        used: t.with_time("lastUsed", UnixMs(1_795_513_260_000)),
         applications: "Shop, Wiki".into(),
         current,
     }
@@ -30,7 +31,7 @@ fn device(id: &str, name: &str, current: bool) -> Device {
 fn samples(t: &Messages) -> Vec<(&'static str, String)> {
     let frame = Frame::new(t, "Example", "");
     let bar = bar(t);
-    let devices = [device("a1", "Firefox on Linux", true), device("b2", "Safari on iPhone", false)];
+    let devices = [device(t, "a1", "Firefox on Linux", true), device(t, "b2", "Safari on iPhone", false)];
     let notice = Some(Notice::new(Tone::Done, t.get("deviceSignedOut")));
     let devices = DevicesPage {
         t,

@@ -12,6 +12,8 @@ use super::{ALL_KINDS, Account, MANAGES_CONSENT, READS_APPLICATIONS, READS_CONSE
 /// A client and its access to the account.
 pub(crate) struct Application {
     pub(crate) client: Arc<ClientView>,
+    /// Whether its access lists admit the user.
+    pub(crate) admits: bool,
     /// Whether it is part of an online session.
     pub(crate) in_use: bool,
     /// Whether it holds an offline token.
@@ -22,8 +24,16 @@ pub(crate) struct Application {
     pub(crate) consent: Option<Consent>,
 }
 
+impl Application {
+    /// Whether it has a session, an offline token or a consent of the user.
+    pub(crate) fn has_access(&self) -> bool {
+        self.in_use || self.offline || self.consent.is_some()
+    }
+}
+
 impl Account {
-    /// Lists the clients with a session, offline token or consent of the user, and those that are always listed.
+    /// Lists the clients with a session, offline token or consent of the user, and those that are always listed and
+    /// admit the user.
     pub(crate) async fn applications(&self) -> Result<Vec<Application>, Error> {
         self.require(READS_APPLICATIONS)?;
         let sessions =
@@ -42,6 +52,7 @@ impl Account {
                 |kind| sessions.iter().any(|held| held.kind == kind && held.clients.contains_key(&id));
             let uses = sessions.iter().filter_map(|session| session.clients.get(&id));
             applications.push(Application {
+                admits: self.core.check_client_access(&self.realm, &client.client, &self.user).await?.is_ok(),
                 client,
                 in_use: is_in(Kind::Online),
                 offline: is_in(Kind::Offline),
@@ -50,6 +61,7 @@ impl Account {
                 consent: consents.iter().find(|consent| consent.client == id).cloned(),
             });
         }
+        applications.retain(|application| application.admits || application.has_access());
         Ok(applications)
     }
 
