@@ -15,6 +15,9 @@ pub const RECOVERY_CODES: &str = "recovery-authn-codes";
 /// A browser that may skip the second factor until it expires. Keycloak has no such type.
 pub const TRUSTED_DEVICE: &str = "keyraft-trusted-device";
 
+/// The types that count as a second factor.
+pub const SECOND_FACTORS: [&str; 4] = [OTP, WEBAUTHN, WEBAUTHN_PASSWORDLESS, RECOVERY_CODES];
+
 /// Whether logins use credentials of this type.
 pub fn is_built(kind: &str) -> bool {
     [PASSWORD, PASSWORD_HISTORY, OTP, WEBAUTHN, WEBAUTHN_PASSWORDLESS, RECOVERY_CODES, TRUSTED_DEVICE]

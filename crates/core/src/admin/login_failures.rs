@@ -2,6 +2,7 @@
 
 use keyraft_cluster::command::LoginFailures;
 use keyraft_model::{EntityKind, Operation, ResourceType, UserId};
+use keyraft_store::users::search::{Among, Restriction};
 
 use super::Administration;
 use crate::{
@@ -10,6 +11,18 @@ use crate::{
     identity::actor::{Actor, Resource},
     realm::admin_roles::Permission,
 };
+
+/// The most locked-out users among whom one search looks.
+pub const MAX_LOCKED_OUT: usize = 10_000;
+
+/// The users who are locked out now.
+#[derive(Clone, Debug)]
+pub struct LockedOut {
+    /// Limits a user search to them.
+    pub restriction: Box<Restriction>,
+    /// Whether there are more than [`MAX_LOCKED_OUT`], of whom these failed last.
+    pub is_truncated: bool,
+}
 
 /// The brute force status of one user.
 #[derive(Clone, Debug)]
@@ -52,6 +65,26 @@ impl Administration<'_> {
             BruteForceStatus { is_locked_out: view.now() < failures.not_before, failures }
         };
         Ok(users.iter().map(status).collect())
+    }
+
+    /// Returns the users who are locked out, as a condition for [`Self::list_users`], which checks who may be viewed.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn locked_out(&self, actor: &Actor, realm: &RealmView) -> Result<LockedOut, Error> {
+        actor.require(realm, Permission::QueryUsers, Resource::AllUsers)?;
+        let view = self.sessions.view().await?;
+        let if_locked = |user: UserId| {
+            let failures = view.failures(&realm.id, &user)?;
+            (realm.brute_force_protected && view.now() < failures.not_before)
+                .then_some((failures.last_failure, user))
+        };
+        let mut locked: Vec<_> =
+            view.users_with_failures(&realm.id).into_iter().filter_map(if_locked).collect();
+        locked.sort_unstable();
+        let ids = locked.iter().rev().take(MAX_LOCKED_OUT).map(|(_, user)| user.to_string()).collect();
+        let restriction = Box::new(Restriction { among: Some(Among::Users(ids)), ..Restriction::default() });
+        Ok(LockedOut { restriction, is_truncated: locked.len() > MAX_LOCKED_OUT })
     }
 
     /// Clears the failed logins of one user, or of all whose permissions the caller has. As in Keycloak, a user without

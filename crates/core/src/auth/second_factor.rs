@@ -3,11 +3,7 @@
 //! A realm and each client state it in the same attributes. A client's requirement adds to the realm's.
 
 use keyraft_cluster::session::Notes;
-use keyraft_model::{
-    Attributes, Client, Realm, client_attribute,
-    credential_type::{OTP, RECOVERY_CODES, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
-    realm_attribute,
-};
+use keyraft_model::{Attributes, Client, Realm, client_attribute, credential_type, realm_attribute};
 use keyraft_store::clients;
 
 use super::client_access::{AccessList, SEPARATOR};
@@ -25,7 +21,7 @@ pub const LISTS: [(AccessList, &str); 3] = [
     (AccessList::Groups, client_attribute::SECOND_FACTOR_GROUPS),
 ];
 /// The types of stored credentials that are a second factor.
-pub const CREDENTIALS: [&str; 4] = [OTP, WEBAUTHN, WEBAUTHN_PASSWORDLESS, RECOVERY_CODES];
+pub const CREDENTIALS: [&str; 4] = credential_type::SECOND_FACTORS;
 
 /// The users of whom a realm or client requires a second factor.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -197,6 +193,8 @@ impl Core {
 
 #[cfg(test)]
 mod tests {
+    use keyraft_model::credential_type::{OTP, RECOVERY_CODES, WEBAUTHN};
+
     use super::*;
 
     #[test]

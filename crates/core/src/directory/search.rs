@@ -128,6 +128,8 @@ impl LdapProvider {
             || query.enabled == Some(false)
             || query.email_verified.is_some()
             || query.linked.is_some()
+            || query.password_only
+            || query.restriction.as_ref().is_some_and(|restriction| restriction.among.is_some())
         {
             return None;
         }

@@ -45,6 +45,8 @@ pub struct UserQuery {
     pub service_accounts: bool,
     /// A federated identity that the user must have.
     pub linked: Option<LinkQuery>,
+    /// Whether the user must have a password, here or in a directory, and no second factor.
+    pub password_only: bool,
     /// The only users that may be found.
     pub restriction: Option<Box<Restriction>>,
 }
@@ -174,8 +176,7 @@ async fn page(
     max: i64,
 ) -> Result<Vec<Versioned<User>>, Error> {
     let (first, max) = (first.max(0), max.max(0));
-    let (sql, mut args) = if let Some(restriction) = &query.restriction {
-        let plan = restriction.plan(realm, query);
+    let (sql, mut args) = if let Some(plan) = query.restricted_plan(realm) {
         (plan.page.uncached(), plan.args)
     } else if query.is_empty() {
         (LIST, args![realm.as_str()])
@@ -201,8 +202,7 @@ pub async fn count(on: &impl Source, realm: &RealmId, query: &UserQuery) -> Resu
     if query.needs_post_filter() {
         return post_filter::count(on, realm, query).await;
     }
-    if let Some(restriction) = &query.restriction {
-        let plan = restriction.plan(realm, query);
+    if let Some(plan) = query.restricted_plan(realm) {
         return number(on, plan.count.uncached(), plan.args).await;
     }
     if query.is_empty() {
@@ -226,6 +226,16 @@ async fn number(on: &impl Source, sql: Sql, args: Vec<Arg>) -> Result<i64, Error
 }
 
 impl UserQuery {
+    /// Whether the query has a condition that only the statements of `restricted` have.
+    fn is_restricted(&self) -> bool {
+        self.restriction.is_some() || self.password_only
+    }
+
+    fn restricted_plan(&self, realm: &RealmId) -> Option<Plan> {
+        self.is_restricted()
+            .then(|| self.restriction.as_deref().unwrap_or(&Restriction::default()).plan(realm, self))
+    }
+
     /// Whether the query has more conditions than one statement can take.
     fn needs_post_filter(&self) -> bool {
         let words = words(self.search.as_deref().unwrap_or_default()).len();

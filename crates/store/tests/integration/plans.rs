@@ -233,6 +233,11 @@ async fn user_reads_scan_no_table_and_return_full_pages() {
     let last = timed("its last page", || users::search(&db, &realm, &common, number - 10, 100)).await;
     assert_eq!((last.len(), last[9].value.username.clone()), (10, format!("user{number:07}")));
     let anywhere = search_for("*r00000*7*");
+    let weak = UserQuery { password_only: true, ..UserQuery::default() };
+    assert_eq!(
+        timed("users with only a password", || users::search(&db, &realm, &weak, 0, 100)).await.len(),
+        100
+    );
     timed("any text anywhere", || users::search(&db, &realm, &anywhere, 0, 100)).await;
 }
 

@@ -108,3 +108,58 @@ async fn selected_users_are_previewed_changed_and_reported() -> Result<()> {
     assert_eq!(each(&realm, "/users", "username").await?, ["root"]);
     Ok(())
 }
+
+#[tokio::test]
+async fn list_and_overview_show_lockouts_and_second_factors() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let settings = json!({"bruteForceProtected": true, "failureFactor": 1, "waitIncrementSeconds": 600});
+    let realm = keyraft.realm("console-user-states", settings).await?;
+    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let (shop, mut console) = (Shop::open(&realm, "shop").await?, Console::of(&realm).await?);
+    let held =
+        |kind: &str| json!({"type": kind, "userLabel": MARKUP, "secretData": "{}", "credentialData": "{}"});
+    let carol = json!({"username": "carol", "credentials": [held("password"), held("otp")]});
+    let carol = realm.create("/users", carol).await?;
+    realm.create("/users", json!({"username": "dave"})).await?;
+    assert!(!console.open("users?state=locked").await?.has("tbody"));
+    shop.token(&[("grant_type", "password"), ("username", "alice"), ("password", "wrong")]).await?;
+    shop.sign_in(&bob).await?;
+
+    for (filter, expected) in [
+        ("locked", &["alice"][..]),
+        ("locked&q=b", &[]),
+        (&format!("locked&q={}", alice.id), &["alice"]),
+        (&format!("locked&q={}", bob.id), &[]),
+        ("password-only", &["alice", "bob", "root"]),
+        ("password-only&q=bo", &["bob"]),
+        ("password-only&q=c+c+c+c+c", &[]),
+        (&format!("password-only&q={carol}"), &[]),
+    ] {
+        assert_eq!(
+            console.open(&format!("users?state={filter}")).await?.texts("tbody th a"),
+            expected,
+            "{filter}"
+        );
+    }
+    assert_eq!(console.submit("users/export?state=locked", &[]).await?.0.body.lines().count(), 2);
+
+    let viewer = super::administrator(&realm, "viewer", &["view-users"]).await?;
+    let mut viewer = Console::as_user(&realm, &viewer).await?;
+    for (id, facts) in [
+        (&alice.id, ["Locked out until", "1, the last at"]),
+        (&bob.id, ["Not locked out", "1 session"]),
+        (&carol, [&format!("OTP ({MARKUP})"), "Not signed in anywhere."]),
+    ] {
+        let text = viewer.open(&format!("users/{id}")).await?.text();
+        assert!(facts.iter().all(|fact| text.contains(fact)) && !text.contains("Unlock"), "{text}");
+    }
+
+    for n in 0..25 {
+        realm
+            .create("/users", json!({"username": format!("w{n:02}"), "credentials": [held("password")]}))
+            .await?;
+    }
+    let first = console.open("users?state=password-only").await?;
+    assert_eq!(console.follow(&first, "Next").await?.texts("tbody th a"), ["w21", "w22", "w23", "w24"]);
+    Ok(())
+}

@@ -16,6 +16,7 @@ mod invitation;
 mod jobs;
 mod list;
 mod lockout;
+mod overview;
 mod profile;
 
 use keyraft_core::{
@@ -86,7 +87,7 @@ pub(super) async fn frame(cx: &Context, record: &UserRecord) -> Result<Page, Err
         .action(link("Impersonate…", "impersonate").button().only_if(may_impersonate))
         .action(link("Delete…", "delete").button().dialog().only_if(is_manageable));
     Ok(page.tabs([
-        cx.link("Details", &base),
+        cx.link("Overview", &base),
         link("Credentials", "credentials"),
         link("Roles", "roles"),
         link("Groups", "groups").count(groups::of_user(cx, record).count()),

@@ -35,6 +35,8 @@ impl Actor {
         if restriction == Restriction::default() {
             return Some(Cow::Borrowed(query));
         }
+        let among = query.restriction.as_ref().and_then(|own| own.among.clone());
+        let restriction = Restriction { among, ..restriction };
         Some(Cow::Owned(UserQuery { restriction: Some(Box::new(restriction)), ..query.clone() }))
     }
 

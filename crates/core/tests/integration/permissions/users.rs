@@ -153,6 +153,7 @@ async fn session_operations_deny_unprivileged_actors() {
         read test_client_nodes(realm, client, pushed());
         read brute_force_status(realm, id);
         read brute_force_statuses(realm, &[]);
+        read locked_out(realm);
         write clear_login_failures(realm, None);
     }
 }

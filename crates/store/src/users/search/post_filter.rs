@@ -59,7 +59,7 @@ impl Candidates<'_> {
         on: &impl Source,
         realm: &RealmId,
     ) -> Result<Option<Vec<Versioned<User>>>, Error> {
-        let mut batch = match self.query.linked.as_ref().filter(|_| self.query.restriction.is_none()) {
+        let mut batch = match self.query.linked.as_ref().filter(|_| !self.query.is_restricted()) {
             Some(LinkQuery { provider, subject }) => {
                 let args = args![realm.as_str(), &self.last, provider, subject, BATCH];
                 let rows = on.rows(LINKED.uncached(), args).await?;
@@ -75,7 +75,8 @@ impl Candidates<'_> {
     }
 }
 
-/// Whether a user matches a query, by the same rules as the statements, except for `linked` and `restriction`.
+/// Whether a user matches a query, by the same rules as the statements, except for `linked`, `password_only` and
+/// `restriction`.
 pub fn matches(query: &UserQuery, user: &User) -> bool {
     let text = |text: &Option<String>| key(text.as_deref().unwrap_or_default());
     let stored = [key(&user.username), text(&user.email), text(&user.first_name), text(&user.last_name)];

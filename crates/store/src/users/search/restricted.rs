@@ -1,9 +1,10 @@
-//! Searches among the users whom an administrator with fine-grained permissions may view.
+//! Searches among some users: those whom an administrator with fine-grained permissions may view, those with given ids,
+//! or those who have only a password.
 //!
 //! All ids travel in one parameter, because the databases have no list type in common. It holds a power of two of entries
 //! of one width, which the statement halves until they are single. An entry is a letter for its set, an id and padding.
 
-use keyraft_model::{GroupId, OrganizationId, RealmId, RoleId};
+use keyraft_model::{GroupId, OrganizationId, RealmId, RoleId, credential_type};
 
 use super::{NOTHING, Plan, SLOTS, UserQuery, conditions, exact_key, infix, search_pattern};
 use crate::{
@@ -82,7 +83,10 @@ macro_rules! except_denied {
             ") AND NOT ",
             is_in!("d", "e"),
             " AND (NOT $31 OR EXISTS (SELECT 1 FROM usr_link l WHERE l.realm_id = $1 AND l.usr_id = usr.id \
-             AND ($32 = '' OR l.alias = $32) AND ($33 = '' OR l.subject = $33)))"
+             AND ($32 = '' OR l.alias = $32) AND ($33 = '' OR l.subject = $33))) \
+             AND (NOT $34 OR COALESCE((SELECT min(CASE WHEN c.kind = $35 THEN 1 ELSE 0 END) = 1 FROM credential c \
+               WHERE c.realm_id = $1 AND c.usr_id = usr.id AND c.kind IN ($35, $36, $37, $38, $39)), \
+               usr.doc LIKE '%\"federationLink\":\"%'))"
         )
     };
 }
@@ -91,17 +95,17 @@ macro_rules! among {
     () => {
         " AND id IN (SELECT val FROM entry WHERE tag = 'u' \
           UNION SELECT usr_id FROM usr_grp WHERE realm_id = $1 AND grp_id IN (SELECT val FROM entry WHERE tag = 'g') \
-          UNION SELECT usr_id FROM usr_role WHERE realm_id = $1 AND role_id = $34 \
-          UNION SELECT usr_id FROM usr_org WHERE realm_id = $1 AND org_id = $35 AND ($36 < 0 OR managed = ($36 = 1)))"
+          UNION SELECT usr_id FROM usr_role WHERE realm_id = $1 AND role_id = $40 \
+          UNION SELECT usr_id FROM usr_org WHERE realm_id = $1 AND org_id = $41 AND ($42 < 0 OR managed = ($42 = 1)))"
     };
 }
 
 statements! {
-    PAGE_EXCEPT = concat!(entries!(), "SELECT doc, ver", except_denied!(), " ORDER BY username LIMIT $34 OFFSET $35");
+    PAGE_EXCEPT = concat!(entries!(), "SELECT doc, ver", except_denied!(), " ORDER BY username LIMIT $40 OFFSET $41");
     COUNT_EXCEPT = concat!(entries!(), "SELECT count(*)", except_denied!());
     /// Orders by an expression, or SQLite would walk the whole realm by username.
     PAGE_AMONG = concat!(entries!(), "SELECT doc, ver", except_denied!(), among!(),
-                         " ORDER BY username || '' LIMIT $37 OFFSET $38");
+                         " ORDER BY username || '' LIMIT $43 OFFSET $44");
     COUNT_AMONG = concat!(entries!(), "SELECT count(*)", except_denied!(), among!());
 }
 
@@ -124,6 +128,8 @@ impl Restriction {
         let is_all_allowed = self.allowed.is_none() || self.among.is_none();
         args.extend(args![list, width, NOTHING, is_all_allowed]);
         args.extend(args![query.linked.is_some(), link.provider, link.subject]);
+        args.extend(args![query.password_only, credential_type::PASSWORD]);
+        args.extend(credential_type::SECOND_FACTORS.map(|kind| Arg::Text(kind.to_owned())));
         let start = match &self.among {
             None if self.allowed.is_none() => return Plan { page: PAGE_EXCEPT, count: COUNT_EXCEPT, args },
             None | Some(Among::Users(_) | Among::Group(_)) => args![NOTHING, NOTHING, -1_i64],

@@ -59,11 +59,11 @@ fn kind(credential: &Credential) -> &str {
 }
 
 /// Whether a credential only describes the password of a user federation provider.
-fn is_federated(credential: &Credential) -> bool {
+pub(super) fn is_federated(credential: &Credential) -> bool {
     credential.credential_data.is_empty() && credential.extra.contains_key(federation::CREDENTIAL_LINK)
 }
 
-fn name(credential: &Credential) -> String {
+pub(super) fn name(credential: &Credential) -> String {
     match credential.user_label.as_deref().filter(|label| !label.is_empty()) {
         Some(label) => format!("{} ({label})", kind(credential)),
         None => kind(credential).to_owned(),

@@ -4,7 +4,9 @@ use keyraft_cluster::session::Kind;
 use keyraft_core::{admin::users::UserPatch, realm::federation};
 use keyraft_model::credential_type;
 
-use super::{credentials, frame, groups, is_caller, profile, question, required_actions, user_path};
+use super::{
+    credentials, frame, groups, is_caller, overview, profile, question, required_actions, user_path,
+};
 use crate::admin::prelude::*;
 
 pub(super) fn routes() -> Vec<Route> {
@@ -76,7 +78,9 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
         ),
     ];
     let page = frame(&cx, &record).await?.with_all(notices.into_iter().flatten().map(Notice::warning));
-    let form = Form::edit(profile::values(user_profile, user)).partial(&[]);
+    // The review of a change, or its errors, come first.
+    let page = if cx.posted.is_some() { page } else { overview::add_to(&cx, page, user).await? };
+    let form = Form::edit(profile::values(user_profile, user)).partial(&[]).heading("Profile");
     let form = profile::with_fields(form, &cx.realm, Some(user))
         .heading("Account")
         .fields(account_fields(&cx))

@@ -50,7 +50,7 @@ async fn export(cx: Context) -> Result<Reply, Error> {
         ))
         .consequence("A cell that a spreadsheet could run as a formula starts with an apostrophe.")
         .field(skip.hint("For the next file, write the last number in the name of the previous one."))
-        .api_calls(|body| vec![api_call(&view, first(body))])
+        .api_calls(|body| api_call(&view, first(body)).into_iter().collect())
         .cancel(cx.link("Back to the list", &with_filters(&cx, "users")));
     form.serve(&cx, page, async |submission| download(&cx, &view, first(&submission.body)).await).await
 }
@@ -122,9 +122,12 @@ fn cells(cx: &Context, user: &User, last_sign_in: Option<UnixMs>) -> Vec<String>
     cells
 }
 
-/// The request that returns the same users as JSON.
-fn api_call(view: &View, first: i64) -> ApiCall {
+/// The request that returns the same users as JSON; `None` for a filter that the admin API lacks.
+fn api_call(view: &View, first: i64) -> Option<ApiCall> {
     let query = &view.query;
+    if query.password_only || query.restriction.is_some() && view.by_id.is_none() {
+        return None;
+    }
     let fields = [
         (USERNAME, &query.username),
         (EMAIL, &query.email),
@@ -147,5 +150,5 @@ fn api_call(view: &View, first: i64) -> ApiCall {
     ];
     let parameters: Vec<_> =
         parameters.into_iter().filter_map(|(name, value)| Some(path!("{}={}", name, value?))).collect();
-    ApiCall::new("GET", format!("users?{}", parameters.join("&")))
+    Some(ApiCall::new("GET", format!("users?{}", parameters.join("&"))))
 }

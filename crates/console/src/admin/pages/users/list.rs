@@ -3,7 +3,13 @@
 //! The unfiltered list reads one page of an index and a stored counter. Matches of a filter are never counted.
 
 use keyraft_core::{
-    admin::users::{UserQuery, search},
+    admin::{
+        login_failures::MAX_LOCKED_OUT,
+        users::{
+            UserQuery,
+            search::{Among, Restriction},
+        },
+    },
     realm::user_profile::Editor,
 };
 use keyraft_model::{
@@ -17,6 +23,10 @@ use crate::admin::{pages::authorization::management, prelude::*};
 /// The query parameters that filter the list.
 const FILTERS: [&str; 4] = ["q", "state", "attribute", "value"];
 
+/// Values of the filter `state`.
+const LOCKED_OUT: &str = "locked";
+const PASSWORD_ONLY: &str = "password-only";
+
 /// The maximum length of a filter, in characters.
 const MAX_FILTER: usize = 255;
 
@@ -29,6 +39,8 @@ pub(super) struct View {
     pub(super) query: UserQuery,
     /// The user whose id is the search text.
     pub(super) by_id: Option<User>,
+    /// Whether some locked-out users are left out.
+    is_truncated: bool,
 }
 
 impl View {
@@ -43,30 +55,45 @@ impl View {
             }
             None => None,
         };
-        let query = UserQuery {
+        let locked_out = match filter("state") {
+            LOCKED_OUT => Some(cx.core.admin().locked_out(&cx.actor, &cx.realm).await?),
+            _ => None,
+        };
+        let is_truncated = locked_out.as_ref().is_some_and(|found| found.is_truncated);
+        let mut query = UserQuery {
             search: cx.search().filter(|_| by_id.is_none()).map(str::to_owned),
             enabled: match filter("state") {
                 "enabled" => Some(true),
                 "disabled" => Some(false),
                 _ => None,
             },
+            password_only: filter("state") == PASSWORD_ONLY,
+            restriction: locked_out.map(|found| found.restriction),
             service_accounts: by_id.is_some(),
             ..with_attribute(filter("attribute"), filter("value"))
         };
-        Ok(Self { query, by_id: by_id.map(|record| record.user.clone()) })
+        if let Some(record) = &by_id {
+            narrow(&mut query, &record.user.id);
+        }
+        Ok(Self { query, by_id: by_id.map(|record| record.user.clone()), is_truncated })
     }
 
     /// Returns at most `max` users from the offset `first`, by username.
     pub(super) async fn users(&self, cx: &Context, first: i64, max: i64) -> Result<Vec<User>, Error> {
-        match &self.by_id {
-            Some(user) if first == 0 && search::matches(&self.query, user) => Ok(vec![user.clone()]),
-            Some(_) => Ok(Vec::new()),
-            None => cx.core.admin().list_users(&cx.actor, &cx.realm, &self.query, first, Some(max)).await,
-        }
+        cx.core.admin().list_users(&cx.actor, &cx.realm, &self.query, first, Some(max)).await
     }
 
     pub(super) fn is_filtered(&self) -> bool {
         self.query != UserQuery::default()
+    }
+}
+
+/// Limits a search to one user, if it may find that user at all.
+fn narrow(query: &mut UserQuery, user: &UserId) {
+    let Restriction { among, .. } = &mut **query.restriction.get_or_insert_default();
+    match among {
+        Some(Among::Users(ids)) => ids.retain(|id| id == user.as_str()),
+        _ => *among = Some(Among::Users(vec![user.to_string()])),
     }
 }
 
@@ -111,11 +138,24 @@ async fn list(cx: Context) -> Result<Page, Error> {
     }
     let (users, pager) = paging.queried(&cx, view.users(&cx, paging.offset(), Paging::LIMIT).await?);
     let table = table(&cx, &users).await?.pager(if view.is_filtered() { pager } else { pager.total(total) });
+    let page = page.with_all(view.is_truncated.then(|| {
+        let users = count(MAX_LOCKED_OUT, "user", "users");
+        Notice::warning(format!("More are locked out. This filter covers the {users} who failed last."))
+    }));
     let filters = Filters::new(&cx)
         .search("Name, email or id")
         .input("attribute", "Attribute", "text")
         .input("value", "Value", "text")
-        .facets("state", [("", "All"), ("enabled", "Enabled"), ("disabled", "Disabled")]);
+        .facets(
+            "state",
+            [
+                ("", "All"),
+                ("enabled", "Enabled"),
+                ("disabled", "Disabled"),
+                (LOCKED_OUT, "Locked out"),
+                (PASSWORD_ONLY, "Password only"),
+            ],
+        );
     Ok(page
         .action(
             cx.link("Unlock all…", "users/unlock").button().dialog().only_if(cx.realm.brute_force_protected),
@@ -152,6 +192,12 @@ async fn table(cx: &Context, users: &[User]) -> Result<Table, Error> {
         Column::tertiary("Created"),
         Column::tertiary("Id"),
     ];
-    let empty = "No user matches. A search finds the start of a name; write *text to find it anywhere.";
+    let empty = match cx.query.get("state") {
+        Some(LOCKED_OUT) if !cx.realm.brute_force_protected => {
+            "Nobody is locked out, because brute force detection is off."
+        }
+        _ if cx.search().is_none() => "No user matches.",
+        _ => "No user matches. A search finds the start of a name; write *text to find it anywhere.",
+    };
     Ok(Table::new("Users", columns).rows(rows).empty(empty))
 }

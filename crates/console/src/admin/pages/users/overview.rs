@@ -1,0 +1,83 @@
+//! The summary at the top of a user's page: how they sign in, where they are signed in, and what failed.
+
+use std::cmp::Reverse;
+
+use keyraft_cluster::session::Kind;
+use keyraft_model::{Credential, UnixMs, User, credential_type};
+use keyraft_web::device;
+
+use super::{credentials, lockout::Lockout, user_path};
+use crate::admin::prelude::*;
+
+/// The number of sessions and of second factors that are named.
+const MAX_NAMED: usize = 3;
+
+/// Adds the summary to a user's page. A service account has none, because it does not sign in.
+pub(super) async fn add_to(cx: &Context, page: Page, user: &User) -> Result<Page, Error> {
+    if user.service_account_client.is_some() {
+        return Ok(page);
+    }
+    Ok(page.with(Columns::halves().first(sign_in(cx, user).await?).second(sessions(cx, user).await?)))
+}
+
+async fn sign_in(cx: &Context, user: &User) -> Result<Section, Error> {
+    let held = cx.core.admin().list_credentials(&cx.actor, &cx.realm, &user.id).await?;
+    let password = match held.iter().find(|credential| credential.kind == credential_type::PASSWORD) {
+        None => Text::from("None"),
+        Some(password) if credentials::is_federated(password) => "Checked by the directory".into(),
+        Some(password) if password.created_date > 0 => {
+            Text::from("Set ") + Text::time(UnixMs(password.created_date))
+        }
+        Some(_) => "Set".into(),
+    };
+    let status = cx.core.admin().brute_force_status(&cx.actor, &cx.realm, &user.id).await?;
+    let lockout = match Lockout::of(cx, &status) {
+        Some(lockout) => Text::state(State::Care, format!("Locked out {lockout}")),
+        None if cx.realm.brute_force_protected => "Not locked out".into(),
+        None => "Brute force detection is off".into(),
+    };
+    let counted = status.failures;
+    let failures = (counted.failures > 0).then(|| {
+        let address =
+            (!counted.last_ip_address.is_empty()).then(|| format!(" from {}", counted.last_ip_address));
+        Text::from(format!("{}, the last at ", counted.failures)) + Text::time(counted.last_failure) + address
+    });
+    let facts = Facts::new()
+        .with("Password", password)
+        .with("Second factors", second_factors(&held))
+        .with("Lockout", lockout)
+        .with("Failures", failures);
+    Ok(Section::new("Sign-in").action(cx.link("All credentials", &credentials::list_path(user))).with(facts))
+}
+
+fn second_factors(held: &[Credential]) -> String {
+    let factors = held.iter().filter(|held| credential_type::SECOND_FACTORS.contains(&held.kind.as_str()));
+    let names: Vec<_> = factors.map(credentials::name).collect();
+    match names.len() {
+        0 => "None".to_owned(),
+        1..=MAX_NAMED => names.join(", "),
+        all => format!("{} and {} more", names[..MAX_NAMED].join(", "), all - MAX_NAMED),
+    }
+}
+
+async fn sessions(cx: &Context, user: &User) -> Result<Section, Error> {
+    let kinds = [Kind::Online, Kind::Offline];
+    let mut all = cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &user.id, &kinds).await?;
+    if all.is_empty() {
+        return Ok(Section::new("Sessions").with(Paragraph::new("Not signed in anywhere.")));
+    }
+    all.sort_by_key(|session| Reverse(session.last_use));
+    let facts = all.iter().take(MAX_NAMED).fold(Facts::new(), |facts, session| {
+        let device = session.notes.get(device::NOTE).map(|name| name.trim_matches('/').replace('/', " on "));
+        let device = device.filter(|name| !name.is_empty()).unwrap_or_else(|| "Unknown device".to_owned());
+        let offline = (session.kind == Kind::Offline).then_some(", offline");
+        facts.with(
+            device,
+            Text::from(format!("{}, last used ", session.ip_address))
+                + Text::time(session.last_use)
+                + offline,
+        )
+    });
+    let link = cx.link(count(all.len(), "session", "sessions"), &format!("{}/sessions", user_path(user)));
+    Ok(Section::new("Sessions").action(link).with(facts))
+}
