@@ -23,6 +23,7 @@ mod ui;
 
 use axum::{Router, routing::get};
 pub use error::describe_row;
+pub use history::phrase::Phrase;
 use keyraft_oidc::Oidc;
 pub use route::{Route, route_of, routes};
 pub(crate) use ui::number;

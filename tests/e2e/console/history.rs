@@ -2,6 +2,8 @@
 
 use anyhow::Result;
 use http::Method;
+use keyraft_console::admin::Phrase;
+use keyraft_model::Operation;
 use serde_json::json;
 
 use super::{Console, MARKUP, administrator};
@@ -22,7 +24,10 @@ async fn edit_is_listed_with_its_reason_and_can_be_reverted() -> Result<()> {
     assert_eq!(console.try_submit(&page, &[("name", "other"), ("_reason", &long)]).await?.status(), 400);
 
     let history = console.open(&format!("{page}/history")).await?;
-    assert_eq!(history.texts(SENTENCES), ["root changed Description of editor.", "root created role."]);
+    assert_eq!(
+        history.texts(SENTENCES),
+        ["root changed Description of editor.", "root created the realm role editor."]
+    );
     assert_eq!(history.texts(".timeline :is(del, ins)"), ["Old", MARKUP]);
     assert!(history.text().contains(&format!("Reason: {MARKUP}")));
     assert!(history.text().contains("stores no admin events"));
@@ -63,9 +68,9 @@ async fn history_merges_api_changes_is_paged_and_respects_roles() -> Result<()> 
     assert_eq!(all.len(), 28, "{all:#?}");
     assert_eq!(
         (all[0].as_str(), all[27].as_str()),
-        ("root changed Description of editor.", "root created role.")
+        ("root changed Description of editor.", "root created the realm role editor.")
     );
-    assert!(all[1..27].iter().all(|sentence| sentence.ends_with(&format!("updated roles-by-id/{id}."))));
+    assert!(all[1..27].iter().all(|sentence| sentence.ends_with("changed the role editor.")));
 
     let mut viewer =
         Console::as_user(&realm, &administrator(&realm, "viewer", &["view-realm"]).await?).await?;
@@ -100,5 +105,63 @@ async fn only_one_of_several_simultaneous_saves_is_stored() -> Result<()> {
         }
     }
     assert_eq!(console.open(&format!("roles/{id}/history")).await?.texts(SENTENCES).len(), 2);
+    Ok(())
+}
+
+#[test]
+fn every_admin_operation_with_an_event_has_a_sentence() {
+    let lines = include_str!("operations-without-an-event.txt").lines();
+    let silent: Vec<_> = lines.filter(|line| !line.starts_with('#')).collect();
+    let mut unworded = Vec::new();
+    for (method, path, _) in keyraft_admin::operations() {
+        let (name, path) = (format!("{method} {path}"), path.trim_start_matches('~'));
+        let operations: &[Operation] = match name.split(' ').next() {
+            Some("GET") => continue,
+            Some("DELETE") => &[Operation::Delete, Operation::Action],
+            _ => &[Operation::Create, Operation::Update, Operation::Delete, Operation::Action],
+        };
+        let is_worded = operations.iter().any(|operation| Phrase::of_event(*operation, "", path).is_some())
+            || name.starts_with("POST")
+                && Phrase::of_event(Operation::Create, "", &format!("{path}/id")).is_some();
+        if !is_worded && !silent.iter().any(|ending| name.ends_with(ending)) {
+            unworded.push(name);
+        }
+    }
+    assert!(unworded.is_empty(), "add them to history/actions.txt: {unworded:#?}");
+}
+
+#[tokio::test]
+async fn changes_read_as_sentences_that_name_their_object() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let settings = json!({"adminEventsEnabled": true, "adminEventsDetailsEnabled": true});
+    let realm = keyraft.realm("console-sentences", settings).await?;
+    let mut console = Console::of(&realm).await?;
+    let call = async |method, path: &str, body| keyraft.admin(method, &realm.path(path), body).await;
+    let (bob, eve) = (realm.person("bob").await?.id, realm.person("eve").await?.id);
+    let group = realm.create("/groups", json!({"name": MARKUP})).await?;
+    let role = keyraft.read(&realm.path("/roles/offline_access")).await?;
+    console.submit(&format!("users/{bob}/credentials/password"), &[("password", "a new password")]).await?;
+    call(Method::POST, "/partialImport", Some(json!({"users": [{"username": "u199"}]}))).await?;
+    call(Method::PUT, &format!("/users/{bob}/groups/{group}"), None).await?;
+    call(Method::POST, &format!("/users/{bob}/role-mappings/realm"), Some(json!([role]))).await?;
+    call(Method::POST, "/authentication/flows/direct%20grant/copy", Some(json!({"newName": "own"}))).await?;
+    call(Method::DELETE, &format!("/users/{eve}"), None).await?;
+
+    let listed = console.open("events/admin").await?.texts("tbody th");
+    for sentence in [
+        "root set the password of the user bob.",
+        "imported the user u199.",
+        &format!("added the user bob to the group {MARKUP}."),
+        "assigned the role offline_access to the user bob.",
+        "copied the flow direct grant.",
+        "deleted the user eve.",
+    ] {
+        assert!(listed.iter().any(|row| row.contains(sentence)), "{sentence} {listed:#?}");
+    }
+    let history = console.open(&format!("users/{bob}/history")).await?.text();
+    assert!(history.contains("root set password for the user bob."), "{history}");
+    let auditor = administrator(&realm, "auditor", &["view-events"]).await?;
+    let seen = Console::as_user(&realm, &auditor).await?.open("events/admin").await?.text();
+    assert!(["bob", "user eve", "u199", MARKUP].iter().all(|name| !seen.contains(name)), "{seen}");
     Ok(())
 }

@@ -1,7 +1,9 @@
 //! The history of an object: its revisions, and the admin events of the changes made through the admin API.
 
 mod entry;
+pub(super) mod names;
 pub(super) mod paths;
+pub(super) mod phrase;
 pub(super) mod sentence;
 
 use std::{cmp::Reverse, collections::HashSet};
@@ -66,10 +68,13 @@ pub(super) async fn show(
     let listed: HashSet<_> = revisions.iter().flat_map(|revision| &revision.events).collect();
     events.retain(|event| !listed.contains(&event.id));
 
-    let mut entries: Vec<_> = revisions.iter().map(|revision| Entry::of_revision(cx, revision)).collect();
+    let mut entries = Vec::new();
+    for revision in &revisions {
+        entries.push(Entry::of_revision(cx, revision).await?);
+    }
     let mut authors = Authors::default();
     for event in events.iter().take(size + 1) {
-        entries.push(Entry::of_event(cx, event, authors.name(cx, &event.auth_details).await?));
+        entries.push(Entry::of_event(cx, event, authors.name(cx, &event.auth_details).await?).await?);
     }
     entries.sort_by_key(|entry| Reverse(entry.time));
     let times: Vec<_> = entries.iter().map(|entry| entry.time).collect();
@@ -115,9 +120,12 @@ pub(super) async fn latest(cx: &Context, limit: usize) -> Result<Timeline, Error
         revisions =
             cx.core.admin().list_revisions(&cx.actor, &cx.realm, "", UnixMs(i64::MAX), LATEST_AMONG).await?;
     }
-    let visible = revisions.iter().filter(|revision| paths::may_open(cx, &revision.form));
-    let entries = visible.take(limit).map(|revision| Entry::of_revision(cx, revision).without_changes());
-    Ok(Timeline::new(entries.collect(), "No change was made in the console yet."))
+    revisions.retain(|revision| paths::may_open(cx, &revision.form));
+    let mut entries = Vec::new();
+    for revision in revisions.iter().take(limit) {
+        entries.push(Entry::of_revision(cx, revision).await?.without_changes());
+    }
+    Ok(Timeline::new(entries, "No change was made in the console yet."))
 }
 
 #[cfg(test)]

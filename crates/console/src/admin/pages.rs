@@ -21,7 +21,7 @@ mod realms;
 mod recommended;
 mod refusals;
 mod role_mappings;
-mod roles;
+pub(super) mod roles;
 mod saml;
 mod server;
 mod sessions;

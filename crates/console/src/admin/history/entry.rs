@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 
 use keyraft_core::admin::revisions::{Author, FieldChange, Revision};
-use keyraft_model::{AdminEvent, AuthDetails, Operation, RealmId, UnixMs, UserId};
+use keyraft_model::{AdminEvent, AuthDetails, RealmId, UnixMs, UserId};
 use keyraft_web::time::rfc3339;
 
-use super::paths;
+use super::{names, paths};
 use crate::admin::prelude::*;
 
 /// A revision or an admin event.
@@ -21,7 +21,7 @@ pub(super) struct Entry {
 }
 
 impl Entry {
-    pub(super) fn of_revision(cx: &Context, revision: &Revision) -> Self {
+    pub(super) async fn of_revision(cx: &Context, revision: &Revision) -> Result<Self, Error> {
         let author = Text::strong(author_name(cx, &revision.author));
         let mut meta = Text::from("Console");
         // Only admin events reveal an administrator's IP address in the admin API.
@@ -30,7 +30,7 @@ impl Entry {
         }
         if !paths::may_open(cx, &revision.form) {
             let sentence = author + " made a change on a page that your roles do not include.";
-            return Self { time: revision.time, sentence, notes: Vec::new(), changes: Vec::new(), meta };
+            return Ok(Self { time: revision.time, sentence, notes: Vec::new(), changes: Vec::new(), meta });
         }
         if revision.changes.iter().any(|change| change.texts.is_some())
             && paths::may_submit(cx, &revision.form)
@@ -41,34 +41,27 @@ impl Entry {
         }
         let reason = (!revision.reason.is_empty()).then(|| format!("Reason: {}", revision.reason));
         let result = Some(revision.result.clone()).filter(|result| !result.is_empty());
-        Self {
+        Ok(Self {
             time: revision.time,
-            sentence: author + format!(" {}.", revision.sentence),
+            sentence: author + " " + names::of_revision(cx, revision).await? + ".",
             notes: result.into_iter().chain(reason).collect(),
             changes: revision.changes.clone(),
             meta,
-        }
+        })
     }
 
-    pub(super) fn of_event(cx: &Context, event: &AdminEvent, author: Text) -> Self {
-        let verb = match Operation::from_name(&event.operation_type) {
-            Some(Operation::Create) => " created ",
-            Some(Operation::Update) => " updated ",
-            Some(Operation::Delete) => " deleted ",
-            Some(Operation::Action) | None => " ran ",
-        };
-        let resource = event.resource_path.as_ref().map_or_else(|| "the realm".into(), Text::code);
+    pub(super) async fn of_event(cx: &Context, event: &AdminEvent, author: Text) -> Result<Self, Error> {
         // A bulk action of the console has its revision elsewhere.
         let is_console = event.auth_details.client_id == cx.principal().client.client.id;
         let origin = if is_console { "Admin event" } else { "Admin API" };
-        Self {
+        Ok(Self {
             time: event.time,
-            sentence: author + verb + resource + ".",
+            sentence: author + " " + names::of_event(cx, event).await? + ".",
             notes: Vec::new(),
             changes: Vec::new(),
             meta: Text::from(format!("{origin} · {} · ", event.auth_details.ip_address))
                 + Text::id(&event.id),
-        }
+        })
     }
 
     pub(super) fn without_changes(self) -> Self {

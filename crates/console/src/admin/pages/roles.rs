@@ -52,7 +52,7 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 /// The path of a role's page.
-pub(super) fn role_path(role: &Role) -> String {
+pub(in crate::admin) fn role_path(role: &Role) -> String {
     format!("{}/{}", container_path(role.client.as_ref()), path!("{}", role.id))
 }
 

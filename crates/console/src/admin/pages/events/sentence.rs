@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 
 use keyraft_core::transfer::migrate;
-use keyraft_model::{AdminEvent, Event, Operation, RealmId, ResourceType};
+use keyraft_model::{AdminEvent, Event, RealmId};
 
-use crate::admin::{pages::roles::role_path, prelude::*};
+use crate::admin::{history, prelude::*};
 
 /// Event types, each with its verb after a success and after "failed to", and the word in front of the client.
 const VERBS: &[(&str, &str, &str, &str)] = &[
@@ -49,18 +49,6 @@ fn predicate(kind: &str) -> (String, &'static str) {
         }
         None => (format!("caused the event “{}”", super::types::label(kind)), "through"),
     }
-}
-
-/// A resource type in words, such as "realm role mapping".
-fn noun(resource_type: &str) -> String {
-    if resource_type == ResourceType::AuthorizationResourceServer.as_str() {
-        return "authorization settings".to_owned();
-    }
-    if resource_type == ResourceType::AuthorizationPolicy.as_str() {
-        return "policy or permission".to_owned();
-    }
-    let words = resource_type.to_lowercase().replace('_', " ");
-    words.strip_prefix("auth ").map_or_else(|| words.clone(), |rest| format!("authentication {rest}"))
 }
 
 /// Describes events, and remembers the users that it looked up.
@@ -110,35 +98,6 @@ impl Names {
         Ok(subject + format!(" {predicate}") + client + ".")
     }
 
-    /// The type of the entity at the start of an admin event's path, and a link to it if the caller may view it.
-    async fn entity(&mut self, collection: &str, id: &str) -> Result<Option<(ResourceType, Link)>, Error> {
-        let cx = self.cx.clone();
-        let linked = |kind, name: &str| (kind, cx.link(name, &format!("{collection}/{}", path!("{}", id))));
-        Ok(match collection {
-            "users" => self.user(&cx.realm.id, id).await?.map(|link| (ResourceType::User, link)),
-            "clients" if cx.has(Permission::ViewClients) => {
-                let view = cx.core.client_by_id(&cx.realm, &id.into()).await?;
-                view.map(|view| linked(ResourceType::Client, &view.client.client_id))
-            }
-            "client-scopes" if cx.has(Permission::ViewClients) => {
-                cx.realm.scopes.get(id).map(|scope| linked(ResourceType::ClientScope, &scope.name))
-            }
-            "groups" if cx.has(Permission::ViewGroups) => {
-                cx.realm.groups.find(&id.into()).map(|group| linked(ResourceType::Group, &group.name))
-            }
-            "organizations" if cx.has(Permission::ViewOrganizations) => {
-                let found = cx.realm.organizations.find(&id.into());
-                found.map(|organization| linked(ResourceType::Organization, &organization.name))
-            }
-            "roles" | "roles-by-id" if cx.has(Permission::ViewRealm) => {
-                let role = cx.realm.roles.find(&id.into()).or_else(|| cx.realm.roles.find_by_name(None, id));
-                let role = role.filter(|role| role.client.is_none());
-                role.map(|role| (ResourceType::RealmRole, cx.link(&role.name, &role_path(role))))
-            }
-            _ => None,
-        })
-    }
-
     pub(in crate::admin::pages) async fn admin_event(&mut self, event: &AdminEvent) -> Result<Text, Error> {
         let (by, path) = (&event.auth_details, event.resource_path.as_deref().unwrap_or_default());
         if path == migrate::EVENT_PATH {
@@ -146,26 +105,9 @@ impl Names {
             return Ok(Text::code("keyraft migrate run") + " copied the realm from Keycloak." + kind);
         }
         let subject = self.subject(&by.realm_id, by.user_id.as_str(), "The administrator ").await?;
-        let verb = match Operation::from_name(&event.operation_type) {
-            Some(Operation::Create) => "created",
-            Some(Operation::Update) => "changed",
-            Some(Operation::Delete) => "deleted",
-            Some(Operation::Action) | None => "acted on",
-        };
-        let mut segments = path.split('/');
-        let entity = match (segments.next(), segments.next()) {
-            (Some(collection), Some(id)) => self.entity(collection, id).await?,
-            _ => None,
-        };
-        let object = entity.map(|(kind, link)| {
-            let is_itself = kind.as_str() == event.resource_type;
-            Text::from(if is_itself { " ".to_owned() } else { format!(" of the {} ", noun(kind.as_str())) })
-                + link
-        });
         let error = event.error.as_ref().map(|error| Text::from(" ") + Text::state(State::Failed, error));
-        let resource = if path.starts_with("webhooks/") { "WEBHOOK" } else { event.resource_type.as_str() };
-        let predicate = format!(" {verb} the {}", noun(resource));
-        Ok(subject + predicate + object + "." + error + Text::meta(shortened(path)))
+        let predicate = history::names::of_event(&self.cx, event).await?;
+        Ok(subject + " " + predicate + "." + error + Text::meta(shortened(path)))
     }
 }
 

@@ -1,0 +1,164 @@
+//! Names the objects of changes, as far as the caller may view them.
+
+use keyraft_core::admin::revisions::Revision;
+use keyraft_model::{AdminEvent, Operation};
+
+use super::phrase::Phrase;
+use crate::admin::{pages::roles::role_path, prelude::*};
+
+/// The number of roles that a sentence names.
+const MAX_ROLES: usize = 5;
+
+/// The length at which a recorded name is cut, in characters.
+const MAX_NAME: usize = 120;
+
+/// Returns what an admin event did, such as "set the password of the user bob".
+pub(in crate::admin) async fn of_event(cx: &Context, event: &AdminEvent) -> Result<Text, Error> {
+    let (path, operation) =
+        (event.resource_path.as_deref().unwrap_or_default(), Operation::from_name(&event.operation_type));
+    let Some(phrase) =
+        operation.and_then(|operation| Phrase::of_event(operation, &event.resource_type, path))
+    else {
+        return Ok(Text::from(format!("ran {} on ", event.operation_type)) + Text::code(path));
+    };
+    let recorded: Value =
+        serde_json::from_str(event.representation.as_deref().unwrap_or_default()).unwrap_or_default();
+    let (mut text, mut rest) = (Text::default(), phrase.words.as_str());
+    while let Some((before, after)) = rest.split_once('{')
+        && let Some((kind, after)) = after.split_once('}')
+    {
+        let name = match (kind, phrase.ids.iter().find(|(own, _)| *own == kind)) {
+            ("roles", _) => Some(roles(&recorded)),
+            (_, None) => recorded_name(&recorded),
+            ("name", Some((_, name))) => Some(strong(name)),
+            (_, Some((_, id))) => {
+                let stored = stored_name(cx, kind, id).await?.map(|(_, link)| link);
+                let former = recorded_name(&recorded)
+                    .filter(|_| phrase.represented == Some(kind) && may_view(cx, kind));
+                // Paths have the name of a role or flow in place of its id.
+                let is_name = matches!(kind, "role" | "flow");
+                Some(stored.or(former).unwrap_or_else(|| if is_name { strong(id) } else { Text::id(id) }))
+            }
+        };
+        text = match name {
+            Some(name) => text + before + name,
+            None => text + indefinite(before),
+        };
+        rest = after;
+    }
+    Ok(text + rest)
+}
+
+/// Returns what a revision did. The label of an action's button, such as "Set password", gets the page's object.
+pub(super) async fn of_revision(cx: &Context, revision: &Revision) -> Result<Text, Error> {
+    let sentence = revision.sentence.as_str();
+    if revision.number.is_none()
+        && let Some(Phrase { words, ids, .. }) = Phrase::of_page(&revision.path)
+        && let (Some((noun, _)), [(kind, id)]) = (words.split_once('{'), ids.as_slice())
+        && let Some((name, link)) = stored_name(cx, kind, id).await?
+    {
+        if let Some((verb, object)) = sentence.split_once(' ')
+            && noun.ends_with(&format!(" {object} "))
+        {
+            return Ok(Text::from(format!("{verb} {noun}")) + link);
+        }
+        if !format!("{sentence} ").contains(&format!(" {name} ")) {
+            return Ok(Text::from(format!("{sentence} for {noun}")) + link);
+        }
+    }
+    Ok(sentence.into())
+}
+
+/// Turns the words before an unknown name, such as "created the resource ", into "created a resource".
+fn indefinite(words: &str) -> String {
+    let Some((verb, noun)) = words.trim_end().rsplit_once("the ") else { return words.to_owned() };
+    format!("{verb}{} {noun}", if noun.starts_with(['a', 'e', 'i', 'o']) { "an" } else { "a" })
+}
+
+fn strong(name: &str) -> Text {
+    Text::strong(name.chars().take(MAX_NAME).collect::<String>())
+}
+
+fn recorded_name(recorded: &Value) -> Option<Text> {
+    ["username", "clientId", "alias", "name"].into_iter().find_map(|key| recorded[key].as_str()).map(strong)
+}
+
+/// Names the roles in a representation, if the realm stores one.
+fn roles(recorded: &Value) -> Text {
+    let all = recorded.as_array().map_or(&[][..], Vec::as_slice);
+    let names: Option<Vec<_>> = all.iter().map(recorded_name).collect();
+    match (all.len(), names) {
+        (0, _) => "roles".into(),
+        (1, Some(names)) => Text::from("the role ") + Text::join(names, ""),
+        (2..=MAX_ROLES, Some(names)) => Text::from("the roles ") + Text::join(names, ", "),
+        (number, _) => count(number, "role", "roles").into(),
+    }
+}
+
+/// Whether the caller may see the names of a placeholder's objects.
+fn may_view(cx: &Context, kind: &str) -> bool {
+    cx.has(match kind {
+        "user" => Permission::ViewUsers,
+        "group" => Permission::ViewGroups,
+        "client" | "owner" | "scope" => Permission::ViewClients,
+        "organization" => Permission::ViewOrganizations,
+        "id" => Permission::ViewEvents,
+        _ => Permission::ViewRealm,
+    })
+}
+
+/// Returns the name of an object that exists and that the caller may view: as it is, and linked to its page if it has one.
+async fn stored_name(cx: &Context, kind: &str, id: &str) -> Result<Option<(String, Text)>, Error> {
+    let realm = &cx.realm;
+    let linked = |name: &str, path: String| (name.to_owned(), Text::from(cx.link(name, &path)));
+    let plain = |name: &str| (name.to_owned(), strong(name));
+    Ok(match kind {
+        _ if !may_view(cx, kind) => None,
+        "user" => cx
+            .core
+            .user(realm, &id.into())
+            .await?
+            .map(|record| linked(&record.user.username, path!("users/{}", id))),
+        "client" | "owner" => {
+            let view = cx.core.client_by_id(realm, &id.into()).await?;
+            view.map(|view| linked(&view.client.client_id, path!("clients/{}", id)))
+        }
+        "scope" => realm.scopes.get(id).map(|scope| linked(&scope.name, path!("client-scopes/{}", id))),
+        "group" => {
+            let of_organization =
+                realm.organization_groups.find(&id.into()).filter(|_| may_view(cx, "organization"));
+            let of_realm =
+                realm.groups.find(&id.into()).map(|group| linked(&group.name, path!("groups/{}", id)));
+            of_realm.or_else(|| of_organization.map(|group| plain(&group.name)))
+        }
+        "organization" => realm
+            .organizations
+            .find(&id.into())
+            .map(|found| linked(&found.name, path!("organizations/{}", id))),
+        "role" => {
+            let role = realm.roles.find(&id.into()).or_else(|| realm.roles.find_by_name(None, id));
+            let role = role.filter(|role| role.client.is_none() || may_view(cx, "client"));
+            role.map(|role| linked(&role.name, role_path(role)))
+        }
+        "flow" => realm.flows.iter().find(|flow| flow.id.as_str() == id).map(|flow| plain(&flow.alias)),
+        "step" => realm.flows.iter().find_map(|flow| {
+            let step = flow.executions.iter().find(|step| step.id.as_str() == id)?;
+            Some(plain(&format!("{} in {}", step.authenticator.as_deref()?, flow.alias)))
+        }),
+        "config" => {
+            realm.configs.iter().find(|config| config.id.as_str() == id).map(|config| plain(&config.alias))
+        }
+        "component" => {
+            let component = realm.components.iter().find(|component| component.id.as_str() == id);
+            component.and_then(|component| component.name.as_deref()).map(plain)
+        }
+        "webhook" => {
+            let webhook = realm.webhooks.iter().find(|webhook| webhook.id == id);
+            let link = webhook
+                .map(|webhook| cx.link(&webhook.name, &path!("webhooks/{}", id)))
+                .filter(Link::is_allowed);
+            webhook.zip(link).map(|(webhook, link)| (webhook.name.clone(), link.into()))
+        }
+        _ => None,
+    })
+}

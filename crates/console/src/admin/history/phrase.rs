@@ -1,0 +1,165 @@
+//! Finds the words for an admin event by its operation and path, in `objects.txt` and `actions.txt`.
+
+use std::sync::LazyLock;
+
+use keyraft_model::{Operation, ResourceType};
+
+use super::paths;
+
+type Table = Vec<(&'static str, &'static str)>;
+
+static OBJECTS: LazyLock<Table> = LazyLock::new(|| table(include_str!("objects.txt")));
+static ACTIONS: LazyLock<Table> = LazyLock::new(|| table(include_str!("actions.txt")));
+
+/// The objects of a partial import, whose events have Keycloak's irregular paths.
+const IMPORTED: [(&str, &str); 5] = [
+    ("users/{user}", "the user {user}"),
+    ("groups/{group}", "the group {group}"),
+    ("realms/{role}", "the realm role {role}"),
+    ("clients/{client}", "the client or client role {client}"),
+    ("identity-provider-settings/{id}", "the identity provider or mapper {id}"),
+];
+
+fn table(text: &'static str) -> Table {
+    text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(": ")).collect()
+}
+
+/// A sentence without its subject, or a part of one.
+#[derive(Debug)]
+pub struct Phrase {
+    /// The words, with placeholders such as `{user}`.
+    pub words: String,
+    /// The placeholders of the path, each with its segment.
+    pub(super) ids: Vec<(&'static str, String)>,
+    /// The placeholder of the object that the event's representation describes.
+    pub(super) represented: Option<&'static str>,
+}
+
+impl Phrase {
+    /// Returns the predicate for an admin event; `None` for a path that this release does not know.
+    pub fn of_event(operation: Operation, resource_type: &str, path: &str) -> Option<Self> {
+        let segments = segments(path);
+        let whole = |objects| {
+            Self::starts(objects, &segments).find(|(_, rest)| rest.is_empty()).map(|(object, _)| object)
+        };
+        if resource_type == ResourceType::Realm.as_str()
+            && let Some(object) = whole(&IMPORTED)
+        {
+            return Some(object.after("imported"));
+        }
+        // Enabling or disabling authorization services is recorded under the client's own path.
+        let is_part =
+            resource_type == ResourceType::AuthorizationResourceServer.as_str() && segments.len() == 2;
+        let verb = match operation {
+            Operation::Create if is_part => Some("enabled authorization services for"),
+            Operation::Delete if is_part => Some("disabled authorization services for"),
+            Operation::Create => Some("created"),
+            Operation::Update => Some("changed"),
+            Operation::Delete => Some("deleted"),
+            Operation::Action => None,
+        };
+        // A path can end with the id of what an action created.
+        let without_id = segments.split_last().filter(|_| operation == Operation::Create);
+        Self::action(operation, &segments)
+            .or_else(|| Some(whole(&OBJECTS)?.after(verb?)))
+            .or_else(|| Self::action(operation, without_id?.1))
+    }
+
+    /// Returns the user, group, client or other top-level object that a page of the console belongs to.
+    pub(super) fn of_page(path: &str) -> Option<Self> {
+        let (route, _) = paths::resolve(path)?;
+        let segments = segments(path);
+        let has_id = route.path.split('/').nth(1)?.starts_with('{');
+        let (object, rest) = Self::starts(&OBJECTS, segments.get(..2)?).next()?;
+        (has_id && rest.is_empty()).then_some(object)
+    }
+
+    fn action(operation: Operation, segments: &[String]) -> Option<Self> {
+        Self::starts(&OBJECTS, segments).find_map(|(object, rest)| {
+            ACTIONS.iter().find_map(|(key, words)| {
+                let (operations, pattern) = key.split_once(' ')?;
+                let (action, rest) = Self::start(pattern, words, rest)?;
+                (rest.is_empty() && operations.contains(&operation.as_str()[..1])).then(|| Self {
+                    words: words.replace("{}", &object.words),
+                    ids: [object.ids.clone(), action.ids].concat(),
+                    represented: None,
+                })
+            })
+        })
+    }
+
+    /// Returns the objects with which a path starts, each with the rest of the path.
+    fn starts<'a>(
+        objects: &[(&'static str, &'static str)],
+        segments: &'a [String],
+    ) -> impl Iterator<Item = (Self, &'a [String])> {
+        objects.iter().filter_map(move |(pattern, words)| Self::start(pattern, words, segments))
+    }
+
+    fn start<'a>(
+        pattern: &'static str,
+        words: &str,
+        mut segments: &'a [String],
+    ) -> Option<(Self, &'a [String])> {
+        let mut ids = Vec::new();
+        for part in pattern.split_terminator('/') {
+            let segment = segments.split_off_first()?;
+            if let Some(kind) = crate::admin::route::parameter(part) {
+                ids.push((kind, segment.clone()));
+            } else if part != "*" && part.split('|').all(|word| word != segment) {
+                return None;
+            }
+        }
+        let represented = ids.last().filter(|_| pattern.ends_with('}')).map(|(kind, _)| *kind);
+        Some((Self { words: words.to_owned(), ids, represented }, segments))
+    }
+
+    fn after(self, verb: &str) -> Self {
+        Self { words: format!("{verb} {}", self.words), ..self }
+    }
+}
+
+fn segments(path: &str) -> Vec<String> {
+    paths::segments(path).into_iter().filter(|segment| !segment.is_empty()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use Operation::{Action, Create, Delete, Update};
+
+    use super::*;
+
+    #[test]
+    fn operation_and_path_choose_the_phrase() {
+        for (operation, resource_type, path, expected) in [
+            (Update, "REALM", "", "changed the realm"),
+            (Update, "USER_PROFILE", "users/profile", "changed the user profile of the realm"),
+            (Create, "REALM", "users/1", "imported the user {user}"),
+            (Create, "GROUP", "groups/1", "created the group {group}"),
+            (Create, "REALM_ROLE", "roles/copy", "created the realm role {role}"),
+            (
+                Create,
+                "AUTH_EXECUTION",
+                "authentication/flows/a/executions/execution/1",
+                "added a step to the flow {flow}",
+            ),
+            (
+                Delete,
+                "AUTHORIZATION_RESOURCE_SERVER",
+                "clients/1",
+                "disabled authorization services for the client {client}",
+            ),
+        ] {
+            assert_eq!(Phrase::of_event(operation, resource_type, path).expect(path).words, expected);
+        }
+        assert!(Phrase::of_event(Action, "USER", "users/1/later").is_none());
+    }
+
+    #[test]
+    fn every_placeholder_of_a_path_is_in_its_phrase() {
+        for (pattern, words) in OBJECTS.iter().chain(&*ACTIONS).chain(&IMPORTED) {
+            let mut placeholders = pattern.split('/').filter(|part| part.starts_with('{'));
+            assert!(placeholders.all(|placeholder| words.contains(placeholder)), "{pattern}");
+        }
+    }
+}
