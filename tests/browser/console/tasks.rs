@@ -3,6 +3,7 @@
 mod protection;
 mod providers;
 mod refusals;
+mod people;
 mod settings;
 mod spreadsheet;
 mod task;

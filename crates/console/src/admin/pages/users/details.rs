@@ -37,14 +37,16 @@ fn account_fields(cx: &Context) -> [Field; 3] {
 async fn create(cx: Context) -> Result<Reply, Error> {
     let page = Page::new("Create user", "Add a person who can sign in.").crumb(cx.link("Users", "users"));
     let password = Field::text("password", "Password").secret();
+    let mut essentials = profile::essential_keys(cx.realm.profile());
+    essentials.extend(["password", "temporary", "groups"].map(str::to_owned));
     let form = profile::with_fields(Form::action("Create user"), &cx.realm, None)
         .initial(json!({"enabled": true}))
-        .heading("Password")
         .field(password.hint("Optional. You can also email the user a link to choose one."))
         .field(credentials::temporary())
         .heading("Account")
         .fields(account_fields(&cx))
         .fields(groups::initial(&cx))
+        .essentials(essentials)
         .map_body(|body| profile::move_unmanaged(cx.realm.profile(), None, move_password(body)))
         .cancel(cx.link("Cancel", "users"));
     form.serve(&cx, page, async |submission| {

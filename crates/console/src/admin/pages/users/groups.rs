@@ -59,22 +59,14 @@ fn offered<'a>(cx: &'a Context, except: &[GroupId]) -> (Vec<(String, &'a GroupId
 
 /// The field `groups` with the paths of a new user's groups; `None` if there is nothing to choose.
 pub(super) fn initial(cx: &Context) -> Option<Field> {
-    let except = &cx.realm.default_groups;
-    // Offering groups sorts the paths of all, which a long list does not need.
-    let mut free =
-        cx.realm.groups.iter().filter(|group| !except.contains(&group.id) && may_change(cx, &group.id));
-    let is_long = cx.search().is_none() && free.nth(MAX_OFFERED).is_some();
-    let choices = if is_long { (Vec::new(), true) } else { offered(cx, except) };
-    match choices {
-        (_, true) => {
-            Some(Field::lines("groups", "Groups").hint("Write one path on each line, such as /staff/night."))
-        }
-        (groups, false) if groups.is_empty() => None,
-        (groups, false) => {
-            let field = Field::checkboxes("groups", "Groups", groups.into_iter().map(|(path, _)| path));
-            Some(field.hint("The user also joins the realm's default groups."))
-        }
-    }
+    let is_offered =
+        |group: &Group| !cx.realm.default_groups.contains(&group.id) && may_change(cx, &group.id);
+    let field = Field::lines(GROUPS_FIELD, "Groups").picker(Picker::Group);
+    cx.realm
+        .groups
+        .iter()
+        .any(is_offered)
+        .then(|| field.hint("One on each line. The user also joins the realm's default groups."))
 }
 
 /// The field `groups` with the ids of the groups to join. Its page needs [`search`].

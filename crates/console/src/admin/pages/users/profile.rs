@@ -51,6 +51,13 @@ pub(super) fn with_fields<'a>(form: Form<'a>, realm: &RealmView, user: Option<&U
     form.heading("Other attributes").fields(unmanaged_field(profile, user))
 }
 
+/// The keys of the fields that a new user's form shows unfolded: the names, the email address and whatever is required.
+pub(super) fn essential_keys(profile: &UserProfile) -> Vec<String> {
+    let required = profile.attributes().filter(|attribute| attribute.is_required(Editor::Admin, &[]));
+    let required = required.map(|attribute| Field::key_in("attributes", &attribute.name));
+    ROOT.into_iter().map(str::to_owned).chain(required).collect()
+}
+
 fn annotation<'a>(attribute: &'a Attribute, name: &str) -> Option<&'a str> {
     attribute.annotations.get(name)?.as_str()
 }
