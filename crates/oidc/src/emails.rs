@@ -34,20 +34,7 @@ pub fn without_request(
     recipient: &User,
     content: EmailContent<'_>,
 ) -> Message {
-    let origin = keyraft_web::extract::OriginInfo {
-        client_ip: std::net::Ipv4Addr::UNSPECIFIED.into(),
-        is_peer_trusted: false,
-        https: base_url.starts_with("https:"),
-        base: base_url.to_owned(),
-        backchannel: None,
-        admin: None,
-        root: String::new(),
-        at: UnixMs(0),
-        user_agent: None,
-        mutual_tls: None,
-        client_certificate: None,
-    };
-    EmailRequest { realm, origin: &origin.into(), headers: &HeaderMap::new() }.render(to, recipient, content)
+    render(realm, base_url, Locales::default(), to, recipient, content)
 }
 
 impl EmailContext for EmailRequest<'_> {
@@ -62,23 +49,34 @@ impl EmailContext for EmailRequest<'_> {
     fn render(&self, to: &str, recipient: &User, content: EmailContent<'_>) -> Message {
         let mut locales = Locales::read(self.headers, &Fields::default());
         locales.cookie = None;
-        locales.user = recipient.attribute(user_attribute::LOCALE).map(str::to_owned);
-        let (t, title) = (Messages::for_email(&self.realm.settings, &locales), self.realm.title());
-        let head = Letterhead::new(t, self.base_url(), recipient, to);
-        let mailed = |EmailLink { href, lifespan }| MailedLink { href, lifespan };
-        let rendered = match content {
-            EmailContent::VerifyEmail(link) => RenderedEmail::verify_email(&head, title, mailed(link)),
-            EmailContent::ExecuteActions(link, actions) => {
-                let head = head.with_assigned_username(&self.realm.settings, recipient);
-                RenderedEmail::execute_actions(&head, title, actions, mailed(link))
-            }
-            EmailContent::Invitation(link, organization) => {
-                RenderedEmail::invitation(&head, &organization.name, mailed(link))
-            }
-            EmailContent::Test => RenderedEmail::test(&head),
-        };
-        Message { to: to.to_owned(), subject: rendered.subject, text: rendered.text, html: rendered.html }
+        render(self.realm, self.base_url(), locales, to, recipient, content)
     }
+}
+
+fn render(
+    realm: &RealmView,
+    base_url: &str,
+    mut locales: Locales,
+    to: &str,
+    recipient: &User,
+    content: EmailContent<'_>,
+) -> Message {
+    locales.user = recipient.attribute(user_attribute::LOCALE).map(str::to_owned);
+    let (t, title) = (Messages::for_email(&realm.settings, &locales), realm.title());
+    let head = Letterhead::new(t, base_url, recipient, to);
+    let mailed = |EmailLink { href, lifespan }| MailedLink { href, lifespan };
+    let rendered = match content {
+        EmailContent::VerifyEmail(link) => RenderedEmail::verify_email(&head, title, mailed(link)),
+        EmailContent::ExecuteActions(link, actions) => {
+            let head = head.with_assigned_username(&realm.settings, recipient);
+            RenderedEmail::execute_actions(&head, title, actions, mailed(link))
+        }
+        EmailContent::Invitation(link, organization) => {
+            RenderedEmail::invitation(&head, &organization.name, mailed(link))
+        }
+        EmailContent::Test => RenderedEmail::test(&head),
+    };
+    Message { to: to.to_owned(), subject: rendered.subject, text: rendered.text, html: rendered.html }
 }
 
 /// Renders the email about an event. The request's languages do not apply, because it may be a third party's.
