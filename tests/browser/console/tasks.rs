@@ -1,9 +1,9 @@
 //! An administrator's ordinary tasks, each from the realm's home page to a real sign-in or refusal.
 
+mod people;
 mod protection;
 mod providers;
 mod refusals;
-mod people;
 mod settings;
 mod spreadsheet;
 mod task;

@@ -87,8 +87,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
         .heading("Account")
         .fields(account_fields(&cx))
         .map_body(|body| profile::move_unmanaged(user_profile, Some(user), body));
-    let refusals = crate::admin::pages::refusals::of_user(&cx, user).await?;
-    form.serve(&cx, page.with_all(refusals), async |submission| {
+    form.serve(&cx, page, async |submission| {
         let patch = UserPatch(submission.input()?);
         cx.core.admin().patch_user(&cx.actor, &cx.realm, &record, &patch).await?;
         Ok(cx.saved())

@@ -7,7 +7,7 @@ use keyraft_model::{Credential, UnixMs, User, credential_type};
 use keyraft_web::device;
 
 use super::{credentials, lockout::Lockout, user_path};
-use crate::admin::prelude::*;
+use crate::admin::{pages::refusals, prelude::*};
 
 /// The number of sessions and of second factors that are named.
 const MAX_NAMED: usize = 3;
@@ -17,7 +17,9 @@ pub(super) async fn add_to(cx: &Context, page: Page, user: &User) -> Result<Page
     if user.service_account_client.is_some() {
         return Ok(page);
     }
-    Ok(page.with(Columns::halves().first(sign_in(cx, user).await?).second(sessions(cx, user).await?)))
+    Ok(page
+        .with(Columns::halves().first(sign_in(cx, user).await?).second(sessions(cx, user).await?))
+        .with_all(refusals::of_user(cx, user).await?))
 }
 
 async fn sign_in(cx: &Context, user: &User) -> Result<Section, Error> {
