@@ -60,7 +60,8 @@
         const response = await fetch(url, { headers: { "HX-Request": "true" }, signal });
         /** @type {{names: string[], note: string}} */
         const found = await response.json();
-        show(found.names, found.note);
+        // A name that is typed in full needs no list, which would cover the next field.
+        show(found.names.every((name) => name === line) ? [] : found.names, found.note);
       } catch {
         if (!signal.aborted) show([], "The search failed. Type the whole name.");
       }
