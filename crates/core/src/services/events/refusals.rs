@@ -86,11 +86,11 @@ impl Query {
     }
 }
 
-/// Separates the queues of a realm, so that an application that retries an expired token evicts no sign-in.
+/// Separates the queues of a realm, so that neither a crawler nor retries of an expired token evict a sign-in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Traffic {
     SignIns,
-    Tokens,
+    Other,
 }
 
 impl Traffic {
@@ -103,7 +103,8 @@ impl Traffic {
                 | EventType::ClientLoginError
                 | EventType::PermissionTokenError
                 | EventType::TokenExchangeError,
-            ) => Self::Tokens,
+            ) => Self::Other,
+            None if event.error.as_deref() == Some("pageNotFound") => Self::Other,
             _ => Self::SignIns,
         }
     }

@@ -52,7 +52,10 @@ async fn entity(cx: &Context, parameter: &str, refusal: &Event) -> Result<Option
                 |alias: &&String| realm.identity_providers.iter().any(|known| known.alias == **alias);
             details.get("identity_provider").filter(exists).cloned()
         }
-        ("{directory}", ..) => details.get("user_federation").cloned(),
+        ("{directory}", ..) => {
+            let exists = |id: &&String| realm.components.iter().any(|known| known.id.as_str() == id.as_str());
+            details.get("user_federation").filter(exists).cloned()
+        }
         _ => None,
     })
 }
@@ -97,6 +100,7 @@ pub(super) const USER_SESSIONS: Fix = page("Open the user's sessions", "users/{u
 pub(super) const USERS: Fix = page("Open the users", "users");
 pub(super) const PROVIDER: Fix = page("Open the identity provider", "identity-providers/{provider}");
 pub(super) const PROVIDERS: Fix = page("Open the identity providers", "identity-providers");
+pub(super) const DIRECTORY: Fix = page("Open the directory", "user-federation/{directory}");
 pub(super) const DIRECTORY_SYNC: Fix = page("Open the directory", "user-federation/{directory}/sync");
 pub(super) const DIRECTORIES: Fix = page("Open user federation", "user-federation");
 pub(super) const ORGANIZATIONS: Fix = page("Open the organizations", "organizations");

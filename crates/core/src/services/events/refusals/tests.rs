@@ -38,10 +38,12 @@ fn floods_stay_within_the_limits_and_evict_no_quiet_realm() {
 }
 
 #[test]
-fn refused_tokens_evict_no_sign_in() {
+fn refused_tokens_and_unknown_pages_evict_no_sign_in() {
     let memory = Memory::default();
     memory.record(&refusal("shop", "LOGIN_ERROR", "kept"), NOW);
-    for _ in 0..=MAX_OF_QUEUE {
+    for number in 0..=MAX_OF_QUEUE {
+        let page = refusal("shop", ERROR_PAGE, &number.to_string());
+        memory.record(&Event { error: Some("pageNotFound".to_owned()), ..page }, NOW);
         memory.record(&refusal("shop", "REFRESH_TOKEN_ERROR", "other"), NOW);
     }
 

@@ -152,6 +152,12 @@ pub(super) const CAUSES: &[Cause] = &[
         fix: fixes::DIRECTORIES,
     },
     Cause {
+        signs: &[Reason("the search for the user failed")],
+        summary: "The directory could not be searched.",
+        remedy: "Test its connection, and check its users DN.",
+        fix: fixes::DIRECTORY,
+    },
+    Cause {
         signs: &[CodeWithDetail("user_not_found", "user_federation")],
         summary: "The user's directory entry could not be imported.",
         remedy: "Resolve the conflict in the directory or in this realm.",

@@ -9,7 +9,7 @@ use crate::admin::{
 };
 
 /// The folders whose code emits error events or renders error pages.
-const EMITTERS: [&str; 9] = [
+const EMITTERS: [&str; 10] = [
     "login/src",
     "oidc/src",
     "saml/src",
@@ -17,6 +17,7 @@ const EMITTERS: [&str; 9] = [
     "console/src/account",
     "core/src/auth",
     "core/src/broker",
+    "core/src/directory",
     "core/src/error.rs",
     "core/src/realm/client_policies/violation.rs",
 ];
