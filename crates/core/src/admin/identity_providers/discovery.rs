@@ -35,7 +35,7 @@ type Parser = fn(&str, &[u8], UnixMs) -> Result<JsonObject, Error>;
 pub struct Proposal {
     /// As [`propose`] returns it, with the document's URL.
     pub config: JsonObject,
-    /// The origin of one of its URLs that leads to an internal address of another server than the document's.
+    /// The origin of one of its URLs that names another server than the document's, with an internal or unknown address.
     ///
     /// Prevents SSRF: saved URLs count as an administrator's, so they must see such a configuration before it is used.
     pub internal_url: Option<String>,
@@ -132,7 +132,11 @@ async fn internal_url(guard: &Guard, source: &str, config: &JsonObject) -> Optio
     for value in config.values() {
         let Some(url) = value.as_str().and_then(|text| Url::parse(text).ok()) else { continue };
         let Some(host) = url.host_str().filter(|_| !allowed.contains(&url.origin())) else { continue };
-        if guard.check_for_proxy(host, UrlSource::UpstreamMetadata).await.is_err() {
+        // The first check requires every address to be allowed, and the second that a name has one.
+        let from = UrlSource::UpstreamMetadata;
+        if guard.check_for_proxy(host, from).await.is_err()
+            || url.domain().is_some() && guard.resolve(host, 0, from).await.is_err()
+        {
             return Some(url.origin().ascii_serialization());
         }
         allowed.push(url.origin());

@@ -52,7 +52,10 @@ pub(in crate::admin::pages) async fn complete(
     }
     if let Some(url) = internal_url {
         let advice = "Use “Import a discovery document” to check its URLs before they are saved.";
-        return Err(invalid(URL, format!("The document points to the internal server {url}. {advice}")));
+        return Err(invalid(
+            URL,
+            format!("The document points to {url}, whose address is internal or unknown. {advice}"),
+        ));
     }
     for (key, value) in config {
         let typed = &mut provider["config"][key];
