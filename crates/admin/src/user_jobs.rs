@@ -54,12 +54,15 @@ struct Filter {
 fn query(filter: JsonObject) -> Result<UserQuery, Error> {
     // A search ignores an empty condition, so an unset variable in a script would select every user.
     let is_empty = |value: &Value| match value {
-        Value::String(text) => text.trim().is_empty(),
+        Value::String(text) => text.chars().all(|c| c.is_whitespace() || c.is_control()),
         Value::Object(attributes) => attributes.is_empty() || attributes.contains_key(""),
         other => other.is_null(),
     };
     if let Some((name, _)) = filter.iter().find(|(_, value)| is_empty(value)) {
         return Err(Error::message(format!("The condition {name} of the filter is empty")));
+    }
+    if filter.keys().eq(["exact"]) {
+        return Err(Error::message("The filter has exact but no condition"));
     }
     let Filter { search, username, email, first_name, last_name, exact, enabled, email_verified, attributes } =
         serde_json::from_value(filter.into())

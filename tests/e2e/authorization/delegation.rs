@@ -208,7 +208,8 @@ async fn every_route_and_page_refuses_entities_that_are_not_granted() -> Result<
 
     for (method, route, permission) in keyraft_admin::operations() {
         let Some(route) = route.strip_prefix("~/") else { continue };
-        let is_filtered_list = route == "ui-ext/brute-force-user";
+        // These check each user for themselves.
+        let is_filtered_list = matches!(route, "ui-ext/brute-force-user" | "user-jobs");
         let is_closed = !route.contains('{') && !permission.allows(roles) && !is_filtered_list;
         for path in hidden_paths(route).chain(is_closed.then(|| route.to_owned())) {
             let body = if method == "GET" { Value::Null } else { json!({}) };

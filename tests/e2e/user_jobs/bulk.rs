@@ -115,6 +115,8 @@ async fn malformed_job_is_refused_with_its_cause() -> Result<()> {
         (json!({"action": delete, "filter": {"group": "sales"}}), "group"),
         (json!({"action": delete, "filter": {"search": " "}}), "empty"),
         (json!({"action": delete, "filter": {"search": null}}), "empty"),
+        (json!({"action": delete, "filter": {"username": "\u{1}"}}), "empty"),
+        (json!({"action": delete, "filter": {"exact": true}}), "no condition"),
         (json!({"action": delete, "filter": {"search": "nobody"}}), "no user"),
         (json!({"action": delete, "rows": [{}]}), "An import takes rows"),
         (json!({"action": delete, "userIds": vec!["x"; 100_001]}), "at most 100000"),

@@ -10,7 +10,10 @@ use serde_json::{Value, json};
 pub(super) const REALMS: &str = "/admin/realms";
 
 /// The last segments of routes that are described with a JSON body and need no case.
-const EXEMPT: [&str; 12] = [
+///
+/// `user-jobs` refuses a `null` condition, which would select every user.
+const EXEMPT: [&str; 13] = [
+    "user-jobs",
     // They read a form, a list of strings or nothing.
     "invite-user",
     "invite-existing-user",
