@@ -62,7 +62,7 @@ impl<'a> RowBuilder<'a> {
             Target::LastName => user.last_name = Some(cell.into()),
             Target::Enabled => user.enabled = Some(state(cell).map_or_else(|| boolean(cell), Ok)?),
             Target::Disabled => {
-                user.enabled = Some(state(cell).map_or_else(|| boolean(cell).map(|is| !is), Ok)?)
+                user.enabled = Some(state(cell).map_or_else(|| boolean(cell).map(|is| !is), Ok)?);
             }
             Target::EmailVerified => user.email_verified = Some(boolean(cell)?),
             Target::Password => user.credentials = Some(List(vec![temporary_password(cell)])),
@@ -116,7 +116,7 @@ impl<'a> RowBuilder<'a> {
             self.values += 1;
             match (name.strip_prefix('/'), name.rsplit_once('/')) {
                 (None, Some((client, role))) => {
-                    self.row.client_roles.entry(client.into()).or_default().push(role.into())
+                    self.row.client_roles.entry(client.into()).or_default().push(role.into());
                 }
                 (role, _) => self.row.realm_roles.push(role.unwrap_or(name).into()),
             }

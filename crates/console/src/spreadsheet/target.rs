@@ -164,10 +164,12 @@ impl Target {
     }
 }
 
-/// Reduces a heading to its letters and digits in lower case, without a remark such as "(required)".
+/// Reduces a heading to its letters and digits in lower case, without a remark that leaves its meaning unchanged.
 fn fold(heading: &str) -> String {
-    let name = heading.split(['(', '[']).next().unwrap_or(heading);
-    name.chars().filter(|c| c.is_alphanumeric()).flat_map(char::to_lowercase).collect()
+    let heading = heading.to_lowercase();
+    let remarks = ["(required)", "[required]", "(optional)", "[optional]"];
+    let name = remarks.iter().find_map(|remark| heading.strip_suffix(remark)).unwrap_or(&heading);
+    name.chars().filter(|c| c.is_alphanumeric()).collect()
 }
 
 /// Whether the profile keeps an administrator's value of an attribute that is not a field of the user.

@@ -97,7 +97,7 @@ fn broken_or_ambiguous_file_is_refused_with_its_cause() {
         (b"user,last\nann,\x1b[2J\n", "Row 2, column B"),
         (b"user,mail;last\na,b;c\n", "can be split at ',' or at ';'"),
         (b"ann,ann@example.com\nbob,bob@example.com\n", "Row 1 has an email address"),
-        (b"first,last\nAnn,Lee\n", "No column is the username"),
+        (b"first,Email (manager)\nAnn,x\n", "No column is the username"),
     ];
     for (file, cause) in cases {
         let message = read(file).expect_err(cause).to_string();

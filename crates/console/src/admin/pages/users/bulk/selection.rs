@@ -43,7 +43,7 @@ impl Selection {
     pub(super) async fn matching(cx: &Context) -> Result<Self, Error> {
         let view = View::of(cx).await?;
         let shown = view.users(cx, 0, SHOWN_MATCHES).await?;
-        // The query of a search for an id does not contain that id, and would match everybody.
+        // The admin API has no filter for an id.
         if view.by_id.is_some() {
             return Ok(Self { total: shown.len(), shown, query: None, missing: 0 });
         }
