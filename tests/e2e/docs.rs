@@ -7,7 +7,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, ensure};
-use keyraft_harness::{Child, free_port};
+use keyraft_harness::{Agent, Child, Keyraft, Person, free_port};
 
 const GETTING_STARTED: &str = "docs/getting-started.md";
 
@@ -131,6 +131,13 @@ async fn getting_started_commands_print_what_the_page_shows() -> Result<()> {
     for field in [r#""preferred_username":"alice""#, r#""id_token":"ey"#, r#""refresh_token":"ey"#] {
         ensure!(stdout.contains(field), "no response contains {field}:\n{stdout}");
     }
+
+    // Step 5 ends in a browser.
+    let keyraft = Keyraft::at(&format!("http://localhost:{port}"), "admin", password)?;
+    let alice = Person { name: "alice".into(), password: "alice-password".into(), ..keyraft.administrator() };
+    let account =
+        Agent::new(&keyraft).sign_in_to(&format!("{}/realms/shop/account", keyraft.url()), &alice).await?;
+    ensure!(account.status == 200 && account.body.contains("Alice"), "no account page: {account:?}");
     Ok(())
 }
 
