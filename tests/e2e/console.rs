@@ -6,6 +6,7 @@ mod authorization;
 mod branding;
 mod client_policies;
 mod client_scopes;
+mod client_setup;
 mod clients;
 mod coverage;
 mod events;

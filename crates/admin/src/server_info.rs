@@ -50,7 +50,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     shown.insert("protocolMapperTypes".to_owned(), mapper_types(cx.core.features()));
     shown.insert(
         "builtinProtocolMappers".to_owned(),
-        json!({"saml": saml::built_in_mappers(), "openid-connect": built_in_mappers()}),
+        json!({"saml": keyraft_saml::built_in_mappers::all(), "openid-connect": built_in_mappers()}),
     );
     shown.insert("clientInstallations".to_owned(), installations());
     shown.insert("componentTypes".to_owned(), providers::component_types());

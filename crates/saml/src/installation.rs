@@ -166,7 +166,8 @@ fn private_key_label(der: &[u8]) -> &'static str {
     if der.get(4..8) == Some(&[2, 1, 0, 2][..]) { "RSA PRIVATE KEY" } else { "PRIVATE KEY" }
 }
 
-fn pem(label: &str, der: &[u8]) -> String {
+/// Writes DER as PEM, with a label such as `CERTIFICATE`.
+pub fn pem(label: &str, der: &[u8]) -> String {
     // 48 bytes fill a line of 64 characters.
     let lines: Vec<String> = der.chunks(48).map(encoding::base64).collect();
     format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", lines.join("\n"))

@@ -7,6 +7,7 @@ mod artifacts;
 pub mod assertions;
 pub mod broker_descriptor;
 mod browser;
+pub mod built_in_mappers;
 pub mod client;
 pub mod client_description;
 mod consumer;

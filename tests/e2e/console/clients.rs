@@ -94,7 +94,7 @@ async fn assistant_creates_each_kind_with_safe_settings_and_working_examples() -
     for (kind, is_public, redirect, example, answer) in [
         ("web", false, "https://shop.test/login/oauth2/code/keyraft", "issuer-uri", ""),
         ("spa", true, "https://shop.test/", "new Keycloak", ""),
-        ("native", true, "com.shop:/back", "fetchFromIssuer", ""),
+        ("native", true, "com.shop:/back", "openid profile email", ""),
         ("service", false, "", "client_credentials", "access_token"),
         ("device", true, "", "auth/device", "user_code"),
         ("api", false, "", "resourceserver", ""),
@@ -113,16 +113,16 @@ async fn assistant_creates_each_kind_with_safe_settings_and_working_examples() -
         );
         assert_eq!(
             stored["attributes"]["pkce.code.challenge.method"] == "S256",
-            !redirect.is_empty(),
+            is_public && !redirect.is_empty(),
             "{kind}"
         );
         assert_eq!(stored["webOrigins"], if kind == "spa" { json!(["+"]) } else { json!([]) });
-        let code = setup.texts("pre").concat();
+        let code = setup.texts("pre, dd").concat();
         assert!(code.contains(example) && code.contains(redirect), "{code}");
         assert!(is_public || setup.text().contains(stored["secret"].as_str().context("no secret")?));
         assert!(answer.is_empty() || run_example(&setup)?[answer].is_string(), "{code}");
         for library in setup.texts(".facets a") {
-            assert!(console.follow(&setup, &library).await?.has("pre"));
+            assert!(console.follow(&setup, &library).await?.has(".filters ~ .copyable, .filters ~ dl"));
         }
         if kind == "api" {
             assert_eq!(run_example(&console.follow(&setup, "curl: introspection").await?)?["active"], false);

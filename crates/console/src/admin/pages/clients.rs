@@ -23,6 +23,7 @@ use keyraft_core::{
 use keyraft_model::Client;
 
 use self::kind::Kind;
+pub(super) use self::settings::pkce_link;
 use super::{authorization::management, roles};
 use crate::admin::{history, prelude::*};
 
@@ -48,6 +49,7 @@ pub(super) fn routes() -> Vec<Route> {
         credentials::routes(),
         keys::routes(),
         nodes::routes(),
+        saml::attributes::routes(),
         saml::create::routes(),
         scopes::routes(),
         settings::routes(),
@@ -120,6 +122,8 @@ pub(super) async fn frame(cx: &Context, view: &ClientView) -> Result<Page, Error
     let scopes = client.default_client_scopes.len() + client.optional_client_scopes.len();
     let notice = is_management.then_some("This client holds admin roles, so it is read-only.");
     let signs_in = is_oidc && client.standard_flow_enabled && !client.bearer_only;
+    let (credentials, keys) = (link("Credentials", "/credentials"), link("Keys", "/keys"));
+    let (usual, rare) = if is_oidc { (credentials, keys) } else { (keys, credentials) };
     Ok(Page::new(name, lede)
         .crumb(cx.link("Clients", "clients"))
         .detail(Text::code(&client.client_id) + " · " + type_name(client) + " · " + Text::id(&client.id))
@@ -130,25 +134,30 @@ pub(super) async fn frame(cx: &Context, view: &ClientView) -> Result<Page, Error
         .action(link("Delete…", "/delete").button().dialog().only_if(is_deletable))
         .tabs([
             link("Settings", ""),
-            link("Advanced", "/advanced"),
-            link("Branding", "/branding").only_if(!is_management),
-            link("Credentials", "/credentials"),
-            link("Keys", "/keys"),
+            link("Setup", "/setup").only_if(!is_management),
+            usual,
             link("Roles", "/roles").count(cx.realm.roles.count_of(Some(&client.id))),
             link("Client scopes", "/client-scopes").count(scopes),
-            link("Scope", "/scope"),
             link("Mappers", "/mappers").count(client.protocol_mappers.len()),
-            link("Service account", "/service-account").only_if(client.service_accounts_enabled),
-            link("Authorization", "/authorization").only_if(authorization::has_tab(
-                cx,
-                client,
-                is_management,
-            )),
-            management::tab(cx, &client_path(client, "")),
             link("Sessions", "/sessions"),
-            link("Setup", "/setup").only_if(!is_management),
-            link("History", "/history"),
         ])
+        .tab_group(
+            "More",
+            [
+                link("Advanced", "/advanced"),
+                link("Branding", "/branding").only_if(!is_management),
+                rare,
+                link("Scope", "/scope"),
+                link("Service account", "/service-account").only_if(client.service_accounts_enabled),
+                link("Authorization", "/authorization").only_if(authorization::has_tab(
+                    cx,
+                    client,
+                    is_management,
+                )),
+                management::tab(cx, &client_path(client, "")),
+                link("History", "/history"),
+            ],
+        )
         .with_all(notice.map(Notice::warning)))
 }
 
@@ -165,6 +174,7 @@ fn type_name(client: &Client) -> &'static str {
 
 async fn list(cx: Context) -> Result<Page, Error> {
     let page = Page::new("Clients", "Clients are the applications and services that use this realm.")
+        .named()
         .action(cx.link("Import", "clients/import").button());
     if !cx.actor.may_have(Permission::ViewClients) {
         return Ok(page.with(Paragraph::new("You need the role view-clients to see them.")));

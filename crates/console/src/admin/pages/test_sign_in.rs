@@ -13,7 +13,7 @@ use keyraft_model::{Client, ClientUuid, HasSettings as _, client_attribute};
 use keyraft_oidc::{test_redirect, tokens::GrantedScopes};
 use serde::{Deserialize, Serialize};
 
-use super::clients::access;
+use super::clients::{access, pkce_link};
 use crate::admin::{prelude::*, session};
 
 /// The maximum number of clients in the list. With more, the administrator types the client ID.
@@ -113,7 +113,10 @@ async fn client_field(cx: &Context) -> Result<Field, Error> {
     let clients = cx.core.admin().list_clients(&cx.realm, None, 0, limit).await?;
     let named = cx.query.filled("client");
     if clients.len() > MAX_LISTED {
-        return Ok(Field::text("client", "Client ID").default(named.unwrap_or_default()).required());
+        return Ok(Field::text("client", "Client ID")
+            .picker(Picker::Client)
+            .default(named.unwrap_or_default())
+            .required());
     }
     let testable = clients.iter().filter(|client| obstacle(client).is_none());
     let mut ids: Vec<_> = testable.map(|client| client.client_id.as_str()).collect();
@@ -136,8 +139,9 @@ async fn start(cx: Context) -> Result<Reply, Error> {
     let page = Page::new(TITLE, "Sign in as a user, and see the tokens that a client gets.")
         .detail("It is a real sign-in: it starts a session, and wrong passwords count. The client is not changed.")
         .with_all(own_realm_notice(&cx));
-    let username =
-        Field::text("username", "Username").hint("It fills in the sign-in page. You can leave it empty.");
+    let username = Field::text("username", "Username")
+        .picker(Picker::User)
+        .hint("It fills in the sign-in page. You can leave it empty.");
     let form = Form::query("Prepare the sign-in")
         .field(client_field(&cx).await?)
         .fields((!is_own_realm(&cx)).then(|| username.default(cx.query.get("user").unwrap_or_default())))
@@ -212,8 +216,14 @@ fn ready(cx: &Context, client: &Client, submission: &Submission, refusal: Option
     let url = format!("{}/protocol/openid-connect/auth?{query}", cx.origin.issuer(&cx.realm.settings));
     let advice =
         "You come back here after the sign-in. The link works for 30 minutes, and only in this browser.";
+    let pkce = client.attribute(client_attribute::PKCE_CODE_CHALLENGE_METHOD).map(|_| {
+        Text::from("This client ")
+            + pkce_link(cx, client, "requires PKCE")
+            + ". The test sends it; an application that does not is refused."
+    });
     Page::new(TITLE, format!("The test of {} is ready.", client.client_id))
         .with_all(own_realm_notice(cx))
         .with_all(refusal)
+        .with_all(pkce.map(Paragraph::new))
         .with(Rows::default().with(advice, [Link::to("Open the sign-in page", url).primary()]))
 }

@@ -47,7 +47,8 @@ async fn advanced(cx: Context) -> Result<Reply, Error> {
                 but not shown.";
     groups.push(("Other attributes", vec![Field::pairs(OTHERS, "Attributes").hint(hint)]));
     let extra = JsonObject::from_iter([(OTHERS.to_owned(), others.clone().into())]);
-    let form = settings::form(&cx, client, groups, extra).await?;
+    let (form, first) = (settings::form(&cx, client, Groups::new(), extra).await?, groups[0].0);
+    let form = settings::with_groups(form, groups, |heading| heading == first);
     let form = form.map_body(move |body| with_others(body, &others, &is_other));
 
     let is_changeable = !is_management(&cx, client).await?;

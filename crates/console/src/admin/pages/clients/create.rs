@@ -1,9 +1,12 @@
 //! "Add a client": asks for the kind of application, and then only for what that kind needs.
 
 use keyraft_core::admin::clients::ClientInput;
-use keyraft_model::{Conflict, client_attribute::POST_LOGOUT_REDIRECT_URIS};
+use keyraft_model::{
+    Conflict,
+    client_attribute::{PKCE_CODE_CHALLENGE_METHOD, POST_LOGOUT_REDIRECT_URIS},
+};
 
-use super::{client_path, kind::Kind, saml, settings::attribute, title};
+use super::{client_path, kind::Kind, saml, settings::attribute, setup, title};
 use crate::admin::prelude::*;
 
 pub(super) fn routes() -> Vec<Route> {
@@ -13,8 +16,7 @@ pub(super) fn routes() -> Vec<Route> {
 async fn create(cx: Context) -> Result<Reply, Error> {
     let chosen = Kind::OFFERED.into_iter().find(|(_, value, _)| cx.query.get("kind") == Some(*value));
     let Some((kind, _, description)) = chosen else { return Ok(choose(&cx).into()) };
-    let page = Page::new(kind.name(), format!("Add a client: {}", kind.name()))
-        .detail(description)
+    let page = Page::new(kind.name(), description)
         .crumb(cx.link("Clients", "clients"))
         .crumb(cx.link("Add a client", "clients/new"));
     let form = Form::action("Add client")
@@ -23,13 +25,16 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         .fields(fields(kind))
         .map_body(move |body| check_redirect_uris(kind, &body).map(|()| body))
         .cancel(cx.link("Back", "clients/new").current(false));
-    form.serve(&cx, page, async |submission| {
+    let reply = form.serve(&cx, page, async |submission| {
         let client = cx.core.admin().create_client(&cx.actor, &cx.realm, &submission.input()?).await;
         let client = client.map_err(at_client_id)?;
         let message = format!("The client {} is created. Now configure your application.", title(&client));
         Ok(cx.done(&client_path(&client, "/setup"), message))
+    });
+    Ok(match reply.await? {
+        Reply::Page(page) if kind == Kind::Web => page.with(setup::fixed_paths()).into(),
+        reply => reply,
     })
-    .await
 }
 
 /// Moves the error about a taken client ID to its field.
@@ -51,6 +56,7 @@ fn choose(cx: &Context) -> Page {
     let link = cx.link("Choose", saml::create::FROM_METADATA).button().about(name);
     let rows = rows.with(Text::strong(name) + " " + Text::meta(description), [link]);
     Page::new("Add a client", "What kind of application is it?")
+        .named()
         .detail("The answer selects safe settings. You can change each of them later.")
         .crumb(cx.link("Clients", "clients"))
         .action(cx.link("Import from a file", "clients/import").button())
@@ -59,7 +65,7 @@ fn choose(cx: &Context) -> Page {
 
 fn summary(kind: Kind) -> &'static str {
     match kind {
-        Kind::Web => "It gets a secret, and signs users in with the authorization code flow and PKCE.",
+        Kind::Web => "It gets a secret, and signs users in with the authorization code flow.",
         Kind::SinglePage => {
             "It has no secret, and signs users in with the authorization code flow and PKCE. Scripts at the origins \
              of its redirect URIs may call the token endpoint."
@@ -79,10 +85,7 @@ fn fields(kind: Kind) -> Vec<Field> {
         Field::text("name", "Name").hint("Optional. Users see it when they sign in."),
     ];
     let examples = match kind {
-        Kind::Web => {
-            "such as https://shop.example.com/login/oauth2/code/keyraft for Spring Security. The path is /signin-oidc \
-             for ASP.NET Core, /api/auth/callback/keycloak for Auth.js and /oauth2/callback for oauth2-proxy."
-        }
+        Kind::Web => "such as https://shop.example.com/callback. Those of common applications are below.",
         Kind::SinglePage => "such as http://localhost:5173/ and https://shop.example.com/.",
         Kind::Native => {
             "such as com.example.shop:/callback, or http://127.0.0.1/callback, which allows any port."
@@ -95,7 +98,18 @@ fn fields(kind: Kind) -> Vec<Field> {
         Field::lines(attribute(POST_LOGOUT_REDIRECT_URIS.key), "Post-logout redirect URIs")
             .hint("Optional. Users may return there after signing out. If empty, the redirect URIs apply."),
     ]);
+    fields.extend((kind == Kind::Web).then(pkce_choice));
     fields
+}
+
+fn pkce_choice() -> Field {
+    let choices = [
+        Choice::new("", "Optional").hint("It is checked whenever the application sends it."),
+        Choice::new("S256", "Required")
+            .hint("Safer, but applications that do not send it, such as Gitea, are refused."),
+    ];
+    Field::radios(attribute(PKCE_CODE_CHALLENGE_METHOD.key), "PKCE", choices)
+        .hint("Makes a stolen authorization code useless.")
 }
 
 /// Requires absolute redirect URIs without wildcards (RFC 9700 section 2.1).

@@ -53,6 +53,10 @@ pub(super) fn fields() -> Vec<Field> {
         ("client_secret_post", "Only in the body (client_secret_post)"),
     ];
     let comparisons = ["Default (regular expression)", "Regular expression", "Distinguished name"];
+    let only_for =
+        |authenticators: &[&str], field: Field| field.only_if("clientAuthenticatorType", authenticators);
+    let (signed, federated, x509) =
+        (&["client-jwt", "client-secret-jwt"], &["federated-jwt"], &["client-x509"]);
     vec![
         Field::toggle("publicClient", "Public client")
             .hint("It does not authenticate, because it runs in a browser or on the user's device."),
@@ -61,16 +65,16 @@ pub(super) fn fields() -> Vec<Field> {
              deletes the account with its role mappings.",
         ),
         Field::select("clientAuthenticatorType", "Client authenticator", AUTHENTICATORS)
-            .hint("For private_key_jwt, add the public key under Keys."),
-        Field::attribute(names::SECRET_AUTHENTICATION_ALLOWED_METHOD).choices(methods),
-        algorithm(names::TOKEN_ENDPOINT_AUTH_SIGNING_ALG, "Any"),
-        Field::attribute(names::TOKEN_ENDPOINT_AUTH_SIGNING_MAX_EXP),
-        Field::attribute(names::JWT_CREDENTIAL_ISSUER),
-        Field::attribute(names::JWT_CREDENTIAL_SUB),
-        Field::attribute(names::X509_SUBJECTDN),
-        Field::attribute(names::X509_ALLOW_REGEX).three_way(comparisons),
-        Field::attribute(names::X509_CASUBJECTDN),
-        Field::attribute(names::X509_SELF_SIGNED),
+            .hint("For private_key_jwt, add the public key under Keys.").only_if("publicClient", &["false"]),
+only_for(&["client-secret", ""], Field::attribute(names::SECRET_AUTHENTICATION_ALLOWED_METHOD).choices(methods)),
+only_for(signed, algorithm(names::TOKEN_ENDPOINT_AUTH_SIGNING_ALG, "Any")),
+only_for(signed, Field::attribute(names::TOKEN_ENDPOINT_AUTH_SIGNING_MAX_EXP)),
+only_for(federated, Field::attribute(names::JWT_CREDENTIAL_ISSUER)),
+only_for(federated, Field::attribute(names::JWT_CREDENTIAL_SUB)),
+only_for(x509, Field::attribute(names::X509_SUBJECTDN)),
+only_for(x509, Field::attribute(names::X509_ALLOW_REGEX).three_way(comparisons)),
+only_for(x509, Field::attribute(names::X509_CASUBJECTDN)),
+only_for(x509, Field::attribute(names::X509_SELF_SIGNED)),
     ]
 }
 
@@ -168,6 +172,7 @@ async fn show_secret(cx: Context) -> Result<Page, Error> {
     let client = &view.client;
     let page =
         subpage(&cx, client, "Client secret", format!("{} authenticates with this secret.", title(client)))
+            .named()
             .action(cx.link("Back to credentials", &client_path(client, "/credentials")).button());
     Ok(match readable_secret(&cx, client).await? {
         Some(secret) => page.with(Code::new("the client secret", secret)),
@@ -256,6 +261,7 @@ async fn registration_token(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page(format!("Issue a registration access token for {}?", title(client))), async |_| {
         let (_, token) = cx.core.admin().renew_registration_token(&cx.actor, &cx.realm, client).await?;
         let page = page("Copy the token now. It is not shown again.".to_owned())
+            .named()
             .action(cx.link("Back to credentials", &back).button());
         Ok(page.with(Code::new("the registration access token", token)).into())
     })

@@ -22,7 +22,7 @@ impl Kind {
         (
             Self::Web,
             "web",
-            "Signs users in on a server that can keep a secret: Spring, ASP.NET, Next.js, Django.",
+            "Signs users in on a server that can keep a secret: Spring, ASP.NET, Next.js, Django, Gitea.",
         ),
         (Self::SinglePage, "spa", "Signs users in from JavaScript in the browser: React, Angular, Vue."),
         (
@@ -73,10 +73,11 @@ impl Kind {
 
     /// The representation of a new client, which follows RFC 9700.
     ///
+    /// Public clients must use PKCE. For a confidential one it is a choice, because many applications do not send it.
     /// Full scope stays on, as in Keycloak: without it, a role that is assigned to a user would not appear in tokens.
     pub(super) fn settings(self) -> Value {
         let attributes = match self {
-            _ if self.has_redirect() => json!({attribute::PKCE_CODE_CHALLENGE_METHOD.key: "S256"}),
+            Self::SinglePage | Self::Native => json!({attribute::PKCE_CODE_CHALLENGE_METHOD.key: "S256"}),
             Self::Device => json!({attribute::OAUTH2_DEVICE_AUTHORIZATION_GRANT_ENABLED.key: "true"}),
             _ => json!({}),
         };

@@ -1,5 +1,6 @@
 //! The fields and notices of SAML clients.
 
+pub(super) mod attributes;
 pub(super) mod create;
 pub(super) mod setup;
 

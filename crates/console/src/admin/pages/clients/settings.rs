@@ -8,16 +8,21 @@ use keyraft_core::{
         clients::{self, ClientPatch},
         references::Names,
     },
-    auth::client_access,
+    auth::{client_access, forward_auth},
 };
 use keyraft_crypto::keys::Algorithm;
 use keyraft_model::{Client, JsonObject, Setting, client_attribute as names};
 
-use super::{CLIENT, access, create::at_client_id, frame, saml};
+use super::{CLIENT, access, client_path, create::at_client_id, frame, saml};
 use crate::admin::{pages::used_by, prelude::*};
 
 /// Fields under their headings.
 pub(super) type Groups = Vec<(&'static str, Vec<Field>)>;
+
+const GENERAL: &str = "General";
+const SIGN_IN: &str = "Sign-in";
+const GRANTS: &str = "Grants";
+const FORWARD_AUTH: &str = "Forward authentication";
 
 pub(super) fn routes() -> Vec<Route> {
     vec![edit_route(CLIENT, settings).fresh().api([format!("PUT {CLIENT}")])]
@@ -36,6 +41,16 @@ where
 /// The key of the field for an attribute.
 pub(super) fn attribute(name: &str) -> String {
     Field::key_in("attributes", name)
+}
+
+/// A link to a field of the Settings tab.
+pub(super) fn field_link(cx: &Context, client: &Client, text: &str, key: &str) -> Link {
+    cx.link(text, &format!("{}#{}", client_path(client, ""), Field::anchor(key)))
+}
+
+/// A link to the client's choice of PKCE.
+pub(in crate::admin::pages) fn pkce_link(cx: &Context, client: &Client, text: &str) -> Link {
+    field_link(cx, client, text, &attribute(names::PKCE_CODE_CHALLENGE_METHOD.key))
 }
 
 /// A list of signature algorithms. `unset` describes the lack of a choice.
@@ -66,7 +81,31 @@ pub(super) async fn form<'a>(
         .partial(&[])
         .read_only(visible.is_management)
         .api_calls(move |body| vec![patch_call(&path, body)]);
-    Ok(groups.into_iter().fold(form, |form, (heading, fields)| form.heading(heading).fields(fields)))
+    Ok(with_groups(form, groups, |_| true))
+}
+
+/// Appends groups to a form, and folds those whose heading is not open.
+pub(super) fn with_groups(form: Form<'_>, groups: Groups, is_open: impl Fn(&str) -> bool) -> Form<'_> {
+    groups.into_iter().fold(form, |form, (heading, fields)| {
+        let form = if is_open(heading) { form.heading(heading) } else { form.folded(heading) };
+        form.fields(fields)
+    })
+}
+
+/// Whether a group of the Settings tab matters enough to this client to be shown unfolded.
+fn is_essential(client: &Client, heading: &str) -> bool {
+    match heading {
+        GENERAL => true,
+        SIGN_IN => client.standard_flow_enabled || client.implicit_flow_enabled,
+        GRANTS => {
+            !client.standard_flow_enabled
+                || client.direct_access_grants_enabled
+                || client.implicit_flow_enabled
+        }
+        FORWARD_AUTH => forward_auth::is_enabled(client),
+        access::HEADING => client_access::is_restricted(client),
+        _ => false,
+    }
 }
 
 /// The API call for [`patch`].
@@ -100,7 +139,8 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     groups.retain(|(heading, _)| {
         *heading != access::HEADING || client_access::may_be_restricted(&view.client.client_id)
     });
-    let form = form(&cx, &view.client, groups, JsonObject::new()).await?;
+    let form = form(&cx, &view.client, Groups::new(), JsonObject::new()).await?;
+    let form = with_groups(form, groups, |heading| is_essential(&view.client, heading));
     let unknown = access::unknown_names(&cx, &view.client).await?;
     let uses = used_by::sentence(&cx, Ok(Names::of_client(&cx.realm, &view.client))).await;
     let mut page = frame(&cx, &view).await?.with_all(unknown).with_all(uses);
@@ -121,41 +161,46 @@ pub(super) fn groups(is_openid_connect: bool) -> Groups {
         Field::text("description", "Description"),
         Field::toggle("enabled", "Enabled").hint("A disabled client gets no tokens."),
         Field::toggle("alwaysDisplayInConsole", "Always list it in account pages")
-            .hint("Otherwise users see it there only once they use it."),
+            .hint("Otherwise users see it there only once they use it.")
+            .advanced(),
     ];
     let mut urls = vec![
-        Field::text("rootUrl", "Root URL").hint("The base of the URLs below that start with a slash."),
-        Field::text("baseUrl", "Home URL").hint("The target of links back to the application."),
         Field::lines("redirectUris", "Redirect URIs").hint(
             "One on each line. Users return only to these after signing in. A * at the end allows any path, which is \
              less safe.",
         ),
+        Field::text("baseUrl", "Home URL").hint("The target of links back to the application."),
+        Field::text("rootUrl", "Root URL").hint("The base of the client's URLs that start with a slash.").advanced(),
     ];
     if !is_openid_connect {
         let hint = "Responses and logout messages go there if their binding has no URL below.";
-        urls.push(Field::text("adminUrl", "Master SAML processing URL").hint(hint));
+        urls.push(Field::text("adminUrl", "Master SAML processing URL").hint(hint).advanced());
         let shared = vec![(access::HEADING, access::fields()), ("Consent", consent())];
-        return [vec![("General", general), ("URLs", urls)], saml::groups(), shared].concat();
+        return [vec![(GENERAL, general), (SIGN_IN, urls)], saml::groups(), shared].concat();
     }
+    let methods =
+        [("", "Optional"), ("S256", "Required, with S256"), ("plain", "Required, with plain (not safe)")];
     urls.extend([
+        Field::attribute(names::PKCE_CODE_CHALLENGE_METHOD).choices(methods),
         Field::attribute(names::POST_LOGOUT_REDIRECT_URIS),
         Field::lines("webOrigins", "Web origins")
             .hint("The origins that CORS allows, one on each line. + stands for those of the redirect URIs."),
         Field::text("adminUrl", "Admin URL")
-            .hint("Only for Keycloak's adapters, which receive revocations and logouts there."),
+            .hint("Only for Keycloak's adapters, which receive revocations and logouts there.")
+            .advanced(),
     ]);
     vec![
-        ("General", general),
-        ("URLs", urls),
+        (GENERAL, general),
+        (SIGN_IN, urls),
         (access::HEADING, access::fields()),
-        ("Forward authentication", forward_auth()),
-        ("Grants", grants()),
+        (GRANTS, grants()),
+        (FORWARD_AUTH, proxy()),
         ("Consent", consent()),
         ("Logout", logout()),
     ]
 }
 
-fn forward_auth() -> Vec<Field> {
+fn proxy() -> Vec<Field> {
     vec![
         Field::attribute(names::FORWARD_AUTH_ENABLED),
         Field::attribute(names::FORWARD_AUTH_PATH),
@@ -164,11 +209,8 @@ fn forward_auth() -> Vec<Field> {
 }
 
 fn grants() -> Vec<Field> {
-    let methods =
-        [("", "Optional"), ("S256", "Required, with S256"), ("plain", "Required, with plain (not safe)")];
     vec![
         Field::toggle("standardFlowEnabled", "Authorization code flow").hint("Users sign in with a browser."),
-        Field::attribute(names::PKCE_CODE_CHALLENGE_METHOD).choices(methods),
         Field::toggle("serviceAccountsEnabled", "Client credentials grant")
             .hint("The client gets tokens without a user. Change this under Credentials.")
             .read_only(true),
@@ -203,9 +245,10 @@ fn logout() -> Vec<Field> {
         Field::attribute(names::BACKCHANNEL_LOGOUT_SESSION_REQUIRED),
         Field::attribute(names::BACKCHANNEL_LOGOUT_REVOKE_OFFLINE_TOKENS),
         Field::toggle("frontchannelLogout", "Front-channel logout")
-            .hint("The user's browser loads the following URL in a frame."),
-        Field::attribute(names::FRONTCHANNEL_LOGOUT_URL),
-        Field::attribute(names::FRONTCHANNEL_LOGOUT_SESSION_REQUIRED),
+            .hint("The user's browser loads a URL of the application in a frame."),
+        Field::attribute(names::FRONTCHANNEL_LOGOUT_URL).only_if("frontchannelLogout", &["true"]),
+        Field::attribute(names::FRONTCHANNEL_LOGOUT_SESSION_REQUIRED)
+            .only_if("frontchannelLogout", &["true"]),
         Field::attribute(names::LOGOUT_CONFIRMATION_ENABLED),
     ]
 }

@@ -1,5 +1,6 @@
 //! The Setup tab: the configuration of a client's application, ready to copy.
 
+mod examples;
 mod libraries;
 mod proxies;
 mod quote;
@@ -8,8 +9,11 @@ use keyraft_core::auth::forward_auth;
 use keyraft_model::{Client, EntityKind, client_attribute as names};
 use keyraft_oidc::installation::{self, FORMATS};
 
-use self::libraries::{Library, Values};
-use super::{below, client_path, credentials, frame, kind::Kind, operation, saml};
+use self::{
+    examples::Values,
+    libraries::{Example, Library},
+};
+use super::{below, client_path, credentials, frame, kind::Kind, operation, saml, settings};
 use crate::admin::prelude::*;
 
 /// The text that stands for a secret that is not shown.
@@ -17,6 +21,16 @@ const SECRET: &str = "YOUR-CLIENT-SECRET";
 
 /// The redirect URI in the configuration of a client that has no exact one.
 const REDIRECT_URI: &str = "https://app.example.com/callback";
+
+/// The names of the endpoints, with the ends of their paths.
+const ENDPOINTS: [(&str, &str); 6] = [
+    ("Authorization endpoint", "auth"),
+    ("Token endpoint", "token"),
+    ("Userinfo endpoint", "userinfo"),
+    ("Logout endpoint", "logout"),
+    ("Introspection endpoint", "token/introspect"),
+    ("JWKS URL", "certs"),
+];
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -50,11 +64,6 @@ async fn setup(cx: Context) -> Result<Page, Error> {
         None => (None, Some(credentials::HIDDEN.into())),
     };
     let issuer = cx.origin.issuer(&cx.realm.settings);
-    let facts = Facts::new()
-        .with("Issuer", Text::code(&issuer))
-        .with("Discovery document", Text::code(format!("{issuer}/.well-known/openid-configuration")))
-        .with("Client ID", Text::code(&client.client_id))
-        .with("Client secret", secret.as_deref().map(Text::code));
     let values = Values {
         server: cx.origin.realm_base(&cx.realm.settings),
         realm: &cx.realm.name,
@@ -66,6 +75,15 @@ async fn setup(cx: Context) -> Result<Page, Error> {
         requires_pkce: client.attribute(names::PKCE_CODE_CHALLENGE_METHOD).is_some(),
         redirect_uri: REDIRECT_URI,
     };
+    let mut facts = vec![
+        ("Issuer", issuer.clone()),
+        ("Discovery document", values.discovery()),
+        ("Client ID", client.client_id.clone()),
+    ];
+    facts.extend(secret.clone().map(|secret| ("Client secret", secret)));
+    let endpoints = Section::new("Endpoints")
+        .with(Paragraph::new("For applications that do not read the discovery document."))
+        .with(copyable(ENDPOINTS.map(|(name, path)| (name, values.endpoint(path)))));
     let download = |format: &installation::Format| {
         cx.link(format.filename, &client_path(client, &path!("/setup/{}", format.id))).button()
     };
@@ -73,15 +91,38 @@ async fn setup(cx: Context) -> Result<Page, Error> {
         .with("Files for Keycloak's own Java and Node.js adapters.", FORMATS.iter().map(download));
     Ok(page
         .with_all(notice.map(Notice::warning))
-        .with(facts)
+        .with(copyable(facts))
         .with(configuration(&cx, client, values))
+        .with(endpoints)
         .with(Section::new("Adapter files").with(adapters)))
+}
+
+/// Lists values with their copy buttons.
+pub(super) fn copyable(values: impl IntoIterator<Item = (&'static str, String)>) -> Facts {
+    values
+        .into_iter()
+        .fold(Facts::new(), |facts, (name, value)| facts.with(name, Text::copyable(name, value)))
+}
+
+/// Lists the web applications that dictate the path of their redirect URI.
+pub(super) fn fixed_paths() -> Section {
+    let paths =
+        libraries::WEB.iter().filter_map(|library| Some((library.name, library.fixed_path()?.to_owned())));
+    Section::new("Redirect URIs of common applications")
+        .with(Paragraph::new("Append the path to the application's URL."))
+        .with(copyable(paths))
 }
 
 /// The section with the configuration of the library that the query parameter `library` selects.
 fn configuration(cx: &Context, client: &Client, values: Values<'_>) -> Section {
     let section = Section::new("Configuration");
-    let fitting = libraries::fitting(client);
+    let mut fitting = libraries::fitting(client);
+    // The first is shown unasked: one whose own path is registered, or else one that can use a registered URI.
+    let is_listed = |path| client.redirect_uris.iter().any(|uri| uri.ends_with(path));
+    fitting.sort_by_key(|library| {
+        let is_usable = library.callback.is_some() && redirect_uri(client, library).1;
+        (!library.fixed_path().is_some_and(is_listed), !is_usable)
+    });
     let chosen = fitting.iter().find(|library| cx.query.get("library") == Some(library.id));
     let Some(library) = chosen.or(fitting.first()) else {
         let sentence = "There is no example for this client's grants and authenticator. Give your library the issuer \
@@ -94,7 +135,7 @@ fn configuration(cx: &Context, client: &Client, values: Values<'_>) -> Section {
         .map(|(index, library)| (if index == 0 { "" } else { library.id }, library.name));
     let (redirect_uri, is_registered) = redirect_uri(client, library);
     let missing = (!is_registered).then(|| {
-        let settings = cx.link("redirect URIs", &client_path(client, ""));
+        let settings = settings::field_link(cx, client, "redirect URIs", "redirectUris");
         Text::from(format!("{} needs a URI such as ", library.name))
             + Text::code(&redirect_uri)
             + " among the "
@@ -105,14 +146,23 @@ fn configuration(cx: &Context, client: &Client, values: Values<'_>) -> Section {
         "The API accepts a token only if its audience has this client ID. Give the user one of this client's roles, or \
          add an audience mapper to the client that calls the API.",
     );
-    let code = (library.write)(&Values { redirect_uri: &redirect_uri, ..values });
-    section
+    let pkce = (values.requires_pkce && !library.sends_pkce).then(|| {
+        Text::from(format!("{} does not send PKCE, so this client refuses it. ", library.name))
+            + settings::pkce_link(cx, client, "Make PKCE optional")
+            + "."
+    });
+    let section = section
         .with(Filters::new(cx).facets("library", facets))
-        .with_all(missing.map(Notice::warning))
-        .with_all(audience.map(Paragraph::new))
-        .with_all(
-            code.into_iter().map(|code| Code::new(format!("the configuration for {}", library.name), code)),
-        )
+        .with_all(missing.into_iter().chain(pkce).map(Notice::warning))
+        .with_all(audience.map(Paragraph::new));
+    let values = Values { redirect_uri: &redirect_uri, ..values };
+    let name = format!("the configuration for {}", library.name);
+    match library.example {
+        Example::Code(write) => {
+            section.with_all(write(&values).into_iter().map(|code| Code::new(&name, code)))
+        }
+        Example::Settings(list) => section.with(copyable(list(&values))),
+    }
 }
 
 /// Returns the redirect URI for a library, and whether the client allows it.
@@ -133,7 +183,7 @@ fn redirect_uri(client: &Client, library: &Library) -> (String, bool) {
         return (base + path, true);
     }
     let first = uris.iter().find(|uri| uri.starts_with("http") && !uri.contains('*'));
-    let (origin, _) = libraries::split_origin(first.map_or(REDIRECT_URI, String::as_str));
+    let (origin, _) = examples::split_origin(first.map_or(REDIRECT_URI, String::as_str));
     (format!("{origin}{path}"), false)
 }
 

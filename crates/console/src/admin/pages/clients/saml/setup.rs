@@ -1,9 +1,10 @@
 //! The Setup tab of a SAML client: the realm's endpoints, and files for the service provider.
 
+use keyraft_crypto::keys::Algorithm;
 use keyraft_model::{Client, EntityKind, saml_attribute as names};
 use keyraft_saml::{
     descriptor,
-    installation::{FORMATS, Installation},
+    installation::{FORMATS, Installation, pem},
 };
 use keyraft_web::extract::segment;
 
@@ -29,10 +30,16 @@ pub(in crate::admin::pages::clients) fn show(cx: &Context, client: &Client, page
     let issuer = cx.origin.issuer(&cx.realm.settings);
     let endpoint = descriptor::endpoint(&issuer);
     let facts = links(cx, client)
-        .with("Identity provider entity ID", Text::code(&issuer))
-        .with("Sign-on and logout URL", Text::code(&endpoint))
-        .with("Artifact resolution URL", Text::code(format!("{endpoint}/resolve")))
-        .with("Service provider entity ID", Text::code(&client.client_id));
+        .with("Identity provider entity ID", Text::copyable("the identity provider entity ID", &issuer))
+        .with("Sign-on and logout URL", Text::copyable("the sign-on URL", &endpoint))
+        .with(
+            "Artifact resolution URL",
+            Text::copyable("the artifact resolution URL", format!("{endpoint}/resolve")),
+        )
+        .with(
+            "Service provider entity ID",
+            Text::copyable("the service provider entity ID", &client.client_id),
+        );
     let files = FORMATS.iter().fold(Rows::default(), |rows, format| {
         let link = cx.link("Download", &client_path(client, &path!("/setup/{}", format.id)));
         rows.with(format.name, [link.button().about(format.filename)])
@@ -42,7 +49,20 @@ pub(in crate::admin::pages::clients) fn show(cx: &Context, client: &Client, page
     page.with_all(super::notices(cx, client))
         .with(Paragraph::new(advice))
         .with(facts)
+        .with(super::attributes::section(cx, client))
+        .with_all(certificate(cx))
         .with(Section::new("Files").with(files))
+}
+
+/// The certificate of the key that signs responses.
+fn certificate(cx: &Context) -> Option<Section> {
+    let certificate = pem("CERTIFICATE", cx.realm.keys.active(Algorithm::RS256)?.certificate()?);
+    let advice = "For applications that do not read metadata. Give them the new one when you rotate the realm's RS256 key.";
+    Some(
+        Section::new("Signing certificate")
+            .with(Paragraph::new(advice))
+            .with(Code::new("the signing certificate", certificate)),
+    )
 }
 
 /// Writes the file in the path. `client` has only the private keys that the administrator may read.

@@ -5,7 +5,7 @@ use keyraft_model::Client;
 use keyraft_web::{extract::query_value, hostname::is_host};
 use keyraft_wire::oauth::{RedirectUris, redirect_uri};
 
-use super::client_path;
+use super::{copyable, settings};
 use crate::admin::prelude::*;
 
 /// The id, name and configuration of each proxy.
@@ -36,7 +36,7 @@ pub(super) fn section(cx: &Context, client: &Client) -> Section {
         Text::from("Add the application's URL, such as ")
             + Text::code(format!("https://{EXAMPLE_HOST}/*"))
             + ", to the "
-            + cx.link("redirect URIs", &client_path(client, ""))
+            + settings::field_link(cx, client, "redirect URIs", "redirectUris")
             + "."
     });
     let origin = origin.unwrap_or_else(|| format!("https://{EXAMPLE_HOST}"));
@@ -50,9 +50,7 @@ pub(super) fn section(cx: &Context, client: &Client) -> Section {
         _ => host.rsplit_once(':').filter(|_| !host.ends_with(']')).map_or(host, |(name, _)| name),
     };
     let code = example.replace(EXAMPLE_HOST, site).replace(EXAMPLE_PATH, &path);
-    let facts = Facts::new()
-        .with("Endpoint", Text::code(path))
-        .with("Sign-out link", Text::code(format!("{origin}{own_path}/sign-out")));
+    let facts = copyable([("Endpoint", path), ("Sign-out link", format!("{origin}{own_path}/sign-out"))]);
     let advice = Text::from("Replace ")
         + Text::code("app:3000")
         + " with the application's address, and "

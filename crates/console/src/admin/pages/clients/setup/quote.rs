@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-/// A literal in JavaScript, Python, Go, C#, TOML and YAML, which share these escapes.
+/// A literal in JavaScript, Python, Go, TOML and YAML, which share these escapes.
 pub(super) fn string(text: &str) -> String {
     let mut literal = String::from('"');
     for character in text.chars() {
@@ -18,11 +18,6 @@ pub(super) fn string(text: &str) -> String {
         }
     }
     literal + "\""
-}
-
-/// A literal in Kotlin, where `$` starts a template.
-pub(super) fn kotlin(text: &str) -> String {
-    string(text).replace('$', "\\$")
 }
 
 /// A value in Spring's YAML, where `${` starts a property placeholder.
@@ -42,8 +37,7 @@ mod tests {
     }
 
     #[test]
-    fn templates_and_placeholders_are_escaped() {
-        assert_eq!(kotlin("${a}"), r#""\${a}""#);
+    fn spring_placeholders_are_escaped() {
         assert_eq!(spring("${a}"), r#""\\${a}""#);
     }
 }
