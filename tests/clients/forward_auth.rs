@@ -1,4 +1,4 @@
-//! nginx, Traefik and Caddy in front of a page, in Chromium, with the configurations of `docs/forward-auth.md`.
+//! nginx, Traefik and Caddy in front of a page, in Chromium, with the configurations of the console's Setup tab.
 
 use std::{
     path::{Path, PathBuf},
@@ -14,7 +14,7 @@ use keyraft_harness::{
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use crate::KEYRAFT;
+use crate::{KEYRAFT, setup::tab::SetupTab};
 
 /// The writer of a proxy's files, which also completes its command. It gets a folder, a port and the configuration.
 type Setup = fn(&mut Command, &Path, u16, &str) -> Result<()>;
@@ -25,7 +25,7 @@ async fn nginx_protects_a_page_by_forward_auth() -> Result<()> {
         skip("nginx is not installed");
         return Ok(());
     };
-    protects_a_page(program, "nginx.conf", |command, folder, port, location| {
+    protects_a_page(program, "nginx", |command, folder, port, location| {
         let paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
         let paths = paths.map(|name| format!("{name}_temp_path {name};")).concat();
         let server = format!("server {{ listen 127.0.0.1:{port}; server_name 127.0.0.1;\n{location}}}");
@@ -40,7 +40,7 @@ async fn nginx_protects_a_page_by_forward_auth() -> Result<()> {
 #[tokio::test]
 async fn traefik_protects_a_page_by_forward_auth() -> Result<()> {
     let Some(program) = slow_program("traefik", "3.7.1")? else { return Ok(()) };
-    protects_a_page(program, "traefik.yml", |command, folder, port, text| {
+    protects_a_page(program, "Traefik", |command, folder, port, text| {
         std::fs::write(folder.join("routes.yml"), text)?;
         command
             .args(["--global.checknewversion=false", "--global.sendanonymoususage=false"])
@@ -54,10 +54,9 @@ async fn traefik_protects_a_page_by_forward_auth() -> Result<()> {
 #[tokio::test]
 async fn caddy_protects_a_page_by_forward_auth() -> Result<()> {
     let Some(program) = slow_program("caddy", "2.11.2")? else { return Ok(()) };
-    protects_a_page(program, "Caddyfile", |command, folder, port, text| {
+    protects_a_page(program, "Caddy", |command, folder, _, text| {
         let options = "{\nadmin off\nauto_https off\npersist_config off\ndefault_bind 127.0.0.1\n}\n";
-        let site = text.replacen("127.0.0.1", &format!("http://127.0.0.1:{port}"), 1);
-        std::fs::write(folder.join("Caddyfile"), [options, site.as_str()].concat())?;
+        std::fs::write(folder.join("Caddyfile"), [options, text].concat())?;
         command.args(["run", "--config"]).arg(folder.join("Caddyfile"));
         command.env("XDG_DATA_HOME", folder).env("XDG_CONFIG_HOME", folder);
         Ok(())
@@ -81,7 +80,7 @@ fn configuration(file: &str) -> Result<String> {
 }
 
 /// Returns a program from conda-forge, or skips the test.
-fn slow_program(name: &str, version: &str) -> Result<Option<PathBuf>> {
+pub(crate) fn slow_program(name: &str, version: &str) -> Result<Option<PathBuf>> {
     if std::env::var_os("KEYRAFT_TEST_FULL").is_none() {
         skip("KEYRAFT_TEST_FULL is not set");
         return Ok(None);
@@ -119,7 +118,7 @@ async fn names_its_own_host(port: u16) -> Result<()> {
     Ok(())
 }
 
-async fn protects_a_page(program: PathBuf, file: &str, setup: Setup) -> Result<()> {
+async fn protects_a_page(program: PathBuf, name: &str, setup: Setup) -> Result<()> {
     let keyraft = Keyraft::start(KEYRAFT).await?;
     if keyraft.skip_unless_own() {
         return Ok(());
@@ -137,12 +136,12 @@ async fn protects_a_page(program: PathBuf, file: &str, setup: Setup) -> Result<(
         "keyraft.forward-auth.enabled": "true", "keyraft.forward-auth.preflights": "true",
         "keyraft.access.groups": "/staff",
     });
-    let uris = [format!("{site}/*"), "http://127.0.0.1/*".to_owned()];
+    let mut uris = vec![format!("{site}/*")];
+    uris.extend((name == "nginx").then(|| "http://127.0.0.1/*".to_owned()));
     let client =
         json!({ "redirectUris": uris, "webOrigins": ["https://app.example"], "attributes": attributes });
-    realm.client("wiki", client).await?;
-    let text = configuration(file)?
-        .replace("wiki.example.com", "127.0.0.1")
+    let [text] = SetupTab::open(&realm, &realm.client("wiki", client).await?).await?.code(name).await?;
+    let text = text
         .replace("keyraft:8080", keyraft.url().trim_start_matches("http://"))
         .replace("app:3000", &application().await?);
     let mut command = Command::new(program);
@@ -158,7 +157,7 @@ async fn protects_a_page(program: PathBuf, file: &str, setup: Setup) -> Result<(
         assert_eq!(answer.status(), status, "{}", proxy.log());
         assert_eq!(answer.text().await? == "<main>||</main>", status == 200);
     }
-    if file == "nginx.conf" {
+    if name == "nginx" {
         names_its_own_host(port).await?;
     }
 

@@ -28,6 +28,7 @@ mod recorder;
 mod saml;
 mod schemathesis;
 mod script;
+mod setup;
 mod standard_webhooks;
 mod terraform;
 mod uma;

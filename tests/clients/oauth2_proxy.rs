@@ -9,9 +9,11 @@ use serde_json::json;
 
 use crate::{KEYRAFT, SECRET};
 
+pub(crate) const VERSION: &str = "7.15.1";
+
 #[tokio::test]
 async fn oauth2_proxy_shows_a_page_only_to_users_with_the_role() -> Result<()> {
-    let Some(program) = conda_program("oauth2-proxy", "7.15.1")? else {
+    let Some(program) = conda_program("oauth2-proxy", VERSION)? else {
         skip("neither oauth2-proxy nor micromamba is installed");
         return Ok(());
     };
