@@ -1,5 +1,6 @@
 //! An administrator's ordinary tasks, each from the realm's home page to a real sign-in or refusal.
 
+mod applications;
 mod people;
 mod protection;
 mod providers;
