@@ -138,7 +138,7 @@ async fn bulk_action_takes_exactly_the_users_that_match() -> Result<()> {
     assert_eq!(console.run_job(&join, &[("groupPaths", "/visitors")]).await?.texts(".lede"), ["30 done."]);
     assert_eq!(each(&realm, &format!("/groups/{group}/members"), "username").await?.len(), 30);
 
-    console.run_job(&format!("users/bulk/disable?all=true&q={}", alice.id), &[]).await?;
+    console.run_job(&format!("users/bulk/disable?all=true&q={}", alice.id), &[("count", "1")]).await?;
     assert_eq!(each(&realm, "/users?enabled=false", "username").await?, ["alice"]);
 
     assert!(

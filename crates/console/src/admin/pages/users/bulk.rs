@@ -16,7 +16,7 @@ use crate::admin::prelude::*;
 
 const PATHS_FIELD: &str = "groupPaths";
 
-/// The field in which the administrator repeats the number of users to delete.
+/// The field in which the administrator repeats the number of users.
 const COUNT_FIELD: &str = "count";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -106,6 +106,11 @@ impl Action {
         }
     }
 
+    /// Whether one careless click could shut everybody out.
+    fn needs_count(self, cx: &Context) -> bool {
+        matches!(self, Self::Disable | Self::Delete) && is_by_filter(cx)
+    }
+
     fn field(self, cx: &Context) -> Option<Field> {
         Some(match self {
             Self::Invite => invitation::lifespan_field(cx),
@@ -115,7 +120,7 @@ impl Action {
             }
             Self::Join => groups::chooser(cx, &[]),
             Self::Require => required_actions(cx).required(),
-            Self::Delete if is_by_filter(cx) => {
+            _ if self.needs_count(cx) => {
                 Field::text(COUNT_FIELD, "Number of users").hint("Type it to confirm.").required()
             }
             _ => return None,
@@ -233,7 +238,7 @@ async fn confirm(cx: Context, action: Action) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", &list));
     form.serve(&cx, page, async |submission| {
         let is_confirmed = submission.text(COUNT_FIELD).replace(',', "").parse() == Ok(selection.total);
-        if action == Action::Delete && by_filter && !is_confirmed {
+        if action.needs_count(&cx) && !is_confirmed {
             return Err(invalid(
                 COUNT_FIELD,
                 count(selection.total, "user matches now.", "users match now."),
