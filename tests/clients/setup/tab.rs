@@ -22,8 +22,9 @@ impl SetupTab {
     /// Adds a client whose client ID is its kind, and leaves every optional field of the form as it is.
     pub(super) async fn of_new_client(realm: &Realm<'_>, kind: &str, redirect_uri: &str) -> Result<Self> {
         let (mut agent, form) = console(realm, &format!("clients/new?kind={kind}")).await?;
-        let mut fields = select(&form, "#form input:is([type=hidden], [checked])", |input| {
-            Some((input.attr("name")?.to_owned(), input.attr("value")?.to_owned()))
+        let mut fields = select(&form, "#form :is([type=hidden], [checked], [selected])", |control| {
+            let name = control.attr("name").or_else(|| ElementRef::wrap(control.parent()?)?.attr("name"))?;
+            Some((name.to_owned(), control.attr("value")?.to_owned()))
         });
         fields.extend([("clientId".into(), kind.into()), ("redirectUris".into(), redirect_uri.into())]);
         let page = agent.send(&Form { action: form.url, fields }).await?;

@@ -14,13 +14,17 @@ pub(super) const HEADING: &str = "Admitted users";
 
 pub(super) fn fields() -> Vec<Field> {
     vec![
-        Field::lines(attribute(AccessList::RealmRoles.attribute()), "Admitted realm roles").picker(Picker::RealmRole).hint(
-            "One on each line. If these three lists are empty, every user is admitted. Otherwise a user needs one of \
-             their roles or groups.",
-        ),
-        Field::lines(attribute(AccessList::ClientRoles.attribute()), "Admitted client roles").picker(Picker::ClientRole)
+        Field::lines(attribute(AccessList::RealmRoles.attribute()), "Admitted realm roles")
+            .picker(Picker::RealmRole)
+            .hint(
+                "One on each line. If these three lists are empty, every user is admitted. \
+                 Otherwise a user needs one of their roles or groups.",
+            ),
+        Field::lines(attribute(AccessList::ClientRoles.attribute()), "Admitted client roles")
+            .picker(Picker::ClientRole)
             .hint("One on each line, as clientId.role. Composite roles and the roles of groups count."),
-        Field::lines(attribute(AccessList::Groups.attribute()), "Admitted groups").picker(Picker::Group)
+        Field::lines(attribute(AccessList::Groups.attribute()), "Admitted groups")
+            .picker(Picker::Group)
             .hint("One path on each line, such as /staff/night. Members of subgroups count."),
     ]
 }

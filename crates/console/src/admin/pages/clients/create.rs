@@ -103,13 +103,10 @@ fn fields(kind: Kind) -> Vec<Field> {
 }
 
 fn pkce_choice() -> Field {
-    let choices = [
-        Choice::new("", "Optional").hint("It is checked whenever the application sends it."),
-        Choice::new("S256", "Required")
-            .hint("Safer, but applications that do not send it, such as Gitea, are refused."),
-    ];
-    Field::radios(attribute(PKCE_CODE_CHALLENGE_METHOD.key), "PKCE", choices)
-        .hint("Makes a stolen authorization code useless.")
+    Field::attribute(PKCE_CODE_CHALLENGE_METHOD).choices([("", "Optional"), ("S256", "Required")]).hint(
+        "Makes a stolen authorization code useless, and is checked whenever it is sent. \
+         Require it if your application sends it; some, such as Gitea, do not.",
+    )
 }
 
 /// Requires absolute redirect URIs without wildcards (RFC 9700 section 2.1).

@@ -61,20 +61,24 @@ pub(super) fn fields() -> Vec<Field> {
         Field::toggle("publicClient", "Public client")
             .hint("It does not authenticate, because it runs in a browser or on the user's device."),
         Field::toggle("serviceAccountsEnabled", "Service account").hint(
-            "A confidential client gets tokens without a user, with the client credentials grant. Turning this off \
-             deletes the account with its role mappings.",
+            "A confidential client gets tokens without a user, with the client credentials grant. \
+             Turning this off deletes the account with its role mappings.",
         ),
         Field::select("clientAuthenticatorType", "Client authenticator", AUTHENTICATORS)
-            .hint("For private_key_jwt, add the public key under Keys.").only_if("publicClient", &["false"]),
-only_for(&["client-secret", ""], Field::attribute(names::SECRET_AUTHENTICATION_ALLOWED_METHOD).choices(methods)),
-only_for(signed, algorithm(names::TOKEN_ENDPOINT_AUTH_SIGNING_ALG, "Any")),
-only_for(signed, Field::attribute(names::TOKEN_ENDPOINT_AUTH_SIGNING_MAX_EXP)),
-only_for(federated, Field::attribute(names::JWT_CREDENTIAL_ISSUER)),
-only_for(federated, Field::attribute(names::JWT_CREDENTIAL_SUB)),
-only_for(x509, Field::attribute(names::X509_SUBJECTDN)),
-only_for(x509, Field::attribute(names::X509_ALLOW_REGEX).three_way(comparisons)),
-only_for(x509, Field::attribute(names::X509_CASUBJECTDN)),
-only_for(x509, Field::attribute(names::X509_SELF_SIGNED)),
+            .hint("For private_key_jwt, add the public key under Keys.")
+            .only_if("publicClient", &["false"]),
+        only_for(
+            &["client-secret", ""],
+            Field::attribute(names::SECRET_AUTHENTICATION_ALLOWED_METHOD).choices(methods),
+        ),
+        only_for(signed, algorithm(names::TOKEN_ENDPOINT_AUTH_SIGNING_ALG, "Any")),
+        only_for(signed, Field::attribute(names::TOKEN_ENDPOINT_AUTH_SIGNING_MAX_EXP)),
+        only_for(federated, Field::attribute(names::JWT_CREDENTIAL_ISSUER)),
+        only_for(federated, Field::attribute(names::JWT_CREDENTIAL_SUB)),
+        only_for(x509, Field::attribute(names::X509_SUBJECTDN)),
+        only_for(x509, Field::attribute(names::X509_ALLOW_REGEX).three_way(comparisons)),
+        only_for(x509, Field::attribute(names::X509_CASUBJECTDN)),
+        only_for(x509, Field::attribute(names::X509_SELF_SIGNED)),
     ]
 }
 

@@ -11,7 +11,7 @@ use keyraft_core::{
     auth::{client_access, forward_auth},
 };
 use keyraft_crypto::keys::Algorithm;
-use keyraft_model::{Client, JsonObject, Setting, client_attribute as names};
+use keyraft_model::{Client, HasSettings as _, JsonObject, Setting, client_attribute as names};
 
 use super::{CLIENT, access, client_path, create::at_client_id, frame, saml};
 use crate::admin::{pages::used_by, prelude::*};
@@ -97,15 +97,24 @@ fn is_essential(client: &Client, heading: &str) -> bool {
     match heading {
         GENERAL => true,
         SIGN_IN => client.standard_flow_enabled || client.implicit_flow_enabled,
-        GRANTS => {
-            !client.standard_flow_enabled
-                || client.direct_access_grants_enabled
-                || client.implicit_flow_enabled
-        }
+        GRANTS => !client.standard_flow_enabled || has_other_user_grant(client),
         FORWARD_AUTH => forward_auth::is_enabled(client),
         access::HEADING => client_access::is_restricted(client),
         _ => false,
     }
+}
+
+/// Whether the client gets tokens for users in another way than by an authorization code.
+fn has_other_user_grant(client: &Client) -> bool {
+    let grants = [
+        names::OAUTH2_DEVICE_AUTHORIZATION_GRANT_ENABLED,
+        names::OIDC_CIBA_GRANT_ENABLED,
+        names::STANDARD_TOKEN_EXCHANGE_ENABLED,
+        names::OAUTH2_JWT_AUTHORIZATION_GRANT_ENABLED,
+    ];
+    client.direct_access_grants_enabled
+        || client.implicit_flow_enabled
+        || grants.into_iter().any(|grant| client.setting(grant))
 }
 
 /// The API call for [`patch`].
@@ -166,11 +175,13 @@ pub(super) fn groups(is_openid_connect: bool) -> Groups {
     ];
     let mut urls = vec![
         Field::lines("redirectUris", "Redirect URIs").hint(
-            "One on each line. Users return only to these after signing in. A * at the end allows any path, which is \
-             less safe.",
+            "One on each line. Users return only to these after signing in. \
+             A * at the end allows any path, which is less safe.",
         ),
         Field::text("baseUrl", "Home URL").hint("The target of links back to the application."),
-        Field::text("rootUrl", "Root URL").hint("The base of the client's URLs that start with a slash.").advanced(),
+        Field::text("rootUrl", "Root URL")
+            .hint("The base of the client's URLs that start with a slash.")
+            .advanced(),
     ];
     if !is_openid_connect {
         let hint = "Responses and logout messages go there if their binding has no URL below.";

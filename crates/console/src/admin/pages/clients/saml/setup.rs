@@ -57,7 +57,8 @@ pub(in crate::admin::pages::clients) fn show(cx: &Context, client: &Client, page
 /// The certificate of the key that signs responses.
 fn certificate(cx: &Context) -> Option<Section> {
     let certificate = pem("CERTIFICATE", cx.realm.keys.active(Algorithm::RS256)?.certificate()?);
-    let advice = "For applications that do not read metadata. Give them the new one when you rotate the realm's RS256 key.";
+    let advice = "For applications that do not read metadata. \
+                  Give them the new one when you rotate the realm's RS256 key.";
     Some(
         Section::new("Signing certificate")
             .with(Paragraph::new(advice))

@@ -47,6 +47,10 @@ pub(super) fn split_origin(url: &str) -> (&str, &str) {
     url.split_at(url[host..].find(['/', '?']).map_or(url.len(), |at| host + at))
 }
 
+fn path_of(url: &str) -> &str {
+    split_origin(url).1.split('?').next().filter(|path| !path.is_empty()).unwrap_or("/")
+}
+
 pub(super) fn keycloak_js(values: &Values<'_>) -> Vec<String> {
     let [_, id, _, redirect] = values.quoted(string);
     let (server, realm) = (string(values.server), string(values.realm));
@@ -133,7 +137,7 @@ pub(super) fn aspnet_login(values: &Values<'_>) -> Vec<(&'static str, String)> {
         ("Authority", values.issuer.into()),
         ("ClientId", values.client_id.into()),
         ("ClientSecret", values.secret.unwrap_or_default().into()),
-        ("CallbackPath", split_origin(values.redirect_uri).1.into()),
+        ("CallbackPath", path_of(values.redirect_uri).into()),
         ("ResponseType", "code".into()),
         aspnet_https(values),
     ]
@@ -239,8 +243,7 @@ c.GenericOAuthenticator.allow_all = True"#
 pub(super) fn authlib(values: &Values<'_>) -> Vec<String> {
     let ([_, id, secret, redirect], method) = (values.quoted(string), values.method());
     let discovery = string(&values.discovery());
-    let path =
-        string(Some(split_origin(values.redirect_uri).1).filter(|path| !path.is_empty()).unwrap_or("/"));
+    let path = string(path_of(values.redirect_uri));
     vec![format!(
         r#"# pip install authlib flask requests
 from authlib.integrations.flask_client import OAuth
@@ -309,7 +312,7 @@ if err != nil {{
 }}
 verifier := provider.Verifier(&oidc.Config{{ClientID: {id}}})
 
-// For each request:
+// For each request. An ID token for this client ID would pass too, so keep this client's grants off.
 token, err := verifier.Verify(ctx, strings.TrimPrefix(r.Header.Get(\"Authorization\"), \"Bearer \"))"
     )]
 }
