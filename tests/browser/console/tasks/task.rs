@@ -1,5 +1,4 @@
 //! Operates the console by its visible texts alone, and counts the clicks and the fields typed into.
-#![allow(dead_code, reason = "the tasks follow")]
 
 use std::{collections::HashSet, path::Path};
 
