@@ -140,6 +140,13 @@ impl Sheet {
         {
             return Err(self.surplus(*row, *width));
         }
+        // A footer, or a row with another separator, would otherwise become a username.
+        if let Some((row, _)) = widths.iter().find(|(_, width)| *width == 1 && headed > 1) {
+            let separator = self.header.separator;
+            return Err(Unreadable(format!(
+                "Row {row} has no separator {separator:?}. Complete or delete the row."
+            )));
+        }
         let short: Vec<_> = widths.iter().filter(|(_, width)| *width < headed).map(|(row, _)| *row).collect();
         self.notes.extend(note("Left out above the headings", &titles));
         self.notes.extend(note("Left out as a repetition of the headings", &repeats));
@@ -152,7 +159,9 @@ impl Sheet {
 
     fn check_cells(&self, record: &Record) -> Result<(), Unreadable> {
         for (index, cell) in record.cells.iter().enumerate() {
-            let cause = if cell.contains(encoding::is_damaged) {
+            let cause = if cell.contains(|c: char| c.is_ascii() && encoding::is_damaged(c)) {
+                "the cell has an invisible control character. Type its value again.".to_owned()
+            } else if cell.contains(encoding::is_damaged) {
                 format!(
                     "this is not {} text. The file mixes encodings or is damaged. Correct the cell and save the file \
                      as \"CSV UTF-8\", or name its encoding.",

@@ -64,7 +64,7 @@ fn every_way_of_saving_a_sheet_gives_the_same_users() {
 
 #[test]
 fn rows_are_numbered_as_in_a_spreadsheet_and_omissions_are_noted() {
-    let file = b"sep=,\nStaff\n\nusername,groups\nann,\"a\nb\"\n\nusername,groups\nbob\n";
+    let file = b"sep=,\nStaff\n\nuser,groups,roles\nann,\"a\nb\",\n\nuser,groups,roles\nbob,a\n";
     let sheet = Sheet::read(file, &Format::default()).unwrap();
     assert_eq!(sheet.rows().map(|(number, _)| number).collect::<Vec<_>>(), [4, 7]);
     let noted: Vec<_> = sheet.notes.iter().map(|note| note.split_once(": ").unwrap().1).collect();
@@ -94,7 +94,8 @@ fn broken_or_ambiguous_file_is_refused_with_its_cause() {
         (b"user,last,first\nbob,Ray,\nann,Lee, Jr,\n", "Row 3 has 4 cells"),
         (b"user,last\nann,M\xc3\xbcller\nbob,M\xfcller\n", "Row 3, column B: this is not UTF-8"),
         (b"user,last\nann,\xc8\xe2\xe0\xed\n", "name its encoding"),
-        (b"user,last\nann,\x1b[2J\n", "Row 2, column B"),
+        (b"user,last\nann,\x1b[2J\n", "Row 2, column B: the cell has an invisible control"),
+        (b"user,last\nann,Lee\nTotal\n", "Row 3 has no separator"),
         (b"user,mail;last\na,b;c\n", "can be split at ',' or at ';'"),
         (b"ann,ann@example.com\nbob,bob@example.com\n", "Row 1 has an email address"),
         (b"first,Email (manager)\nAnn,x\n", "No column is the username"),
@@ -112,7 +113,7 @@ fn limits_are_exact() {
         assert_eq!(is_read(format!("user\n{}", "a\n".repeat(MAX_ROWS + excess))), expected);
         assert_eq!(is_read(format!("user\n{}", "é".repeat(MAX_CELL + excess))), expected);
         let headings: Vec<_> = (0..MAX_COLUMNS + excess).map(column_letters).collect();
-        assert_eq!(is_read(headings.join(",") + "\na"), expected);
+        assert_eq!(is_read(headings.join(",") + "\na,b"), expected);
     }
 }
 

@@ -186,7 +186,8 @@ async fn choose(cx: Context) -> Result<Page, Error> {
     let offers = Action::ALL.into_iter().map(|action| {
         let path = with_filters(&cx, &action.path());
         let mark = if path.contains('?') { '&' } else { '?' };
-        (action.consequence(), action.link(&cx, &format!("{path}{mark}{}={}", ALL.0, ALL.1)).button())
+        let text = Text::strong(action.names().1) + " " + Text::meta(action.consequence());
+        (text, action.link(&cx, &format!("{path}{mark}{}={}", ALL.0, ALL.1)).button())
     });
     let offers = offers.filter(|(_, link)| total > 0 && link.is_allowed());
     Ok(Page::new("Bulk actions", count(total, "user is selected.", "users are selected."))
