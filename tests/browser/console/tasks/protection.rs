@@ -43,6 +43,8 @@ async fn new_realm_refuses_the_password_1() -> Result<()> {
     for (field, text) in erin.into_iter().chain([("#password", "1")]) {
         task.browser.fill(field, text).await?;
     }
+    // The browser would refuse it before the server does.
+    task.browser.run("document.getElementById('password').form.noValidate = true").await?;
     task.browser.press("#kc-register").await?;
     task.browser.find("#password[aria-invalid=true]").await?;
     task.browser.fill("#password", "erin collects stamps").await?;
