@@ -332,7 +332,7 @@ pub(super) const CAUSES: &[Cause] = &[
     Cause {
         signs: &[Code("user_not_found"), Code("invalid_user")],
         summary: "No user has this name.",
-        remedy: "Check the spelling and the realm, or create the user.",
+        remedy: "Check the spelling, the realm, and whether it allows signing in with an email address.",
         fix: fixes::USERS,
     },
     Cause {
