@@ -27,7 +27,7 @@ async fn read(realm: &Realm<'_>, path: &str) -> Result<Value> {
 async fn discovery_url_and_credentials_are_tested_and_saved_with_pkce() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("console-discovery", json!({})).await?;
-    realm.client("broker", json!({"secret": "right"})).await?;
+    realm.client("shop", json!({"secret": "right"})).await?;
     let (mut console, issuer, path) =
         (Console::of(&realm).await?, realm.issuer(), "identity-providers/new/oidc");
     let logout = format!("{issuer}/typed");
@@ -35,7 +35,7 @@ async fn discovery_url_and_credentials_are_tested_and_saved_with_pkce() -> Resul
         [
             ("alias", "partner"),
             ("fromUrl", url),
-            ("config/clientId", "broker"),
+            ("config/clientId", "shop"),
             ("config/clientSecret", secret),
             ("config/logoutUrl", logout.as_str()),
         ]
@@ -96,7 +96,7 @@ async fn organization_is_set_up_with_its_provider_or_not_at_all() -> Result<()> 
             ("name", name),
             ("domains", domain),
             ("fromUrl", url),
-            ("config/clientId", "broker"),
+            ("config/clientId", "shop"),
             ("config/clientSecret", "hidden-secret"),
         ]
     };
