@@ -35,7 +35,7 @@ async fn broker_one_realm_to_another() -> Result<()> {
     task.fill("Discovery URL", &issuer).await?;
     task.fill("Client ID", "shop").await?;
     task.fill("Client secret", &secret).await?;
-    task.click("Test connection").await?;
+    task.press("Test connection").await?;
     task.see("No step failed").await?;
     task.press("Add identity provider").await?;
     task.see("The identity provider partner is added").await?;
@@ -62,10 +62,10 @@ async fn add_a_directory_and_find_a_mistyped_dn() -> Result<()> {
     task.fill("Bind DN", OpenLdap::BIND_DN).await?;
     task.fill("Bind credential", OpenLdap::BIND_PASSWORD).await?;
     task.fill("Users DN", &OpenLdap::PEOPLE.replace("people", "peple")).await?;
-    task.click("Test connection").await?;
+    task.press("Test connection").await?;
     task.see("the DN does not exist").await?;
     task.fill("Users DN", OpenLdap::PEOPLE).await?;
-    task.click("Test connection").await?;
+    task.press("Test connection").await?;
     task.see(&dn).await?;
     task.press("Add provider").await?;
     task.see("is added").await?;

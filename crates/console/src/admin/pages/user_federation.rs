@@ -78,9 +78,10 @@ fn subpage(cx: &Context, title: &str, lede: impl Into<String>) -> Page {
 fn frame(cx: &Context, storage: &Component) -> Page {
     let (base, mappers) = (storage_path(storage), mappers::of(cx, storage).len());
     let button = |text, page: &str| cx.link(text, &format!("{base}/{page}")).button().dialog();
-    let lede = format!("{} is a provider of the type {}.", name(storage), type_name(&storage.provider_id));
+    let lede = format!("A provider of the type {}.", type_name(&storage.provider_id));
     let is_ldap = federation::is_ldap(storage);
     subpage(cx, name(storage), lede)
+        .named()
         .action(
             cx.link("Test", &format!("{base}/test"))
                 .button()

@@ -69,8 +69,8 @@ fn subpage(cx: &Context, storage: &Component, title: &str, lede: impl Into<Strin
 /// The head and tabs of a mapper's pages.
 fn mapper_frame(cx: &Context, storage: &Component, mapper: &Component) -> Page {
     let base = mapper_path(storage, mapper);
-    let lede = format!("{} is a mapper of the type {}.", name(mapper), type_name(&mapper.provider_id));
-    let page = subpage(cx, storage, name(mapper), lede);
+    let lede = format!("A mapper of the type {}.", type_name(&mapper.provider_id));
+    let page = subpage(cx, storage, name(mapper), lede).named();
     syncs(mapper)
         .iter()
         .fold(page, |page, kind| page.action(sync::button(cx, &base, kind)))
