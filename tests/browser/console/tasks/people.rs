@@ -19,8 +19,11 @@ async fn locked_out_user_is_found_and_unlocked() -> Result<()> {
     let account = format!("{}/account", realm.issuer());
     let mistyped = Person { password: "wrong".to_owned(), ..alice.clone() };
     for (person, is_refused) in [(&alice, false), (&mistyped, true), (&alice, true)] {
-        let page = Agent::new(&keyraft).sign_in_to(&account, person).await?;
-        assert_eq!(page.body.contains("kc-form-login"), is_refused);
+        let refusal = Agent::new(&keyraft).sign_in_to(&account, person).await.err();
+        assert_eq!(
+            refusal.map(|error| error.to_string().contains("Invalid username or password.")),
+            is_refused.then_some(true)
+        );
     }
     let Some(mut task) = Task::start(&keyraft, realm.name()).await? else { return Ok(()) };
 

@@ -65,8 +65,10 @@ fn second_factors(held: &[Credential]) -> String {
 async fn sessions(cx: &Context, user: &User) -> Result<Section, Error> {
     let kinds = [Kind::Online, Kind::Offline];
     let mut all = cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &user.id, &kinds).await?;
+    let link = cx.link(count(all.len(), "session", "sessions"), &format!("{}/sessions", user_path(user)));
+    let section = Section::new("Sessions").action(link);
     if all.is_empty() {
-        return Ok(Section::new("Sessions").with(Paragraph::new("Not signed in anywhere.")));
+        return Ok(section.with(Paragraph::new("Not signed in anywhere.")));
     }
     all.sort_by_key(|session| Reverse(session.last_use));
     let facts = all.iter().take(MAX_NAMED).fold(Facts::new(), |facts, session| {
@@ -80,6 +82,5 @@ async fn sessions(cx: &Context, user: &User) -> Result<Section, Error> {
                 + offline,
         )
     });
-    let link = cx.link(count(all.len(), "session", "sessions"), &format!("{}/sessions", user_path(user)));
-    Ok(Section::new("Sessions").action(link).with(facts))
+    Ok(section.with(facts))
 }
