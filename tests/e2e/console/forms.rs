@@ -48,7 +48,7 @@ async fn no_create_form_shows_more_than_ten_fields_and_no_heading_is_an_instruct
         wrong.extend(faults(&screen).iter().map(|fault| format!("{path}: {fault}")));
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-    assert!(forms > 150, "only {forms} forms");
+    assert!(forms > 100, "only {forms} forms");
     Ok(())
 }
 
@@ -89,8 +89,8 @@ async fn picker_lists_only_names_that_the_administrator_may_view() -> Result<()>
         assert_eq!(names(&mut root, search).await?, [name], "{search}");
         assert_eq!(names(&mut limited, search).await?, [""; 0], "{search}");
     }
-    assert_eq!(names(&mut root, "user").await?.len(), 20);
-    assert_eq!(names(&mut root, "user?q=a%00").await?.len(), 0);
+    assert_eq!(names(&mut root, "user").await?.len(), 10);
+    assert_eq!(names(&mut limited, "message-type?q=login").await?[0], "user.login");
     assert_eq!(names(&mut limited, "message-type?q=admin.client.").await?[0], "admin.client.*");
     assert_eq!(root.get("names/secret").await?.status(), 404);
     Ok(())

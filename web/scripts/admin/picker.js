@@ -100,7 +100,6 @@
     };
 
     list.ariaLabel = "Suggestions";
-    list.tabIndex = -1;
     if (!isList) control.role = "combobox";
     control.ariaAutoComplete = "list";
     control.setAttribute("aria-controls", list.id);

@@ -17,7 +17,7 @@ use keyraft_web::page::NO_STORE;
 use super::prelude::*;
 
 /// The maximum number of names in an answer.
-const MAX_MATCHES: usize = 20;
+const MAX_MATCHES: usize = 10;
 
 /// The number of users, clients or roles among which the best matches are chosen.
 const CANDIDATES: u8 = 50;
@@ -80,10 +80,11 @@ impl Matches {
     }
 }
 
-/// Orders names for a search in lower case.
+/// Orders names for a search in lower case. The last part of a name, such as the role of a client, counts too.
 fn rank(name: &str, search: &str) -> (bool, bool) {
     let name = text::lower(name);
-    (name != search, !name.starts_with(search))
+    let last = name.rsplit(['.', '/']).next().unwrap_or_default();
+    (name != search && last != search, !name.starts_with(search) && !last.starts_with(search))
 }
 
 pub(super) fn routes() -> Vec<Route> {
@@ -122,7 +123,7 @@ impl Picker {
         let groups =
             || realm.groups.iter().filter(|group| cx.may(Permission::ViewGroups, Resource::Group(&group.id)));
         let names = match self {
-            _ if search.chars().count() > MAX_SEARCH || search.contains('\0') => Vec::new(),
+            _ if search.chars().count() > MAX_SEARCH => Vec::new(),
             Self::Role => roles(cx, search, '.', |_| true).await?,
             Self::RealmRole => roles(cx, search, '.', |role| role.client.is_none()).await?,
             Self::ClientRole => roles(cx, search, '.', |role| role.client.is_some()).await?,

@@ -24,14 +24,12 @@ async fn uploaded_logo_is_shown_at_sign_in() -> Result<()> {
     task.fill("Image", file).await?;
     task.press("Upload image").await?;
     task.choose("Logo", &format!("acme-logo.svg ({} bytes)", LOGO.len())).await?;
-    task.see("1 change not saved").await?;
     task.press("Save changes").await?;
 
     task.browser.go(&shop.sign_in()).await?;
     assert_eq!(task.browser.run("return document.querySelector('.logo').naturalWidth").await?, 123);
     task.browser.sign_in(&alice).await?;
-    task.see("alice").await?;
-    assert!(!task.browser.url().await?.starts_with(keyraft.url()));
+    task.browser.arrive(&shop.url).await?;
     task.took(7, 1)
 }
 

@@ -101,7 +101,9 @@ fn refine(cx: &Context, stored: Option<&Component>, setting: &Setting) -> Option
     if name == key_config::EC_GENERATE_CERTIFICATE.key {
         return stored?.config(name).map(|_| field);
     }
-    let Some(stored) = stored else { return Some(field) };
+    let Some(stored) = stored else {
+        return Some(if name == key_config::ENABLED.key { field.advanced() } else { field });
+    };
     Some(if name == key_config::PRIVATE_KEY.key {
         field.hint("Leave it empty to keep the key. With a new key, replace or clear the certificate.")
     } else if name == key_config::ALGORITHM.key
