@@ -288,8 +288,8 @@ async fn identity_provider_page_names_what_a_login_would_refuse() -> Result<()> 
 
     let page = console.open("identity-providers/hub").await?;
     assert!(page.text().contains("fail: clientId is not set"), "{}", page.text());
-    // An advanced setting is folded only while it has its default.
-    assert!(page.has("details [name='config/uiLocales']") && !page.has("details [name='config/loginHint']"));
+    // An advanced switch that differs from its default opens its fold.
+    assert!(page.has(".fold[open] [name='config/loginHint']") && page.has(".fold:not([open])"));
     let saved = console
         .submit("identity-providers/hub", &[("config/clientId", "id"), ("config/clientSecret", "s")])
         .await?;

@@ -10,31 +10,29 @@ pub(super) struct SectionView {
     pub(super) id: String,
     pub(super) heading: String,
     pub(super) is_folded: bool,
+    /// Whether a folded section holds something that the user must see.
+    pub(super) is_open: bool,
     pub(super) fields: Vec<FieldView>,
     /// The advanced fields of an open section that have their defaults.
     pub(super) advanced: Vec<FieldView>,
 }
 
-impl SectionView {
-    /// Whether a folded section holds something that the user must see.
-    pub(super) fn is_open(&self) -> bool {
-        self.fields.iter().any(FieldView::needs_attention)
-    }
-}
-
 /// Distributes the views of all fields among their groups.
 pub(super) fn arrange(form: &Form<'_>, fields: Vec<FieldView>) -> Vec<SectionView> {
-    let mut fields = fields.into_iter();
+    let (mut fields, is_stored) = (fields.into_iter(), form.kind == Kind::Edit);
     let section = |(index, group): (usize, &Group)| {
         let own = fields.by_ref().take(group.fields.len());
-        let (advanced, fields) =
-            own.partition(|field| !group.is_folded && field.is_folded(form.kind == Kind::Edit));
+        let (advanced, fields): (Vec<_>, Vec<_>) =
+            own.partition(|field| !group.is_folded && field.is_folded(is_stored));
         let heading =
             if group.is_folded && group.heading.is_empty() { "More settings" } else { &group.heading };
         SectionView {
             id: format!("section-{index}"),
             heading: heading.to_owned(),
             is_folded: group.is_folded,
+            is_open: fields
+                .iter()
+                .any(|field| field.needs_attention() || is_stored && field.is_unusual_switch()),
             fields,
             advanced,
         }

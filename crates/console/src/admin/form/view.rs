@@ -207,6 +207,11 @@ impl FieldView {
         self.is_pinned() || self.is_changed
     }
 
+    /// Whether it is an advanced switch that differs from its declared default, such as "Send no nonce".
+    pub(super) fn is_unusual_switch(&self) -> bool {
+        self.field.is_advanced && self.field.flag.is_some() && self.text != self.field.default
+    }
+
     /// Whether the user must give it a value.
     fn is_required(&self) -> bool {
         self.field.is_required && !self.is_read_only && self.field.derivation.is_none()
