@@ -23,7 +23,7 @@ const ASSERTIONS: &str = "Grants and assertions";
 const OTHER: &str = "Requests and users";
 
 /// The sections that are open on the page of a stored provider.
-const OPEN: [&str; 3] = [CONNECTION, ORGANIZATION, OTHER];
+const OPEN: [&str; 2] = [CONNECTION, ORGANIZATION];
 
 /// The settings of each section. Any other is beside the one that it depends on, or else in [`OTHER`].
 const SECTIONS: [(&str, &[Setting]); 4] = [
@@ -112,10 +112,10 @@ fn section(setting: &Setting) -> &'static str {
     SECTIONS.iter().find(|(_, settings)| has(settings, key)).map_or(OTHER, |(heading, _)| heading)
 }
 
-/// The field of a setting. Only the open section [`OTHER`] needs a fold for its advanced settings.
+/// The field of a setting.
 fn field(setting: &Setting, is_new: bool) -> Field {
     let (field, method) = (described(setting), key(&config::CLIENT_AUTH_METHOD));
-    let field = if is_new || section(setting) != OTHER { field.essential() } else { field };
+    let field = if section(setting) == CONNECTION { field.essential() } else { field };
     let is = |settings: &[Setting]| has(settings, setting.key);
     if is(&[config::CLIENT_ASSERTION_SIGNING_ALG, config::CLIENT_ASSERTION_AUDIENCE]) {
         field.only_if(method, &["client_secret_jwt", "private_key_jwt"])
@@ -142,7 +142,7 @@ fn groups(kind: &Provider, is_new: bool) -> Groups {
     let mut groups = if kind.id == SAML {
         saml::fields::groups()
     } else {
-        [CONNECTION, OTHER, ENDPOINTS, LOGOUT, ASSERTIONS].map(under).into()
+        [CONNECTION, ENDPOINTS, OTHER, LOGOUT, ASSERTIONS].map(under).into()
     };
     for field in groups.iter_mut().flat_map(|(_, fields)| fields) {
         if is_new && has(&required, &field.name()) {

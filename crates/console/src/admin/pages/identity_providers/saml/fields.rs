@@ -143,5 +143,5 @@ fn metadata() -> Vec<Field> {
 }
 
 fn field<T: Copy>(setting: Setting<T>) -> Field {
-    provider::field("config", setting).essential()
+    provider::field("config", setting)
 }
