@@ -26,7 +26,7 @@ async fn edit_is_listed_with_its_reason_and_can_be_reverted() -> Result<()> {
     let history = console.open(&format!("{page}/history")).await?;
     assert_eq!(
         history.texts(SENTENCES),
-        ["root changed Description of editor.", "root created the realm role editor."]
+        ["root changed Description of editor.", "root created role editor."]
     );
     assert_eq!(history.texts(".timeline :is(del, ins)"), ["Old", MARKUP]);
     assert!(history.text().contains(&format!("Reason: {MARKUP}")));
@@ -68,7 +68,7 @@ async fn history_merges_api_changes_is_paged_and_respects_roles() -> Result<()> 
     assert_eq!(all.len(), 28, "{all:#?}");
     assert_eq!(
         (all[0].as_str(), all[27].as_str()),
-        ("root changed Description of editor.", "root created the realm role editor.")
+        ("root changed Description of editor.", "root created role editor.")
     );
     assert!(all[1..27].iter().all(|sentence| sentence.ends_with("changed the role editor.")));
 

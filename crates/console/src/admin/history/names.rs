@@ -57,10 +57,10 @@ pub(super) async fn of_revision(cx: &Context, revision: &Revision) -> Result<Tex
         && let (Some((noun, _)), [(kind, id)]) = (words.split_once('{'), ids.as_slice())
         && let Some((name, link)) = stored_name(cx, kind, id).await?
     {
-        if let Some((verb, object)) = sentence.split_once(' ')
+        if let Some((_, object)) = sentence.split_once(' ')
             && noun.ends_with(&format!(" {object} "))
         {
-            return Ok(Text::from(format!("{verb} {noun}")) + link);
+            return Ok(Text::from(format!("{sentence} ")) + link);
         }
         if !format!("{sentence} ").contains(&format!(" {name} ")) {
             return Ok(Text::from(format!("{sentence} for {noun}")) + link);
