@@ -82,7 +82,7 @@ async fn rotate_a_secret_without_downtime() -> Result<()> {
     task.press("Clients").await?;
     task.press("shop").await?;
     task.press("Credentials").await?;
-    task.click("Rotate…").await?;
+    task.press("Rotate…").await?;
     task.press("Rotate secret").await?;
     task.took(5, 0)?;
     let new = task.browser.text("main pre").await?;

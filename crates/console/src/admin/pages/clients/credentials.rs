@@ -201,8 +201,8 @@ async fn rotate(cx: Context) -> Result<Reply, Error> {
         format!("Give {} a new secret without an outage.", title(client)),
     );
     let grace = |body: &Value| body["gracePeriod"].as_i64().unwrap_or_default();
-    let field = Field::duration("gracePeriod", "Keep the current secret for")
-        .hint("Until then, both secrets work. Give the application the new one in that time.")
+    let field = Field::duration("gracePeriod", "Grace period")
+        .hint("Both secrets work for this long. Give the application the new one in that time.")
         .required();
     let mut form = Form::action("Rotate secret")
         .initial(json!({"gracePeriod": GRACE_PERIOD}))
