@@ -75,6 +75,7 @@ fn first_form<'a>(cx: &Context) -> Form<'a> {
         .field(members_field("Members").required())
         .field(
             Field::text("group", "Group")
+                .picker(Picker::Group)
                 .hint("The name of a new group, or the path of an existing one.")
                 .default("help-desk")
                 .required(),

@@ -76,7 +76,11 @@ pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
             core.admin().list_risky_clients(actor, realm, ClientRisk::ImplicitFlow).await?;
     }
     let of_access = access_findings(cx).await?;
-    let of_help_desk = help_desk::finding(cx).await?;
+    // Its members may come from a directory, whose outage must not close the home page.
+    let of_help_desk = help_desk::finding(cx).await.unwrap_or_else(|error| {
+        tracing::warn!(%error, "failed to check the help desk");
+        None
+    });
     let allowed = CHECKS.iter().filter(|(permission, _)| cx.has(*permission));
     Ok(flow_warnings(cx)
         .into_iter()
