@@ -18,6 +18,7 @@ pub(crate) mod sync;
 mod user_handle;
 pub(crate) mod writes;
 
+pub(crate) use self::{connection_test::testable, defects::log_defects, providers::Directories};
 pub use self::{
     connection_test::{Capability, ConnectionTestInput, Step, StepResult},
     defects::defects,
@@ -26,4 +27,3 @@ pub use self::{
     sync::{StartedSync, SyncFailure, SyncKind, SyncResult, SyncRun, SyncStatus},
     user_handle::{is_handle_of, user_handle},
 };
-pub(crate) use self::{defects::log_defects, providers::Directories};

@@ -20,7 +20,7 @@ use super::{Administration, linked_users::Users};
 use crate::{
     Error, Field, RealmView,
     auth::cut_off::keys::{Arrival, brings_key},
-    directory::kerberos::executions as spnego,
+    directory::{StepResult, kerberos::executions as spnego, testable},
     identity::{
         actor::{Actor, Resource},
         audit::Audit,
@@ -172,6 +172,28 @@ impl Administration<'_> {
         Ok(())
     }
 
+    /// Like [`crate::Core::diagnose_directory`], for the provider that saving `input` would create, or make of `stored`.
+    ///
+    /// # Errors
+    /// Those of saving it, also for a stored bind credential with a changed destination.
+    pub async fn diagnose_unsaved_directory(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        stored: Option<&ComponentId>,
+        input: &ComponentInput,
+    ) -> Result<Vec<StepResult>, Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let mut provider = match stored {
+            Some(id) => changed(testable(realm, id)?, input)?,
+            None => created(realm, input)?,
+        };
+        if is_ldap(&provider) {
+            ldap::prepare_provider(&mut provider, stored.is_none())?;
+        }
+        self.directory_steps(actor, realm, &provider).await
+    }
+
     /// Deletes a component with its subcomponents, and a user federation provider with its users.
     ///
     /// # Errors
@@ -296,19 +318,6 @@ fn changed(was: &Component, input: &ComponentInput) -> Result<Component, Error> 
         check_secret_destination(&component, was)?;
     }
     Ok(component)
-}
-
-/// Returns the user federation provider that saving an input would store. `was` is the one that it changes.
-pub(crate) fn unsaved_directory(
-    realm: &RealmView,
-    was: Option<&Component>,
-    input: &ComponentInput,
-) -> Result<Component, Error> {
-    let mut provider = was.map_or_else(|| created(realm, input), |was| changed(was, input))?;
-    if is_ldap(&provider) {
-        ldap::prepare_provider(&mut provider, was.is_none())?;
-    }
-    Ok(provider)
 }
 
 /// Rejects keeping the bind password for another LDAP server. Otherwise an administrator could exfiltrate a password

@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 use super::kerberos::takes_tickets;
 use crate::{
     Core, Error, RealmView,
-    admin::components::{ComponentInput, unsaved_directory},
     identity::actor::{Actor, Resource},
     realm::{
         admin_roles::Permission,
@@ -82,7 +81,8 @@ fn is_same_destination(stored: &Component, tested: &Component) -> bool {
         && stored.setting(directory_config::START_TLS) == tested.setting(directory_config::START_TLS)
 }
 
-fn find<'a>(realm: &'a RealmView, id: &ComponentId) -> Result<&'a Component, Error> {
+/// Returns the provider with that id, if it can be tested.
+pub(crate) fn testable<'a>(realm: &'a RealmView, id: &ComponentId) -> Result<&'a Component, Error> {
     let found = realm.components.iter().find(|of| of.id == *id && (is_ldap(of) || takes_tickets(of)));
     found.ok_or(Error::NotFound(EntityKind::LdapProvider))
 }
@@ -152,26 +152,11 @@ impl Core {
         provider: &ComponentId,
     ) -> Result<Vec<StepResult>, Error> {
         actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
-        self.directory_steps(actor, realm, find(realm, provider)?).await
+        self.directory_steps(actor, realm, testable(realm, provider)?).await
     }
 
-    /// Like [`Self::diagnose_directory`], for the provider that saving `input` would create, or make of `stored`.
-    ///
-    /// # Errors
-    /// Those of saving it, also for a stored bind credential with a changed destination.
-    pub async fn diagnose_unsaved_directory(
-        &self,
-        actor: &Actor,
-        realm: &RealmView,
-        stored: Option<&ComponentId>,
-        input: &ComponentInput,
-    ) -> Result<Vec<StepResult>, Error> {
-        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
-        let was = stored.map(|id| find(realm, id)).transpose()?;
-        self.directory_steps(actor, realm, &unsaved_directory(realm, was, input)?).await
-    }
-
-    async fn directory_steps(
+    /// Runs the steps of a test. The caller checks the permission.
+    pub(crate) async fn directory_steps(
         &self,
         actor: &Actor,
         realm: &RealmView,

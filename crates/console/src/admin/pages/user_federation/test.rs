@@ -13,7 +13,7 @@ use crate::admin::{pages::identity_providers::test::BUTTON, prelude::*};
 pub(super) fn with_button<'a>(cx: &'a Context, form: Form<'a>, stored: Option<&'a ComponentId>) -> Form<'a> {
     form.test(BUTTON, move |submission| async move {
         let input = submission.input()?;
-        Ok(summary(&cx.core.diagnose_unsaved_directory(&cx.actor, &cx.realm, stored, &input).await?))
+        Ok(summary(&cx.core.admin().diagnose_unsaved_directory(&cx.actor, &cx.realm, stored, &input).await?))
     })
 }
 
