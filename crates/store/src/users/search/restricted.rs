@@ -84,9 +84,10 @@ macro_rules! except_denied {
             is_in!("d", "e"),
             " AND (NOT $31 OR EXISTS (SELECT 1 FROM usr_link l WHERE l.realm_id = $1 AND l.usr_id = usr.id \
              AND ($32 = '' OR l.alias = $32) AND ($33 = '' OR l.subject = $33))) \
-             AND (NOT $34 OR COALESCE((SELECT min(CASE WHEN c.kind = $35 THEN 1 ELSE 0 END) = 1 FROM credential c \
-               WHERE c.realm_id = $1 AND c.usr_id = usr.id AND c.kind IN ($35, $36, $37, $38, $39)), \
-               usr.doc LIKE '%\"federationLink\":\"%'))"
+             AND (NOT $34 OR (NOT EXISTS (SELECT 1 FROM credential c WHERE c.realm_id = $1 AND c.usr_id = usr.id \
+                                            AND c.kind IN ($36, $37, $38, $39)) \
+               AND (EXISTS (SELECT 1 FROM credential c WHERE c.realm_id = $1 AND c.usr_id = usr.id AND c.kind = $35) \
+                    OR usr.doc LIKE '%\"federationLink\":\"%')))"
         )
     };
 }
