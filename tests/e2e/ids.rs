@@ -74,6 +74,8 @@ impl Entities {
         let image = format!(r#"<svg xmlns="http://www.w3.org/2000/svg" id="{}"></svg>"#, name("image"));
         things.insert("image", upload(realm, image).await?);
         Self::lay_out_webhook(realm, &mut things).await?;
+        let job = json!({ "action": { "type": "disable" }, "dryRun": true, "userIds": [user.id] });
+        things.insert("user job", realm.create("/user-jobs", job).await?);
         things.extend([("user", user.id), ("client", shop.uuid), ("scope", scope)]);
         Ok(Self(things))
     }
@@ -211,6 +213,7 @@ fn named(path: &str, before: &str, variable: &str) -> Result<Result<&'static str
         (_, "group-id" | "groupId") => "group",
         (_, "org-id") => "organization",
         ("images", "id") => "image",
+        ("user-jobs", "id") => "user job",
         ("webhooks", "id") => "webhook",
         (_, "message-id") => "message",
         ("invitations", "id") => "invitation",
