@@ -31,7 +31,7 @@ fn formations() -> usize {
 #[tokio::test(flavor = "multi_thread")]
 async fn three_nodes_started_at_once_form_one_cluster_each_time() {
     for _ in 0..formations() {
-        let lab = three().await;
+        let mut lab = three().await;
 
         let mut leaders = BTreeSet::new();
         for index in 0..3 {
@@ -42,6 +42,10 @@ async fn three_nodes_started_at_once_form_one_cluster_each_time() {
         }
         assert_eq!(leaders.len(), 1);
         assert_eq!(lab.database.row().unwrap().founders.len(), 3);
+        // Running nodes would contact the next cluster if it reused one of their ports.
+        for index in 0..3 {
+            lab.stop(index).await;
+        }
     }
 }
 
