@@ -1,9 +1,10 @@
 //! Rotating refresh tokens after a backup is restored without the Raft log, and a database without `master`.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, time::Duration};
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use futures::future::join_all;
+use keyraft::in_process::Server;
 use keyraft_harness::{Agent, Keyraft};
 use serde_json::json;
 
@@ -74,6 +75,17 @@ async fn sign_in(keyraft: &Keyraft) -> Result<Vec<Chain>> {
     Ok(chains)
 }
 
+/// Writes the changes that only the Raft log has to the database. A shutdown does not wait for that.
+async fn flush(data: &Path) -> Result<()> {
+    let server = Server::start(data, &["--bootstrap-admin-password=admin"]).await?;
+    let flushed = async {
+        while server.dirty_count() > 0 {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_mins(1), flushed).await.context("the sessions were not written")
+}
+
 /// Copies the database and the master key, but not the folder of the Raft log.
 fn back_up(data: &Path) -> Result<Folder> {
     let backup = Folder::new()?;
@@ -96,6 +108,7 @@ async fn restore_accepts_the_newest_refresh_token_and_no_replay() -> Result<()> 
         chain.rotate(&keyraft, 3).await?;
     }
     drop(keyraft);
+    flush(data.path()).await?;
     let backup = back_up(data.path())?;
     let keyraft = in_process_on(data.path(), &[&hostname]).await?;
     for chain in &mut chains {
@@ -131,6 +144,7 @@ async fn restore_accepts_the_newest_refresh_token_and_no_replay() -> Result<()> 
 
     // A second loss of the log revives nothing.
     drop(keyraft);
+    flush(backup.path()).await?;
     let backup = back_up(backup.path())?;
     let keyraft = in_process_on(backup.path(), &[&hostname]).await?;
     for chain in &mut chains[..4] {

@@ -82,6 +82,11 @@ impl Server {
         self.hasher.clone()
     }
 
+    /// Returns the number of changed sessions and other objects that the database does not have yet.
+    pub fn dirty_count(&self) -> u64 {
+        self.cluster.local_view().dirty_count()
+    }
+
     /// Returns the log so far.
     pub fn log(&self) -> String {
         self.log.text()
