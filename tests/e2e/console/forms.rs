@@ -1,4 +1,4 @@
-//! What all forms share: few fields, folds, pickers, and tests before saving.
+//! The common features of forms: few fields, folds, pickers, and tests before saving.
 
 use std::collections::HashSet;
 
