@@ -1,0 +1,1 @@
+//! Runs Keycloak's script providers with QuickJS, in child processes.
