@@ -59,8 +59,16 @@ struct File {
     raw: Bytes,
 }
 
-const TOKENS: &str = include_str!("../../../web/styles/tokens.css");
-const CONTROLS: &str = include_str!("../../../web/styles/controls.css");
+/// Embeds a file of `web/styles`, as the build script has minified it.
+macro_rules! style {
+    ($name:literal) => {
+        include_str!(concat!(env!("OUT_DIR"), "/styles/", $name))
+    };
+}
+pub(crate) use style;
+
+const TOKENS: &str = style!("tokens.css");
+const CONTROLS: &str = style!("controls.css");
 const ADMIN_SCRIPTS: [&str; 8] = [
     include_str!("../../../web/scripts/admin/copy.js"),
     include_str!("../../../web/scripts/admin/dialog.js"),
@@ -76,13 +84,13 @@ const ADMIN_SCRIPTS: [&str; 8] = [
 static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
     let css = "text/css; charset=utf-8";
     let js = "text/javascript; charset=utf-8";
-    let sign_in = [TOKENS, CONTROLS, include_str!("../../../web/styles/signin.css")].concat();
-    let console = [TOKENS, CONTROLS, include_str!("../../../web/styles/console.css")].concat();
-    let admin = [&console, include_str!("../../../web/styles/admin.css")].concat();
+    let sign_in = [TOKENS, CONTROLS, style!("signin.css")].concat();
+    let console = [TOKENS, CONTROLS, style!("console.css")].concat();
+    let admin = [&console, style!("admin.css")].concat();
     let sign_in_script = include_str!("../../../web/scripts/signin.js");
     vec![
         file("sign-in.css", css, sign_in),
-        file("console.css", css, console + include_str!("../../../web/styles/account.css")),
+        file("console.css", css, console + style!("account.css")),
         file("sign-in.js", js, sign_in_script.into()),
         file("submit.js", js, include_str!("../../../web/scripts/submit.js").into()),
         file("sign-out.js", js, include_str!("../../../web/scripts/signout.js").into()),
@@ -188,27 +196,29 @@ mod tests {
         router::<()>().oneshot(request).await.unwrap()
     }
 
-    #[test]
-    fn every_asset_has_a_file_within_its_budget() {
+    #[tokio::test]
+    async fn every_asset_is_transferred_within_its_budget() {
         let budgets = [
-            (Asset::SignInStyle, "sign-in.css", 7_168),
-            (Asset::ConsoleStyle, "console.css", 14_336),
-            (Asset::SignInScript, "sign-in.js", 4_096),
+            (Asset::SignInStyle, "sign-in.css", 3_072),
+            (Asset::ConsoleStyle, "console.css", 6_144),
+            (Asset::SignInScript, "sign-in.js", 2_048),
             (Asset::SubmitScript, "submit.js", 512),
             (Asset::SignOutScript, "sign-out.js", 1_024),
             (Asset::RecaptchaScript, "recaptcha.js", 512),
             (Asset::Mark, "mark.svg", 512),
-            (Asset::AdminStyle, "admin.css", 20_480),
-            (Asset::AdminScript, "admin.js", 25_000),
-            (Asset::Htmx, "htmx.js", 56_000),
-            (Asset::WebAuthnScript, "webauthn.js", 12_288),
+            (Asset::AdminStyle, "admin.css", 7_168),
+            (Asset::AdminScript, "admin.js", 8_192),
+            (Asset::Htmx, "htmx.js", 18_432),
+            (Asset::WebAuthnScript, "webauthn.js", 5_120),
         ];
         assert_eq!(budgets.len(), FILES.len());
         for (asset, name, budget) in budgets {
             assert!(path(asset).starts_with("/resources/"));
             let file = &FILES[asset as usize];
             assert_eq!(file.name, name, "the files stand in the order of their names");
-            assert!(file.raw.len() <= budget, "{} has {} bytes", file.name, file.raw.len());
+            let response = fetch(&file.path, "gzip", None).await;
+            let sent = axum::body::to_bytes(response.into_body(), usize::MAX).await.unwrap().len();
+            assert!((1..=budget).contains(&sent), "{name} has {sent} bytes");
         }
     }
 

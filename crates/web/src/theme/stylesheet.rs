@@ -12,7 +12,7 @@ use keyraft_model::branding::{self, Branding, Color, ImageId, Palette, Scheme, S
 use quick_cache::sync::Cache;
 
 /// The rules for the parts that only themed pages have.
-const PARTS: &str = include_str!("../../../../web/styles/branding.css");
+const PARTS: &str = crate::assets::style!("branding.css");
 
 /// Stylesheets and their hashes. Deriving a palette searches through hundreds of colours.
 static SHEETS: LazyLock<Cache<Branding, (Bytes, String)>> = LazyLock::new(|| Cache::new(1_000));

@@ -36,7 +36,7 @@ pub(super) const BINDINGS: [&str; 5] = ["browser", "direct-grant", "reset", "reg
 
 #[expect(clippy::disallowed_methods, reason = "tests may block their threads")]
 pub(super) fn read(binding: &str) -> Vec<Recorded> {
-    let path = format!("{}/../../tests/flows/recorded/{binding}.jsonl", env!("CARGO_MANIFEST_DIR"));
+    let path = format!("../../tests/flows/recorded/{binding}.jsonl");
     fs::read_to_string(path).unwrap().lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 

@@ -47,7 +47,7 @@ fn source(path: &Path) -> String {
 }
 
 fn emitters() -> String {
-    EMITTERS.map(|path| source(&Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path))).concat()
+    EMITTERS.map(|path| source(&Path::new("..").join(path))).concat()
 }
 
 fn refusal(code: &str, detail: (&str, &str)) -> Event {

@@ -1,0 +1,40 @@
+//! Removes comments and optional whitespace from CSS. A string must not contain its own quotation mark.
+
+use crate::enclosed;
+
+pub(crate) fn minify(mut rest: &str) -> String {
+    let (mut out, mut after_space) = (String::new(), false);
+    while let Some(next) = rest.chars().next() {
+        let length = enclosed(rest, &[("/*", "*/"), ("\"", "\""), ("'", "'")]).unwrap_or(next.len_utf8());
+        let token;
+        (token, rest) = rest.split_at(length);
+        if next.is_ascii_whitespace() || token.starts_with("/*") {
+            after_space = true;
+            continue;
+        }
+        let needs_space = out.ends_with(|last| !"{};,:(".contains(last)) && !"{};,)".contains(next);
+        if after_space && needs_space {
+            out.push(' ');
+        }
+        if next == '}' && out.ends_with(';') {
+            out.pop();
+        }
+        out.push_str(token);
+        after_space = false;
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_whitespace_with_a_meaning_stays() {
+        let source =
+            "/* it's */\na :hover,\nb {\n  content: \"; /* x */ }\";\n  top: calc(\n    1px - 2em\n  );\n}\n";
+
+        assert_eq!(minify(source), r#"a :hover,b{content:"; /* x */ }";top:calc(1px - 2em)}"#);
+        assert_eq!(minify("@media (a: 1) and (b: 2) {\n}"), "@media (a:1) and (b:2){}");
+    }
+}
