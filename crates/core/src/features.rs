@@ -1,5 +1,7 @@
 //! The features of Keycloak that the operator switches with `--features` and `--features-disabled`.
 
+use keyraft_model::script::Catalog;
+
 use crate::Core;
 
 /// A version of fine-grained admin permissions. As in Keycloak, a server runs at most one.
@@ -49,6 +51,10 @@ pub struct Features {
     pub device_flow: bool,
     /// `impersonation`: signing in as another user.
     pub impersonation: bool,
+    /// `scripts`: script providers.
+    pub scripts: bool,
+    /// The providers that `scripts` adds; none while it is off.
+    pub deployed_scripts: Catalog,
 }
 
 impl Default for Features {
@@ -71,6 +77,8 @@ impl Default for Features {
             admin: true,
             device_flow: true,
             impersonation: true,
+            scripts: false,
+            deployed_scripts: Catalog::default(),
         }
     }
 }

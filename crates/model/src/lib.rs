@@ -44,6 +44,7 @@ pub mod required_action;
 pub mod role;
 pub mod saml_attribute;
 pub mod scope_attribute;
+pub mod script;
 pub mod secrets;
 pub mod setting;
 pub mod text;

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use indexmap::IndexMap;
 use keyraft_model::{
     AuthenticatorConfig, Client, ClientScope, Component, Flow, GroupId, Hashing, Realm, RequiredAction,
-    RoleId, ScopeId, action_id,
+    RoleId, ScopeId, action_id, script::Catalog,
 };
 pub use keyraft_store::UserRecord;
 use keyraft_store::{
@@ -67,6 +67,8 @@ pub struct RealmView {
     pub organization_scopes: Vec<ScopeId>,
     /// Its parameterized scopes; see [`RealmView::with_features`].
     pub scope_parameters: ScopeParameters,
+    /// The scripts that its flows, mappers and policies can name; see [`RealmView::with_features`].
+    pub scripts: Catalog,
     /// Its keys, parsed.
     pub keys: KeyRing,
     /// Its user profile, parsed on first use; see [`RealmView::profile`].
@@ -117,6 +119,7 @@ impl RealmView {
             organizations: Organizations::new(parts.organizations),
             organization_scopes,
             scope_parameters: ScopeParameters::new(),
+            scripts: Catalog::default(),
             profile: OnceLock::new(),
             client_policies: OnceLock::new(),
             management: OnceCell::new(),
@@ -151,6 +154,7 @@ impl RealmView {
             organization_groups,
             organizations: self.organizations.updated(delta),
             scope_parameters: ScopeParameters::new(),
+            scripts: Catalog::default(),
             profile: OnceLock::new(),
             client_policies: OnceLock::new(),
             management: OnceCell::new(),
@@ -160,6 +164,7 @@ impl RealmView {
     /// Adds the indexes of the features that are on.
     #[must_use]
     pub fn with_features(mut self, features: Features) -> Self {
+        self.scripts = features.deployed_scripts;
         if features.parameterized_scopes {
             let rules = |scope: &ClientScope| Some((scope.id.clone(), ScopeParameter::of(scope)?));
             self.scope_parameters = self.scopes.values().filter_map(rules).collect();

@@ -1,0 +1,160 @@
+//! Describes Keycloak's script providers: the deployed scripts, their inputs and results, and what runs them.
+
+mod call;
+mod snapshot;
+
+use std::{fmt, future::Future, pin::Pin};
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+pub use self::{
+    call::{Authentication, Call, Effect, Evaluation, Identity, Output, Permission, Resource, Scope, Verdict},
+    snapshot::{Query, Request, Snapshot},
+};
+use crate::ProviderDescriptor;
+
+/// The start of every script's provider id. The file name follows.
+pub const ID_PREFIX: &str = "script-";
+
+/// The kind of provider that a script is deployed as.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// A step of an authentication flow.
+    Authenticator,
+    /// An OpenID Connect protocol mapper.
+    OidcMapper,
+    /// A SAML protocol mapper.
+    SamlMapper,
+    /// An authorization policy.
+    Policy,
+}
+
+/// A script that the operator has deployed.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Script {
+    /// The kind of provider.
+    pub kind: Kind,
+    /// The provider id, unique within the kind.
+    pub id: String,
+    /// The name that consoles show.
+    pub name: String,
+    /// The help text.
+    pub description: String,
+    /// The path within its JAR or folder.
+    pub file: String,
+    /// The JavaScript source.
+    pub source: String,
+}
+
+crate::redacted_debug!(Script: kind, id);
+
+impl Script {
+    /// Its row in a registry: the row that all scripts of its kind share, under its own id, name and help.
+    pub fn provider<T: Copy>(&'static self, template: &ProviderDescriptor<T>) -> ProviderDescriptor<T> {
+        let help = if self.description.is_empty() { template.help } else { &self.description };
+        ProviderDescriptor { id: &self.id, name: &self.name, help, ..*template }
+    }
+}
+
+/// The scripts of a server. Like the built-in providers, they are fixed for the life of the process.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Catalog(&'static [Script]);
+
+impl Catalog {
+    /// Keeps the scripts until the process ends.
+    pub fn leak(scripts: Vec<Script>) -> Self {
+        Self(scripts.leak())
+    }
+
+    /// Every script.
+    pub fn all(self) -> &'static [Script] {
+        self.0
+    }
+
+    /// The scripts of one kind.
+    pub fn of(self, kind: Kind) -> impl Iterator<Item = &'static Script> {
+        self.0.iter().filter(move |script| script.kind == kind)
+    }
+
+    /// Looks a script up by its provider id.
+    pub fn find(self, kind: Kind, id: &str) -> Option<&'static Script> {
+        self.of(kind).find(|script| script.id == id)
+    }
+}
+
+/// What the operator must do for a provider id that is not in the catalog; `None` unless it is a script's id.
+pub fn deployment_advice(id: &str) -> Option<String> {
+    let file = id.strip_prefix(ID_PREFIX)?;
+    Some(format!("put the JAR with {file} into the providers folder and start with --features=scripts"))
+}
+
+/// The reason why a call has no result.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Cause {
+    /// The script threw an exception, or used something that is not provided.
+    Exception,
+    /// It did not end in time.
+    Timeout,
+    /// It used too much memory, or its input or result is too large.
+    Memory,
+    /// Its share of the workers stayed occupied.
+    Busy,
+    /// Its worker could not be started or was lost, or data that it asked for could not be read.
+    Unavailable,
+}
+
+/// A failed call. It displays as `file:line: message`, for events and logs but not for users.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Failure {
+    /// The reason.
+    pub cause: Cause,
+    /// The script's file.
+    pub file: String,
+    /// The line, counted from 1, if it is known.
+    pub line: Option<u32>,
+    /// One short line of text.
+    pub message: String,
+}
+
+impl Failure {
+    /// The key of the event detail that holds a failure.
+    pub const DETAIL: &str = "script_error";
+
+    /// A failure without a line.
+    pub fn new(script: &Script, cause: Cause, message: impl Into<String>) -> Self {
+        Self { cause, file: script.file.clone(), line: None, message: message.into() }
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.line {
+            Some(line) => write!(f, "{}:{line}: {}", self.file, self.message),
+            None => write!(f, "{}: {}", self.file, self.message),
+        }
+    }
+}
+
+impl std::error::Error for Failure {}
+
+/// A boxed future.
+pub type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// Answers a running script's queries about its realm.
+pub trait Lookup: Send + Sync {
+    /// The answer, which is `null` for something that does not exist, or the reason why it cannot be read.
+    fn answer(&self, query: Query) -> Pending<'_, Result<Value, String>>;
+}
+
+/// Runs deployed scripts.
+pub trait Runner: Send + Sync {
+    /// Runs one script once, in a fresh state.
+    fn run<'a>(
+        &'a self,
+        script: &'a Script,
+        snapshot: &'a Snapshot,
+        call: &'a Call,
+        lookup: &'a dyn Lookup,
+    ) -> Pending<'a, Result<Output, Failure>>;
+}
