@@ -1,0 +1,90 @@
+//! Walks a folder.
+
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+};
+
+use crate::{Contents, Error, Limits, contents::Collector};
+
+/// Names or relative paths, each with its path in the file system.
+type Entries = Vec<(String, PathBuf)>;
+
+/// Lists a folder without its hidden entries, sorted by name.
+pub(crate) fn entries(folder: &Path) -> io::Result<Entries> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        found.push((entry.file_name().to_string_lossy().into_owned(), entry.path()));
+    }
+    found.retain(|(name, _)| !name.starts_with('.'));
+    found.sort();
+    Ok(found)
+}
+
+/// Follows symbolic links. One that leaves `root` could publish any file of the server as part of a theme.
+pub(crate) fn resolve(root: &Path, path: &Path) -> Result<PathBuf, Error> {
+    let resolved = path.canonicalize()?;
+    if resolved.starts_with(root) { Ok(resolved) } else { Err(Error::LinksOut) }
+}
+
+/// Opens a regular file. Opening a named pipe would wait for a writer.
+#[expect(clippy::disallowed_methods, reason = "callers know that this crate blocks")]
+pub(crate) fn open(path: &Path, max_bytes: u64) -> Result<fs::File, Error> {
+    let metadata = path.metadata()?;
+    if !metadata.is_file() {
+        return Err(Error::NotAFile);
+    }
+    if metadata.len() > max_bytes {
+        return Err(Error::FileTooLarge(max_bytes));
+    }
+    Ok(fs::File::open(path)?)
+}
+
+/// The wanted files of a folder, before they are read.
+pub(crate) struct Listing {
+    pub(crate) files: Entries,
+    collector: Collector,
+}
+
+impl Listing {
+    pub(crate) fn of(
+        root: &Path,
+        folder: &Path,
+        limits: Limits,
+        wanted: &dyn Fn(&str) -> bool,
+    ) -> Result<Self, Error> {
+        let (mut files, mut collector) = (Entries::new(), Collector::new(limits));
+        let mut pending = entries(folder)?;
+        while let Some((mut name, path)) = pending.pop() {
+            collector.count()?;
+            let is_folder = path.is_dir();
+            name.extend(is_folder.then_some('/'));
+            if !wanted(&name) {
+                collector.skip(name);
+                continue;
+            }
+            let visited = collector.check(&name).and_then(|()| resolve(root, &path)).and_then(|path| {
+                if is_folder {
+                    let children = entries(&path)?.into_iter();
+                    pending.extend(children.map(|(child, path)| (format!("{name}{child}"), path)));
+                } else {
+                    files.push((name.clone(), path));
+                }
+                Ok(())
+            });
+            if let Err(error) = visited {
+                collector.refuse(name, error);
+            }
+        }
+        Ok(Self { files, collector })
+    }
+
+    pub(crate) fn read(self) -> Result<Contents, Error> {
+        let Self { files, mut collector } = self;
+        for (name, path) in files {
+            collector.add(name, open(&path, collector.limits.file_bytes))?;
+        }
+        Ok(collector.contents)
+    }
+}
