@@ -31,7 +31,8 @@ RUN mkdir -p /image/usr/bin /image/usr/share/keyraft /image/etc/ssl/certs /image
  && cp /etc/ssl/certs/ca-certificates.crt /image/etc/ssl/certs/ \
  && echo 'keyraft:x:65532:65532::/var/lib/keyraft:/usr/sbin/nologin' >/image/etc/passwd \
  && echo 'keyraft:x:65532:' >/image/etc/group \
- && mkdir -p /image/opt/keycloak/bin /image/opt/keycloak/conf /image/opt/keycloak/themes /keycloak/data \
+ && mkdir -p /image/opt/keycloak/bin /image/opt/keycloak/conf /image/opt/keycloak/providers \
+    /image/opt/keycloak/themes /keycloak/data \
  && ln -s /usr/bin/keyraft /image/opt/keycloak/bin/kc.sh \
  && chmod 1777 /image/tmp && chmod 770 /data/keyraft /keycloak/data
 

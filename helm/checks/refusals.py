@@ -38,6 +38,7 @@ BAD = [
     ("keycloakMigration.database.url", "jdbc:mysql://db/keycloak", "another vendor"),
     ("themes", {"../acme": {"emptyDir": {}}}, "a theme name that is a path"),
     ("themes", {"acme": {}}, "a theme without a volume"),
+    ("providers", {"emptyDir": {}, "configMap": {"name": "jars"}}, "two volumes of providers"),
     ("shutdown.delay", "10", "no unit"),
     ("podSecurityContext.runAsNonRoot", False, "root"),
     ("securityContext.privileged", True, "everything"),

@@ -158,6 +158,9 @@ keycloakMigration:
 # -- Themes by name, each with any volume source: `{acme: {configMap: {name: NAME, items: [{key: KEY, path: login/footer.html}]}}}`. Pods read them at startup.
 themes: {}
 
+# -- Volume source with JARs of themes and scripts, such as `{persistentVolumeClaim: {claimName: NAME}}`. An init container can fill `{emptyDir: {}}` by mounting the volume `provider-jars`. Pods read it at startup.
+providers: {}
+
 persistence:
   # -- Give each pod a persistent volume. Without one, a replaced pod joins as a new node, and replacing all pods at once voids codes, counters and access tokens.
   enabled: true

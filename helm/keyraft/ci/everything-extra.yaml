@@ -6,6 +6,7 @@ realmImport: [{configMap: realms}, {secret: realms-with-secrets}]
 themes:
   acme: {configMap: {name: acme-theme, items: [{key: footer.html, path: login/footer.html}]}}
   Old.v2: {persistentVolumeClaim: {claimName: old-theme}}
+providers: {persistentVolumeClaim: {claimName: jars}}
 settings: {threads: 4, import_variables: [SHOP_SECRET], log: {level: "info,keyraft_oidc:debug"}, management: {port: 9990}, cluster: {port: 7901}, http: {port: 8081}}
 extraEnv: [{name: SHOP_SECRET, valueFrom: {secretKeyRef: {name: shop, key: secret}}}]
 extraEnvFrom: [{configMapRef: {name: more}}]

@@ -130,6 +130,9 @@ spec:
             {{- range $index, $name := keys $values.themes | sortAlpha }}
             - {name: theme-{{ $index }}, mountPath: /opt/keycloak/themes/{{ $name }}, readOnly: true}
             {{- end }}
+            {{- if $values.providers }}
+            - {name: provider-jars, mountPath: /opt/keycloak/providers, readOnly: true}
+            {{- end }}
             {{- with $values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -178,6 +181,10 @@ spec:
         {{- range $index, $name := keys $values.themes | sortAlpha }}
         - name: theme-{{ $index }}
           {{- index $values.themes $name | toYaml | nindent 10 }}
+        {{- end }}
+        {{- with $values.providers }}
+        - name: provider-jars
+          {{- toYaml . | nindent 10 }}
         {{- end }}
         {{- if not $values.persistence.enabled }}
         - name: data

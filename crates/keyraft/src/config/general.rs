@@ -21,8 +21,8 @@ section! {
 
         /// Folder that stands for Keycloak's installation, such as `/opt/keycloak`. The container image sets it.
         ///
-        /// `conf/keycloak.conf`, `conf/truststores`, `data/import`, `data/password-blacklists` and `themes` are read
-        /// from it where they exist. Nothing is written there.
+        /// `conf/keycloak.conf`, `conf/truststores`, `data/import`, `data/password-blacklists`, `providers` and
+        /// `themes` are read from it where they exist. Nothing is written there.
         ///
         /// No default. Env `KEYRAFT_KEYCLOAK_HOME`.
         keycloak_home: Option<PathBuf> = "KEYCLOAK_HOME", "";
@@ -98,6 +98,11 @@ impl General {
     /// Returns the folder that holds each realm's folder of keystores.
     pub(crate) fn keystores_folder(&self) -> Option<PathBuf> {
         self.keystores_path.clone().or_else(|| Some(self.keycloak_home.as_ref()?.join("data")))
+    }
+
+    /// Returns a folder in `keycloak_home`, or without that setting in the working directory, if it exists.
+    pub(super) fn existing_in_home(&self, name: &str) -> Option<PathBuf> {
+        Some(self.keycloak_home.clone().unwrap_or_default().join(name)).filter(|folder| folder.exists())
     }
 
     /// Returns a folder of operator-supplied files: the one in the data folder, unless only Keycloak's exists.

@@ -24,6 +24,7 @@ mod outbound;
 mod password_policy;
 mod problem;
 mod production;
+mod providers;
 mod proxy;
 pub(crate) mod reference;
 pub(crate) mod section;
@@ -59,6 +60,7 @@ pub(crate) use self::{
     password_policy::PasswordPolicy,
     problem::{Problem, Problems},
     production::weakness,
+    providers::Providers,
     proxy::Proxy,
     sources::Sources,
     themes::Themes,
@@ -111,6 +113,8 @@ pub(crate) struct Config {
     pub events: Events,
     /// The theme folders.
     pub themes: Themes,
+    /// The folder of theme and script JARs.
+    pub providers: Providers,
     /// The port for probes and metrics.
     pub management: Management,
     /// The database.
@@ -169,6 +173,7 @@ pub(crate) fn sections() -> [&'static Section; 21] {
         Cimd::SECTION,
         Events::SECTION,
         Themes::SECTION,
+        Providers::SECTION,
         Management::SECTION,
         Database::SECTION,
         Cluster::SECTION,
@@ -226,6 +231,7 @@ impl Config {
             cimd: Cimd::read(v, mode, p),
             events: Events::read(v, mode, p),
             themes: Themes::read(v, mode, p),
+            providers: Providers::read(v, mode, p),
             management: Management::read(v, mode, p),
             database: Database::read(v, mode, p),
             cluster: Cluster::read(v, mode, p),

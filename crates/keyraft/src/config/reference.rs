@@ -84,6 +84,7 @@ pub(crate) fn show(loaded: &Loaded) -> String {
         config.cimd.show(values),
         config.events.show(values),
         config.themes.show(values),
+        config.providers.show(values),
         config.management.show(values),
         config.database.show(values),
         config.cluster.show(values),
