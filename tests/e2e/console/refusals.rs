@@ -179,6 +179,7 @@ async fn stored_refusal_is_listed_once_and_outlives_the_memory() -> Result<()> {
     let mut console = Console::as_user(&realm, &root).await?;
     assert_eq!(causes(&search(&mut console, "lena").await?).len(), 2);
     let events = console.open("events?user=lena&type=LOGIN_ERROR").await?;
+    assert!(events.text().contains("only in the newest 5,000 failures"));
     let sentence = format!("The unknown user Lena failed to sign in to account-console. {UNKNOWN_USER}");
     assert_eq!(events.texts("tbody th"), [sentence]);
     assert_eq!(events.texts("optgroup [selected]"), ["Sign-in failed"]);

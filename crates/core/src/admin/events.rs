@@ -95,6 +95,7 @@ pub(crate) fn is_like(pattern: &str, text: &str) -> bool {
 impl Administration<'_> {
     /// A page of the user events that match `filter` and have one of the types `kinds`, or any type if it is empty.
     /// Events that this node emitted before the call are included. Users may list the events of their own account.
+    /// A filter by entered name reads at most [`refusals::MAX_SCANNED`] events.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::Unavailable`].
@@ -116,8 +117,11 @@ impl Administration<'_> {
         };
         let (mut found, mut place) = (Vec::new(), Some(Cursor::start(filter.ascending)));
         let wanted = first.saturating_add(max);
-        while let Some(after) = place.filter(|_| found.len() < wanted) {
+        // Anyone can add failures, and a name that nobody entered would have all of them decoded.
+        let mut budget = if filter.entered_name.is_empty() { i64::MAX } else { refusals::MAX_SCANNED };
+        while let Some(after) = place.filter(|_| found.len() < wanted && budget > 0) {
             let (page, end) = events::list(&self.store, &realm.id, &filter, &after, PAGE).await?;
+            budget -= PAGE;
             let fits = |stored: &Stored| is_among(kinds, EventType::from_name(&stored.event.kind));
             found.extend(page.into_iter().filter(fits));
             place = end;

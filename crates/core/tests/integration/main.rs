@@ -5,6 +5,7 @@ mod branding_images;
 mod cut_off;
 mod deletion;
 mod entities;
+mod events;
 mod exports;
 mod jobs;
 mod layers;

@@ -148,6 +148,7 @@ async fn user_lede(cx: &Context) -> Result<String, Error> {
 
 async fn user_events(cx: Context) -> Result<Page, Error> {
     let (paging, (filter, kinds)) = (Paging::of(&cx), filter::of_user_events(&cx).await?);
+    let notice = filter::scan_notice(&filter);
     let events =
         cx.core.admin().list_events(&cx.actor, &cx.realm, filter, &kinds, page_range(paging)?).await?;
     let (events, pager) = paging.queried(&cx, events);
@@ -161,7 +162,7 @@ async fn user_events(cx: Context) -> Result<Page, Error> {
         rows.push(row(&cx, Log::User, id, event.time, sentence + cause, ip.unwrap_or_default()));
     }
     let page = frame(&cx, Log::User, user_lede(&cx).await?, filter::user_controls(&cx));
-    Ok(page.with(table(Log::User, rows).pager(pager)))
+    Ok(page.with_all(notice).with(table(Log::User, rows).pager(pager)))
 }
 
 async fn admin_events(cx: Context) -> Result<Page, Error> {
@@ -276,14 +277,18 @@ fn admin_csv(events: &[AdminEvent]) -> String {
 }
 
 async fn export(cx: Context, log: Log) -> Result<Reply, Error> {
-    let query = match log {
-        Log::User => filter::user_api_query(&filter::of_user_events(&cx).await?),
-        Log::Admin => Some(filter::admin_api_query(&filter::of_admin_events(&cx).await?)),
+    let (query, notice) = match log {
+        Log::User => {
+            let chosen = filter::of_user_events(&cx).await?;
+            (filter::user_api_query(&chosen), filter::scan_notice(&chosen.0))
+        }
+        Log::Admin => (Some(filter::admin_api_query(&filter::of_admin_events(&cx).await?)), None),
     };
     let list = with_filters(&cx, log.path());
     let call = query.map(|query| format!("{}?max={MAX_EVENTS}{query}", log.api()));
     let page = Page::new("Export CSV", format!("Export the {} of this view?", log.name()))
-        .crumb(cx.link("Events", &list));
+        .crumb(cx.link("Events", &list))
+        .with_all(notice);
     let form = Form::query("Download CSV")
         .consequence(format!("The file has the first {} events that match the filters.", number(MAX_EVENTS)))
         .consequence("Choose dates in the list to export the others.")

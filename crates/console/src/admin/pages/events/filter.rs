@@ -2,11 +2,15 @@
 
 use std::{fmt::Display, sync::Arc};
 
-use keyraft_core::{RealmView, admin::events::AdminFilter, services::events::Filter};
+use keyraft_core::{
+    RealmView,
+    admin::events::{AdminFilter, refusals::MAX_SCANNED},
+    services::events::Filter,
+};
 use keyraft_model::{EventType, Operation, ResourceType};
 use keyraft_web::time;
 
-use crate::admin::prelude::*;
+use crate::admin::{prelude::*, ui::number};
 
 /// The maximum length of a filter's value, in characters.
 const MAX_VALUE: usize = 255;
@@ -109,6 +113,15 @@ async fn of_user(cx: &Context, text: &str) -> Result<Filter, Error> {
         return Ok(by_id(text));
     }
     Ok(Filter { entered_name: text.to_owned(), only_failures: true, ..Filter::default() })
+}
+
+/// The notice that a filter by an unknown name reads only some events.
+pub(super) fn scan_notice(filter: &Filter) -> Option<Notice> {
+    let (end, limit) = (if filter.ascending { "oldest" } else { "newest" }, number(MAX_SCANNED));
+    let text = format!(
+        "An unknown name is found only in the {end} {limit} failures. Choose dates to search others."
+    );
+    (!filter.entered_name.is_empty()).then(|| Notice::warning(text))
 }
 
 pub(super) async fn of_user_events(cx: &Context) -> Result<(Filter, Vec<EventType>), Error> {
