@@ -1,6 +1,7 @@
 //! Spawns and supervises tasks, and reports overload.
 
 pub mod overload;
+pub mod slots;
 pub mod spans;
 pub mod supervised_tasks;
 

@@ -12,7 +12,7 @@ use super::{
     ImportRow, JobAction, MAX_ROWS, Problem, Subjects,
     stored::{self, Item, PART_ROWS},
 };
-use crate::{Core, Error, RealmView, identity::actor::Actor, representation::merge::invalid};
+use crate::{Core, Error, RealmView, identity::actor::Actor, representation::merge::invalid, runtime};
 
 /// The maximum size of a row as JSON, in bytes.
 const MAX_ROW_BYTES: usize = 64 * 1024;
@@ -143,7 +143,7 @@ async fn encode(items: impl FnOnce() -> Vec<Item> + Send + 'static) -> Result<Pl
         let total = check_total(items.len())?;
         Ok(Plan { total, parts: items.chunks(PART_ROWS as usize).map(part).collect::<Result<_, Error>>()? })
     };
-    tokio::task::spawn_blocking(work).await.map_err(|error| Error::Internal(error.to_string()))?
+    runtime::blocking(work).await?
 }
 
 /// Encodes a row, or one that fails in place of a row that is too large.

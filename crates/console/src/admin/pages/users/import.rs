@@ -1,6 +1,9 @@
 //! The import of users from a CSV file: the upload, and the mapping of its columns, which starts a dry run.
 
-use keyraft_core::admin::user_jobs::{Existing, JobAction, JobInput, Subjects, Upload};
+use keyraft_core::{
+    admin::user_jobs::{Existing, JobAction, JobInput, Subjects, Upload},
+    runtime::slots::{Slot, Slots},
+};
 
 use super::{invitation, jobs};
 use crate::{
@@ -20,6 +23,9 @@ const FORMAT_FIELDS: [&str; 3] = ["separator", "encoding", "headerRow"];
 const PREVIEW_ROWS: usize = 3;
 
 const EXAMPLE: &str = "username,email,firstName,lastName,groups\nann,ann@example.com,Ann,Lee,/staff";
+
+/// The requests that work on a file. Each takes a core, and a multiple of the file's size in memory.
+static READERS: Slots = Slots::new(2);
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
@@ -51,8 +57,9 @@ async fn upload(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", "users"));
     form.serve(&cx, page, async |submission| {
         let format = format(|key| submission.text(key))?;
+        let slot = READERS.acquire().await?;
         let bytes = submission.file(FILE_FIELD).map(|bytes| bytes.to_vec()).unwrap_or_default();
-        let bytes = blocking(move || Sheet::read(&bytes, &format).map(|_| bytes)).await?;
+        let bytes = blocking(&slot, move || Sheet::read(&bytes, &format).map(|_| bytes)).await?;
         let upload = Upload { name: submission.file_name(FILE_FIELD).to_owned(), bytes };
         let id = cx.core.admin().save_user_upload(&cx.actor, &cx.realm, &upload).await?;
         let query = FORMAT_FIELDS.map(|key| path!("{}={}", key, submission.text(key))).join("&");
@@ -72,16 +79,18 @@ fn format<'a>(value: impl Fn(&str) -> &'a str) -> Result<Format, Error> {
 
 /// Reads a file on a thread that serves no requests.
 async fn blocking<T: Send + 'static>(
+    slot: &Slot,
     read: impl FnOnce() -> Result<T, Unreadable> + Send + 'static,
 ) -> Result<T, Error> {
-    keyraft_core::runtime::blocking(read).await?.map_err(|cause| invalid(FILE_FIELD, cause.to_string()))
+    slot.blocking(read).await?.map_err(|cause| invalid(FILE_FIELD, cause.to_string()))
 }
 
 async fn map(cx: Context) -> Result<Reply, Error> {
     let id = cx.parameter("upload-id");
+    let slot = READERS.acquire().await?;
     let Upload { name, bytes } = cx.core.admin().user_upload(&cx.actor, &cx.realm, id).await?;
     let format = format(|key| cx.query.get(key).unwrap_or_default())?;
-    let sheet = blocking(move || Sheet::read(&bytes, &format)).await?;
+    let sheet = blocking(&slot, move || Sheet::read(&bytes, &format)).await?;
     let page =
         Page::new(TITLE, format!("{} has {}.", excerpt(&name), count(sheet.row_count, "user", "users")))
             .detail(sheet.describe())
@@ -107,7 +116,7 @@ async fn map(cx: Context) -> Result<Reply, Error> {
         };
         let targets = sheet.columns.iter().map(target).collect::<Result<_, _>>()?;
         let (mapping, realm) = (Mapping { targets, grants: submission.input()? }, cx.realm.clone());
-        let subjects = Subjects::Rows(blocking(move || mapping.rows(&sheet, realm.profile())).await?);
+        let subjects = Subjects::Rows(blocking(&slot, move || mapping.rows(&sheet, realm.profile())).await?);
         let input = JobInput { action: action(&submission.body), subjects, dry_run: true, label: name };
         let job_page = jobs::start(&cx, input).await?;
         Ok(cx.done(&(job_page + &path!("?{}={}", jobs::UPLOAD, id)), ""))
