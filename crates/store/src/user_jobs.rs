@@ -23,8 +23,7 @@ statements! {
               ORDER BY at_ms DESC, id DESC LIMIT $5 OFFSET $6";
     OLDER_FILES = "SELECT realm_id, id FROM user_job WHERE realm_id = $1 AND state = '' AND author_id = $2 \
                    ORDER BY at_ms DESC, id DESC LIMIT 100 OFFSET $3";
-    COUNT_RUNNING = "SELECT count(*) FROM (SELECT id FROM user_job WHERE realm_id = $1 AND state = 'running' \
-                     LIMIT $2) AS page";
+    RUNNING_AUTHORS = "SELECT author_id FROM user_job WHERE realm_id = $1 AND state = 'running' LIMIT 100";
     CLAIMABLE = "SELECT realm_id, id FROM user_job WHERE due_ms <= $1 AND state = 'running' ORDER BY due_ms LIMIT 100";
     EXPIRED = "SELECT realm_id, id FROM user_job WHERE due_ms <= $1 AND state <> 'running' ORDER BY due_ms LIMIT 100";
     CLAIM = "UPDATE user_job SET holder = $3, due_ms = $4, claims = claims + 1 \
@@ -183,12 +182,13 @@ pub async fn older_files(
     keys(OLDER_FILES, &on.rows(OLDER_FILES, args![realm.as_str(), author, keep]).await?)
 }
 
-/// Counts a realm's running jobs, up to `limit`.
+/// Returns the author of each of a realm's running jobs, for at most 100 jobs.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn count_running(on: &impl Source, realm: &RealmId, limit: i64) -> Result<i64, Error> {
-    on.row(COUNT_RUNNING, args![realm.as_str(), limit]).await?.map_or(Ok(0), |row| row.int(COUNT_RUNNING, 0))
+pub async fn running_authors(on: &impl Source, realm: &RealmId) -> Result<Vec<String>, Error> {
+    let rows = on.rows(RUNNING_AUTHORS, args![realm.as_str()]).await?;
+    rows.iter().map(|row| row.text(RUNNING_AUTHORS, 0)).collect()
 }
 
 /// Returns the running jobs that have been without a holder for the longest time.

@@ -96,3 +96,29 @@ async fn dry_run_belongs_to_its_author_and_realm_and_expires_before_a_real_one()
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn delegated_administrators_leave_room_for_other_jobs() -> Result<()> {
+    let (keyraft, smtp) = (in_process(&[]).await?, SilentMailServer::start().await?);
+    let realm = keyraft
+        .realm("shop", json!({"smtpServer": smtp.settings(), "adminPermissionsEnabled": true}))
+        .await?;
+    let (helen, _) = Jobs::as_new(&realm, "helen", "query-users").await?;
+    let (ivan, _) = Jobs::as_new(&realm, "ivan", "query-users").await?;
+    let admin = Jobs::of(&realm).await?;
+    // Two jobs that wait for the mail server occupy the node, so that no later one ends.
+    for rows in rows(4).chunks(2) {
+        admin.start(&import_and_invite(rows)).await?;
+    }
+    let _emails = (smtp.hold().await?, smtp.hold().await?);
+    let job = json!({"action": {"type": "unlock"}, "userIds": ["nobody"]});
+
+    for (jobs, sent, accepted) in [(&helen, 5, 2), (&admin, 3, 3), (&ivan, 2, 1), (&admin, 3, 2)] {
+        let requests = (0..sent).map(|_| jobs.send(Method::POST, "/user-jobs", &job));
+        let mut refused = futures::future::try_join_all(requests).await?;
+        refused.retain(|(status, _)| *status != 201);
+        assert_eq!(refused.len(), sent - accepted, "{refused:?}");
+        assert!(refused.iter().all(|(_, body)| body.to_string().contains("running jobs")), "{refused:?}");
+    }
+    Ok(())
+}

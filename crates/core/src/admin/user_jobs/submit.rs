@@ -2,7 +2,10 @@
 
 use futures::future::BoxFuture;
 use keyraft_model::{EntityKind, Operation, UnixMs};
-use keyraft_store::user_jobs::{self, Key, Record};
+use keyraft_store::{
+    Tx,
+    user_jobs::{self, Key, Record},
+};
 use serde_json::json;
 
 use super::{
@@ -21,7 +24,11 @@ use crate::{
 };
 
 /// The number of running jobs at which a realm takes no more.
-const MAX_RUNNING: i64 = 10;
+const MAX_RUNNING: usize = 10;
+/// The part of [`MAX_RUNNING`] that is reserved for the role `manage-users`.
+const RESERVED: usize = 2;
+/// The most running jobs of one delegated administrator.
+const MAX_PER_DELEGATE: usize = 2;
 /// The most groups or required actions in a job's action.
 const MAX_CHOICES: usize = 100;
 
@@ -58,7 +65,11 @@ impl Administration<'_> {
             let record = running(draft.key, owner, now, &definition)?;
             let job = stored::status(&record)?;
             let audit = audit(actor, realm, Operation::Create, "").created(&job.id).verbatim(|| json!(job));
-            self.write_audited(&audit, async |tx| user_jobs::put(&tx, &record).await).await?;
+            let written = self.write_audited(&audit, async |tx| admit(&tx, actor, &record).await).await;
+            if matches!(written, Err(Error::Invalid { .. })) {
+                user_jobs::delete(&self.store, &record.key).await?;
+            }
+            written?;
             self.user_job_submitted.notify_one();
             Ok(job)
         })
@@ -91,7 +102,7 @@ impl Administration<'_> {
             if !matches!(stored::status(&found)?, UserJob { dry_run: true, state: JobState::Finished, .. }) {
                 return Err(invalid("", "Only a finished dry run can be run."));
             }
-            Ok(user_jobs::put(&tx, record).await?)
+            admit(&tx, actor, record).await
         })
         .await?;
         self.user_job_submitted.notify_one();
@@ -119,13 +130,7 @@ impl Administration<'_> {
             | JobAction::SignOut
             | JobAction::Delete => {}
         }
-        if user_jobs::count_running(&self.store, &realm.id, MAX_RUNNING).await? >= MAX_RUNNING {
-            return Err(invalid(
-                "",
-                format!("This realm has {MAX_RUNNING} running jobs. Wait for one, or cancel one."),
-            ));
-        }
-        Ok(())
+        check_room(actor, &user_jobs::running_authors(&self.store, &realm.id).await?)
     }
 
     fn check_job_invitation(&self, realm: &RealmView, invitation: &Invitation) -> Result<(), Error> {
@@ -138,6 +143,29 @@ impl Administration<'_> {
             invalid("", "Invitations cannot be sent until the realm's email settings are complete.")
         })
     }
+}
+
+/// Stores a running job. The room is checked again, because parallel requests all pass the first check.
+async fn admit(tx: &Tx, actor: &Actor, record: &Record) -> Result<(), Error> {
+    check_room(actor, &user_jobs::running_authors(tx, &record.key.realm).await?)?;
+    Ok(user_jobs::put(tx, record).await?)
+}
+
+/// Checks that the actor may start a job beside the running jobs of `authors`.
+///
+/// A delegated administrator needs only `query-users`, and must not be able to block everybody else's jobs.
+fn check_room(actor: &Actor, authors: &[String]) -> Result<(), Error> {
+    let (caller, is_delegated) = (author::id_of(actor)?, !actor.has(Permission::ManageUsers));
+    let own = authors.iter().filter(|author| **author == caller).count();
+    let limit = if is_delegated { MAX_RUNNING - RESERVED } else { MAX_RUNNING };
+    let (subject, jobs) = if is_delegated && own >= MAX_PER_DELEGATE {
+        ("You have", own)
+    } else if authors.len() >= limit {
+        ("This realm has", authors.len())
+    } else {
+        return Ok(());
+    };
+    Err(invalid("", format!("{subject} {jobs} running jobs. Wait for one, or cancel one.")))
 }
 
 fn check_actions(realm: &RealmView, actions: &[String]) -> Result<(), Error> {
