@@ -5,7 +5,7 @@ use http::Method;
 use serde_json::{Value, json};
 
 use super::{Console, MARKUP, each, set_profile};
-use crate::{keyraft, shop::Shop};
+use crate::{authorization::delegation::Policies, keyraft, shop::Shop};
 
 #[tokio::test]
 async fn list_is_filtered_paged_and_exported() -> Result<()> {
@@ -161,5 +161,35 @@ async fn list_and_overview_show_lockouts_and_second_factors() -> Result<()> {
     }
     let first = console.open("users?state=password-only").await?;
     assert_eq!(console.follow(&first, "Next").await?.texts("tbody th a"), ["w21", "w22", "w23", "w24"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn state_filters_show_a_delegated_administrator_only_their_users() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let settings = json!({
+        "adminPermissionsEnabled": true, "bruteForceProtected": true, "failureFactor": 1, "waitIncrementSeconds": 600,
+    });
+    let realm = keyraft.realm("console-delegated-states", settings).await?;
+    let (alice, bob) = (realm.person("alice").await?, realm.person("bob").await?);
+    let (hidden, carol) =
+        (realm.person("hidden").await?, realm.create("/users", json!({"username": "carol"})).await?);
+    let helen = super::administrator(&realm, "helen", &["query-users"]).await?;
+    let (shop, policies) = (Shop::open(&realm, "shop").await?, Policies::of(&realm).await?);
+    policies.add("policy/user", json!({"name": "helen", "users": [helen.id]})).await?;
+    policies.apply("helen", "Users", &[&alice.id, &bob.id, &carol], "view").await?;
+    for name in ["alice", "hidden"] {
+        shop.token(&[("grant_type", "password"), ("username", name), ("password", "wrong")]).await?;
+    }
+    let mut console = Console::as_user(&realm, &helen).await?;
+
+    for (state, expected) in [("locked", &["alice"][..]), ("password-only", &["alice", "bob"])] {
+        for (search, expected) in
+            [("", expected), (alice.id.as_str(), &["alice"]), ("hidden", &[]), (hidden.id.as_str(), &[])]
+        {
+            let path = format!("users?state={state}&q={search}");
+            assert_eq!(console.open(&path).await?.texts("tbody th a"), expected, "{path}");
+        }
+    }
     Ok(())
 }
