@@ -10,6 +10,7 @@ use anyhow::{Context as _, bail, ensure};
 use http::{Method, StatusCode};
 use keyraft_crypto::Secret;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use reqwest::redirect::Policy;
 use rustls::pki_types::CertificateDer;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
@@ -117,7 +118,7 @@ impl Server {
         }
         let roots: Result<Vec<_>, _> =
             roots.iter().map(|root| reqwest::Certificate::from_der(root)).collect();
-        let http = http.tls_certs_merge(roots?).build()?;
+        let http = http.redirect(same_origin_redirects()).tls_certs_merge(roots?).build()?;
         let base = base.trim_end_matches('/').to_owned();
         Ok(Self { base, option, realm: String::new(), http, login, token: None, sessions: HashMap::new() })
     }
@@ -292,6 +293,18 @@ impl Server {
     }
 }
 
+/// Refuses a redirect to another origin, to which status 307 or 308 would send the passwords in a request's body.
+fn same_origin_redirects() -> Policy {
+    Policy::custom(|attempt| {
+        let target = attempt.url().origin();
+        if attempt.previous().first().is_some_and(|first| first.origin() == target) {
+            Policy::default().redirect(attempt)
+        } else {
+            attempt.error(format!("refused a redirect to another server, {}", target.ascii_serialization()))
+        }
+    })
+}
+
 async fn accepted(
     response: reqwest::Response,
     method: &str,
@@ -317,4 +330,37 @@ async fn json<T: DeserializeOwned>(mut response: reqwest::Response) -> anyhow::R
         body.extend_from_slice(&chunk);
     }
     serde_json::from_slice(&body).context("no JSON of the expected shape")
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::{Router, response::Redirect};
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    async fn serve(router: Router) -> String {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("binds");
+        let url = format!("http://{}", listener.local_addr().expect("is bound"));
+        tokio::spawn(async move { axum::serve(listener, router).await });
+        url
+    }
+
+    #[tokio::test]
+    async fn password_does_not_follow_a_redirect_to_another_server() {
+        let other = serve(Router::new().fallback(|| async { r#"{"access_token": "token"}"# })).await;
+        let url =
+            serve(Router::new().fallback(move || std::future::ready(Redirect::temporary(&other)))).await;
+        let address = Address { url: &url, option: "--server", connect_to: None, roots: &[] };
+        let login = Login {
+            realm: "master".into(),
+            name: "admin".into(),
+            secret: Secret::new("secret"),
+            is_client: false,
+        };
+
+        let error = Server::new(&address, login).expect("is created").token().await.expect_err("is refused");
+
+        assert!(format!("{error:#}").contains("refused a redirect"), "{error:#}");
+    }
 }
