@@ -290,11 +290,16 @@ async fn account_api_can_list_an_unused_application() -> Result<()> {
     let realm = keyraft.realm("shown", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     realm.client("wiki", json!({ "alwaysDisplayInConsole": true })).await?;
+    let restricted = json!({ "keyraft.access.groups": "/finance" });
+    realm.client("payroll", json!({ "alwaysDisplayInConsole": true, "attributes": restricted })).await?;
     let account_client = AccountClient::with(&shop, &shop.sign_in(&alice).await?)?;
 
     let listed = account_client.ask(Method::GET, "/applications", None).await?.1.to_string();
 
-    assert!(listed.contains("wiki") && !listed.contains("admin-cli"), "{listed}");
+    assert!(
+        listed.contains("wiki") && listed.contains("payroll") && !listed.contains("admin-cli"),
+        "{listed}"
+    );
     Ok(())
 }
 

@@ -53,6 +53,7 @@ pub(super) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
     let mut applications = signed_in.account.applications().await?;
     applications
         .retain(|application| application.client.client.client_id != CLIENT || is_revocable(application));
+    applications.retain(|application| application.admits || application.has_access());
     applications.sort_by_key(|application| std::cmp::Reverse(application.last_use));
     let (mut tiles, mut entries) = (Vec::new(), Vec::new());
     for application in &applications {

@@ -32,8 +32,7 @@ impl Application {
 }
 
 impl Account {
-    /// Lists the clients with a session, offline token or consent of the user, and those that are always listed and
-    /// admit the user.
+    /// Lists the clients with a session, offline token or consent of the user, and those that are always listed.
     pub(crate) async fn applications(&self) -> Result<Vec<Application>, Error> {
         self.require(READS_APPLICATIONS)?;
         let sessions =
@@ -61,7 +60,6 @@ impl Account {
                 consent: consents.iter().find(|consent| consent.client == id).cloned(),
             });
         }
-        applications.retain(|application| application.admits || application.has_access());
         Ok(applications)
     }
 
