@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::{ALIAS, Broker};
 use crate::{
+    console::Console,
     flow_engine::{assert_page, has_code, realm_with, submit},
     keyraft,
     shop::{Shop, parameter},
@@ -211,12 +212,13 @@ async fn brokered_login_refuses_disabled_locked_unadmitted_and_other_users() -> 
 }
 
 #[tokio::test]
-async fn error_description_reaches_the_event_and_the_page_blames_no_password() -> Result<()> {
+async fn error_description_reaches_the_administrator_and_the_page_blames_no_password() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("described", json!({ "eventsEnabled": true })).await?;
     let broker = Broker::open(&realm, json!({})).await?;
+    let mut console = Console::of(&realm).await?;
 
-    for error in ["invalid_request", "access_denied"] {
+    for error in ["access_denied", "invalid_request"] {
         let mut agent = Agent::new(&keyraft);
         let request = broker.sign_in(&mut agent, &[]).await?.url;
         let description = format!("{error}\nnot assigned {}", "é".repeat(300));
@@ -232,12 +234,12 @@ async fn error_description_reaches_the_event_and_the_page_blames_no_password() -
         for text in ["password again", "aria-invalid", "not assigned"] {
             assert!(!page.body.contains(text), "{text}");
         }
-        let kept: String = description.replace('\n', " ").chars().take(255).collect();
-        broker
-            .event_where("IDENTITY_PROVIDER_LOGIN_ERROR", |event| {
-                event["details"]["error_description"] == kept
-            })
-            .await?;
+        let refusals = console.open("events/refusals").await?.text();
+        assert!(refusals.contains(&format!("{error} not assigned")), "{refusals}");
     }
+    let kind = "IDENTITY_PROVIDER_LOGIN_ERROR";
+    let kept: String = "invalid_request not assigned ".chars().chain(['é'; 300]).take(255).collect();
+    let event = broker.event_where(kind, |event| event["details"]["error_description"] == kept).await?;
+    assert_eq!(keyraft.read(&realm.path(&format!("/events?type={kind}"))).await?, json!([event]));
     Ok(())
 }

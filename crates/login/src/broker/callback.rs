@@ -42,7 +42,7 @@ pub(super) struct Declined {
     pub(super) code: String,
     /// The reason, for the event.
     pub(super) reason: String,
-    /// The provider's own words, or nothing. Anyone can forge them, so they go to the event and never to a page.
+    /// The provider's own words, or nothing. Anyone can forge them, so only administrators see them.
     pub(super) description: String,
 }
 

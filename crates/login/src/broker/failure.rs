@@ -117,7 +117,13 @@ pub(super) async fn declined(
         _ => {
             let mut details = vec![("identity_provider", provider.alias.as_str()), ("reason", reason)];
             details.extend((!description.is_empty()).then_some(("error_description", description.as_str())));
-            cx.event(EventType::IdentityProviderLoginError, Some(LOGIN_FAILURE), &details);
+            let (kind, error) = (EventType::IdentityProviderLoginError, Some(LOGIN_FAILURE));
+            if code == "access_denied" {
+                // Keycloak emits no event, and many providers describe a cancellation too.
+                cx.core().events.remember(&cx.build_event(cx.user.as_deref(), kind, error, &details));
+            } else {
+                cx.event(kind, error, &details);
+            }
         }
     }
     if cx.request.silent {
