@@ -25,6 +25,9 @@ use crate::{
 /// The most users that one transaction writes.
 const BATCH: usize = 250;
 
+/// The reason in a login's event. The log and the result of a sync name the entry and the other user.
+const NOT_IMPORTED: &str = "the entry has another user's username or email address, or cannot be stored";
+
 /// The result of synchronizing entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Imported {
@@ -75,7 +78,7 @@ impl Core {
             Some(Outcome::Added(id) | Outcome::Known(id) | Outcome::KeptNames(id, _)) => {
                 Ok(self.user(realm, &id).await?.into())
             }
-            Some(Outcome::Failed(reason)) => Ok(Lookup::Unusable(reason)),
+            Some(Outcome::Failed(_)) => Ok(Lookup::Unusable(NOT_IMPORTED.to_owned())),
             None => Ok(Lookup::Absent),
         }
     }

@@ -118,9 +118,9 @@ impl LdapProvider {
         let Some(attribute) = self.users.attribute_of(field) else { return Ok(Lookup::Absent) };
         let mut found = self.users.find(Some(Filter::equal(attribute, value)), 2).await?;
         if let [one, other, ..] = &found[..] {
-            tracing::warn!(provider = %self.component.id, attribute, "several LDAP entries have the same name");
-            let (one, other) = (&one.entry.dn, &other.entry.dn);
-            return Ok(Lookup::Unusable(format!("the entries {one} and {other} have the same {attribute}")));
+            let entries = format!("{} and {}", one.entry.dn, other.entry.dn);
+            tracing::warn!(provider = %self.component.id, attribute, ?entries, "several LDAP entries have the same name");
+            return Ok(Lookup::Unusable(format!("several entries have the same {attribute}")));
         }
         Ok(found.pop().into())
     }

@@ -19,6 +19,8 @@ pub(super) enum Lookup<T> {
     Found(T),
     Absent,
     /// There may be an entry, but it cannot be used for this reason.
+    ///
+    /// Prevents disclosure of users: `view-events` suffices to read the reason, so it must name no user or entry.
     Unusable(String),
 }
 

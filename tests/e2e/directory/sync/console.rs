@@ -67,7 +67,7 @@ async fn console_adds_tests_and_syncs_an_ldap_provider() -> Result<()> {
 }
 
 #[tokio::test]
-async fn shared_email_address_is_named_in_the_sync_result_and_the_event() -> Result<()> {
+async fn shared_email_address_is_named_in_the_sync_result_but_not_in_the_event() -> Result<()> {
     let (Some(ldap), keyraft) = (OpenLdap::start().await?, keyraft().await?) else { return Ok(()) };
     let second = people(&ldap, 2)?.remove(1);
     ldap.replace(&second, "mail", &["u0@example.test"])?;
@@ -84,9 +84,10 @@ async fn shared_email_address_is_named_in_the_sync_result_and_the_event() -> Res
     assert!(!Console::as_user(realm, &viewer).await?.open(&page).await?.text().contains("u0@example.test"));
 
     let (shop, mut agent) = (Shop::open(realm, "shop").await?, Agent::new(&keyraft));
-    let ambiguous = format!("the entries {} and {second} have the same mail", OpenLdap::person_dn("u0"));
+    let ambiguous = "several entries have the same mail";
+    let taken = "the entry has another user's username or email address, or cannot be stored";
     for (name, expected) in
-        [("U1", json!(reason)), ("nobody", json!(null)), ("u0@example.test", json!(ambiguous))]
+        [("U1", json!(taken)), ("nobody", json!(null)), ("u0@example.test", json!(ambiguous))]
     {
         if name.contains('@') {
             lab.try_sync("remove-imported-users").await?;

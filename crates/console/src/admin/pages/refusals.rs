@@ -84,12 +84,7 @@ async fn list(cx: &Context, refusals: &[Event]) -> Result<Rows, Error> {
     let (mut names, mut rows) = (Names::new(cx), Rows::default());
     for refusal in refusals {
         let is_about_uri = refusal.error.as_deref() == Some("invalid_redirect_uri");
-        let details = DETAILS.iter().filter(|(name, _)| match *name {
-            "redirect_uri" => is_about_uri,
-            // A directory's reason names users.
-            "reason" => cx.has(Permission::ViewUsers) || !refusal.details.contains_key("user_federation"),
-            _ => true,
-        });
+        let details = DETAILS.iter().filter(|(name, _)| is_about_uri || *name != "redirect_uri");
         let details =
             details.filter_map(|(name, label)| Some(format!("{label}: {}", refusal.details.get(*name)?)));
         let labeled =

@@ -160,7 +160,7 @@ pub(super) const CAUSES: &[Cause] = &[
     Cause {
         signs: &[CodeWithDetail("user_not_found", "user_federation")],
         summary: "The user's directory entry could not be imported.",
-        remedy: "Resolve the conflict in the directory or in this realm.",
+        remedy: "Find the conflict in the result of a full sync or in the server's log, and resolve it.",
         fix: fixes::DIRECTORY_SYNC,
     },
     Cause {
