@@ -190,3 +190,17 @@ async fn stored_refusal_is_listed_once_and_outlives_the_memory() -> Result<()> {
     assert!(console.open(&format!("find?q={id}")).await?.href("No client has this client ID.").is_ok());
     Ok(())
 }
+
+#[tokio::test]
+async fn fix_leads_to_a_provider_whose_alias_is_new() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("refusals-alias", json!({})).await?;
+    realm.create("/identity-provider/instances", json!({"alias": "new", "providerId": "oidc"})).await?;
+    Agent::new(&keyraft).open(&format!("{}/broker/new/endpoint", realm.issuer())).await?;
+
+    let mut console = Console::of(&realm).await?;
+    let found = search(&mut console, "").await?;
+    let page = console.follow(&found, "Open the identity provider").await?;
+    assert!(page.has("[name='config/clientId']"), "{}", page.text());
+    Ok(())
+}

@@ -66,10 +66,22 @@ fn is_addressable(alias: &str) -> bool {
     !matches!(alias, "" | "new" | "." | "..")
 }
 
-/// The path of a provider's page. It has the internal id if the alias would lead elsewhere.
+/// The name of a provider in paths: its alias, or its internal id if the alias would lead elsewhere.
+pub(super) fn idp_segment(idp: &IdentityProvider) -> &str {
+    idp.internal_id.as_deref().filter(|_| !is_addressable(&idp.alias)).unwrap_or(&idp.alias)
+}
+
+/// The path of a provider's page.
 fn idp_path(idp: &IdentityProvider) -> String {
-    let id = idp.internal_id.as_ref().filter(|_| !is_addressable(&idp.alias));
-    path!("identity-providers/{}", id.unwrap_or(&idp.alias))
+    path!("identity-providers/{}", idp_segment(idp))
+}
+
+/// Like [`idp_path`], by alias. It leads to the list if it needs the id of a provider that this request has added.
+pub(super) fn alias_path(cx: &Context, alias: &str) -> String {
+    if is_addressable(alias) {
+        return path!("identity-providers/{}", alias);
+    }
+    cx.realm.identity_providers.find(ListKey::Alias, alias).map_or_else(|| PATH.to_owned(), idp_path)
 }
 
 /// The provider in the path, with its secrets.

@@ -2,7 +2,7 @@
 
 use keyraft_core::admin::references::{Names, Owner};
 
-use crate::admin::prelude::*;
+use crate::admin::{pages::identity_providers::alias_path, prelude::*};
 
 /// The most settings that are named.
 const MAX_SHOWN: usize = 20;
@@ -44,8 +44,8 @@ fn path_of(cx: &Context, owner: &Owner) -> String {
         Owner::Policy(client, _) => path!("clients/{}/authorization/policies", client),
         Owner::ClientPolicy(_) => "settings/client-policies".to_owned(),
         Owner::RegistrationPolicy(_) => "settings/client-registration".to_owned(),
-        Owner::IdentityProvider(alias) => path!("identity-providers/{}", alias),
-        Owner::ProviderMapper(alias) => path!("identity-providers/{}/mappers", alias),
+        Owner::IdentityProvider(alias) => alias_path(cx, alias),
+        Owner::ProviderMapper(alias) => alias_path(cx, alias) + "/mappers",
         Owner::DirectoryMapper(provider, _) => path!("user-federation/{}/mappers", provider),
     }
 }

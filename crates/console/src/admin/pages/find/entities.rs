@@ -6,7 +6,7 @@ use keyraft_model::{Role, User};
 
 use super::{Hit, Query, best};
 use crate::admin::{
-    pages::{groups::members, roles::role_path},
+    pages::{groups::members, identity_providers::alias_path, roles::role_path},
     prelude::*,
 };
 
@@ -128,15 +128,11 @@ pub(super) fn of_realm(cx: &Context, query: &Query<'_>) -> Vec<Hit> {
             query.rank(provider.internal_id.as_deref().unwrap_or_default(), &names)
         });
         for provider in found {
-            add("Identity provider", &provider.alias, path!("identity-providers/{}", provider.alias));
+            add("Identity provider", &provider.alias, alias_path(cx, &provider.alias));
         }
         for mapper in realm.identity_provider_mappers.iter().filter(|mapper| mapper.id == query.text) {
             let alias = mapper.identity_provider_alias.as_deref().unwrap_or_default();
-            add(
-                "Mapper",
-                mapper.name.as_deref().unwrap_or(&mapper.id),
-                path!("identity-providers/{}", alias),
-            );
+            add("Mapper", mapper.name.as_deref().unwrap_or(&mapper.id), alias_path(cx, alias));
         }
     }
     hits

@@ -10,7 +10,7 @@ use keyraft_model::{ClientUuid, UnixMs, User, action_id, setting::smtp_config, u
 use keyraft_web::time;
 
 use crate::admin::{
-    pages::{authorization::help_desk, recommended},
+    pages::{authorization::help_desk, identity_providers::alias_path, recommended},
     prelude::*,
 };
 
@@ -109,11 +109,9 @@ async fn access_findings(cx: &Context) -> Result<Vec<Finding>, Error> {
             AccessWarning::CertificateHeader => {
                 (Permission::ManageRealm, "Open server info", "server".to_owned())
             }
-            AccessWarning::StoredUsers(alias) => (
-                Permission::ViewIdentityProviders,
-                "Open the provider",
-                path!("identity-providers/{}", alias),
-            ),
+            AccessWarning::StoredUsers(alias) => {
+                (Permission::ViewIdentityProviders, "Open the provider", alias_path(cx, alias))
+            }
             AccessWarning::GrantBelowLevel(id, _) => {
                 (Permission::ViewClients, "Open the client", path!("clients/{}", id))
             }

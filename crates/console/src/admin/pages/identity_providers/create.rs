@@ -5,7 +5,7 @@ use keyraft_core::admin::identity_providers::{
 };
 use keyraft_model::{EntityKind, JsonObject, setting::broker_config};
 
-use super::{API, PATH, SAML, at_field, discovery, fields, is_addressable, saml, test, unused_type};
+use super::{API, PATH, SAML, alias_path, at_field, discovery, fields, saml, test, unused_type};
 use crate::admin::prelude::*;
 
 /// The configuration key that records the URL of a discovery document.
@@ -110,8 +110,7 @@ async fn input(cx: &Context, kind: &Provider, mut body: Value) -> Result<Identit
 pub(super) async fn add(cx: &Context, input: &IdentityProviderInput) -> Result<Reply, Error> {
     let alias = input.alias.as_deref().unwrap_or_default();
     cx.core.admin().create_identity_provider(&cx.actor, &cx.realm, input).await.map_err(at_field)?;
-    let path = if is_addressable(alias) { path!("identity-providers/{}", alias) } else { PATH.to_owned() };
-    Ok(cx.done(&path, format!("The identity provider {alias} is added.")))
+    Ok(cx.done(&alias_path(cx, alias), format!("The identity provider {alias} is added.")))
 }
 
 async fn import(cx: Context) -> Result<Reply, Error> {

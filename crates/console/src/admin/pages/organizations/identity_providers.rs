@@ -4,7 +4,10 @@ use keyraft_core::{admin::identity_providers, realm::organization_index::identit
 use keyraft_model::{EntityKind, IdentityProvider, Organization, text};
 
 use super::{find, frame, page_of, question, routing};
-use crate::admin::{pages::groups::more_hint, prelude::*};
+use crate::admin::{
+    pages::{groups::more_hint, identity_providers::alias_path},
+    prelude::*,
+};
 
 const ALIAS_FIELD: &str = "alias";
 
@@ -58,7 +61,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let (providers, pager) = Paging::of(&cx).slice(&cx, providers);
     let row = |provider: &IdentityProvider| {
         let alias = &provider.alias;
-        let name = Text::from(cx.link(alias, &path!("identity-providers/{}", alias)));
+        let name = Text::from(cx.link(alias, &alias_path(&cx, alias)));
         Row::new(name + provider.display_name.as_ref().map(Text::meta))
             .cell(&provider.provider_id)
             .cell(routing::describe(provider))

@@ -5,7 +5,7 @@ use keyraft_core::transfer::import::{
     partial::{Action, ImportResult},
 };
 
-use crate::admin::{prelude::*, ui::number};
+use crate::admin::{pages::identity_providers::alias_path, prelude::*, ui::number};
 
 /// The maximum number of rows in the result of a partial import.
 const MAX_RESULTS: usize = 1_000;
@@ -76,7 +76,7 @@ fn row(cx: &Context, result: &ImportResult) -> Row {
         "CLIENT" => ("Client", path!("clients/{}", id)),
         "REALM_ROLE" => ("Realm role", path!("roles/{}", id)),
         "CLIENT_ROLE" => ("Client role", path!("clients/{}/roles", id)),
-        "IDP" => ("Identity provider", path!("identity-providers/{}", result.name)),
+        "IDP" => ("Identity provider", alias_path(cx, &result.name)),
         _ => ("Identity provider mapper", "identity-providers".to_owned()),
     };
     let state = match result.action {

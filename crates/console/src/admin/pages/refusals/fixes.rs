@@ -2,7 +2,7 @@
 
 use keyraft_model::Event;
 
-use crate::admin::prelude::*;
+use crate::admin::{pages::identity_providers::idp_segment, prelude::*};
 
 /// A link to a page, or to one of its fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,9 +48,9 @@ async fn entity(cx: &Context, parameter: &str, refusal: &Event) -> Result<Option
         ("{client}", Some(id), _) => cx.core.client(realm, id).await?.map(|view| view.client.id.to_string()),
         ("{user}", _, Some(id)) => cx.core.user(realm, &id.into()).await?.map(|_| id.to_owned()),
         ("{provider}", ..) => {
-            let exists =
-                |alias: &&String| realm.identity_providers.iter().any(|known| known.alias == **alias);
-            details.get("identity_provider").filter(exists).cloned()
+            let alias = details.get("identity_provider");
+            let provider = realm.identity_providers.iter().find(|known| Some(&known.alias) == alias);
+            provider.map(|provider| idp_segment(provider).to_owned())
         }
         ("{directory}", ..) => {
             let exists = |id: &&String| realm.components.iter().any(|known| known.id.as_str() == id.as_str());

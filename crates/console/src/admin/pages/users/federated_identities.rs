@@ -4,7 +4,7 @@ use keyraft_core::admin::{federated_identities, identity_providers};
 use keyraft_model::{EntityKind, FederatedIdentity, User};
 
 use super::{frame, question};
-use crate::admin::prelude::*;
+use crate::admin::{pages::identity_providers::alias_path, prelude::*};
 
 const PROVIDER_FIELD: &str = "identityProvider";
 
@@ -35,7 +35,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let (links, pager) = Paging::of(&cx).slice(&cx, federated_identities::of_user(&cx.realm, &record.user));
     let row = |link: FederatedIdentity| {
         let alias = &link.identity_provider;
-        Row::new(cx.link(alias, &path!("identity-providers/{}", alias)))
+        Row::new(cx.link(alias, &alias_path(&cx, alias)))
             .cell(link.user_name)
             .cell(link.user_id.map(Text::code))
             .action(
