@@ -34,13 +34,16 @@ async fn django_allauth_signs_in() -> Result<()> {
 #[tokio::test]
 async fn authlib_signs_in() -> Result<()> {
     let Some(keyraft) = server(&["python3"]).await? else { return Ok(()) };
-    let site = Site::register(&keyraft, "web", "/callback").await?;
-    let [routes] = site.tab.code("Python Authlib").await?;
-    site.write("app.py", &[include_str!("python/flask_app.py"), &routes].concat())?;
-    let flask =
-        site.start(python(&site, "flask")?.args(["run", "--port", &site.port.to_string()]), "/").await?;
+    for callback in ["/callback", "/", "/login"] {
+        let site = Site::register(&keyraft, "web", callback).await?;
+        let [routes] = site.tab.code("Python Authlib").await?;
+        site.write("app.py", &[include_str!("python/flask_app.py"), &routes].concat())?;
+        let flask =
+            site.start(python(&site, "flask")?.args(["run", "--port", &site.port.to_string()]), "/").await?;
 
-    site.shows_also_with_pkce("/login", "alice@example.com").await.with_context(|| flask.log())
+        site.shows_also_with_pkce("/login", "alice@example.com").await.with_context(|| flask.log())?;
+    }
+    Ok(())
 }
 
 #[tokio::test]

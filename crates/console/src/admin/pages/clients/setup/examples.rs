@@ -247,7 +247,7 @@ pub(super) fn authlib(values: &Values<'_>) -> Vec<String> {
     vec![format!(
         r#"# pip install authlib flask requests
 from authlib.integrations.flask_client import OAuth
-from flask import redirect, session
+from flask import redirect, request, session
 
 keyraft = OAuth(app).register(
     "keyraft",
@@ -265,10 +265,13 @@ keyraft = OAuth(app).register(
 def login():
     return keyraft.authorize_redirect({redirect})
 
-@app.route({path})
+# Not a route, so that a page can have the same path.
+@app.before_request
 def callback():
-    session["user"] = keyraft.authorize_access_token()["userinfo"]
-    return redirect("/")"#
+    is_answer = "state" in request.args and ("code" in request.args or "error" in request.args)
+    if request.path == {path} and is_answer:
+        session["user"] = keyraft.authorize_access_token()["userinfo"]
+        return redirect("/")"#
     )]
 }
 
