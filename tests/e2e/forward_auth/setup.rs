@@ -117,6 +117,7 @@ async fn forward_auth_is_set_by_administrators_and_shown_in_the_console() -> Res
     let mut console = Console::of(&realm).await?;
     for proxy in ["", "caddy", "nginx", "envoy"] {
         let page = console.open(&format!("clients/{uuid}/setup?proxy={proxy}")).await?.0.body;
+        assert_eq!(page.contains("keyraft:8080"), proxy != "envoy", "{page}");
         assert!(page.matches("/realms/forward-setup/forward-auth/my%20wiki%3B").count() > 1, "{page}");
         assert!(!page.contains("wiki.example.com"), "{page}");
     }

@@ -8,12 +8,12 @@ use keyraft_wire::oauth::{RedirectUris, redirect_uri};
 use super::{copyable, settings};
 use crate::admin::prelude::*;
 
-/// The id, name and configuration of each proxy.
-const PROXIES: [(&str, &str, &str); 4] = [
-    ("", "Traefik", include_str!("proxies/traefik.yml")),
-    ("caddy", "Caddy", include_str!("proxies/Caddyfile")),
-    ("nginx", "nginx", include_str!("proxies/nginx.conf")),
-    ("envoy", "Envoy", include_str!("proxies/envoy.yaml")),
+/// The id and name of each proxy, with its configuration if the tests run it.
+const PROXIES: [(&str, &str, Option<&str>); 4] = [
+    ("", "Traefik", Some(include_str!("proxies/traefik.yml"))),
+    ("caddy", "Caddy", Some(include_str!("proxies/Caddyfile"))),
+    ("nginx", "nginx", Some(include_str!("proxies/nginx.conf"))),
+    ("envoy", "Envoy", None),
 ];
 
 /// The endpoint's path in the configurations.
@@ -44,23 +44,35 @@ pub(super) fn section(cx: &Context, client: &Client) -> Section {
     let path = format!("{}/realms/{realm}/forward-auth/{client_id}", cx.origin.root);
     let chosen = PROXIES.into_iter().find(|(id, ..)| cx.query.get("proxy") == Some(*id));
     let (id, name, example) = chosen.unwrap_or(PROXIES[0]);
+    let facts =
+        copyable([("Endpoint", path.clone()), ("Sign-out link", format!("{origin}{own_path}/sign-out"))]);
+    let section = Section::new("Forward authentication")
+        .with_all(missing.map(Notice::warning))
+        .with(facts)
+        .with(Filters::new(cx).facets("proxy", PROXIES.map(|(id, name, _)| (id, name))));
+    let Some(example) = example else { return with_envoy_values(section, &path) };
     let host = origin.split_once("://").map_or(EXAMPLE_HOST, |(_, host)| host);
     let site = match id {
         "caddy" => origin.as_str(),
         _ => host.rsplit_once(':').filter(|_| !host.ends_with(']')).map_or(host, |(name, _)| name),
     };
     let code = example.replace(EXAMPLE_HOST, site).replace(EXAMPLE_PATH, &path);
-    let facts = copyable([("Endpoint", path), ("Sign-out link", format!("{origin}{own_path}/sign-out"))]);
     let advice = Text::from("Replace ")
         + Text::code("app:3000")
         + " with the application's address, and "
         + Text::code("keyraft:8080")
         + " with an address at which the proxy reaches Keyraft directly. The application must be reachable only \
            through the proxy.";
-    Section::new("Forward authentication")
-        .with_all(missing.map(Notice::warning))
-        .with(facts)
-        .with(Filters::new(cx).facets("proxy", PROXIES.map(|(id, name, _)| (id, name))))
-        .with(Paragraph::new(advice))
-        .with(Code::new(format!("the configuration for {name}"), code))
+    section.with(Paragraph::new(advice)).with(Code::new(format!("the configuration for {name}"), code))
+}
+
+/// Adds the values for Envoy's external authorization filter. `path` is that of the endpoint.
+fn with_envoy_values(section: Section, path: &str) -> Section {
+    let advice = Text::from("Keyraft is not tested with Envoy. Its documentation has an example in ")
+        + Text::code("docs/forward-auth.md")
+        + ", with the headers to pass on. The application must be reachable only through the proxy.";
+    section.with(Paragraph::new(advice)).with(copyable([
+        ("HTTP filter", "envoy.filters.http.ext_authz".to_owned()),
+        ("Path prefix", format!("{path}/envoy")),
+    ]))
 }
