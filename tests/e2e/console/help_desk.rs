@@ -52,7 +52,8 @@ async fn members_reset_the_passwords_of_users_but_not_of_administrators_or_membe
     let auditor = administrator(&realm, "auditor", &["view-events"]).await?;
     let gone = realm.person("gone").await?;
     let mut root = Console::of(&realm).await?;
-    root.submit(PAGE, &[("members", "carl\ndana\ngone")]).await?;
+    let ready = root.submit(PAGE, &[("members", "carl\ndana\ngone")]).await?;
+    assert!(ready.0.body.contains("cannot unlock users"), "{}", ready.text());
     delete(&realm, &format!("/users/{}", gone.id)).await?;
 
     let mut member = Console::as_user(&realm, &carl).await?;

@@ -47,6 +47,7 @@ async fn show(cx: Context) -> Result<Reply, Error> {
     }
     let desk = HelpDesk::read(&cx, &cx.realm).await?;
     let mut page = Page::new("Help desk", "Its members find users and reset their passwords.")
+        .detail("They cannot unlock users: that needs the scope manage, which also changes and deletes them.")
         .with_all(desk.conflict(&cx).map(Notice::warning));
     let form = if let Some(group) = desk.established_group(&cx.realm) {
         page = page.with(status(&cx, &desk, group).await?);
@@ -71,7 +72,7 @@ fn first_form<'a>(cx: &Context) -> Form<'a> {
         .consequence(
             "Members can view every user, and set the password of any user who is not an administrator.",
         )
-        .consequence("They cannot change, unlock or delete users, or remove a second factor.")
+        .consequence("They cannot change or delete users, or remove a second factor.")
         .field(members_field("Members").required())
         .field(
             Field::text("group", "Group")
