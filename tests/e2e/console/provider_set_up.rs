@@ -153,3 +153,25 @@ async fn link_form_sets_the_domain_and_the_providers_page_changes_it() -> Result
     assert_eq!(config().await?, json!({}));
     Ok(())
 }
+
+#[tokio::test]
+async fn unexpected_issuer_is_reported_in_the_test_and_on_saving() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("console-issuer", json!({})).await?;
+    let (mut console, issuer) = (Console::of(&realm).await?, realm.issuer());
+    let (path, other) = ("identity-providers/new/oidc", format!("{issuer}-other"));
+
+    for (alias, typed) in [("same", ""), ("other", other.as_str())] {
+        let fields = [
+            ("alias", alias),
+            ("fromUrl", &issuer),
+            ("config/clientId", "shop"),
+            ("config/clientSecret", "secret"),
+            ("config/issuer", typed),
+        ];
+        for page in [console.test_connection(path, &fields).await?, console.submit(path, &fields).await?] {
+            assert_eq!(page.0.body.contains("names the issuer"), alias == "other", "{}", page.text());
+        }
+    }
+    Ok(())
+}

@@ -8,7 +8,7 @@ use keyraft_harness::{
 use serde_json::{Value, json};
 
 use super::{Console, administrator, agent::Screen, clients::upload};
-use crate::keyraft;
+use crate::{in_process, keyraft};
 
 const POST: &str = "urn:oasis:names:tc:SAML:2.0:bindings:HTTP-POST";
 const CONSUMER: &str = "attributes/saml_assertion_consumer_url_post";
@@ -219,6 +219,29 @@ async fn pasted_message_is_judged_but_not_used_up() -> Result<()> {
         assert!(lede(&accepted).contains("from partner would be accepted"), "{}", accepted.text());
         let forged = console.submit(path, &[("message", &response.replace(">ada<", ">eve<"))]).await?;
         assert!(lede(&forged).contains("would be refused"), "{}", forged.text());
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn metadata_that_names_another_internal_server_is_refused_or_reported() -> Result<()> {
+    let keyraft = in_process(&["--outbound-allowed-networks=127.0.0.2"]).await?;
+    let realm = keyraft.realm("console-saml-internal", json!({"organizationsEnabled": true})).await?;
+    let (mut console, keys) = (Console::of(&realm).await?, Keys::shared(1)?);
+    let own = realm.issuer();
+    let logout = format!(r#"<SingleLogoutService Binding="{POST}" Location="{own}"/><NameIDFormat>"#);
+    let document = metadata(&own, ("IDPSSODescriptor", "SingleSignOnService"), Some(keys.certificate()))
+        .replace("<NameIDFormat>", &logout);
+    let listener = Listener::start(move |_| document.clone()).await?;
+
+    let organization =
+        [("name", "Org"), ("domains", "org.test"), ("provider", "saml"), ("metadataUrl", &listener.url)];
+    let refused = console.try_submit("organizations/set-up", &organization).await?;
+    assert_eq!(refused.status(), 400);
+    let (path, fields) = ("identity-providers/new/saml-metadata", [("fromUrl", listener.url.as_str())]);
+    for page in [refused, console.test_connection(path, &fields).await?, console.submit(path, &fields).await?]
+    {
+        assert!(page.0.body.contains("internal or unknown"), "{}", page.text());
     }
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! Identity providers.
 
-mod create;
+pub(super) mod create;
 pub(super) mod discovery;
 pub(super) mod fields;
 mod mappers;

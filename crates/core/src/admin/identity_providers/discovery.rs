@@ -28,16 +28,19 @@ const FIELDS: [(&str, &str); 7] = [
 /// The configuration keys that an `oauth2` provider does not have.
 const OPENID_KEYS: [&str; 4] = ["jwksUrl", "logoutUrl", "useJwksUrl", "validateSignature"];
 
+/// The SAML settings that may hold a URL which the server never requests.
+const NEVER_REQUESTED: [&str; 3] = ["idpEntityId", "nameIDPolicyFormat", "singleSignOnServiceUrl"];
+
 type Parser = fn(&str, &[u8], UnixMs) -> Result<JsonObject, Error>;
 
-/// The configuration that the console proposes for a discovery document.
+/// The configuration that the console proposes for a discovery document or SAML metadata.
 #[derive(Debug)]
 pub struct Proposal {
     /// As [`propose`] returns it, with the document's URL.
     pub config: JsonObject,
     /// The origin of one of its URLs that names another server than the document's, with an internal or unknown address.
     ///
-    /// Prevents SSRF: saved URLs count as an administrator's, so they must see such a configuration before it is used.
+    /// Prevents SSRF: saved URLs count as an administrator's, so the form must refuse or report this one.
     pub internal_url: Option<String>,
 }
 
@@ -129,7 +132,10 @@ pub fn propose(provider_id: &str, document: &[u8], now: UnixMs) -> Result<JsonOb
 /// Finds a URL in the configuration from `source` that the guard does not allow a document to choose.
 async fn internal_url(guard: &Guard, source: &str, config: &JsonObject) -> Option<String> {
     let mut allowed = Vec::from_iter(Url::parse(source).map(|source| source.origin()));
-    for value in config.values() {
+    for (key, value) in config {
+        if NEVER_REQUESTED.contains(&key.as_str()) {
+            continue;
+        }
         let Some(url) = value.as_str().and_then(|text| Url::parse(text).ok()) else { continue };
         let Some(host) = url.host_str().filter(|_| !allowed.contains(&url.origin())) else { continue };
         // The first check requires every address to be allowed, and the second that a name has one.

@@ -14,6 +14,26 @@ const SOURCE: &str = "metadataDescriptorUrl";
 /// The maximum length of the query that carries an imported configuration to the form.
 const MAX_QUERY: usize = 6_000;
 
+/// The provider that a form describes.
+pub(in crate::admin::pages) struct NewProvider {
+    pub(in crate::admin::pages) input: IdentityProviderInput,
+    /// What the administrator should check about the document that completed it.
+    pub(in crate::admin::pages) warning: Option<String>,
+}
+
+impl NewProvider {
+    /// Tests the connection. The warning comes first.
+    pub(in crate::admin::pages) async fn test(self, cx: &Context) -> Result<Vec<Notice>, Error> {
+        let notices = test::unsaved(cx, None, &self.input).await?;
+        Ok(self.warning.into_iter().map(Notice::warning).chain(notices).collect())
+    }
+}
+
+/// Appends a warning to the message that confirms a step.
+pub(in crate::admin::pages) fn with_warning(message: &str, warning: Option<&str>) -> String {
+    warning.map_or_else(|| message.to_owned(), |warning| format!("{message} Warning: {warning}"))
+}
+
 pub(super) fn routes() -> Vec<Route> {
     use Permission::ManageIdentityProviders as Manage;
     vec![
@@ -70,7 +90,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
     if signs_in(kind.id) {
         let cx = &cx;
         form = form.test(test::BUTTON, move |submission| async move {
-            test::unsaved(cx, None, &input(cx, kind, submission.body).await?).await
+            input(cx, kind, submission.body).await?.test(cx).await
         });
     }
     let page = page(&cx, format!("Its type is {}.", kind.name))
@@ -88,7 +108,7 @@ fn imported_facts(kind: &Provider, config: &Value) -> Facts {
 }
 
 /// Converts the form's body into the provider to test or store.
-async fn input(cx: &Context, kind: &Provider, mut body: Value) -> Result<IdentityProviderInput, Error> {
+async fn input(cx: &Context, kind: &Provider, mut body: Value) -> Result<NewProvider, Error> {
     if let Some(Value::String(url)) = take(&mut body, discovery::URL) {
         return discovery::complete(cx, body, &url).await;
     }
@@ -103,14 +123,16 @@ async fn input(cx: &Context, kind: &Provider, mut body: Value) -> Result<Identit
     } else if discovery::TYPES.contains(&kind.id) && !is_located {
         return Err(invalid(discovery::URL, "Enter this URL, or the provider's endpoints below."));
     }
-    Ok(input)
+    Ok(NewProvider { input, warning: None })
 }
 
 /// Stores a provider, and redirects to its page.
-pub(super) async fn add(cx: &Context, input: &IdentityProviderInput) -> Result<Reply, Error> {
+pub(super) async fn add(cx: &Context, provider: &NewProvider) -> Result<Reply, Error> {
+    let NewProvider { input, warning } = provider;
     let alias = input.alias.as_deref().unwrap_or_default();
     cx.core.admin().create_identity_provider(&cx.actor, &cx.realm, input).await.map_err(at_field)?;
-    Ok(cx.done(&alias_path(cx, alias), format!("The identity provider {alias} is added.")))
+    let message = with_warning(&format!("The identity provider {alias} is added."), warning.as_deref());
+    Ok(cx.done(&alias_path(cx, alias), message))
 }
 
 async fn import(cx: Context) -> Result<Reply, Error> {
@@ -146,7 +168,10 @@ async fn import(cx: Context) -> Result<Reply, Error> {
             ));
         }
         let path = format!("{PATH}/new/{kind}?{query}");
-        Ok(cx.done(&path, "The document is read. Check its URLs, then add the provider."))
+        let text = |key: &str| config.get(key).and_then(Value::as_str);
+        let warning = text(SOURCE).and_then(|url| discovery::issuer_warning(text("issuer")?, url, ""));
+        let message = "The document is read. Check its URLs, then add the provider.";
+        Ok(cx.done(&path, with_warning(message, warning.as_deref())))
     })
     .await
 }

@@ -1,7 +1,8 @@
 //! Completes a new provider from its discovery document.
 
-use keyraft_core::admin::identity_providers::{IdentityProviderInput, discovery::Proposal};
+use keyraft_core::admin::identity_providers::discovery::Proposal;
 
+use super::create::NewProvider;
 use crate::admin::prelude::*;
 
 /// The key of the field with the document's URL.
@@ -9,6 +10,9 @@ pub(in crate::admin::pages) const URL: &str = "fromUrl";
 
 /// The types of provider that have a discovery document.
 pub(super) const TYPES: [&str; 3] = ["oidc", "keycloak-oidc", "oauth2"];
+
+/// The most characters of a document's issuer that a warning quotes.
+const MAX_QUOTED: usize = 150;
 
 pub(in crate::admin::pages) fn field() -> Field {
     Field::text(URL, "Discovery URL")
@@ -43,19 +47,17 @@ pub(in crate::admin::pages) async fn complete(
     cx: &Context,
     mut provider: Value,
     url: &str,
-) -> Result<IdentityProviderInput, Error> {
+) -> Result<NewProvider, Error> {
     let (kind, url) = (provider["providerId"].as_str().unwrap_or_default(), document_url(url));
     let Proposal { config, internal_url } =
         cx.core.admin().propose_provider_config(&cx.actor, &cx.realm, kind, &url).await.map_err(at(URL))?;
-    if !config.contains_key("issuer") {
+    let Some(issuer) = config.get("issuer").and_then(Value::as_str) else {
         return Err(invalid(URL, "This is not a discovery document: it has no issuer."));
-    }
+    };
+    let warning = issuer_warning(issuer, &url, provider["config"]["issuer"].as_str().unwrap_or_default());
     if let Some(url) = internal_url {
         let advice = "Use “Import a discovery document” to check its URLs before they are saved.";
-        return Err(invalid(
-            URL,
-            format!("The document points to {url}, whose address is internal or unknown. {advice}"),
-        ));
+        return Err(invalid(URL, format!("{} {advice}", internal_warning(&url))));
     }
     for (key, value) in config {
         let typed = &mut provider["config"][key];
@@ -63,5 +65,65 @@ pub(in crate::admin::pages) async fn complete(
             *typed = value;
         }
     }
-    parse_body(&provider)
+    Ok(NewProvider { input: parse_body(&provider)?, warning })
+}
+
+/// Describes [`Proposal::internal_url`].
+pub(super) fn internal_warning(url: &str) -> String {
+    format!("The document points to {url}, whose address is internal or unknown.")
+}
+
+/// Reports a document's issuer that is not in the list `typed` or, if that is empty, not the one in its URL.
+///
+/// Exposes a provider that poses as another (OpenID Connect Discovery 1.0 section 4.3). It is no error, because a
+/// provider may serve its document under a second host or tenant name.
+pub(super) fn issuer_warning(issuer: &str, url: &str, typed: &str) -> Option<String> {
+    let is_expected = if typed.is_empty() {
+        covers(issuer.trim_end_matches('/'), issuer_in(url).trim_end_matches('/'))
+    } else {
+        typed.split(',').any(|one| covers(issuer, one.trim()))
+    };
+    (!is_expected).then(|| {
+        format!(
+            "The document names the issuer “{issuer:.MAX_QUOTED$}”, which differs from what you entered. Check that \
+             both belong to the same provider."
+        )
+    })
+}
+
+/// Removes the query and the well-known part, which may precede the issuer's path (RFC 8414 section 3.1).
+fn issuer_in(url: &str) -> String {
+    let url = url.split_once('?').map_or(url, |(start, _)| start);
+    let (start, rest) = url.split_once("/.well-known/").unwrap_or((url, ""));
+    format!("{start}{}", rest.find('/').map_or("", |at| &rest[at..]))
+}
+
+/// Whether two issuers are equal, where Entra ID's placeholder in the first stands for any tenant.
+fn covers(issuer: &str, other: &str) -> bool {
+    let Some((start, end)) = issuer.split_once("{tenantid}") else { return issuer == other };
+    let tenant = other.strip_prefix(start).and_then(|rest| rest.strip_suffix(end));
+    tenant.is_some_and(|tenant| !tenant.contains('/'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn issuer_is_compared_with_the_typed_one_or_else_with_the_url() {
+        let tenants = "https://a.test/{tenantid}/v2.0";
+        for (issuer, url, typed, warns) in [
+            ("https://a.test/", "https://a.test", "", false),
+            ("https://a.test/x", "https://a.test/.well-known/oauth-authorization-server/x?p=1", "", false),
+            ("https://a.test/x", "https://a.test/y", "", true),
+            ("https://a.test", "https://b.test", "", true),
+            ("https://a.test", "https://b.test", "https://c.test, https://a.test", false),
+            ("https://a.test/", "https://a.test", "https://a.test", true),
+            (tenants, "https://a.test/common/v2.0", "", false),
+            (tenants, "https://b.test/common/v2.0", "", true),
+        ] {
+            let warning = issuer_warning(issuer, &document_url(url), typed);
+            assert_eq!(warning.is_some(), warns, "{issuer} {url} {typed}");
+        }
+    }
 }

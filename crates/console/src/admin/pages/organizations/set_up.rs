@@ -1,6 +1,6 @@
 //! Creates an organization with its domains and its identity provider, from one form.
 
-use keyraft_core::admin::{identity_providers::IdentityProviderInput, organizations::HomeProvider};
+use keyraft_core::admin::organizations::HomeProvider;
 use keyraft_model::{ListKey, setting::broker_config};
 
 use super::{
@@ -10,7 +10,11 @@ use super::{
 };
 use crate::admin::{
     pages::{
-        identity_providers::{self, API, described, discovery, fields, saml, test},
+        identity_providers::{
+            self, API,
+            create::{NewProvider, with_warning},
+            described, discovery, fields, saml, test,
+        },
         saml::PROTOCOL as SAML,
     },
     prelude::*,
@@ -64,23 +68,31 @@ fn organization(body: &Value) -> Value {
 }
 
 /// Builds the provider to create, which has the organization's name and alias; `None` if an existing one is chosen.
-async fn new_provider(cx: &Context, submission: &Submission) -> Result<Option<IdentityProviderInput>, Error> {
+async fn new_provider(cx: &Context, submission: &Submission) -> Result<Option<NewProvider>, Error> {
     let (body, source) = (&submission.body, submission.text(SOURCE));
     let provider = json!({"alias": body["alias"], "displayName": body["name"], "providerId": source, "config": body["config"]});
-    let mut input = match source {
+    let mut new = match source {
         OIDC => discovery::complete(cx, provider, submission.text(discovery::URL)).await?,
-        SAML => saml::from_url(cx, &provider, METADATA_URL, submission.text(METADATA_URL)).await?,
+        SAML => {
+            let new = saml::from_url(cx, &provider, METADATA_URL, submission.text(METADATA_URL)).await?;
+            // Prevents SSRF: the organization writes the metadata, and this form does not show its URLs.
+            if let Some(warning) = &new.warning {
+                let advice = "If you trust it, use “Import SAML metadata”, then choose that provider here.";
+                return Err(invalid(METADATA_URL, format!("{warning} {advice}")));
+            }
+            new
+        }
         _ => return Ok(None),
     };
     // Its button would show the organization's name to every visitor.
     let hidden = broker_config::ORG_BROKER_LOGIN_HIDE_WHEN_ORG_UNKNOWN.key;
-    input.config.get_or_insert_default().0.insert(hidden.to_owned(), Some("true".to_owned()));
-    Ok(Some(input))
+    new.input.config.get_or_insert_default().0.insert(hidden.to_owned(), Some("true".to_owned()));
+    Ok(Some(new))
 }
 
 async fn test_provider(cx: &Context, submission: Submission) -> Result<Vec<Notice>, Error> {
     match new_provider(cx, &submission).await? {
-        Some(input) => test::unsaved(cx, None, &input).await,
+        Some(new) => new.test(cx).await,
         None => test::stored(cx, submission.text(STORED)).await,
     }
 }
@@ -115,12 +127,16 @@ async fn set_up(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let (input, routing) = (parse_body(&organization(&submission.body))?, routing::of(&submission.body));
         let new = new_provider(&cx, &submission).await?;
-        let provider =
-            new.as_ref().map_or_else(|| HomeProvider::Stored(submission.text(STORED)), HomeProvider::New);
+        let provider = match &new {
+            Some(new) => HomeProvider::New(&new.input),
+            None => HomeProvider::Stored(submission.text(STORED)),
+        };
         let created =
             cx.core.admin().set_up_organization(&cx.actor, &cx.realm, &input, provider, routing).await;
         let created = created.map_err(identity_providers::at_field)?;
-        Ok(cx.done(&list_of(&created), format!("The organization {} is set up.", created.name)))
+        let warning = new.as_ref().and_then(|new| new.warning.as_deref());
+        let message = with_warning(&format!("The organization {} is set up.", created.name), warning);
+        Ok(cx.done(&list_of(&created), message))
     })
     .await
 }

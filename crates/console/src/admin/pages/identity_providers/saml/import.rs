@@ -9,7 +9,12 @@ use keyraft_wire::saml::uri::NAME_ID_TRANSIENT;
 
 use crate::admin::{
     pages::{
-        identity_providers::{API, PATH, create, discovery::at, fields, test},
+        identity_providers::{
+            API, PATH,
+            create::{self, NewProvider},
+            discovery::{at, internal_warning},
+            fields, test,
+        },
         saml::{PROTOCOL, given_metadata, metadata_fields},
     },
     prelude::*,
@@ -46,9 +51,7 @@ async fn import(cx: Context) -> Result<Reply, Error> {
             "The name of an attribute that identifies users, for a provider that sends only transient \
              name IDs.",
         ))
-        .test(test::BUTTON, move |submission| async move {
-            test::unsaved(cx, None, &input(cx, &submission).await?).await
-        })
+        .test(test::BUTTON, move |submission| async move { input(cx, &submission).await?.test(cx).await })
         .api_calls(|_| {
             vec![
                 ApiCall::new("POST", IMPORT).part("providerId=saml").part("file=@metadata.xml"),
@@ -61,11 +64,11 @@ async fn import(cx: Context) -> Result<Reply, Error> {
     form.serve(cx, page, async |submission| create::add(cx, &input(cx, &submission).await?).await).await
 }
 
-async fn input(cx: &Context, submission: &Submission) -> Result<IdentityProviderInput, Error> {
+async fn input(cx: &Context, submission: &Submission) -> Result<NewProvider, Error> {
     match (submission.text("fromUrl"), &given_metadata(submission)[..]) {
         ("", [(key, metadata)]) => {
             let config = discovery::parse(PROTOCOL, metadata, cx.now()).map_err(at(key))?;
-            provider(&submission.body, key, config)
+            Ok(NewProvider { input: provider(&submission.body, key, config)?, warning: None })
         }
         (url, []) if !url.is_empty() => from_url(cx, &submission.body, "fromUrl", url).await,
         _ => Err(invalid("fromUrl", "Give one of a URL, a file and the text.")),
@@ -73,14 +76,18 @@ async fn input(cx: &Context, submission: &Submission) -> Result<IdentityProvider
 }
 
 /// Builds a provider from an [`ImportForm`] and the metadata at the URL in the field `key`.
+///
+/// It has a warning if the metadata would make Keyraft call an internal address.
 pub(in crate::admin::pages) async fn from_url(
     cx: &Context,
     form: &Value,
     key: &str,
     url: &str,
-) -> Result<IdentityProviderInput, Error> {
-    let config = cx.core.admin().discover_provider_config(&cx.actor, &cx.realm, PROTOCOL, url).await;
-    provider(form, key, config.map_err(at(key))?)
+) -> Result<NewProvider, Error> {
+    let proposal = cx.core.admin().propose_provider_config(&cx.actor, &cx.realm, PROTOCOL, url).await;
+    let discovery::Proposal { config, internal_url } = proposal.map_err(at(key))?;
+    let warning = internal_url.as_deref().map(internal_warning);
+    Ok(NewProvider { input: provider(form, key, config)?, warning })
 }
 
 fn provider(form: &Value, key: &str, config: JsonObject) -> Result<IdentityProviderInput, Error> {
