@@ -162,6 +162,7 @@ async fn changes_read_as_sentences_that_name_their_object() -> Result<()> {
     assert!(history.contains("root set password for the user bob."), "{history}");
     let auditor = administrator(&realm, "auditor", &["view-events"]).await?;
     let seen = Console::as_user(&realm, &auditor).await?.open("events/admin").await?.text();
+    assert!(seen.contains("set the password of the user"), "{seen}");
     assert!(["bob", "user eve", "u199", MARKUP].iter().all(|name| !seen.contains(name)), "{seen}");
     Ok(())
 }

@@ -58,7 +58,7 @@ async fn refused_row_names_its_cause_and_leaves_no_user() -> Result<()> {
         (row("nul\0", json!({})), "NUL"),
         (json!({"user": {"username": "hal"}, "realmRoles": ["king"]}), "king"),
         (json!({"user": {"username": "ida"}, "problems": [{"message": "Write yes or no."}]}), "yes or no"),
-        (json!({"line": 99}), " "),
+        (json!({"line": 99}), "name is missing"),
     ];
     let (rows, causes): (Vec<_>, Vec<_>) = cases.into_iter().unzip();
 

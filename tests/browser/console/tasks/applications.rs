@@ -1,6 +1,6 @@
 //! Connecting applications, and rotating a secret.
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use keyraft_harness::{
     Agent, Keyraft, Person, Realm, Rp,
     saml::{self, Message},
@@ -93,7 +93,8 @@ async fn rotate_a_secret_without_downtime() -> Result<()> {
     task.press("Back to credentials").await?;
     task.click("End now…").await?;
     task.press("Delete rotated secret").await?;
-    assert!(sign_in(&realm, old, &alice).await.is_err());
+    let refusal = sign_in(&realm, old, &alice).await.err().context("the old secret still works")?;
+    assert!(refusal.to_string().contains("unauthorized_client"), "{refusal}");
     assert_eq!(sign_in(&realm, &new, &alice).await?, "alice");
     Ok(())
 }

@@ -35,7 +35,7 @@ async fn locked_out_user_is_found_and_unlocked() -> Result<()> {
 
     task.browser.go(&shop.sign_in()).await?;
     task.browser.sign_in(&alice).await?;
-    assert_eq!(task.browser.text("#person").await?, "alice");
+    task.signed_in(&shop, "alice").await?;
     task.took(4, 0)
 }
 
@@ -67,7 +67,7 @@ async fn user_is_created_with_a_password_and_a_group() -> Result<()> {
     task.fill("Username", "nora").await?;
     task.fill("Password", "nora likes the sea").await?;
     task.press("Sign In").await?;
-    assert_eq!(task.browser.text("#person").await?, "nora");
+    task.signed_in(&shop, "nora").await?;
     Ok(())
 }
 
@@ -95,7 +95,7 @@ async fn user_confirms_the_address_and_opens_an_application() -> Result<()> {
     task.see("Confirmed").await?;
     task.press("Applications").await?;
     task.press("Shop").await?;
-    assert_eq!(task.browser.text("#person").await?, "alice");
+    task.signed_in(&shop, "alice").await?;
     task.took(4, 0)?;
 
     task.browser.go(&format!("{}/account/applications", realm.issuer())).await?;

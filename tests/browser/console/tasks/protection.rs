@@ -49,7 +49,7 @@ async fn new_realm_refuses_the_password_1() -> Result<()> {
     task.browser.find("#password[aria-invalid=true]").await?;
     task.browser.fill("#password", "erin collects stamps").await?;
     task.browser.press("#kc-register").await?;
-    task.browser.arrive(&shop.url).await
+    task.signed_in(&shop, "erin").await
 }
 
 #[tokio::test]
@@ -80,7 +80,7 @@ async fn member_of_a_new_help_desk_resets_a_password() -> Result<()> {
     task.browser.press("#kc-logout").await?;
     task.browser.go(&shop.sign_in()).await?;
     task.browser.sign_in(&bob).await?;
-    task.browser.arrive(&shop.url).await
+    task.signed_in(&shop, "bob").await
 }
 
 #[tokio::test]
@@ -104,7 +104,7 @@ async fn otp_is_required_in_the_rows_of_the_flow_editor() -> Result<()> {
     task.browser.go(&shop.sign_in()).await?;
     task.browser.sign_in(&alice).await?;
     enrol(&task.browser).await?;
-    task.browser.arrive(&shop.url).await
+    task.signed_in(&shop, "alice").await
 }
 
 #[tokio::test]
@@ -126,11 +126,11 @@ async fn second_factor_is_required_of_administrators_only() -> Result<()> {
 
     task.browser.go(&shop.sign_in()).await?;
     task.browser.sign_in(&bob).await?;
-    task.browser.arrive(&shop.url).await?;
+    task.signed_in(&shop, "bob").await?;
     task.browser.go(&realm.endpoint("logout")).await?;
     task.browser.press("#kc-logout").await?;
     task.browser.go(&console_of(&realm)).await?;
     task.browser.sign_in(&helen).await?;
     enrol(&task.browser).await?;
-    task.browser.arrive(&console_of(&realm)).await
+    task.browser.arrive(&format!("{}{}/home", console_of(&realm), realm.name())).await
 }

@@ -45,7 +45,7 @@ async fn broker_one_realm_to_another() -> Result<()> {
     task.browser.go(&app.sign_in()).await?;
     task.press("Continue with partner").await?;
     task.browser.sign_in(&upstream.person("alice").await?).await?;
-    task.browser.arrive(&app.url).await
+    task.signed_in(&app, "alice").await
 }
 
 #[tokio::test]
@@ -80,7 +80,7 @@ async fn add_a_directory_and_find_a_mistyped_dn() -> Result<()> {
     };
     task.browser.go(&app.sign_in()).await?;
     task.browser.sign_in(&lena).await?;
-    task.browser.arrive(&app.url).await
+    task.signed_in(&app, "lena").await
 }
 
 #[tokio::test]
@@ -113,7 +113,7 @@ async fn route_an_organizations_domain_to_its_provider() -> Result<()> {
     task.browser.press("#kc-login").await?;
     task.browser.arrive(&upstream.issuer()).await?;
     task.browser.sign_in(&upstream.person("alice").await?).await?;
-    task.browser.arrive(&app.url).await?;
+    task.signed_in(&app, "alice").await?;
     task.browser.go(&console).await?;
     task.press("Members").await?;
     task.see("alice").await

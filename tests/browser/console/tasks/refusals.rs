@@ -34,8 +34,7 @@ async fn error_id_leads_to_the_fix_and_a_sign_in() -> Result<()> {
 
     task.browser.go(&shop.sign_in()).await?;
     task.browser.sign_in(&alice).await?;
-    task.browser.arrive(&shop.url).await?;
-    task.see("alice").await?;
+    task.signed_in(&shop, "alice").await?;
     task.took(4, 2)
 }
 

@@ -29,7 +29,7 @@ async fn uploaded_logo_is_shown_at_sign_in() -> Result<()> {
     task.browser.go(&shop.sign_in()).await?;
     assert_eq!(task.browser.run("return document.querySelector('.logo').naturalWidth").await?, 123);
     task.browser.sign_in(&alice).await?;
-    task.browser.arrive(&shop.url).await?;
+    task.signed_in(&shop, "alice").await?;
     task.took(7, 1)
 }
 

@@ -3,7 +3,7 @@
 use std::{collections::HashSet, path::Path};
 
 use anyhow::{Result, bail, ensure};
-use keyraft_harness::{Browser, Keyraft, Window};
+use keyraft_harness::{App, Browser, Keyraft, Window};
 use serde_json::json;
 use thirtyfour::{By, WebElement};
 
@@ -101,6 +101,14 @@ impl Task {
         let is_shown = format!("return document.body.innerText.includes({})", json!(text));
         self.wait(&format!("{text:?} is not shown"), &is_shown).await?;
         self.inspect().await
+    }
+
+    /// Waits until an application has a verified ID token of this user. A refusal arrives at its URL too.
+    pub(super) async fn signed_in(&self, app: &App, username: &str) -> Result<()> {
+        self.browser.arrive(&app.url).await?;
+        let shown = self.browser.text("#person").await?;
+        ensure!(shown == username, "{shown} is signed in instead of {username}");
+        Ok(())
     }
 
     /// Fails unless the task has taken this many clicks and fields.
