@@ -106,11 +106,14 @@ async fn home_leads_through_the_first_steps_and_reports_what_needs_attention() -
     assert!(home.attributes(".chart", "aria-label")[0].contains("2 succeeded and 1 failed"));
     assert!(home.texts("tbody tr").contains(&"admin-cli2".to_owned()), "{}", home.text());
     assert!(home.text().contains("created the user alice.") && !home.text().contains("First steps"));
+    let path = format!("users/{}", alice.id);
+    assert!(!home.text().contains(&path) && console.open("events/admin").await?.text().contains(&path));
 
     let mut lesser =
         Console::as_user(&realm, &administrator(&realm, "lesser", &["query-groups"]).await?).await?;
     let home = lesser.open("home").await?;
     assert_eq!(home.texts("main h2"), ["Latest changes"]);
+    assert!(home.text().contains("no recent console change that you may view"), "{}", home.text());
     assert!(!home.text().contains("alice"), "{}", home.text());
     Ok(())
 }

@@ -125,7 +125,7 @@ pub(super) async fn latest(cx: &Context, limit: usize) -> Result<Timeline, Error
     for revision in revisions.iter().take(limit) {
         entries.push(Entry::of_revision(cx, revision).await?.without_changes());
     }
-    Ok(Timeline::new(entries, "No change was made in the console yet."))
+    Ok(Timeline::new(entries, "There is no recent console change that you may view."))
 }
 
 #[cfg(test)]

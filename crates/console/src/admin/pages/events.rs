@@ -172,7 +172,7 @@ async fn admin_events(cx: Context) -> Result<Page, Error> {
     let (events, pager) = paging.queried(&cx, events);
     let (mut names, mut rows) = (Names::new(&cx), Vec::new());
     for event in &events {
-        let sentence = names.admin_event(event).await?;
+        let sentence = names.admin_event_with_path(event).await?;
         rows.push(row(&cx, Log::Admin, &event.id, event.time, sentence, &event.auth_details.ip_address));
     }
     let settings = cx.realm.event_settings();

@@ -107,7 +107,13 @@ impl Names {
         let subject = self.subject(&by.realm_id, by.user_id.as_str(), "The administrator ").await?;
         let error = event.error.as_ref().map(|error| Text::from(" ") + Text::state(State::Failed, error));
         let predicate = history::names::of_event(&self.cx, event).await?;
-        Ok(subject + " " + predicate + "." + error + Text::meta(shortened(path)))
+        Ok(subject + " " + predicate + "." + error)
+    }
+
+    /// The sentence of an admin event above its resource path, by which the list can be filtered.
+    pub(super) async fn admin_event_with_path(&mut self, event: &AdminEvent) -> Result<Text, Error> {
+        let path = event.resource_path.as_deref().filter(|path| *path != migrate::EVENT_PATH);
+        Ok(self.admin_event(event).await? + path.map(|path| Text::meta(shortened(path))))
     }
 }
 
