@@ -135,6 +135,21 @@ async fn fold_opens_when_it_holds_an_error() -> Result<()> {
 }
 
 #[tokio::test]
+async fn name_of_a_setting_breaks_between_its_words() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("breaks", json!({})).await?;
+    let advanced = format!("clients/{}/advanced", realm.client("shop", json!({})).await?);
+    let mut console = Console::of(&realm).await?;
+    for (path, name) in [
+        (advanced.as_str(), "<code>access.<wbr>token.<wbr>lifespan</code>"),
+        ("settings/tokens", "<code>access<wbr>Token<wbr>Lifespan</code>"),
+    ] {
+        assert!(console.open(path).await?.0.body.contains(name), "{name}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn every_assignable_admin_role_has_a_description() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("described", json!({})).await?;

@@ -356,4 +356,11 @@ impl Field {
     pub(in crate::admin) fn name(&self) -> String {
         super::value::unescape(self.key.rsplit('/').next().unwrap_or_default())
     }
+
+    /// The words of [`Self::name`], between which a line may break.
+    pub(in crate::admin) fn name_words(&self) -> Vec<String> {
+        let characters: Vec<char> = self.name().chars().collect();
+        let is_boundary = |a: char, b: char| matches!(a, '.' | '_') || (a.is_lowercase() && b.is_uppercase());
+        characters.chunk_by(|a, b| !is_boundary(*a, *b)).map(|word| word.iter().collect()).collect()
+    }
 }
