@@ -179,6 +179,7 @@ async fn stored_refusal_is_listed_once_and_outlives_the_memory() -> Result<()> {
     let mut console = Console::as_user(&realm, &root).await?;
     assert_eq!(causes(&search(&mut console, "lena").await?).len(), 2);
     let events = console.open("events?user=lena&type=LOGIN_ERROR").await?;
+    assert!(events.text().contains("only in the newest 5,000 failures"));
     let sentence = format!("The unknown user Lena failed to sign in to account-console. {UNKNOWN_USER}");
     assert_eq!(events.texts("tbody th"), [sentence]);
     assert_eq!(events.texts("optgroup [selected]"), ["Sign-in failed"]);
@@ -187,5 +188,19 @@ async fn stored_refusal_is_listed_once_and_outlives_the_memory() -> Result<()> {
     let mut console = Console::as_user(&realm, &root).await?;
     assert_eq!(causes(&search(&mut console, "lena").await?).len(), 1);
     assert!(console.open(&format!("find?q={id}")).await?.href("No client has this client ID.").is_ok());
+    Ok(())
+}
+
+#[tokio::test]
+async fn fix_leads_to_a_provider_whose_alias_is_new() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("refusals-alias", json!({})).await?;
+    realm.create("/identity-provider/instances", json!({"alias": "new", "providerId": "oidc"})).await?;
+    Agent::new(&keyraft).open(&format!("{}/broker/new/endpoint", realm.issuer())).await?;
+
+    let mut console = Console::of(&realm).await?;
+    let found = search(&mut console, "").await?;
+    let page = console.follow(&found, "Open the identity provider").await?;
+    assert!(page.has("[name='config/clientId']"), "{}", page.text());
     Ok(())
 }
