@@ -21,6 +21,7 @@ mod documents;
 mod edges;
 mod fault_proxy;
 mod front;
+pub mod hooks;
 pub mod kerberos;
 mod keycloak_recording;
 mod keyraft;

@@ -34,6 +34,7 @@ mod events;
 mod federated_identities;
 mod form;
 mod groups;
+mod hooks;
 mod identity_providers;
 mod impersonation;
 mod initial_access;

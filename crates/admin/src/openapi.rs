@@ -40,7 +40,9 @@ fn document() -> Value {
         let body = match described.or(updated) {
             Some(described) => described.body,
             None if (route.method, route.path) == ("POST", "~/branding/images") => Body::Binary,
-            None if route.path.starts_with("~/webhooks") => webhook_body(route),
+            None if route.path.starts_with("~/webhooks") || route.path.starts_with("~/hooks") => {
+                endpoint_body(route)
+            }
             None if route.path.starts_with("~/user-jobs/") => Body::None,
             None if matches!(route.method, "POST" | "PUT") => Body::Object(""),
             None => Body::None,
@@ -64,10 +66,13 @@ fn document() -> Value {
     })
 }
 
-fn webhook_body(route: &Route) -> Body {
+fn endpoint_body(route: &Route) -> Body {
     match (route.method, route.path) {
+        ("POST", "~/hooks") | ("PUT", "~/hooks/{name}") => Body::Object("HookRepresentation"),
         ("POST", "~/webhooks") | ("PUT", _) => Body::Object("WebhookRepresentation"),
-        ("POST", "~/webhooks/{id}/secret") => Body::Object("WebhookRotationRepresentation"),
+        ("POST", "~/webhooks/{id}/secret" | "~/hooks/{name}/secret") => {
+            Body::Object("WebhookRotationRepresentation")
+        }
         _ => Body::None,
     }
 }

@@ -1,11 +1,15 @@
 //! `webhooks`: the endpoints that receive a realm's events, and their messages.
 
 use keyraft_core::{
-    Error as CoreError,
-    admin::webhooks::{MessageState, RotationInput, represent_message},
-    realm::webhooks::Webhook,
+    admin::{
+        endpoints::RotationInput,
+        webhooks::{MessageState, represent_message},
+    },
+    realm::{
+        endpoints::{Endpoint as _, find},
+        webhooks::Webhook,
+    },
 };
-use keyraft_model::EntityKind;
 use serde_json::{Map, Value, json};
 
 use crate::{context::Context, error::Error, query::DEFAULT_MAX, reply::Reply};
@@ -19,14 +23,13 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let webhook = cx.core.admin().create_webhook(&cx.actor, &cx.realm, &cx.input()?).await?;
     let mut shown = webhook.representation();
-    shown["secret"] = webhook.secret.as_str().into();
+    shown["secret"] = webhook.secrets.current.as_str().into();
     Ok(Reply::CreatedWith(cx.child_url(&webhook.id), shown))
 }
 
 /// `GET webhooks/{id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    let found = cx.realm.webhooks.iter().find(|webhook| webhook.id == cx.parameter("id"));
-    Ok(Reply::Json(found.ok_or(CoreError::NotFound(EntityKind::Webhook))?.representation()))
+    Ok(Reply::Json(find(&cx.realm.webhooks, cx.parameter("id"))?.representation()))
 }
 
 /// `PUT webhooks/{id}`.

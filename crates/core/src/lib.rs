@@ -75,6 +75,8 @@ pub struct Parts {
     pub(crate) images: storage::images::ImageCache,
     /// The running requests and cached keys of identity providers.
     pub(crate) upstreams: broker::upstream::ProviderStates,
+    /// The running calls of hooks.
+    pub(crate) hook_calls: services::hooks::RunningCalls,
     /// The metadata of SAML peers.
     pub(crate) saml_metadata: saml::MetadataCache,
     /// The limits and running fetches of client ID metadata documents.
@@ -151,6 +153,7 @@ impl Core {
             policy_sets: authorization::resource_servers::PolicySets::new(),
             images: storage::images::ImageCache::new(),
             upstreams: broker::upstream::ProviderStates::default(),
+            hook_calls: services::hooks::RunningCalls::default(),
             saml_metadata: saml::MetadataCache::default(),
             documents: admin::client_registration::documents::Documents::default(),
             crls: auth::x509::CrlCache::default(),

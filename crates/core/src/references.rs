@@ -1,4 +1,4 @@
-//! Knows what refers to a role, group, client, client scope, flow or user attribute by name.
+//! Knows what refers to a role, group, client, client scope, flow, hook or user attribute by name.
 //!
 //! The index is derived from the stored documents when it is needed (`sites`), so it cannot disagree with them. Renames,
 //! deletions, the guards against privilege escalation and the console's "Used by" read it. Authorization policies refer by id, so
@@ -12,7 +12,7 @@ mod sites;
 use std::{collections::HashSet, fmt};
 
 use keyraft_model::{
-    ClientUuid, FlowId, ScopeId,
+    ClientUuid, FlowId, HookKind, ScopeId,
     setting::{Effect, Target},
 };
 use keyraft_store::clients;
@@ -45,6 +45,7 @@ enum Kind {
     ClientScope,
     Flow,
     Attribute,
+    Hook(HookKind),
     Id,
 }
 
@@ -58,6 +59,7 @@ impl From<Target> for Kind {
             Target::ClientScope => Self::ClientScope,
             Target::Flow => Self::Flow,
             Target::Attribute => Self::Attribute,
+            Target::Hook(kind) => Self::Hook(kind),
         }
     }
 }
@@ -89,6 +91,10 @@ pub enum Owner {
     ProviderMapper(String),
     /// A mapper of the user federation provider with this id, and the mapper's name.
     DirectoryMapper(String, String),
+    /// The user federation provider with this id and name.
+    Directory(String, String),
+    /// The required action with this alias.
+    RequiredAction(String),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -112,6 +118,8 @@ impl fmt::Display for Owner {
             Self::RegistrationPolicy(name) => write!(f, "the client registration policy '{name}'"),
             Self::IdentityProvider(alias) => write!(f, "the identity provider '{alias}'"),
             Self::ProviderMapper(alias) => write!(f, "a mapper of the identity provider '{alias}'"),
+            Self::Directory(_, name) => write!(f, "the user federation provider '{name}'"),
+            Self::RequiredAction(alias) => write!(f, "the required action '{alias}'"),
             Self::DirectoryMapper(_, name) => write!(f, "the LDAP mapper '{name}'"),
         }
     }
@@ -261,6 +269,7 @@ impl Core {
         visit_all([&*realm.settings], visit);
         visit_flow_steps(realm, visit);
         visit_all(&realm.components, visit);
+        visit_all(&realm.required_actions, visit);
         visit_all(realm.scopes.values(), visit);
         visit_all(&clients, visit);
         for (server, set) in &servers {

@@ -1,12 +1,14 @@
-//! Services that operations use: events, webhooks, background jobs, email and outbound HTTP.
+//! Services that operations use: events, webhooks, hooks, background jobs, email and outbound HTTP.
 
 pub mod admin_urls;
 pub mod events;
 pub(crate) mod fallback_keys;
+pub mod hooks;
 mod intents;
 pub mod jobs;
 pub(crate) mod key_rotation;
 pub mod keystores;
 pub mod mail;
 pub mod outbound;
+mod signed_requests;
 pub(crate) mod webhooks;

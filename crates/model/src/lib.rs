@@ -27,6 +27,7 @@ mod event_type;
 pub mod federated_identity;
 pub mod flow;
 pub mod group;
+mod hook_kind;
 pub mod id;
 mod identity_provider;
 pub mod initial_access;
@@ -68,6 +69,7 @@ pub use event_type::EventType;
 pub use federated_identity::FederatedIdentity;
 pub use flow::{AuthenticatorConfig, Execution, Flow, Requirement};
 pub use group::Group;
+pub use hook_kind::HookKind;
 pub use id::{
     AuthzScopeId, ClientUuid, ComponentId, CredentialId, FlowId, GroupId, InvitationId, OrganizationId,
     PolicyId, RealmId, ResourceId, RoleId, ScopeId, TicketId, UserId,

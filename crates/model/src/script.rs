@@ -9,7 +9,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use self::{
-    call::{Authentication, Call, Effect, Evaluation, Identity, Output, Permission, Resource, Scope, Verdict},
+    call::{
+        Authentication, Call, Effect, Evaluation, Identity, Output, Permission, Resource, Scope, Verdict,
+    },
     snapshot::{Query, Request, Snapshot},
 };
 use crate::ProviderDescriptor;

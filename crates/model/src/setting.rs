@@ -24,7 +24,7 @@ pub use self::{
     parse::{InvalidNumber, Number, Parse, is_true, whole_number},
     source::HasSettings,
 };
-use crate::names::named_enum;
+use crate::{HookKind, names::named_enum};
 
 named_enum! {
     /// The `type` of Keycloak's `ConfigPropertyRepresentation`, which selects the control in a form.
@@ -89,6 +89,8 @@ pub enum Target {
     Flow,
     /// A user attribute.
     Attribute,
+    /// A hook of one kind, by its name.
+    Hook(HookKind),
 }
 
 /// The thing that a reference does with its target.
@@ -189,6 +191,11 @@ impl Setting {
     /// One of several options.
     pub const fn choice(key: &'static str, label: &'static str) -> Self {
         Self::text(key, label).kind(Kind::List)
+    }
+
+    /// The name of a hook, which cannot be deleted while the setting names it.
+    pub const fn hook(key: &'static str, label: &'static str, kind: HookKind) -> Self {
+        Self::text(key, label).required().refers_to(Target::Hook(kind), Effect::Restricts)
     }
 
     /// A boolean that is off by default.

@@ -1,8 +1,8 @@
 //! Operations for Keycloak's admin console, user storage and workflows, and for Keyraft's branding,
-//! user jobs and webhooks.
+//! user jobs, hooks and webhooks.
 
 use super::{Route, routes};
-use crate::{branding, ui_ext, user_jobs, user_storage, webhooks};
+use crate::{branding, hooks, ui_ext, user_jobs, user_storage, webhooks};
 
 routes! {
     GET "~/branding/images" AnyAdmin => branding::list;
@@ -33,6 +33,13 @@ routes! {
     POST "~/user-storage/{id}/sync" SyncUsers => user_storage::sync;
     POST "~/user-storage/{id}/unlink-users" ManageRealm => user_storage::unlink;
     POST "~/user-storage/{parentId}/mappers/{id}/sync" SyncUsers => user_storage::sync_mapper;
+    GET "~/hooks" ViewRealm => hooks::list;
+    POST "~/hooks" ManageRealm => hooks::create;
+    GET "~/hooks/{name}" ViewRealm => hooks::read;
+    PUT "~/hooks/{name}" ManageRealm => hooks::update;
+    DELETE "~/hooks/{name}" ManageRealm => hooks::remove;
+    POST "~/hooks/{name}/secret" ManageRealm => hooks::rotate;
+    POST "~/hooks/{name}/test" ManageRealm => hooks::test;
     GET "~/webhooks" ViewEvents => webhooks::list;
     POST "~/webhooks" ManageEvents => webhooks::create;
     GET "~/webhooks/{id}" ViewEvents => webhooks::read;

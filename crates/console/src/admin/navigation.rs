@@ -43,6 +43,7 @@ impl Navigation {
                     link("Authentication", "authentication"),
                     link("Identity providers", "identity-providers"),
                     link("User federation", "user-federation"),
+                    link("Hooks", "hooks"),
                     link("Realm settings", "settings"),
                 ],
             ),

@@ -12,6 +12,7 @@ mod events;
 mod find;
 mod groups;
 mod home;
+mod hooks;
 mod identity_providers;
 mod inspector;
 mod keys;
@@ -26,6 +27,7 @@ mod saml;
 mod server;
 mod sessions;
 mod settings;
+mod signing_secrets;
 mod test_sign_in;
 mod used_by;
 mod user_federation;
@@ -65,6 +67,7 @@ pub(super) fn routes() -> Vec<Route> {
         user_profile::routes(),
         users::routes(),
         webhooks::routes(),
+        hooks::routes(),
         super::picker::routes(),
     ];
     areas.into_iter().flatten().collect()

@@ -11,7 +11,7 @@ use keyraft_core::{
     identity::actor::Resource,
     realm::webhooks,
 };
-use keyraft_model::{EntityKind, EventType, Role, setting::Target, text};
+use keyraft_model::{EntityKind, EventType, HookKind, Role, setting::Target, text};
 use keyraft_web::page::NO_STORE;
 
 use super::prelude::*;
@@ -50,6 +50,10 @@ pub(super) enum Picker {
     Organization,
     /// A flow's alias.
     Flow,
+    ClaimsHook,
+    LoginHook,
+    UserStoreHook,
+    SmsHook,
     /// Keycloak's name of a user event, such as `LOGIN`.
     EventType,
     /// The type of a webhook's message, or a prefix such as `user.*`.
@@ -109,6 +113,10 @@ impl Picker {
             Target::Client => Some(Self::Client),
             Target::ClientScope => Some(Self::ClientScope),
             Target::Flow => Some(Self::Flow),
+            Target::Hook(HookKind::Claims) => Some(Self::ClaimsHook),
+            Target::Hook(HookKind::Login) => Some(Self::LoginHook),
+            Target::Hook(HookKind::UserStore) => Some(Self::UserStoreHook),
+            Target::Hook(HookKind::Sms) => Some(Self::SmsHook),
             Target::Attribute => None,
         }
     }
@@ -145,6 +153,16 @@ impl Picker {
                 containing(realm.flows.iter().map(|flow| &flow.alias), search)
             }
             Self::ClientScope | Self::Organization | Self::Flow => Vec::new(),
+            Self::ClaimsHook | Self::LoginHook | Self::UserStoreHook | Self::SmsHook => {
+                // Those who write mappers need the names of claims hooks.
+                let may_view = cx.has(Permission::ViewRealm)
+                    || (self == Self::ClaimsHook && cx.has(Permission::ManageClients));
+                let hooks = realm
+                    .hooks
+                    .iter()
+                    .filter(|hook| may_view && Self::of(Target::Hook(hook.kind)) == Some(self));
+                containing(hooks.map(|hook| &hook.name), search)
+            }
             Self::EventType => containing(EventType::ALL.iter().map(|kind| kind.as_str()), search),
             Self::MessageType => message_types().filter(|name| text::holds(name, search)).collect(),
         };

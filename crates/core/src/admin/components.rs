@@ -27,11 +27,11 @@ use crate::{
     },
     realm::{
         admin_roles::Permission,
+        endpoints::{Endpoint as _, is_endpoint},
         federation,
         federation::{LDAP_MAPPER, is_ldap},
         key_providers,
         user_profile::UserProfile,
-        webhooks::Webhook,
     },
     representation::{
         input::{Input, MultiAttributesInput},
@@ -145,7 +145,7 @@ impl Administration<'_> {
         actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
         let of = &realm.id;
         let found = components::find(&self.store, of, id).await?;
-        let found = found.filter(|found| !Webhook::is_stored_as(&found.value));
+        let found = found.filter(|found| !is_endpoint(&found.value));
         let found = found.ok_or(Error::NotFound(EntityKind::Component))?;
         let was = found.value;
         let mut component = changed(&was, input)?;
@@ -205,7 +205,9 @@ impl Administration<'_> {
         id: &ComponentId,
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
-        if realm.webhooks.iter().any(|webhook| webhook.id == id.as_str()) {
+        if realm.webhooks.iter().any(|webhook| webhook.component_id() == *id)
+            || realm.hooks.iter().any(|hook| hook.component_id() == *id)
+        {
             return Err(Error::NotFound(EntityKind::Component));
         }
         if realm

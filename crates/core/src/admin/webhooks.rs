@@ -4,18 +4,15 @@
 
 mod messages;
 
-use keyraft_model::{
-    ComponentId, Conflict, DurationMs, EntityKind, Operation, ResourceType, secrets::MASKED,
-};
-use keyraft_store::{
-    components,
-    webhook_messages::{self, Queue},
-};
+use keyraft_model::{Operation, ResourceType};
+use keyraft_store::webhook_messages::{self, Queue};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 pub use self::messages::{Attempt, Message, MessageState, represent_message};
-use super::{Administration, roles::taken};
+use super::{
+    Administration,
+    endpoints::{RotationInput, recorded},
+};
 use crate::{
     Error, RealmView,
     identity::{
@@ -24,17 +21,11 @@ use crate::{
     },
     realm::{
         admin_roles::Permission,
-        webhooks::{MAX_ENDPOINTS, Webhook, new_secret},
+        endpoints::{self, SigningSecrets},
+        webhooks::Webhook,
     },
-    representation::{
-        input::{Input, List},
-        merge::invalid,
-    },
+    representation::input::{Input, List},
 };
-
-/// The time for which the previous secret also signs after a rotation, in seconds, unless the input says otherwise.
-pub const DEFAULT_GRACE_PERIOD: i64 = 86_400;
-const MAX_GRACE_PERIOD: i64 = 30 * 86_400;
 
 /// The input for creating or changing an endpoint. `None` keeps a setting.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -80,36 +71,12 @@ impl WebhookInput {
         }
         webhook.enabled = enabled.unwrap_or(webhook.enabled);
         webhook.include_representation = include_representation.unwrap_or(webhook.include_representation);
-        if let Some(secret) = secret.filter(|secret| secret != MASKED && *secret != webhook.secret) {
-            (webhook.secret, webhook.previous_secret) = (secret, None);
-        }
+        webhook.secrets.replace(secret);
     }
-
-    /// The input for its admin event. Other endpoints may receive that, and a URL's path or query may be a credential.
-    fn recorded(&self) -> Value {
-        let origin = |text: &str| url::Url::parse(text).ok().map(|url| url.origin().ascii_serialization());
-        let (url, secret) =
-            (self.url.as_deref().and_then(origin), self.secret.as_ref().map(|_| MASKED.to_owned()));
-        Self { url, secret, ..self.clone() }.to_object().into()
-    }
-}
-
-/// The input for rotating an endpoint's secret.
-#[derive(Clone, Default, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
-pub struct RotationInput {
-    /// The new secret. The default is a random one.
-    pub secret: Option<String>,
-    /// The time for which the previous secret also signs, in seconds.
-    pub grace_period: Option<i64>,
-}
-
-impl Input for RotationInput {
-    const CLASS: &'static str = "WebhookRotationRepresentation";
 }
 
 fn find<'a>(realm: &'a RealmView, id: &str) -> Result<&'a Webhook, Error> {
-    realm.webhooks.iter().find(|webhook| webhook.id == id).ok_or(Error::NotFound(EntityKind::Webhook))
+    endpoints::find(&realm.webhooks, id)
 }
 
 fn queue(realm: &RealmView, webhook: &Webhook) -> Queue {
@@ -135,23 +102,12 @@ impl Administration<'_> {
     ) -> Result<Webhook, Error> {
         actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
         let id = input.id.clone().unwrap_or_else(keyraft_crypto::random::uuid);
-        let mut webhook = Webhook { id, enabled: true, secret: new_secret(), ..Webhook::default() };
+        let mut webhook =
+            Webhook { id, enabled: true, secrets: SigningSecrets::generate(), ..Webhook::default() };
         input.apply(&mut webhook);
-        webhook.check()?;
         let audit = actor.audit(realm, Operation::Create, ResourceType::Custom, "webhooks");
-        let audit = audit.created(&webhook.id).verbatim(|| input.recorded());
-        let (of, component) = (&realm.id, &webhook.to_component());
-        let written = self
-            .write_audited(&audit, async |tx| {
-                let all = components::list(&tx, of).await?;
-                if all.iter().filter(|found| Webhook::is_stored_as(&found.value)).count() >= MAX_ENDPOINTS {
-                    return Err(invalid("name", format!("A realm has at most {MAX_ENDPOINTS} webhooks")));
-                }
-                components::insert(&tx, of, component).await?;
-                Ok::<_, Error>(())
-            })
-            .await;
-        written.map_err(|error| taken(error, Conflict::Webhook, &webhook.id))?;
+        let audit = audit.created(&webhook.id).verbatim(|| recorded(input));
+        self.insert_endpoint(&audit, realm, &webhook).await?;
         Ok(webhook)
     }
 
@@ -167,8 +123,9 @@ impl Administration<'_> {
         input: &WebhookInput,
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
-        let audit = audit(actor, realm, Operation::Update, id).verbatim(|| input.recorded());
-        self.change_webhook(&audit, realm, id, &|webhook| input.apply(webhook)).await
+        let audit = audit(actor, realm, Operation::Update, id).verbatim(|| recorded(input));
+        self.change_endpoint(&audit, realm, find(realm, id)?, &|webhook: &mut Webhook| input.apply(webhook))
+            .await
     }
 
     /// Gives an endpoint a new secret and returns it. Until the grace period ends, the replaced one signs too.
@@ -183,23 +140,8 @@ impl Administration<'_> {
         input: &RotationInput,
     ) -> Result<String, Error> {
         actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
-        let grace = input.grace_period.unwrap_or(DEFAULT_GRACE_PERIOD);
-        if !(0..=MAX_GRACE_PERIOD).contains(&grace) {
-            return Err(invalid("gracePeriod", "gracePeriod must be between 0 and 30 days"));
-        }
-        let until = self.sessions.view().await?.now().plus(DurationMs::from_secs(grace));
-        let secret = input.secret.clone().unwrap_or_else(new_secret);
-        let rotate = |webhook: &mut Webhook| {
-            // A repeated request must not push out the secret that the receiver still has.
-            if webhook.secret != secret {
-                webhook.previous_secret =
-                    Some((std::mem::replace(&mut webhook.secret, secret.clone()), until));
-            }
-            webhook.previous_secret.take_if(|_| grace == 0);
-        };
         let audit = audit(actor, realm, Operation::Action, &format!("{id}/secret"));
-        self.change_webhook(&audit, realm, id, &rotate).await?;
-        Ok(secret)
+        self.rotate_endpoint_secret(&audit, realm, find(realm, id)?, input).await
     }
 
     /// Deletes an endpoint with its queue and its delivery log.
@@ -208,42 +150,12 @@ impl Administration<'_> {
     /// [`Error::Denied`], [`Error::NotFound`].
     pub async fn delete_webhook(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<(), Error> {
         actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
-        let queue = queue(realm, find(realm, id)?);
+        let webhook = find(realm, id)?;
         let audit = audit(actor, realm, Operation::Delete, id);
-        let (of, component) = (&realm.id, &ComponentId::from(id));
-        self.write_audited(&audit, async |tx| {
-            // The caller chose the id. It may be the realm's, which is the parent of its keys and directories.
-            if components::delete_without_children(&tx, of, component).await? {
-                Ok(())
-            } else {
-                Err(Error::NotFound(EntityKind::Webhook))
-            }
-        })
-        .await?;
-        if let Err(error) = webhook_messages::delete_all(&self.store, &queue).await {
+        self.delete_endpoint(&audit, realm, webhook).await?;
+        if let Err(error) = webhook_messages::delete_all(&self.store, &queue(realm, webhook)).await {
             tracing::debug!(%error, "failed to delete a webhook's messages; the retention job will");
         }
         Ok(())
-    }
-
-    /// Reads, changes, validates and writes an endpoint in one transaction.
-    async fn change_webhook(
-        &self,
-        audit: &Audit,
-        realm: &RealmView,
-        id: &str,
-        change: &(dyn Fn(&mut Webhook) + Sync),
-    ) -> Result<(), Error> {
-        let (of, id) = (&realm.id, &ComponentId::from(find(realm, id)?.id.as_str()));
-        self.write_audited(audit, async |tx| {
-            let found = components::find(&tx, of, id).await?.ok_or(Error::NotFound(EntityKind::Webhook))?;
-            let mut webhook =
-                Webhook::from_component(&found.value).ok_or(Error::NotFound(EntityKind::Webhook))?;
-            change(&mut webhook);
-            webhook.check()?;
-            components::update(&tx, of, &webhook.to_component(), found.ver).await?;
-            Ok::<_, Error>(())
-        })
-        .await
     }
 }

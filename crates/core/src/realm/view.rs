@@ -18,7 +18,9 @@ use tokio::sync::OnceCell;
 use super::{
     admin_roles::{EarlierManagement, Management},
     client_policies::ClientPolicies,
+    endpoints::{Endpoint as _, is_endpoint},
     group_index::Groups,
+    hooks::Hook,
     keys::KeyRing,
     organization_index::{Organizations, is_organization_scope},
     role_index::Roles,
@@ -49,6 +51,8 @@ pub struct RealmView {
     pub components: Vec<Component>,
     /// Its webhook endpoints, which are stored as components but are not among [`Self::components`].
     pub webhooks: Vec<Webhook>,
+    /// Its hooks, which are stored in the same way.
+    pub hooks: Vec<Hook>,
     /// Its client scopes.
     pub scopes: IndexMap<ScopeId, ClientScope, Hashing>,
     /// The default client scopes for new clients, in order.
@@ -94,7 +98,8 @@ impl RealmView {
     /// Builds a view from the stored parts: parses the keys and builds the indexes.
     pub fn of(mut parts: RealmParts) -> Self {
         let webhooks = parts.components.iter().filter_map(Webhook::from_component).collect();
-        parts.components.retain(|component| !Webhook::is_stored_as(component));
+        let hooks = parts.components.iter().filter_map(Hook::from_component).collect();
+        parts.components.retain(|component| !is_endpoint(component));
         let (groups, organization_groups) = Groups::partition(parts.groups);
         let of_organizations = parts.client_scopes.iter().filter(|scope| is_organization_scope(scope));
         let organization_scopes = of_organizations.map(|scope| scope.id.clone()).collect();
@@ -110,6 +115,7 @@ impl RealmView {
             required_actions: parts.required_actions,
             components: parts.components,
             webhooks,
+            hooks,
             scopes: parts.client_scopes.into_iter().map(|scope| (scope.id.clone(), scope)).collect(),
             default_scopes: parts.default_scopes,
             optional_scopes: parts.optional_scopes,
@@ -144,6 +150,7 @@ impl RealmView {
             required_actions: self.required_actions.clone(),
             components: self.components.clone(),
             webhooks: self.webhooks.clone(),
+            hooks: self.hooks.clone(),
             scopes: self.scopes.clone(),
             default_scopes: self.default_scopes.clone(),
             optional_scopes: self.optional_scopes.clone(),

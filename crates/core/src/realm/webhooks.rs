@@ -1,35 +1,16 @@
 //! A realm's webhook endpoints: their settings, filters and stored form.
-//!
-//! An endpoint is stored as a component without a parent. Every release therefore seals its secret, caches it and
-//! deletes it with its realm, and none exports it among the components, whose types Keycloak must know.
 
-pub mod attributes;
-
-use keyraft_crypto::{encoding, random};
-use keyraft_model::{
-    Attributes, Component, Event, EventType, Operation, ResourceType, UnixMs,
-    secrets::{mask, vault_key},
-};
+use keyraft_model::{Attributes, Conflict, EntityKind, Event, EventType, Operation, ResourceType};
 use serde_json::{Value, json};
-use url::Url;
 
-use super::vault::MAX_KEY;
+use super::endpoints::{Endpoint, SigningSecrets, check_id, check_url, filled};
 use crate::{
     Error,
     representation::merge::{fits, invalid},
 };
 
-/// The `providerType` of an endpoint's component.
-pub(crate) const PROVIDER_TYPE: &str = "keyraft.webhook";
-/// The maximum number of endpoints in a realm.
-pub const MAX_ENDPOINTS: usize = 20;
-
-const MAX_URL: usize = 2_000;
 /// The maximum number of types, and of clients, in a filter.
 const MAX_FILTER: usize = 200;
-const SECRET_PREFIX: &str = "whsec_";
-/// The form of a secret, in words.
-pub(crate) const SECRET_FORMAT: &str = "whsec_ followed by 24 to 64 bytes in base64";
 /// The separator of lists in stored settings, as in Keycloak's attributes.
 const SEPARATOR: &str = "##";
 
@@ -50,24 +31,11 @@ pub struct Webhook {
     pub client_ids: Vec<String>,
     /// Whether admin events include the representation.
     pub include_representation: bool,
-    /// The signing secret.
-    pub secret: String,
-    /// The secret before the last rotation, and the time until which it also signs.
-    pub previous_secret: Option<(String, UnixMs)>,
+    /// The signing secrets.
+    pub secrets: SigningSecrets,
 }
 
 keyraft_model::redacted_debug!(Webhook: id);
-
-/// Generates a signing secret of 256 bits.
-pub(crate) fn new_secret() -> String {
-    format!("{SECRET_PREFIX}{}", encoding::base64(&random::bytes::<32>()))
-}
-
-/// Returns the HMAC key of a secret; `None` unless it is `whsec_` and 24 to 64 bytes in padded base64.
-pub(crate) fn key_of(secret: &str) -> Option<Vec<u8>> {
-    let text = secret.strip_prefix(SECRET_PREFIX)?;
-    encoding::from_base64(text).filter(|key| (24..=64).contains(&key.len()) && encoding::base64(key) == text)
-}
 
 /// The message type of a user event, such as `user.login`.
 pub(crate) fn user_type(kind: &str) -> String {
@@ -125,63 +93,6 @@ impl Webhook {
         })
     }
 
-    /// The time until which the previous secret signs, if that is after `now`.
-    pub fn rotates_until(&self, now: UnixMs) -> Option<UnixMs> {
-        self.previous_secret.as_ref().map(|(_, until)| *until).filter(|until| now < *until)
-    }
-
-    /// The secrets that sign a request at `now`, newest first.
-    pub(crate) fn secrets(&self, now: UnixMs) -> Vec<&str> {
-        let previous = self.previous_secret.as_ref().filter(|(_, until)| now < *until);
-        std::iter::once(self.secret.as_str()).chain(previous.map(|(secret, _)| secret.as_str())).collect()
-    }
-
-    /// Its representation in the admin API, with the secret masked.
-    pub fn representation(&self) -> Value {
-        let mut secret = self.secret.clone();
-        mask(&mut secret);
-        let mut shown = json!({
-            "id": self.id,
-            "name": self.name,
-            "url": self.url,
-            "enabled": self.enabled,
-            "types": self.types,
-            "clientIds": self.client_ids,
-            "includeRepresentation": self.include_representation,
-            "secret": secret,
-        });
-        if let Some((_, until)) = &self.previous_secret {
-            shown["previousSecretExpires"] = until.0.into();
-        }
-        shown
-    }
-
-    /// Validates the settings.
-    pub(crate) fn check(&self) -> Result<(), Error> {
-        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
-        // The console's page `webhooks/new` would hide an endpoint with that id.
-        if !(1..=36).contains(&self.id.len()) || !self.id.bytes().all(is_plain) || self.id == "new" {
-            return Err(invalid("id", "id must have 1 to 36 letters, digits, - or _, and must not be new"));
-        }
-        if self.name.trim().is_empty() {
-            return Err(invalid("name", "name is required"));
-        }
-        fits("name", &self.name, 255)?;
-        check_url(&self.url)?;
-        self.check_filter()?;
-        let previous = self.previous_secret.iter().map(|(secret, _)| secret);
-        // A space separates the two secrets in the stored form.
-        let is_expression =
-            |secret: &str| vault_key(secret).is_some_and(|key| key.len() <= MAX_KEY && !key.contains(' '));
-        if previous.chain([&self.secret]).any(|secret| key_of(secret).is_none() && !is_expression(secret)) {
-            return Err(invalid(
-                "secret",
-                format!("secret must be {SECRET_FORMAT}, or a vault expression without spaces"),
-            ));
-        }
-        Ok(())
-    }
-
     fn check_filter(&self) -> Result<(), Error> {
         if !(1..=MAX_FILTER).contains(&self.types.len()) {
             return Err(invalid("types", format!("types must have 1 to {MAX_FILTER} entries")));
@@ -208,14 +119,57 @@ impl Webhook {
         }
         Ok(())
     }
+}
 
-    /// The settings as strings. Both secrets are in `secret`, the one name that every release seals.
+impl Endpoint for Webhook {
+    const ENTITY: EntityKind = EntityKind::Webhook;
+    const CONFLICT: Conflict = Conflict::Webhook;
+    const PROVIDER_TYPE: &'static str = "keyraft.webhook";
+    const PREFIX: &'static str = "keyraft.webhook.";
+    const ID_PREFIX: &'static str = "";
+    const FLAGS: &'static [&'static str] = &["enabled", "includeRepresentation"];
+    const TEXTS: &'static [&'static str] = &["name", "url", "types", "clientIds"];
+
+    fn id(&self) -> &str {
+        &self.id
+    }
+
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn secrets(&self) -> &SigningSecrets {
+        &self.secrets
+    }
+
+    fn secrets_mut(&mut self) -> &mut SigningSecrets {
+        &mut self.secrets
+    }
+
+    fn representation(&self) -> Value {
+        self.secrets.shown_in(json!({
+            "id": self.id,
+            "name": self.name,
+            "url": self.url,
+            "enabled": self.enabled,
+            "types": self.types,
+            "clientIds": self.client_ids,
+            "includeRepresentation": self.include_representation,
+        }))
+    }
+
+    fn check(&self) -> Result<(), Error> {
+        check_id("id", &self.id, 36)?;
+        if self.name.trim().is_empty() {
+            return Err(invalid("name", "name is required"));
+        }
+        fits("name", &self.name, 255)?;
+        check_url(&self.url)?;
+        self.check_filter()?;
+        self.secrets.check()
+    }
+
     fn to_settings(&self) -> Attributes {
-        let secret = match &self.previous_secret {
-            Some((previous, _)) => format!("{} {previous}", self.secret),
-            None => self.secret.clone(),
-        };
-        let until = self.previous_secret.as_ref().map(|(_, until)| until.0.to_string());
         let settings = [
             ("name", self.name.clone()),
             ("url", self.url.clone()),
@@ -223,22 +177,16 @@ impl Webhook {
             ("types", self.types.join(SEPARATOR)),
             ("clientIds", self.client_ids.join(SEPARATOR)),
             ("includeRepresentation", self.include_representation.to_string()),
-            ("secret", secret),
-            ("previousSecretExpires", until.unwrap_or_default()),
         ];
-        let filled = settings.into_iter().filter(|(_, value)| !value.is_empty());
-        filled.map(|(name, value)| (name.to_owned(), value)).collect()
+        filled(settings.into_iter().chain(self.secrets.to_settings()))
     }
 
-    fn from_settings(id: &str, settings: &Attributes) -> Self {
+    fn from_settings(id: &str, settings: &Attributes) -> Result<Self, Error> {
         let text = |name: &str| settings.get(name).map_or("", String::as_str);
         let list = |name: &str| -> Vec<String> {
             text(name).split(SEPARATOR).filter(|item| !item.is_empty()).map(str::to_owned).collect()
         };
-        let mut secrets = text("secret").split(' ').map(str::to_owned);
-        let secret = secrets.next().unwrap_or_default();
-        let until = text("previousSecretExpires").parse().ok().map(UnixMs);
-        Self {
+        Ok(Self {
             id: id.to_owned(),
             name: text("name").to_owned(),
             url: text("url").to_owned(),
@@ -246,52 +194,15 @@ impl Webhook {
             types: list("types"),
             client_ids: list("clientIds"),
             include_representation: text("includeRepresentation") == "true",
-            secret,
-            previous_secret: secrets.next().zip(until),
-        }
-    }
-
-    /// Whether a component is the stored form of an endpoint.
-    pub(crate) fn is_stored_as(component: &Component) -> bool {
-        component.provider_type == PROVIDER_TYPE && component.parent_id.is_empty()
-    }
-
-    /// Reads the stored form; `None` for any other component.
-    pub(crate) fn from_component(component: &Component) -> Option<Self> {
-        Self::is_stored_as(component).then(|| {
-            let settings = component.config.iter().map(|(name, values)| (name.clone(), values.concat()));
-            Self::from_settings(component.id.as_str(), &settings.collect())
+            secrets: SigningSecrets::from_settings(settings),
         })
     }
-
-    /// Returns the stored form.
-    pub(crate) fn to_component(&self) -> Component {
-        Component {
-            id: self.id.as_str().into(),
-            name: Some(self.name.clone()),
-            provider_id: "standard-webhooks".to_owned(),
-            provider_type: PROVIDER_TYPE.to_owned(),
-            config: self.to_settings().into_iter().map(|(name, value)| (name, vec![value])).collect(),
-            ..Component::default()
-        }
-    }
-}
-
-/// Checks the form of a URL. The outbound guard checks its address at every attempt.
-fn check_url(text: &str) -> Result<(), Error> {
-    fits("url", text, MAX_URL)?;
-    let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
-    let url = url.filter(|_| text.parse::<http::Uri>().is_ok_and(|uri| uri.host().is_some()));
-    let url = url.ok_or_else(|| invalid("url", "url must be an http or https URL"))?;
-    // The URL is neither sealed nor masked.
-    if !url.username().is_empty() || url.password().is_some() {
-        return Err(invalid("url", "url must not contain a username or password"));
-    }
-    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
+    use keyraft_model::UnixMs;
+
     use super::*;
 
     fn webhook(types: &[&str]) -> Webhook {
@@ -301,7 +212,7 @@ mod tests {
             url: "https://crm.test/hook".into(),
             enabled: true,
             types: types.iter().copied().map(str::to_owned).collect(),
-            secret: new_secret(),
+            secrets: SigningSecrets::generate(),
             ..Webhook::default()
         }
     }
@@ -322,10 +233,11 @@ mod tests {
 
     #[test]
     fn previous_webhook_secret_is_stored_and_signs_until_it_expires() {
-        let rotated = Webhook { previous_secret: Some((new_secret(), UnixMs(10))), ..webhook(&["*"]) };
+        let mut rotated = webhook(&["*"]);
+        rotated.secrets.rotate(&SigningSecrets::generate().current, Some(UnixMs(10)));
 
         assert_eq!(Webhook::from_component(&rotated.to_component()).as_ref(), Some(&rotated));
-        assert_eq!(rotated.secrets(UnixMs(9)).len(), 2);
-        assert_eq!(rotated.secrets(UnixMs(10)), [rotated.secret.as_str()]);
+        assert_eq!(rotated.secrets.valid_at(UnixMs(9)).len(), 2);
+        assert_eq!(rotated.secrets.valid_at(UnixMs(10)), [rotated.secrets.current.as_str()]);
     }
 }

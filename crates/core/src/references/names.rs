@@ -7,7 +7,7 @@ use super::{Kind, Owner, Site};
 use crate::{
     Error, RealmView,
     auth::client_access::{AccessList, client_role_name, group_path},
-    realm::group_index::MAX_DEPTH,
+    realm::{group_index::MAX_DEPTH, hooks::Hook},
 };
 
 /// The names of one entity, one for each kind of reference. Two states of an entity have them in the same order.
@@ -40,6 +40,11 @@ impl Names {
     /// Returns the name of a flow.
     pub fn of_flow(alias: &str) -> Self {
         Self::of([(Kind::Flow, alias.to_owned())])
+    }
+
+    /// Returns the name of a hook.
+    pub fn of_hook(hook: &Hook) -> Self {
+        Self::of([(Kind::Hook(hook.kind), hook.name.clone())])
     }
 
     /// Returns the names of a client and its roles.
@@ -112,7 +117,7 @@ impl Names {
 
     /// Returns a text that the stored document of every client with such a reference contains.
     pub(super) fn marker_in_clients(&self) -> Option<String> {
-        let in_clients = |kind: &Kind| matches!(kind, Kind::Listed(_) | Kind::Client);
+        let in_clients = |kind: &Kind| matches!(kind, Kind::Listed(_) | Kind::Client | Kind::Hook(_));
         let names =
             self.all.iter().filter(|(kind, _)| in_clients(kind)).filter_map(|(_, name)| name.as_deref());
         // The names of a client's roles begin with its own.

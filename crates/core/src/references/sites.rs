@@ -1,10 +1,10 @@
-//! Visits every place where a stored document names a role, group, client, client scope, flow or user attribute.
+//! Visits every place where a stored document names a role, group, client, client scope, flow, hook or user attribute.
 
 use keyraft_model::{
     Attributes, AuthenticatorConfig, Client, ClientScope, Component, JsonObject, ProtocolMapper,
-    ProviderDescriptor, Realm, Setting,
+    ProviderDescriptor, Realm, RequiredAction, Setting,
     component::USER_PROFILE_PROVIDER,
-    setting::{broker_mapper_config, flow_config, mapper_config},
+    setting::{action_config, broker_mapper_config, directory_config, flow_config, mapper_config},
 };
 use serde_json::Value;
 
@@ -83,6 +83,12 @@ impl Document for AuthenticatorConfig {
     }
 }
 
+impl Document for RequiredAction {
+    fn visit(&mut self, visit: &mut Visit<'_>) {
+        in_config(&Owner::RequiredAction(self.alias.clone()), action_config::ALL, &mut self.config, visit);
+    }
+}
+
 impl Document for Component {
     fn visit(&mut self, visit: &mut Visit<'_>) {
         if self.provider_type == USER_PROFILE_PROVIDER {
@@ -91,14 +97,14 @@ impl Document for Component {
             }
         }
         let (id, name) = (&self.provider_id, self.name.clone().unwrap_or_default());
-        let (provider, owner) = match ProviderDescriptor::find(POLICIES, id) {
-            None => (
-                ProviderDescriptor::find(LDAP_MAPPERS, id),
-                Owner::DirectoryMapper(self.parent_id.clone(), name),
-            ),
-            policy => (policy, Owner::RegistrationPolicy(name)),
+        let (settings, owner) = if let Some(policy) = ProviderDescriptor::find(POLICIES, id) {
+            (policy.settings, Owner::RegistrationPolicy(name))
+        } else if let Some(mapper) = ProviderDescriptor::find(LDAP_MAPPERS, id) {
+            (mapper.settings, Owner::DirectoryMapper(self.parent_id.clone(), name))
+        } else {
+            (directory_config::ALL, Owner::Directory(self.id.to_string(), name))
         };
-        for (key, site) in declared(&owner, provider.map_or(&[], |provider| provider.settings)) {
+        for (key, site) in declared(&owner, settings) {
             for name in self.config.get_mut(key).into_iter().flatten() {
                 visit(site, name);
             }

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use crate::{
     RealmView,
     realm::webhooks::{Webhook, admin_type, user_type},
-    services::events::represent,
+    services::{events::represent, signed_requests::envelope},
 };
 
 /// The maximum length of a text in a user event, in characters. Unauthenticated callers choose some of them.
@@ -32,9 +32,6 @@ pub(crate) fn message(
     kind: &str,
     data: &Value,
 ) -> Message {
-    let timestamp = jiff::Timestamp::from_millisecond(time.0).unwrap_or(jiff::Timestamp::UNIX_EPOCH);
-    let payload =
-        json!({"type": kind, "timestamp": format!("{timestamp:.3}"), "realm": realm.1, "data": data});
     Message {
         queue: Queue { realm: realm.0.clone(), endpoint: webhook.id.clone() },
         id: id.to_owned(),
@@ -43,7 +40,7 @@ pub(crate) fn message(
         time,
         due: Some(time),
         progress: Progress::default(),
-        payload: payload.to_string(),
+        payload: envelope(kind, time, realm.1, data),
     }
 }
 

@@ -11,6 +11,7 @@ mod components;
 mod creation;
 mod desired;
 mod diff;
+mod endpoints;
 mod flows;
 mod groups;
 mod localization;
@@ -27,7 +28,6 @@ mod scopes;
 mod settings;
 mod users;
 mod validation;
-mod webhooks;
 
 use anyhow::{Context as _, ensure};
 use keyraft_core::{

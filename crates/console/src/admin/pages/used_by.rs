@@ -9,10 +9,15 @@ const MAX_SHOWN: usize = 20;
 
 /// Returns a sentence with links to the settings. There is none while the database is unavailable.
 pub(super) async fn sentence(cx: &Context, names: Result<Names, Error>) -> Option<Paragraph> {
+    Some(Paragraph::new(links(cx, &names.ok()?).await? + " A new name is applied there too."))
+}
+
+/// Like [`sentence`], for an entity that cannot be renamed.
+pub(super) async fn links(cx: &Context, names: &Names) -> Option<Text> {
     let owners = cx
         .core
         .admin()
-        .used_by(&cx.actor, &cx.realm, &names.ok()?)
+        .used_by(&cx.actor, &cx.realm, names)
         .await
         .ok()
         .filter(|owners| !owners.is_empty())?;
@@ -21,9 +26,7 @@ pub(super) async fn sentence(cx: &Context, names: Result<Names, Error>) -> Optio
         0 => ".".to_owned(),
         more => format!(" and {more} more."),
     };
-    Some(Paragraph::new(
-        Text::strong("Used by ") + Text::join(links, ", ") + end + " A new name is applied there too.",
-    ))
+    Some(Text::strong("Used by ") + Text::join(links, ", ") + end)
 }
 
 fn path_of(cx: &Context, owner: &Owner) -> String {
@@ -46,6 +49,8 @@ fn path_of(cx: &Context, owner: &Owner) -> String {
         Owner::RegistrationPolicy(_) => "settings/client-registration".to_owned(),
         Owner::IdentityProvider(alias) => alias_path(cx, alias),
         Owner::ProviderMapper(alias) => alias_path(cx, alias) + "/mappers",
+        Owner::Directory(provider, _) => path!("user-federation/{}", provider),
+        Owner::RequiredAction(_) => "authentication/required-actions".to_owned(),
         Owner::DirectoryMapper(provider, _) => path!("user-federation/{}/mappers", provider),
     }
 }

@@ -3,12 +3,14 @@
 mod messages;
 
 use keyraft_core::{
-    admin::webhooks::{DEFAULT_GRACE_PERIOD, MessageState},
-    realm::webhooks::Webhook,
+    admin::webhooks::MessageState,
+    realm::{
+        endpoints::{self, Endpoint as _},
+        webhooks::Webhook,
+    },
 };
-use keyraft_model::EntityKind;
 
-use crate::admin::{history, prelude::*, ui::number};
+use crate::admin::{history, pages::signing_secrets, prelude::*, ui::number};
 
 pub(super) fn routes() -> Vec<Route> {
     use Permission::{ManageEvents, ViewEvents};
@@ -29,11 +31,7 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 fn find(cx: &Context) -> Result<&Webhook, Error> {
-    cx.realm
-        .webhooks
-        .iter()
-        .find(|webhook| webhook.id == cx.parameter("id"))
-        .ok_or(Error::NotFound(EntityKind::Webhook))
+    endpoints::find(&cx.realm.webhooks, cx.parameter("id"))
 }
 
 /// The path of an endpoint's settings. An id needs no encoding.
@@ -52,9 +50,6 @@ fn frame(cx: &Context, webhook: &Webhook) -> Page {
     } else {
         "This endpoint is disabled. New events are not queued for it, and its pending messages wait."
     };
-    let rotation = webhook.rotates_until(cx.now()).map(|until| {
-        Notice::warning(Text::from("The previous secret also signs until ") + Text::time(until) + ".")
-    });
     Page::new(&webhook.name, lede)
         .crumb(cx.link("Webhooks", "webhooks"))
         .action(link(cx, webhook, "Send test…", "test").button().dialog())
@@ -65,7 +60,7 @@ fn frame(cx: &Context, webhook: &Webhook) -> Page {
             link(cx, webhook, "Messages", "messages"),
             link(cx, webhook, "History", "history"),
         ])
-        .with_all(rotation)
+        .with_all(signing_secrets::rotation_notice(cx, &webhook.secrets))
 }
 
 /// A page below an endpoint, without its tabs.
@@ -137,18 +132,7 @@ fn fields() -> [Field; 6] {
 
 /// The page that shows a new secret once.
 fn secret_page(cx: &Context, webhook: &Webhook, secret: &str) -> Reply {
-    let lead = match keyraft_model::secrets::vault_key(secret) {
-        Some(_) => "The secret is read from the vault.",
-        None => "Copy the secret now. It is not shown again.",
-    };
-    below(cx, webhook, "Signing secret", lead)
-        .named()
-        .action(cx.link("Done", &page_of(webhook)).primary())
-        .with(Code::new("the signing secret", secret))
-        .with(Paragraph::new(
-            "The receiver passes it to a Standard Webhooks library, which verifies each request.",
-        ))
-        .into()
+    signing_secrets::show(cx, &page_of(webhook), secret, |title, lede| below(cx, webhook, title, lede))
 }
 
 async fn create(cx: Context) -> Result<Reply, Error> {
@@ -157,7 +141,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
     let form = Form::action("Create webhook").fields(fields()).cancel(cx.link("Cancel", "webhooks"));
     form.serve(&cx, page, async |submission| {
         let created = cx.core.admin().create_webhook(&cx.actor, &cx.realm, &submission.input()?).await?;
-        Ok(secret_page(&cx, &created, &created.secret))
+        Ok(secret_page(&cx, &created, &created.secrets.current))
     })
     .await
 }
@@ -174,17 +158,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
 
 async fn rotate(cx: Context) -> Result<Reply, Error> {
     let webhook = find(&cx)?;
-    let grace = Field::duration("gracePeriod", "Keep the current secret for")
-        .hint("Until then, requests have a signature of each secret. If empty, the current secret stops at once.")
-        .when_empty(json!(0));
-    let secret = Field::text("secret", "New secret")
-        .hint("Leave it empty to generate one. To read it from the vault, type ${vault.key}.")
-        .secret();
-    let form = Form::action("Rotate secret")
-        .initial(json!({"gracePeriod": DEFAULT_GRACE_PERIOD}))
-        .field(secret)
-        .field(grace)
-        .cancel(cx.link("Cancel", &page_of(webhook)));
+    let form = signing_secrets::rotation_form(cx.link("Cancel", &page_of(webhook)));
     form.serve(&cx, below(&cx, webhook, "Rotate secret", "Replace the signing secret."), async |submission| {
         let secret = cx
             .core

@@ -210,8 +210,8 @@ fn normalize_policies(fields: &mut JsonObject, input: &RealmInput) {
 fn update_attributes(realm: &mut Realm, input: &RealmInput) -> Result<(), Error> {
     if let Some(attributes) = &input.attributes {
         realm.attributes = attributes.to_attributes();
-        // Tools replay exports as updates. These would put the secrets of webhooks into the realm's representation.
-        realm.attributes.retain(|name, _| !name.starts_with(crate::realm::webhooks::attributes::PREFIX));
+        // Tools replay exports as updates. These would put the secrets of endpoints into the realm's representation.
+        realm.attributes.retain(|name, _| crate::realm::endpoints::attributes::prefix_of(name).is_none());
     }
     for (name, first) in DEFAULT_ATTRIBUTES {
         let submitted = input.attributes.as_ref().and_then(|attributes| attributes.0.get(name)?.as_deref());

@@ -26,7 +26,7 @@ use tokio::{
 use super::request::{self, Outcome};
 use crate::{
     Core, Error,
-    realm::webhooks::{PROVIDER_TYPE, Webhook},
+    realm::{endpoints::Endpoint as _, webhooks::Webhook},
     services::jobs::Job,
 };
 
@@ -102,7 +102,7 @@ impl Round {
     async fn queues_due(&self) -> Result<Vec<(Queue, Cursor)>, Error> {
         let now = self.core.cluster.view().await?.now();
         let period = self.memory().cursor.period(now);
-        let due = webhook_messages::queues_due(&self.core.store, PROVIDER_TYPE, period).await?;
+        let due = webhook_messages::queues_due(&self.core.store, Webhook::PROVIDER_TYPE, period).await?;
         let mut memory = self.memory();
         memory.pauses.retain(|_, (_, until)| now < *until);
         memory.cursor = memory.cursor.at(due.iter().map(|(_, oldest)| *oldest).min().unwrap_or(now));

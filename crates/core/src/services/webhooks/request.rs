@@ -2,16 +2,19 @@
 
 use std::time::{Duration, Instant};
 
-use http::{Request, header};
+use http::header;
 use jiff::fmt::rfc2822::DateTimeParser;
-use keyraft_crypto::{Secret, digest, encoding, random};
+use keyraft_crypto::random;
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_store::webhook_messages::{Attempt, Message, State};
 
 use crate::{
     Core, RealmView,
-    realm::webhooks::{SECRET_FORMAT, Webhook, key_of},
-    services::outbound::{OutboundError, UrlSource},
+    realm::webhooks::Webhook,
+    services::{
+        outbound::UrlSource,
+        signed_requests::{Signer, describe},
+    },
 };
 
 /// The time that an endpoint has to answer. The specification recommends 15 to 30 s.
@@ -61,32 +64,6 @@ fn seconds_asked(value: &str, now: UnixMs) -> Option<i64> {
     value.parse().ok().or_else(until_date)
 }
 
-/// Returns the value of `webhook-signature`: one signature for each secret.
-fn signature(secrets: &[&str], id: &str, timestamp: i64, payload: &str) -> String {
-    let signed = format!("{id}.{timestamp}.{payload}");
-    let keys = secrets.iter().copied().filter_map(key_of);
-    let sign =
-        |key: Vec<u8>| format!("v1,{}", encoding::base64(&digest::hmac_sha256(&key, signed.as_bytes())));
-    keys.map(sign).collect::<Vec<_>>().join(" ")
-}
-
-/// Returns the secrets that sign at `now`. Only the current one has to resolve: the previous one may have left the vault.
-fn signing_secrets(
-    core: &Core,
-    realm: &RealmView,
-    webhook: &Webhook,
-    now: UnixMs,
-) -> Result<Vec<Secret>, String> {
-    let mut resolved = webhook.secrets(now).into_iter().map(|stored| {
-        let secret = core.vault.resolve(&realm.name, stored).map_err(|error| error.to_string())?;
-        key_of(secret.expose())
-            .map(|_| secret)
-            .ok_or_else(|| format!("the vault entry must be {SECRET_FORMAT}, without a line break"))
-    });
-    let current = resolved.next().transpose()?;
-    Ok(current.into_iter().chain(resolved.flatten()).collect())
-}
-
 /// Posts a message through the outbound guard. The response's body is never kept.
 pub(crate) async fn send(
     core: &Core,
@@ -95,24 +72,17 @@ pub(crate) async fn send(
     message: &Message,
     now: UnixMs,
 ) -> Outcome {
-    let secrets = match signing_secrets(core, realm, webhook, now) {
-        Ok(secrets) => secrets,
+    let signer = match Signer::new(core, realm, &webhook.secrets, now) {
+        Ok(signer) => signer,
         Err(cause) => {
             let attempt = Attempt { time: now, duration_ms: 0, status: None, error: Some(cause) };
             return Outcome { attempt, retry_after: 0 };
         }
     };
-    let secrets: Vec<_> = secrets.iter().map(Secret::expose).collect();
-    let request = Request::post(webhook.url.as_str())
-        .header(header::CONTENT_TYPE, "application/json")
-        .header("webhook-id", message.id.as_str())
-        .header("webhook-timestamp", now.secs())
-        .header("webhook-signature", signature(&secrets, &message.id, now.secs(), &message.payload))
-        .body(message.payload.clone().into_bytes());
     let start = Instant::now();
-    let response = match request {
+    let response = match signer.post(&webhook.url, &message.id, message.payload.clone()) {
         Ok(request) => core.outbound.exchange_within(request, UrlSource::Administrator, TIMEOUT).await,
-        Err(_) => Err(OutboundError::NotHttp),
+        Err(error) => Err(error),
     };
     let duration_ms = i64::try_from(start.elapsed().as_millis()).unwrap_or(i64::MAX);
     let attempt = Attempt { time: now, duration_ms, status: None, error: None };
@@ -126,17 +96,6 @@ pub(crate) async fn send(
         Err(error) => {
             Outcome { attempt: Attempt { error: Some(describe(&error)), ..attempt }, retry_after: 0 }
         }
-    }
-}
-
-/// Describes an error without its causes, which may name internal addresses.
-fn describe(error: &OutboundError) -> String {
-    match error {
-        OutboundError::Transport(cause) if cause.is_timeout() => "the request timed out".to_owned(),
-        OutboundError::Transport(cause) if cause.is_connect() => {
-            "the name lookup or the connection failed".to_owned()
-        }
-        other => other.to_string(),
     }
 }
 
@@ -171,15 +130,6 @@ pub(crate) fn settle(message: &mut Message, outcome: Outcome, may_retry: bool) {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn webhook_signature_matches_the_reference_libraries() {
-        let (secret, id) = ("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw", "msg_p5jXN8AQM9LWM0D4loKWxJek");
-
-        let signed = signature(&[secret], id, 1_614_265_330, r#"{"test": 2432232314}"#);
-
-        assert_eq!(signed, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
-    }
 
     #[test]
     fn webhook_endpoint_is_paused_by_overload_and_by_retry_after_in_both_forms() {

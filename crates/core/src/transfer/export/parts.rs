@@ -30,7 +30,7 @@ pub(super) fn settings(data: &RealmData, options: Options) -> Result<JsonObject,
     let images = data.images.iter().filter(|(image, _)| used.contains(&image.id));
     realm.attributes.extend(images.map(|(image, _)| image.to_attribute()));
     let is_masked = options.secrets == Secrets::Masked;
-    realm.attributes.extend(crate::realm::webhooks::attributes::export(&data.parts.components, is_masked));
+    realm.attributes.extend(crate::realm::endpoints::attributes::export(&data.parts.components, is_masked));
     if is_masked {
         realm.visit_secrets(&mut |_, text| mask(text));
     }

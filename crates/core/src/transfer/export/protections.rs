@@ -11,7 +11,14 @@ use keyraft_model::{
 };
 use serde_json::Value;
 
-use crate::{realm::webhooks, transfer::import::few};
+use crate::{
+    realm::{
+        endpoints::{Endpoint as _, attributes::prefix_of},
+        hooks::Hook,
+        webhooks::Webhook,
+    },
+    transfer::import::few,
+};
 
 const OWN_KEYS: &str = "keyraft.";
 const OWN_PROVIDERS: &str = "keyraft-";
@@ -37,7 +44,7 @@ const HARMLESS: [&str; 15] = [
 ];
 
 /// The effect of losing the keys that start alike. A key that lacks [`OWN_KEYS`] is reported only if it is here.
-const EFFECTS: [(&str, &str); 9] = [
+const EFFECTS: [(&str, &str); 10] = [
     ("keyraft.access.", "it admits every user"),
     (client_attribute::SECOND_FACTOR, "it requires no second factor"),
     (client_attribute::DEFAULT_MAX_AGE.key, "it accepts a sign-in of any age"),
@@ -46,10 +53,8 @@ const EFFECTS: [(&str, &str); 9] = [
     (realm_attribute::ABUSE_LIMITS_PREFIX, "it has no abuse limits"),
     (realm_attribute::ROTATE_SIGNING_KEYS_AFTER_DAYS.key, "it rotates no keys"),
     (saml_attribute::VERIFY_SIGNATURES.key, "it verifies no optional signature"),
-    (
-        webhooks::attributes::PREFIX,
-        "it sends no webhooks, and shows their secrets to those who may view the realm",
-    ),
+    (Hook::PREFIX, "it calls no hooks, and shows their secrets to those who may view the realm"),
+    (Webhook::PREFIX, "it sends no webhooks, and shows their secrets to those who may view the realm"),
 ];
 
 /// Values that switch a setting off.
@@ -106,7 +111,7 @@ fn of_key(key: &str) -> Option<String> {
         return None;
     }
     // Each endpoint has several keys.
-    let key = if key.starts_with(webhooks::attributes::PREFIX) { "keyraft.webhook.*" } else { key };
+    let key = prefix_of(key).map_or_else(|| key.to_owned(), |prefix| format!("{prefix}*"));
     match EFFECTS.iter().find(|(start, _)| key.starts_with(start)) {
         Some((_, effect)) => Some(format!("Keycloak ignores {}: {effect}", key.escape_debug())),
         None => key.starts_with(OWN_KEYS).then(|| format!("Keycloak ignores {}", key.escape_debug())),

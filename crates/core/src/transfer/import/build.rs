@@ -15,7 +15,7 @@ use super::{
 use crate::{
     Error,
     identity::new_client::RealmScopes,
-    realm::{webhooks, webhooks::Webhook},
+    realm::endpoints,
     transfer::{
         realm_data::{RealmData, Representation},
         realm_defaults,
@@ -87,8 +87,8 @@ pub(super) fn realm(
     }
     users::add_service_accounts(&mut data.users, &data.clients, &names, &default_role, &default_groups, now);
     data.parts.realm = settings(representation)?;
-    let endpoints = webhooks::attributes::take(&mut data.parts.realm.attributes)?;
-    data.parts.components.extend(endpoints.iter().map(Webhook::to_component));
+    let endpoints = endpoints::attributes::take_components(&mut data.parts.realm.attributes)?;
+    data.parts.components.extend(endpoints);
     crate::admin::identity_providers::assign_ids(&mut data.parts.realm);
     crate::admin::realms::settings::derive_otp_apps(&mut data.parts.realm);
     data.parts.realm.restrict_shared_emails();

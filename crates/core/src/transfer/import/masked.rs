@@ -58,8 +58,8 @@ pub(super) fn in_realm(realm: &mut JsonObject, treatment: MaskedSecrets) -> Vec<
     }
     found.in_components(realm.get_mut("components"), "$.components");
     for (name, value) in realm.get("attributes").and_then(Value::as_object).into_iter().flatten() {
-        // A mask cannot sign, so the webhook's import generates a secret even in development.
-        if crate::realm::webhooks::attributes::is_secret(name) && *value == MASKED {
+        // A mask cannot sign, so an endpoint's import generates a secret even in development.
+        if crate::realm::endpoints::attributes::is_secret(name) && *value == MASKED {
             found
                 .lines
                 .push(format!("$.attributes[{name:?}]: replaced by a random secret; set the real one"));

@@ -3,7 +3,7 @@
 use keyraft_model::{JsonObject, Realm, secrets::takes_vault};
 use serde_json::Value;
 
-use crate::realm::{vault::Vault, webhooks};
+use crate::realm::{endpoints, vault::Vault};
 
 /// The parts of a realm that can be large and name no vault entry.
 const SKIPPED: [&str; 4] = ["users", Realm::FEDERATED_USERS, "groups", "roles"];
@@ -24,8 +24,8 @@ fn in_field(vault: &Vault, realm: &str, name: &str, value: &Value) -> Vec<String
 
 fn in_value(vault: &Vault, realm: &str, field: &str, value: &Value) -> Vec<String> {
     match value {
-        Value::String(text) if takes_vault(field) || webhooks::attributes::is_secret(field) => {
-            // A webhook's previous secret follows after a space.
+        Value::String(text) if takes_vault(field) || endpoints::attributes::is_secret(field) => {
+            // An endpoint's previous secret follows after a space.
             let text =
                 text.split_once(' ').filter(|_| !takes_vault(field)).map_or(text.as_str(), |both| both.0);
             Vec::from_iter(vault.defect(realm, text).map(|error| format!(": {error}")))

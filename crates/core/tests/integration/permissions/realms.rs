@@ -7,10 +7,12 @@ use keyraft_core::{
     admin::{
         client_lookups::ClientRisk,
         components::ComponentInput,
+        endpoints::RotationInput,
         events::{AdminFilter, settings::EventSettingsInput},
+        hooks::HookInput,
         identity_providers::{IdentityProviderInput, IdentityProviderMapperInput},
         realms::{Cache, RealmDocument, RealmInput, RealmPatch},
-        webhooks::{MessageState, RotationInput, WebhookInput},
+        webhooks::{MessageState, WebhookInput},
     },
     identity::actor::Actor,
     representation::input::AttributesInput,
@@ -91,6 +93,11 @@ async fn event_and_identity_provider_operations_deny_unprivileged_actors() {
         read sign_in_activity(realm, 1);
         write clear_events(realm);
         write clear_admin_events(realm);
+        write create_hook(realm, &HookInput::default());
+        write update_hook(realm, "name", &HookInput::default());
+        write rotate_hook_secret(realm, "name", &RotationInput::default());
+        write delete_hook(realm, "name");
+        write test_hook(realm, "name");
         write create_webhook(realm, &WebhookInput::default());
         write update_webhook(realm, "id", &WebhookInput::default());
         write rotate_webhook_secret(realm, "id", &RotationInput::default());

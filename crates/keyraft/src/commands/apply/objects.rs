@@ -144,7 +144,7 @@ objects! {
         requirement: String, priority: i64, level: u64,
     }
     ServerInfo { component_types: Option<Lists<Entry>>, protocol_mapper_types: Option<Lists<Entry>>, }
-    /// A provider, a webhook or a branding image.
+    /// A provider, an endpoint or a branding image.
     Entry by "id" { id: String, name: String, }
 }
 

@@ -9,9 +9,9 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::{
-    actions, authorization, catalog::Catalog, clients, components, desired::Desired, diff, flows, groups,
-    localization, organizations, plan::Plan, policies, providers, roles, schema, scopes, settings, users,
-    webhooks,
+    actions, authorization, catalog::Catalog, clients, components, desired::Desired, diff, endpoints, flows,
+    groups, localization, organizations, plan::Plan, policies, providers, roles, schema, scopes, settings,
+    users,
 };
 use crate::commands::admin_client::{Server, has_status, segment};
 
@@ -97,12 +97,13 @@ impl<'a> Pass<'a> {
 
     async fn policy_stages(&mut self) -> anyhow::Result<()> {
         roles::realm_roles(self).await?;
+        Box::pin(endpoints::hooks(self)).await?;
         scopes::definitions(self).await?;
         Box::pin(flows::reconcile(self)).await?;
         actions::reconcile(self).await?;
         components::reconcile(self).await?;
         settings::reconcile(self).await?;
-        Box::pin(webhooks::reconcile(self)).await?;
+        Box::pin(endpoints::webhooks(self)).await?;
         localization::reconcile(self).await
     }
 

@@ -1,6 +1,7 @@
 //! Realm settings and flow bindings, which change together in one request.
 
 use anyhow::Context as _;
+use keyraft_core::realm::{endpoints::Endpoint as _, hooks::Hook, webhooks::Webhook};
 use keyraft_core::{admin::realms::is_smtp_credential, realm::policies::password::PasswordPolicy};
 use keyraft_model::{WebAuthnPolicy, branding::IMAGE_DATA_PREFIX, realm_attribute, setting::smtp_config};
 use serde_json::{Value, json};
@@ -184,7 +185,8 @@ fn wanted(realm: &Desired, has: &Value) -> Value {
         let prefixes = [
             realm_attribute::BROWSER_HEADER_PREFIX,
             IMAGE_DATA_PREFIX,
-            keyraft_core::realm::webhooks::attributes::PREFIX,
+            Webhook::PREFIX,
+            Hook::PREFIX,
             "client-policies.",
             WebAuthnPolicy::FIELD_PREFIX,
             realm_attribute::REUSABLE_OTP_CODE,

@@ -23,6 +23,7 @@ const MAIN: &[Entry] = &[
     ("Webhooks", "webhooks", "endpoints deliveries"),
     ("Authentication", "authentication", "flows"),
     ("Identity providers", "identity-providers", "broker social"),
+    ("Hooks", "hooks", "extensions http"),
     ("User federation", "user-federation", "ldap"),
     ("Realm settings", "settings", "general ssl"),
     ("Token inspector", "inspector", "jwt decode evaluate"),

@@ -1,0 +1,40 @@
+//! Shows and rotates the signing secret of a webhook or a hook.
+
+use keyraft_core::{admin::endpoints::DEFAULT_GRACE_PERIOD, realm::endpoints::SigningSecrets};
+
+use crate::admin::prelude::*;
+
+/// The page that shows a new secret once. `page` builds a page below `path` from a title and a lede.
+pub(super) fn show(cx: &Context, path: &str, secret: &str, page: impl FnOnce(&str, &str) -> Page) -> Reply {
+    let lead = match keyraft_model::secrets::vault_key(secret) {
+        Some(_) => "The secret is read from the vault.",
+        None => "Copy the secret now. It is not shown again.",
+    };
+    page("Signing secret", lead)
+        .named()
+        .action(cx.link("Done", path).primary())
+        .with(Code::new("the signing secret", secret))
+        .with(Paragraph::new(
+            "The receiver passes it to a Standard Webhooks library, which verifies each request.",
+        ))
+        .into()
+}
+
+pub(super) fn rotation_form<'a>(cancel: Link) -> Form<'a> {
+    let grace = Field::duration("gracePeriod", "Keep the current secret for")
+        .hint("Until then, requests have a signature of each secret. If empty, the current secret stops at once.")
+        .when_empty(json!(0));
+    let secret = Field::text("secret", "New secret")
+        .hint("Leave it empty to generate one. To read it from the vault, type ${vault.key}.")
+        .secret();
+    Form::action("Rotate secret")
+        .initial(json!({"gracePeriod": DEFAULT_GRACE_PERIOD}))
+        .field(secret)
+        .field(grace)
+        .cancel(cancel)
+}
+
+pub(super) fn rotation_notice(cx: &Context, secrets: &SigningSecrets) -> Option<Notice> {
+    let until = secrets.rotates_until(cx.now())?;
+    Some(Notice::warning(Text::from("The previous secret also signs until ") + Text::time(until) + "."))
+}

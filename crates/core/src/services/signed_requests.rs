@@ -1,0 +1,94 @@
+//! Builds the requests of webhooks and hooks, in the format of [Standard Webhooks](https://www.standardwebhooks.com).
+
+use http::{Request, header};
+use keyraft_crypto::{Secret, digest, encoding};
+use keyraft_model::UnixMs;
+use serde_json::{Value, json};
+
+use super::outbound::OutboundError;
+use crate::{
+    Core, RealmView,
+    realm::endpoints::secrets::{SECRET_FORMAT, SigningSecrets, key_of},
+};
+
+/// Returns the body of a request.
+pub(super) fn envelope(kind: &str, time: UnixMs, realm: &str, data: &Value) -> String {
+    let timestamp = jiff::Timestamp::from_millisecond(time.0).unwrap_or(jiff::Timestamp::UNIX_EPOCH);
+    json!({"type": kind, "timestamp": format!("{timestamp:.3}"), "realm": realm, "data": data}).to_string()
+}
+
+/// The secrets that sign at one time.
+pub(super) struct Signer {
+    secrets: Vec<Secret>,
+    now: UnixMs,
+}
+
+impl Signer {
+    /// Resolves an endpoint's secrets. Only the current one has to resolve: the previous one may have left the vault.
+    pub(super) fn new(
+        core: &Core,
+        realm: &RealmView,
+        secrets: &SigningSecrets,
+        now: UnixMs,
+    ) -> Result<Self, String> {
+        let mut resolved = secrets.valid_at(now).into_iter().map(|stored| {
+            let secret = core.vault.resolve(&realm.name, stored).map_err(|error| error.to_string())?;
+            key_of(secret.expose())
+                .map(|_| secret)
+                .ok_or_else(|| format!("the vault entry must be {SECRET_FORMAT}, without a line break"))
+        });
+        let current = resolved.next().transpose()?;
+        Ok(Self { secrets: current.into_iter().chain(resolved.flatten()).collect(), now })
+    }
+
+    /// Returns a signed `POST` of JSON.
+    pub(super) fn post(
+        &self,
+        url: &str,
+        id: &str,
+        payload: String,
+    ) -> Result<Request<Vec<u8>>, OutboundError> {
+        let secrets: Vec<_> = self.secrets.iter().map(Secret::expose).collect();
+        Request::post(url)
+            .header(header::CONTENT_TYPE, "application/json")
+            .header("webhook-id", id)
+            .header("webhook-timestamp", self.now.secs())
+            .header("webhook-signature", signature(&secrets, id, self.now.secs(), &payload))
+            .body(payload.into_bytes())
+            .map_err(|_| OutboundError::NotHttp)
+    }
+}
+
+/// Returns the value of `webhook-signature`: one signature for each secret.
+fn signature(secrets: &[&str], id: &str, timestamp: i64, payload: &str) -> String {
+    let signed = format!("{id}.{timestamp}.{payload}");
+    let keys = secrets.iter().copied().filter_map(key_of);
+    let sign =
+        |key: Vec<u8>| format!("v1,{}", encoding::base64(&digest::hmac_sha256(&key, signed.as_bytes())));
+    keys.map(sign).collect::<Vec<_>>().join(" ")
+}
+
+/// Describes an error without its causes, which may name internal addresses.
+pub(super) fn describe(error: &OutboundError) -> String {
+    match error {
+        OutboundError::Transport(cause) if cause.is_timeout() => "the request timed out".to_owned(),
+        OutboundError::Transport(cause) if cause.is_connect() => {
+            "the name lookup or the connection failed".to_owned()
+        }
+        other => other.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn webhook_signature_matches_the_reference_libraries() {
+        let (secret, id) = ("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw", "msg_p5jXN8AQM9LWM0D4loKWxJek");
+
+        let signed = signature(&[secret], id, 1_614_265_330, r#"{"test": 2432232314}"#);
+
+        assert_eq!(signed, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
+    }
+}
