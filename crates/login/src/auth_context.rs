@@ -62,6 +62,8 @@ pub(crate) struct AuthContext {
     pub(crate) ceremony: CeremonyState,
     /// The trust in this browser, as of the last run of the flow.
     pub(crate) device: crate::flow::Device,
+    /// Whether this request asks a theme for the OTP key instead of its QR code.
+    pub(crate) wants_otp_key: bool,
     /// The state of the user's recovery codes, loaded for their page.
     pub(crate) recovery_codes: Option<keyraft_core::auth::recovery_codes::Remaining>,
     /// The answer of the identity provider that this login rests on.
@@ -101,6 +103,7 @@ impl AuthContext {
                 attempt: SuccessfulAttempt::default(),
                 ceremony: CeremonyState::default(),
                 device: crate::flow::Device::Ineligible,
+                wants_otp_key: false,
                 recovery_codes: None,
                 brokered: None,
                 candidates: Box::default(),

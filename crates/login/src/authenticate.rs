@@ -2,7 +2,7 @@
 
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_core::{Error, error::RATE_LIMITED};
+use keyraft_core::{Error, error::RATE_LIMITED, realm::flows::providers::Authenticator};
 use keyraft_model::EventType;
 use keyraft_web::{Fields, page::redirect};
 
@@ -24,6 +24,15 @@ pub(crate) async fn show(mut resumed: ResumedLogin) -> Response {
 }
 
 async fn show_step(cx: &mut AuthContext, query: &Fields) -> Result<Option<Response>, Error> {
+    // A theme asks for another email, or continues after it, with a link to the form's URL.
+    if cx.is_first_login() && cx.is_session_code(query.filled("session_code")) {
+        return match cx.step().await? {
+            Ok(Step::Ask(prompt)) if prompt.authenticator == Authenticator::IdpEmailVerification => {
+                Box::pin(respond(cx, prompt, &Fields::default())).await
+            }
+            _ => Ok(None),
+        };
+    }
     // A form's action URL was opened instead of posted, as on a reload: redirect to the page's plain URL.
     if let Some(execution) = query.filled("session_code").and(query.filled("execution")) {
         let url = cx.url("authenticate", Some(execution), false);

@@ -84,7 +84,7 @@ fn render(
     explanation: Option<&str>,
     back: Option<&str>,
 ) -> Response {
-    let frame = Frame::new(t, req.realm.title(), &req.origin.root);
+    let frame = Frame::of_realm(t, &req.realm.settings, &req.origin.root);
     let text = t.with(sentence.key, &[sentence.argument]);
     let advice = advice(t, sentence.key, sentence.argument);
     let page = ErrorPage {
@@ -104,7 +104,7 @@ fn render(
 /// A 400 page with an error description that has no message key.
 pub fn description(req: &RealmRequest, query: &Fields, text: &str) -> Response {
     let t = texts(req, query);
-    let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
+    let frame = Frame::of_realm(&t, &req.realm.settings, &req.origin.root);
     let page = ErrorPage {
         t: &t,
         frame: &frame,
@@ -122,5 +122,5 @@ pub fn description(req: &RealmRequest, query: &Fields, text: &str) -> Response {
 /// Renders the page for an internal error as the login does, and logs the cause.
 pub fn unavailable(req: &RealmRequest, error: &keyraft_core::Error) -> Response {
     let t = texts(req, &Fields::default());
-    view::fail(&t, &Frame::new(&t, req.realm.title(), &req.origin.root), req.origin.at, error)
+    view::fail(&t, &Frame::of_realm(&t, &req.realm.settings, &req.origin.root), req.origin.at, error)
 }

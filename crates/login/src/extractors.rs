@@ -73,6 +73,7 @@ impl FromRequestParts<Login> for ResumedLogin {
     async fn from_request_parts(parts: &mut Parts, login: &Login) -> Result<Self, Response> {
         let req = BrowserRequest::from_request_parts(parts, login).await?;
         let mut cx = req.resume(login).await.map_err(|response| *response)?;
+        cx.wants_otp_key = req.query.get("mode") == Some("manual");
         // The final command would reject a finished login too, but before that a replayed cookie could set a password.
         match cx.is_over().await {
             Ok(false) => Ok(Self { cx, query: req.query }),

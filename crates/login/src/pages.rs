@@ -3,7 +3,7 @@
 //! A page is a struct that a handler fills, and a template in `web/templates/login/`. Pages contain no logic: the flow
 //! decides which page, links and errors appear. Names and ids of forms, fields and buttons are Keycloak's, because
 //! scripts and test suites post these forms. Every page works without JavaScript, fits in 2.5 KB and has "Error:" in
-//! its title after an error.
+//! its title after an error. Its [`LoginPage`](keyraft_web::LoginPage) implementation gives the same data to a theme.
 
 mod configure_totp;
 mod confirm_deletion;
@@ -18,12 +18,15 @@ mod negotiate;
 mod not_admitted;
 mod otp;
 mod out_of_band;
+mod profile_context;
+mod qr;
 mod recovery_codes;
 mod registration;
 mod reset_password;
 mod select_authenticator;
 mod select_organization;
 mod sign_in;
+mod sign_in_context;
 mod sign_out;
 mod terms;
 mod trust_device;
@@ -34,7 +37,7 @@ mod verify_email;
 mod webauthn;
 mod x509;
 
-pub use configure_totp::{ConfigureTotpPage, qr_code};
+pub use configure_totp::ConfigureTotpPage;
 pub use confirm_deletion::ConfirmDeletionPage;
 pub use confirm_link::ConfirmLinkPage;
 pub use consent::{ConsentPage, ConsentScope};
@@ -47,6 +50,7 @@ pub use negotiate::NegotiatePage;
 pub use not_admitted::NotAdmittedPage;
 pub use otp::{OtpCredential, OtpPage, wrong_otp};
 pub use out_of_band::OutOfBandPage;
+pub use qr::qr_code;
 pub use recovery_codes::{ConfigureRecoveryCodesPage, RecoveryCodePage};
 pub use registration::{NewPassword, RecaptchaWidget, RegistrationPage};
 pub use reset_password::ResetPasswordPage;

@@ -126,7 +126,12 @@ fn field(attribute: &Attribute, t: &Messages, form: &ProfileForm<'_>) -> Profile
     if control.has_options() && field.read_only {
         // HTML has no read-only choice, so the chosen labels are shown as text.
         let labels: Vec<_> = values.iter().map(|value| option_label(attribute, value, t)).collect();
-        return ProfileField { value: labels.join(", "), more_values: Vec::new(), ..field };
+        return ProfileField {
+            value: labels.join(", "),
+            more_values: Vec::new(),
+            fixed_choices: values.to_vec(),
+            ..field
+        };
     }
     field.control = control;
     field.html_attributes = annotations.iter().filter_map(|(key, html)| Some((*html, text(key)?))).collect();

@@ -3,7 +3,7 @@
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::Error;
-use keyraft_model::DurationMs;
+use keyraft_model::{DurationMs, action_id};
 use keyraft_web::Fields;
 
 use crate::{
@@ -17,7 +17,12 @@ use crate::{
 
 /// `GET`: shows the due action.
 pub(crate) async fn show(mut resumed: ResumedLogin) -> Response {
-    let page = page(&mut resumed.cx).await;
+    let ResumedLogin { cx, query } = &mut resumed;
+    // A theme asks for another email with a link to the form's URL. No other form may be submitted by a link.
+    let is_resend = query.filled("execution") == Some(action_id::VERIFY_EMAIL)
+        && cx.is_session_code(query.filled("session_code"));
+    let page =
+        if is_resend { Box::pin(handle_form(cx, query, &Fields::default())).await } else { page(cx).await };
     resumed.respond(page).await
 }
 

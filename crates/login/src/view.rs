@@ -1,5 +1,6 @@
 //! Fills the page structs from an [`AuthContext`], without making any decisions.
 
+mod context;
 mod errors;
 mod links;
 mod steps;
@@ -93,7 +94,7 @@ pub(crate) fn client_name<'a>(browser: &'a Browser, t: &'a Messages) -> String {
 
 pub(crate) fn frame<'a>(cx: &'a AuthContext, t: &'a Messages, client: &'a str) -> Frame<'a> {
     let realm = &cx.browser.realm.settings;
-    let mut frame = Frame::new(t, realm.title(), &cx.browser.origin.root).to(Some(client));
+    let mut frame = Frame::of_realm(t, realm, &cx.browser.origin.root).to(Some(client)).about(Some(cx));
     frame.browser_hash = cx.is_new_tab.then(|| cx.browser_hash());
     let languages = RealmLocales::of(realm).supported;
     // With a single language there are no language links to seal.
@@ -155,6 +156,8 @@ pub(crate) fn consent(cx: &AuthContext, user: &UserRecord, scopes: Vec<ConsentIt
         .map(|item| ConsentScope {
             text: consent_text(&item, &t),
             detail: disclosed_data(item.text, &user.user, &t),
+            configured_text: item.text,
+            parameter: item.value,
         })
         .collect();
     let host = cx.browser.client.client.redirect_uris.first().and_then(|uri| url::Url::parse(uri).ok());
@@ -169,6 +172,7 @@ pub(crate) fn consent(cx: &AuthContext, user: &UserRecord, scopes: Vec<ConsentIt
         action: &cx.url("consent", None, false),
         code: &cx.session_code(),
         username: &user.user.username,
+        client_id: &cx.request.client_id,
         client_host: host.as_deref(),
         scopes: &scopes,
         logo,

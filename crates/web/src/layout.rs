@@ -4,8 +4,10 @@ use std::borrow::Cow;
 use std::fmt;
 
 use askama::filters::HtmlSafe;
+use keyraft_model::Realm;
 
 use crate::assets::{self, Asset};
+use crate::context::ContextSource;
 use crate::messages::{Messages, autonym, direction};
 
 /// The most languages that are offered as links. They fill one line, and each repeats the sealed state of the login.
@@ -182,6 +184,10 @@ pub struct Frame<'a> {
     pub terms: Option<&'a str>,
     /// The hash of the browser cookie that the page's forms are bound to.
     pub browser_hash: Option<String>,
+    /// The realm's settings, for a theme's context.
+    pub settings: Option<&'a Realm>,
+    /// The login or client that the page is about, for a theme's context.
+    pub source: Option<&'a dyn ContextSource>,
 }
 
 impl<'a> Frame<'a> {
@@ -196,7 +202,21 @@ impl<'a> Frame<'a> {
             policy: None,
             terms: None,
             browser_hash: None,
+            settings: None,
+            source: None,
         }
+    }
+
+    /// Like [`Self::new`], for a page that the realm's login theme may draw.
+    pub fn of_realm(t: &'a Messages, realm: &'a Realm, root: &'a str) -> Self {
+        Self { settings: Some(realm), ..Self::new(t, realm.title(), root) }
+    }
+
+    /// Sets the login or client that the page is about.
+    #[must_use]
+    pub fn about(mut self, source: Option<&'a impl ContextSource>) -> Self {
+        self.source = source.map(|source| source as &dyn ContextSource);
+        self
     }
 
     /// Sets the client that the user is signing in to.

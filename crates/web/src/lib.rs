@@ -9,6 +9,7 @@ pub mod accept;
 pub mod assets;
 pub mod body;
 pub mod client_certificate;
+pub mod context;
 pub mod cookies;
 pub mod csrf;
 pub mod device;
@@ -29,6 +30,7 @@ pub mod request_id;
 pub mod theme;
 pub mod time;
 
+pub use context::{Context, LoginPage};
 pub use cookies::{Cookie, CookieJar};
 pub use extract::{ClientIp, Fields, Form, Locales, Query, RequestOrigin};
 pub use hostname::{Hostname, ProxyHeaders};

@@ -6,8 +6,10 @@ use askama::Template;
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, StatusCode, header};
 use keyraft_model::UnixMs;
+use serde_json::json;
 
-use crate::layout::{Frame, Html, Link, Notice};
+use crate::context::{Context, LoginPage};
+use crate::layout::{Frame, Html, Link, Notice, Tone};
 use crate::messages::Messages;
 use crate::page::Page;
 use crate::{RequestId, accept, time};
@@ -43,7 +45,7 @@ impl ErrorPage<'_> {
     /// Responds with the page, or with JSON if the caller prefers it.
     pub fn respond(&self, request_headers: &HeaderMap, status: StatusCode) -> Response {
         self.cause.clone().attach(if accept::prefers_json(request_headers) {
-            json(status, &serde_json::json!({ "error": self.sentence }))
+            json(status, &json!({ "error": self.sentence }))
         } else {
             Page::new(self, self.t).status(status).into_response()
         })
@@ -81,6 +83,24 @@ impl ErrorPage<'_> {
 
     fn copy(&self) -> String {
         format!("{} {}", self.id, time::rfc3339(self.at))
+    }
+}
+
+impl LoginPage for ErrorPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "error.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.message(Some(Tone::Error), self.sentence);
+        context.add(json!({
+            "client": { "baseUrl": self.back },
+            "keyraft": { "advice": self.advice, "requestId": self.id.to_string(), "restartUrl": self.restart },
+        }));
     }
 }
 
@@ -181,6 +201,28 @@ pub struct InfoPage<'a> {
     pub notice: Option<Notice<'a>>,
     /// The link to continue.
     pub next: Option<Link<'a>>,
+}
+
+impl LoginPage for InfoPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "info.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        match &self.notice {
+            Some(notice) => context.message(Some(notice.tone), &notice.text),
+            None => context.message(None, self.detail.unwrap_or(self.heading)),
+        }
+        context.add(json!({
+            "messageHeader": self.heading,
+            "pageRedirectUri": self.next.map(|link| link.href),
+            "skipLink": self.next.is_none(),
+        }));
+    }
 }
 
 /// A page that posts a response to a client (OAuth 2.0 Form Post Response Mode).

@@ -37,6 +37,7 @@ impl RequiredAction for DeleteAccount {
             heading: &t.get("deleteAccountConfirm"),
             detail: "deleteAccountEffect",
             name: &user.user.username,
+            is_account: true,
             may_cancel: super::is_cancellable(cx, Action::DeleteAccount, user),
         };
         Page::new(&page, &t).into_response()

@@ -48,6 +48,7 @@ impl RequiredAction for DeleteCredential {
             heading: &t.get("deleteCredentialConfirm"),
             detail: "deleteCredentialMessage",
             name: &label(&t, credential),
+            is_account: false,
             may_cancel: true,
         };
         Page::new(&page, &t).into_response()

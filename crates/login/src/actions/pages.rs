@@ -7,7 +7,7 @@ use keyraft_core::{
     realm::{required_actions::Action, user_profile::Fault},
 };
 use keyraft_model::MultiAttributes;
-use keyraft_web::{Messages, Page, layout};
+use keyraft_web::{Fields, Messages, Page, layout};
 
 use crate::{
     actions,
@@ -59,12 +59,15 @@ pub(super) fn configure_totp(cx: &AuthContext, user: &UserRecord, notice: &Notic
         Err(error) => return unavailable(&cx.browser, &error),
     };
     let realm = cx.browser.realm.title();
-    let Some(picture) = qr_code(&actions::otp_uri(&otp, realm, &user.user.username), &t) else {
+    let uri = actions::otp_uri(&otp, realm, &user.user.username);
+    let Some(picture) = qr_code(&uri, &t) else {
         return error(cx, StatusCode::INTERNAL_SERVER_ERROR, "internalServerError");
     };
     let client = client_name(&cx.browser, &t);
     let frame = frame(cx, &t, &client);
-    let url = cx.url("required-action", Some(Action::ConfigureTotp.alias()), true);
+    let links = cx.links();
+    let [url, here] = [true, false]
+        .map(|with_code| links.to("required-action", Some(Action::ConfigureTotp.alias()), with_code));
     let may_cancel = actions::is_cancellable(cx, Action::ConfigureTotp, user);
     let banner = match notice {
         Notice::Field(_, key, _) => {
@@ -84,6 +87,10 @@ pub(super) fn configure_totp(cx: &AuthContext, user: &UserRecord, notice: &Notic
         key: &grouped(otp.secret_base32().trim_end_matches('=')),
         needs_label: cx.has_otp(),
         may_cancel,
+        uri: &uri,
+        username: &user.user.username,
+        here: &here,
+        is_manual: cx.wants_otp_key,
     };
     Page::new(&page, &t).into_response()
 }
@@ -168,6 +175,7 @@ pub(super) fn update_profile(
         frame: &frame,
         action: &url,
         notice: None,
+        profile: cx.browser.realm.profile(),
         fields: &fields,
         may_cancel: actions::is_cancellable(cx, action, user),
     };
@@ -185,4 +193,15 @@ pub(crate) fn profile_fields(
     let form =
         ProfileForm { values: submitted, faults, scopes: &cx.scope_names(), has_username: !is_name_fixed };
     profile_form::fields(cx.browser.realm.profile(), t, &form)
+}
+
+/// Completes the profile form of a Keycloakify theme, which posts nothing for a choice whose options are all unticked.
+pub(crate) fn with_empty_choices(cx: &AuthContext, form: &Fields) -> Fields {
+    let (t, mut pairs) = (texts(cx), form.clone().into_pairs());
+    if t.appearance().is_keycloakify() {
+        let fields = profile_fields(cx, &t, &MultiAttributes::new(), &[], true);
+        let choices = fields.into_iter().filter(|field| field.control.is_multiple());
+        pairs.extend(choices.map(|field| (field.name, String::new())));
+    }
+    pairs.into_iter().collect()
 }

@@ -90,6 +90,7 @@ impl RequiredAction for UpdateEmail {
             frame: &view::frame(cx, &t, &client),
             action: &cx.url("required-action", Some(action_id::UPDATE_EMAIL), true),
             notice: banner.map(|(tone, text)| layout::Notice::new(tone, text)),
+            profile: cx.browser.realm.profile(),
             field: &field,
             may_discard: may_discard(cx, user),
             may_cancel: pending(user).is_none() && super::is_cancellable(cx, Action::UpdateEmail, user),

@@ -73,6 +73,8 @@ fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
         other: cx.first_login_has(Property::ReviewsProfile).then_some(review),
         restart: form.restart,
         has_other_way: form.has_other_way,
+        provider: &cx.brokered_names(form.t).0,
+        alias: cx.brokered_alias(),
     };
     Page::new(&page, form.t).into_response()
 }

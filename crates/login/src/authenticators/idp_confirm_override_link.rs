@@ -76,6 +76,8 @@ fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
         other: None,
         restart: form.restart,
         has_other_way: form.has_other_way,
+        provider: &provider,
+        alias: cx.brokered_alias(),
     };
     Page::new(&page, form.t).into_response()
 }

@@ -63,6 +63,7 @@ impl Form for IdpReviewProfile {
         form: &Fields,
     ) -> Result<Option<Response>, Error> {
         let before = user_profile::values_of(&cx.candidates.new.user);
+        let form = &crate::actions::pages::with_empty_choices(cx, form);
         let submitted = profile_form::read(cx.browser.realm.profile(), &before, form);
         let after = match cx.check_proposed_profile(&before, &submitted) {
             Ok(after) => after,
@@ -95,6 +96,7 @@ fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> Response {
             frame: form.frame,
             action: form.action,
             notice: summary.or(form.notice),
+            profile: cx.browser.realm.profile(),
             fields: &fields,
             has_other_way: form.has_other_way,
         };

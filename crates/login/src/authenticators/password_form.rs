@@ -38,7 +38,7 @@ impl Authenticate for PasswordForm {
 impl Form for PasswordForm {
     async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
         passkey::load_keys(cx).await?;
-        cx.show_form(prompt, &notice, challenge).await
+        cx.show_form(prompt, &notice, |cx, form| challenge(cx, form, false)).await
     }
 
     async fn verify(
@@ -57,7 +57,7 @@ impl Form for PasswordForm {
     }
 }
 
-pub(super) fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
+pub(super) fn challenge(cx: &AuthContext, form: StepForm<'_>, hides_username: bool) -> Response {
     // After a typed username, the page before this one has offered the providers.
     let providers = cx.continued().map(|_| crate::broker::providers::buttons(cx, form.t)).unwrap_or_default();
     let page = PasswordPage {
@@ -72,6 +72,7 @@ pub(super) fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
         has_other_way: form.has_other_way,
         passkey: super::webauthn::passkey::ceremony(cx),
         providers: &providers,
+        hides_username,
     };
     Page::new(&page, form.t).into_response()
 }

@@ -92,6 +92,7 @@ fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> Response {
             restart: Some(form.restart),
             notice: form.notice.map(|notice| notice.id("input-error")).or(warning),
             label: &label,
+            number: cx.recovery_codes.map(|left| left.next),
             has_other_way: form.has_other_way,
         };
         Page::new(&page, t).into_response()

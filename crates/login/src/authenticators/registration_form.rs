@@ -168,7 +168,13 @@ fn form_attributes(cx: &AuthContext, form: &Fields) -> MultiAttributes {
         });
     editable
         .map(|attribute| {
-            let values = form.all(&attribute.name).map(|value| value.trim().to_owned());
+            // A theme disables the read-only address of an invitation, so the browser does not post it.
+            let invited = cx
+                .invited
+                .as_ref()
+                .filter(|_| attribute.name == user_attribute::EMAIL && !form.has(&attribute.name));
+            let fixed = invited.map(|invited| invited.invitation.email.clone());
+            let values = form.all(&attribute.name).map(|value| value.trim().to_owned()).chain(fixed);
             (attribute.name.clone(), values.filter(|value| !value.is_empty()).collect())
         })
         .collect()

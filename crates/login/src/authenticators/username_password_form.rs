@@ -53,7 +53,7 @@ impl Form for UsernamePasswordForm {
 
 pub(super) fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
     if is_user_fixed(cx) {
-        return password_form::challenge(cx, form);
+        return password_form::challenge(cx, form, true);
     }
     let page = UsernamePasswordPage {
         t: form.t,

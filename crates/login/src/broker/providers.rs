@@ -46,6 +46,8 @@ pub(crate) fn buttons(cx: &AuthContext, t: &Messages) -> Vec<ProviderButton> {
         alias: provider.alias.clone(),
         label: t.with("continueWithProvider", &[&t.resolve(display_name(provider))]).into_owned(),
         href: links.to_provider(&provider.alias),
+        name: t.resolve(display_name(provider)).into_owned(),
+        provider_id: provider.provider_id.clone(),
     };
     offered.into_iter().map(button).collect()
 }

@@ -78,7 +78,9 @@ impl Logout<'_> {
     pub(super) fn signed_out_page(self, client: Option<&ClientView>, next: Option<String>) -> Response {
         let t = error_pages::texts_of_client(self.req, self.query, client);
         let name = client.map(|client| t.resolve(client.client.title()).into_owned());
-        let frame = Frame::new(&t, self.req.realm.title(), &self.req.origin.root).to(name.as_deref());
+        let frame = Frame::of_realm(&t, &self.req.realm.settings, &self.req.origin.root)
+            .to(name.as_deref())
+            .about(client.map(|view| &view.client));
         let heading = t.get("successLogout");
         let home = next.or_else(|| {
             let client = client?;

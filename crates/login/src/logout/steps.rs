@@ -58,7 +58,7 @@ impl Logout<'_> {
             }
         };
         let t = error_pages::texts(self.req, self.query);
-        let frame = Frame::new(&t, self.req.realm.title(), &self.req.origin.root);
+        let frame = Frame::of_realm(&t, &self.req.realm.settings, &self.req.origin.root);
         let origins = frames.iter().filter_map(|frame| redirect_uri::origin(&frame.href)).map(str::to_owned);
         let policy = ContentPolicy::Frames(origins.collect());
         let page = SigningOutPage { t: &t, frame: &frame, clients: &frames, next: next.as_deref() };

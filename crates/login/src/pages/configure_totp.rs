@@ -1,13 +1,9 @@
 //! The page of the required action `CONFIGURE_TOTP`.
 
-use std::fmt::Write as _;
-
 use askama::Template;
-use keyraft_web::{Frame, Html, Messages, Notice};
-use qrcode::{Color, EcLevel, QrCode};
-
-/// The quiet zone around the QR code, in modules. Readers need four (ISO/IEC 18004 section 9.1).
-const QUIET: usize = 4;
+use keyraft_crypto::encoding;
+use keyraft_web::{Context, Frame, Html, LoginPage, Messages, Notice};
+use serde_json::json;
 
 /// Shows the secret for an authenticator app and prompts for its first OTP.
 #[derive(Template)]
@@ -21,7 +17,7 @@ pub struct ConfigureTotpPage<'a> {
     pub action: &'a str,
     /// The message at the top of the page.
     pub notice: Option<Notice<'a>>,
-    /// The secret as a QR code ([`qr_code`]).
+    /// The secret as a QR code ([`qr_code`](super::qr_code)).
     pub picture: Html,
     /// The secret as it is stored. The form includes it for scripts that expect it there.
     pub secret: &'a str,
@@ -31,6 +27,14 @@ pub struct ConfigureTotpPage<'a> {
     pub needs_label: bool,
     /// Whether the client requested the action, so that the user may cancel it.
     pub may_cancel: bool,
+    /// The `otpauth:` URI in the QR code.
+    pub uri: &'a str,
+    /// The username in that URI.
+    pub username: &'a str,
+    /// The URL of this page.
+    pub here: &'a str,
+    /// Whether a theme should show the key instead of the QR code. The built-in page shows both.
+    pub is_manual: bool,
 }
 
 keyraft_model::redacted_debug!(ConfigureTotpPage<'_>);
@@ -41,26 +45,47 @@ impl ConfigureTotpPage<'_> {
     }
 }
 
-/// Renders a QR code, black on white in any theme. `None` if the text is too long.
-pub fn qr_code(text: &str, t: &Messages) -> Option<Html> {
-    let code = QrCode::with_error_correction_level(text, EcLevel::M).ok()?;
-    let (width, colors) = (code.width(), code.to_colors());
-    let mut path = String::new();
-    for (y, row) in colors.chunks(width).enumerate() {
-        let mut x = 0;
-        while x < width {
-            let run = row[x..].iter().take_while(|color| **color == Color::Dark).count();
-            if run > 0 {
-                // Writing into a string cannot fail.
-                let _ = write!(path, "M{} {}h{run}v1h-{run}z", x + QUIET, y + QUIET);
-            }
-            x += run.max(1);
-        }
+impl LoginPage for ConfigureTotpPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
     }
-    let side = width + 2 * QUIET;
-    let label = Html::escaped(&t.get("totpPicture"));
-    Some(Html::picture(format!(
-        "<svg class=\"qr\" viewBox=\"0 0 {side} {side}\" role=\"img\" aria-label=\"{label}\" shape-rendering=\"crispEdges\">\
-         <path fill=\"#fff\" d=\"M0 0h{side}v{side}h-{side}z\"/><path d=\"{path}\"/></svg>"
-    )))
+
+    fn page_id(&self) -> &'static str {
+        "login-config-totp.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        let mode = if self.is_manual { "&mode=manual" } else { "" };
+        context.form_with_field(&format!("{}{mode}", self.action), self.notice.as_ref(), "totp");
+        context.cancellable(self.may_cancel);
+        // Themes only count the devices.
+        let device = self.needs_label.then(|| json!({ "id": "", "userLabel": "" }));
+        context.add(json!({
+            "mode": self.is_manual.then_some("manual"),
+            "totp": {
+                "totpSecret": self.secret,
+                "totpSecretEncoded": self.key,
+                "totpSecretQrCode": super::qr::png(self.uri).map(|png| encoding::base64(&png)),
+                "qrUrl": self.here,
+                "manualUrl": format!("{}&mode=manual", self.here),
+                "username": self.username,
+                "otpCredentials": device.as_slice(),
+            },
+        }));
+        let Some(realm) = self.frame.settings else { return };
+        context.add(json!({
+            "totp": {
+                "supportedApplications": realm.extra.get("otpSupportedApplications").unwrap_or(&json!([])),
+                "policy": {
+                    "type": realm.otp_policy_type,
+                    "algorithm": realm.otp_policy_algorithm,
+                    "algorithmKey": realm.otp_policy_algorithm.trim_start_matches("Hmac"),
+                    "digits": realm.otp_policy_digits,
+                    "period": realm.otp_policy_period,
+                    "initialCounter": realm.otp_policy_initial_counter,
+                    "lookAheadWindow": realm.otp_policy_look_ahead_window,
+                },
+            },
+        }));
+    }
 }

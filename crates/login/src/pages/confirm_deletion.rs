@@ -1,7 +1,8 @@
 //! The page of the required actions `delete_credential` and `delete_account`.
 
 use askama::Template;
-use keyraft_web::{Frame, Messages};
+use keyraft_web::{Context, Frame, LoginPage, Messages};
+use serde_json::json;
 
 /// Asks for confirmation before something is deleted.
 #[derive(Debug, Template)]
@@ -21,4 +22,26 @@ pub struct ConfirmDeletionPage<'a> {
     pub name: &'a str,
     /// Whether the user may cancel.
     pub may_cancel: bool,
+    /// Whether the account is deleted, rather than a credential.
+    pub is_account: bool,
+}
+
+impl LoginPage for ConfirmDeletionPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        if self.is_account { "delete-account-confirm.ftl" } else { "delete-credential.ftl" }
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form(self.action, None);
+        context.cancellable(self.may_cancel);
+        if self.is_account {
+            context.add(json!({ "triggered_from_aia": self.may_cancel }));
+        } else {
+            context.add(json!({ "credentialLabel": self.name }));
+        }
+    }
 }

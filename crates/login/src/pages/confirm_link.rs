@@ -1,7 +1,8 @@
 //! The confirmation page of an emailed link.
 
 use askama::Template;
-use keyraft_web::{Frame, Messages};
+use keyraft_web::{Context, Frame, LoginPage, Messages, mail::action_name};
+use serde_json::json;
 
 /// Asks for confirmation before a link takes effect, because mail scanners open links too.
 #[derive(Debug, Template)]
@@ -15,8 +16,37 @@ pub struct ConfirmLinkPage<'a> {
     pub heading: &'a str,
     /// An additional sentence.
     pub detail: Option<&'a str>,
-    /// The localized names of the required actions.
+    /// The aliases of the required actions.
     pub actions: &'a [String],
     /// The link to continue.
     pub href: &'a str,
+}
+
+impl ConfirmLinkPage<'_> {
+    fn action_names(&self) -> Vec<String> {
+        self.actions.iter().map(|alias| action_name(self.t, alias)).collect()
+    }
+}
+
+impl LoginPage for ConfirmLinkPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "info.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.message(None, self.detail.unwrap_or(self.heading));
+        context.add(json!({
+            "messageHeader": self.heading,
+            "actionUri": self.href,
+            "requiredActions": (!self.actions.is_empty()).then_some(self.actions),
+            "skipLink": false,
+        }));
+        for alias in self.actions {
+            context.translate(self.t, &format!("requiredAction.{alias}"));
+        }
+    }
 }

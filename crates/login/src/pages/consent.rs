@@ -1,15 +1,20 @@
 //! The consent page.
 
 use askama::Template;
-use keyraft_web::{Frame, Messages, Notice};
+use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+use serde_json::json;
 
 /// A scope that the client requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConsentScope {
+pub struct ConsentScope<'a> {
     /// The consent text, resolved with [`Messages::resolve`].
     pub text: String,
     /// The user data that the scope discloses.
     pub detail: Option<String>,
+    /// The consent text as it is configured.
+    pub configured_text: &'a str,
+    /// The value of a parameterized scope.
+    pub parameter: Option<&'a str>,
 }
 
 /// Asks the user to consent to the requested scopes.
@@ -28,10 +33,12 @@ pub struct ConsentPage<'a> {
     pub notice: Option<Notice<'a>>,
     /// The username.
     pub username: &'a str,
+    /// The client ID.
+    pub client_id: &'a str,
     /// The host that the user returns to. Unlike its name, a client cannot choose it freely.
     pub client_host: Option<&'a str>,
     /// The requested scopes.
-    pub scopes: &'a [ConsentScope],
+    pub scopes: &'a [ConsentScope<'a>],
     /// The URL of the client's logo, which the response's content policy must allow.
     pub logo: Option<&'a str>,
     /// The URL of the client's privacy policy; http or https.
@@ -40,3 +47,27 @@ pub struct ConsentPage<'a> {
     pub terms: Option<&'a str>,
 }
 keyraft_model::redacted_debug!(ConsentPage<'_>);
+
+impl LoginPage for ConsentPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "login-oauth-grant.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form(self.action, self.notice.as_ref());
+        let mut scopes = Vec::new();
+        for scope in self.scopes {
+            context.translate(self.t, scope.configured_text);
+            scopes.push(json!({ "consentScreenText": scope.configured_text, "dynamicScopeParameter": scope.parameter }));
+        }
+        context.add(json!({
+            "url": { "oauthAction": self.action },
+            "oauth": { "code": self.code, "client": self.client_id, "clientScopesRequested": scopes },
+            "keyraft": { "username": self.username, "clientHost": self.client_host },
+        }));
+    }
+}

@@ -1,7 +1,8 @@
 //! The page for entering a device's user code (RFC 8628 section 3.3).
 
 use askama::Template;
-use keyraft_web::{Frame, Messages, Notice};
+use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+use serde_json::json;
 
 /// Prompts for the user code that a device shows.
 #[derive(Template)]
@@ -23,5 +24,22 @@ keyraft_model::redacted_debug!(DevicePage<'_>);
 impl DevicePage<'_> {
     fn failed(&self) -> bool {
         self.notice.as_ref().is_some_and(Notice::is_error)
+    }
+}
+
+impl LoginPage for DevicePage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "login-oauth2-device-verify-user-code.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form(self.action, self.notice.as_ref());
+        context.add(json!({
+            "url": { "oauth2DeviceVerificationAction": self.action, "ssoLoginInOtherTabsUrl": self.action },
+        }));
     }
 }

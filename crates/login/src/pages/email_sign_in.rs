@@ -1,7 +1,8 @@
 //! The page of `keyraft-email-code` and `keyraft-email-link`.
 
 use askama::Template;
-use keyraft_web::{Frame, Messages, Notice};
+use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+use serde_json::json;
 
 /// The times of an email that was sent, formatted for display.
 #[derive(Clone, Debug)]
@@ -50,5 +51,23 @@ impl EmailSignInPage<'_> {
             (false, true) => "email-code-display-name",
             (false, false) => "email-link-display-name",
         }
+    }
+}
+
+impl LoginPage for EmailSignInPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        if self.has_code { "keyraft-email-code.ftl" } else { "keyraft-email-link.ftl" }
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form(self.action, self.notice.as_ref());
+        context.user(self.username);
+        context.other_way(self.has_other_way);
+        let (sent, resend) = self.times.as_ref().map(|times| (&times.sent, &times.resend)).unzip();
+        context.add(json!({ "email": { "address": self.address, "sentAt": sent, "resendAt": resend } }));
     }
 }

@@ -1,9 +1,11 @@
 //! The pages of the first broker login flow.
 
 use askama::Template;
-use keyraft_web::{Frame, Messages, Notice};
+use keyraft_core::realm::user_profile::UserProfile;
+use keyraft_web::{Context, Frame, LoginPage, Messages, Notice, Tone};
+use serde_json::json;
 
-use super::ProfileField;
+use super::{ProfileField, profile_context};
 
 /// Prompts the user to review the profile that an identity provider has sent.
 #[derive(Debug, Template)]
@@ -21,11 +23,34 @@ pub struct IdpReviewProfilePage<'a> {
     pub fields: &'a [ProfileField],
     /// Whether the flow offers an alternative to this step.
     pub has_other_way: bool,
+    /// The user profile, which defines the attributes for a theme.
+    pub profile: &'a UserProfile,
 }
 
 impl IdpReviewProfilePage<'_> {
     fn failed(&self) -> bool {
         self.notice.as_ref().is_some_and(Notice::is_error)
+    }
+}
+
+impl LoginPage for IdpReviewProfilePage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "idp-review-user-profile.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        profile_context::form(
+            context,
+            self.action,
+            self.notice.as_ref(),
+            &profile_context::errors(self.fields),
+        );
+        profile_context::attributes(context, self.t, self.profile, self.fields);
+        context.other_way(self.has_other_way);
     }
 }
 
@@ -53,6 +78,35 @@ pub struct IdpConfirmPage<'a> {
     pub restart: &'a str,
     /// Whether the flow offers an alternative to this step.
     pub has_other_way: bool,
+    /// The identity provider's display name.
+    pub provider: &'a str,
+    /// The identity provider's alias.
+    pub alias: &'a str,
+}
+
+impl LoginPage for IdpConfirmPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        if self.confirm.0 == "confirmOverride" {
+            "login-idp-link-confirm-override.ftl"
+        } else {
+            "login-idp-link-confirm.ftl"
+        }
+    }
+
+    fn describe(&self, context: &mut Context) {
+        // Themes have no place for the question but the message, where Keycloak puts it as an error.
+        context.form(self.action, Some(&Notice::new(Tone::Error, self.detail)));
+        context.other_way(self.has_other_way);
+        context.add(json!({
+            "idpAlias": self.alias,
+            "idpDisplayName": self.provider,
+            "hideReviewButton": self.other.is_none().then_some(true),
+        }));
+    }
 }
 
 /// Reports that a link was sent to the existing account's email address.
@@ -75,10 +129,34 @@ pub struct IdpLinkEmailPage<'a> {
     pub next: &'a str,
     /// Whether the flow offers an alternative to this step.
     pub has_other_way: bool,
+    /// The identity provider's alias.
+    pub alias: &'a str,
+    /// The username at the identity provider.
+    pub username: &'a str,
 }
 
 impl IdpLinkEmailPage<'_> {
     fn failed(&self) -> bool {
         self.notice.as_ref().is_some_and(Notice::is_error)
+    }
+}
+
+impl LoginPage for IdpLinkEmailPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "login-idp-link-email.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form(self.action, self.notice.as_ref());
+        context.other_way(self.has_other_way);
+        context.add(json!({
+            "idpAlias": self.alias,
+            "idpDisplayName": self.provider,
+            "brokerContext": { "username": self.username },
+        }));
     }
 }

@@ -1,7 +1,8 @@
 //! The pages for a login that another one has superseded. Each offers a way to continue.
 
 use askama::Template;
-use keyraft_web::{Frame, Messages};
+use keyraft_web::{Context, Frame, LoginPage, Messages};
+use serde_json::json;
 
 /// Shown for a form from an outdated page; offers to continue or restart the login.
 #[derive(Debug, Template)]
@@ -17,6 +18,20 @@ pub struct ExpiredPage<'a> {
     pub restart: &'a str,
 }
 
+impl LoginPage for ExpiredPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "login-page-expired.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.add(json!({ "url": { "loginAction": self.next, "loginRestartFlowUrl": self.restart } }));
+    }
+}
+
 /// Shown when another tab has finished signing in.
 #[derive(Debug, Template)]
 #[template(path = "login/already_signed_in.html")]
@@ -29,4 +44,19 @@ pub struct AlreadySignedInPage<'a> {
     pub next: Option<&'a str>,
     /// The logout URL, for signing in as another user.
     pub sign_out: Option<&'a str>,
+}
+
+impl LoginPage for AlreadySignedInPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "info.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.message(None, &self.t.get("alreadyLoggedIn"));
+        context.add(json!({ "pageRedirectUri": self.next, "skipLink": self.next.is_none() }));
+    }
 }

@@ -1,7 +1,8 @@
 //! The page of the required action `idp_link`.
 
 use askama::Template;
-use keyraft_web::{Frame, Messages};
+use keyraft_web::{Context, Frame, LoginPage, Messages};
+use serde_json::json;
 
 /// Asks for confirmation before the browser goes to an identity provider to link an account.
 #[derive(Debug, Template)]
@@ -15,4 +16,20 @@ pub struct LinkProviderPage<'a> {
     pub action: &'a str,
     /// The provider's display name.
     pub name: &'a str,
+}
+
+impl LoginPage for LinkProviderPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "link-idp-action.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form(self.action, None);
+        context.cancellable(true);
+        context.add(json!({ "idpDisplayName": self.name }));
+    }
 }

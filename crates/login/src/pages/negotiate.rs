@@ -1,7 +1,7 @@
 //! The page of `auth-spnego`.
 
 use askama::Template;
-use keyraft_web::{Frame, Messages};
+use keyraft_web::{Context, Frame, LoginPage, Messages};
 
 /// Shown only by a browser without a Kerberos ticket. It submits itself, or has a button without JavaScript.
 #[derive(Debug, Template)]
@@ -13,4 +13,18 @@ pub struct NegotiatePage<'a> {
     pub frame: &'a Frame<'a>,
     /// The URL that the form is posted to.
     pub action: &'a str,
+}
+
+impl LoginPage for NegotiatePage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "keyraft-negotiate.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form(self.action, None);
+    }
 }

@@ -1,7 +1,8 @@
 //! The page for a user whom the client does not admit.
 
 use askama::Template;
-use keyraft_web::{Frame, Messages};
+use keyraft_web::{Context, Frame, LoginPage, Messages, Notice, Tone};
+use serde_json::json;
 
 /// Shown after authentication; offers to sign in as another user.
 #[derive(Template)]
@@ -23,3 +24,19 @@ pub struct NotAdmittedPage<'a> {
     pub back: Option<&'a str>,
 }
 keyraft_model::redacted_debug!(NotAdmittedPage<'_>);
+
+impl LoginPage for NotAdmittedPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "keyraft-not-admitted.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        let sentence = self.t.with("clientNotAdmitted", &[self.username, self.frame.goal()]);
+        context.form(self.action, Some(&Notice::new(Tone::Error, sentence)));
+        context.add(json!({ "switchUser": { "code": self.code, "signsOut": self.is_signed_in } }));
+    }
+}

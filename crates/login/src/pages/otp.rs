@@ -1,7 +1,8 @@
 //! The OTP page (`auth-otp-form`).
 
 use askama::Template;
-use keyraft_web::{Frame, Html, Messages, Notice, Tone};
+use keyraft_web::{Context, Frame, Html, LoginPage, Messages, Notice, Tone};
+use serde_json::json;
 
 /// An OTP credential: an authenticator app or device.
 #[derive(Clone, Copy, Debug)]
@@ -43,6 +44,29 @@ impl OtpPage<'_> {
 
     fn has_choice(&self) -> bool {
         self.credentials.len() > 1
+    }
+}
+
+impl LoginPage for OtpPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "login-otp.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form_with_field(self.action, self.notice.as_ref(), "totp");
+        context.user(self.username);
+        context.other_way(self.has_other_way);
+        let device = |device: &OtpCredential<'_>| json!({ "id": device.id, "userLabel": device.label });
+        context.add(json!({
+            "otpLogin": {
+                "userOtpCredentials": self.credentials.iter().map(device).collect::<Vec<_>>(),
+                "selectedCredentialId": self.credentials.iter().find(|device| device.chosen).map(|device| device.id),
+            },
+        }));
     }
 }
 

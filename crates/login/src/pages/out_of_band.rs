@@ -1,7 +1,8 @@
 //! The page that shows an authorization code to the user of an installed application.
 
 use askama::Template;
-use keyraft_web::{Frame, Messages};
+use keyraft_web::{Context, Frame, LoginPage, Messages};
+use serde_json::json;
 
 /// Shows a code to copy.
 #[derive(Template)]
@@ -15,3 +16,17 @@ pub struct OutOfBandPage<'a> {
     pub code: &'a str,
 }
 keyraft_model::redacted_debug!(OutOfBandPage<'_>);
+
+impl LoginPage for OutOfBandPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "code.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.add(json!({ "code": { "success": true, "code": self.code } }));
+    }
+}

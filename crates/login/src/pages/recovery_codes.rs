@@ -1,7 +1,8 @@
 //! The pages that ask for a recovery code and that show a new set.
 
 use askama::Template;
-use keyraft_web::{Frame, Messages, Notice, extract::query_value};
+use keyraft_web::{Context, Frame, LoginPage, Messages, Notice, extract::query_value};
+use serde_json::json;
 
 /// Prompts for the next recovery code (`auth-recovery-authn-code-form`).
 #[derive(Debug, Template)]
@@ -23,11 +24,31 @@ pub struct RecoveryCodePage<'a> {
     pub label: &'a str,
     /// Whether "try another way" is offered.
     pub has_other_way: bool,
+    /// The number of the code, if it may be shown.
+    pub number: Option<u32>,
 }
 
 impl RecoveryCodePage<'_> {
     fn failed(&self) -> bool {
         self.notice.as_ref().is_some_and(Notice::is_error)
+    }
+}
+
+impl LoginPage for RecoveryCodePage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "login-recovery-authn-code-input.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form_with_field(self.action, self.notice.as_ref(), "recoveryCodeInput");
+        context.user(self.username);
+        context.other_way(self.has_other_way);
+        let number = self.number.map_or_else(|| json!("?"), Into::into);
+        context.add(json!({ "recoveryAuthnCodesInputBean": { "codeNumber": number } }));
     }
 }
 
@@ -70,5 +91,28 @@ impl ConfigureRecoveryCodesPage<'_> {
     /// The codes as a text file, escaped for a `data:` URL, which needs no script and no further request.
     fn file(&self) -> String {
         query_value(&self.lines().join("\r\n"))
+    }
+}
+
+impl LoginPage for ConfigureRecoveryCodesPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "login-recovery-authn-code-config.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        // Themes have a warning of their own.
+        context.form(self.action, self.notice.as_ref().filter(|notice| notice.is_error()));
+        context.cancellable(self.may_cancel);
+        context.add(json!({
+            "recoveryAuthnCodesConfigBean": {
+                "generatedRecoveryAuthnCodesList": self.codes,
+                "generatedRecoveryAuthnCodesAsString": self.codes.join(","),
+                "generatedAt": self.generated_at,
+            },
+        }));
     }
 }

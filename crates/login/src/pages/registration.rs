@@ -1,9 +1,14 @@
 //! The registration page (`registration-page-form`).
 
 use askama::Template;
-use keyraft_web::{Frame, Messages, Notice};
+use keyraft_core::realm::user_profile::UserProfile;
+use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+use serde_json::json;
 
-use super::{ProfileField, ProviderButton};
+use super::{
+    ProfileField, ProviderButton, profile_context, sign_in_context::describe_providers,
+    update_password::describe_policy,
+};
 
 /// The password field of a registration.
 #[derive(Clone, Debug)]
@@ -75,6 +80,8 @@ pub struct RegistrationPage<'a> {
     pub back: &'a str,
     /// The identity providers to sign in with instead.
     pub providers: &'a [ProviderButton],
+    /// The user profile, which defines the attributes for a theme.
+    pub profile: &'a UserProfile,
 }
 
 impl RegistrationPage<'_> {
@@ -94,5 +101,45 @@ impl RegistrationPage<'_> {
 
     fn has_sign_in_field(&self) -> bool {
         self.fields.iter().any(|field| self.is_before_password(field))
+    }
+}
+
+impl LoginPage for RegistrationPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "register.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        let mut errors = profile_context::errors(self.fields);
+        errors.extend(self.terms_error.as_deref().map(|error| ("termsAccepted", error)));
+        if let Some(password) = &self.password {
+            errors.extend(password.error.as_deref().map(|error| ("password", error)));
+            errors.extend(password.confirm_error.as_deref().map(|error| ("password-confirm", error)));
+            describe_policy(self.frame, context);
+        }
+        profile_context::form(context, self.action, self.notice.as_ref(), &errors);
+        profile_context::attributes(context, self.t, self.profile, self.fields);
+        describe_providers(self.providers, context);
+        context.add(json!({
+            "url": { "registrationAction": self.action, "loginUrl": self.back },
+            "passwordRequired": self.password.is_some(),
+            "termsAcceptanceRequired": self.asks_terms.then_some(true),
+            "messageHeader": self.organization.map(|name| self.t.with("joinOrganizationTitle", &[name])),
+        }));
+        if self.asks_terms {
+            context.translate(self.t, "termsText");
+        }
+        let Some(widget) = &self.recaptcha else { return };
+        context.add(json!({
+            "scripts": [widget.script],
+            "recaptchaRequired": true,
+            "recaptchaVisible": !widget.is_invisible,
+            "recaptchaSiteKey": widget.site_key,
+            "recaptchaAction": widget.action,
+        }));
     }
 }

@@ -1,7 +1,8 @@
 //! The "forgot password" page (`reset-credentials-choose-user`).
 
 use askama::Template;
-use keyraft_web::{Frame, Messages, Notice};
+use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+use serde_json::json;
 
 /// Prompts for a username or email address.
 #[derive(Debug, Template)]
@@ -24,5 +25,21 @@ pub struct ResetPasswordPage<'a> {
 impl ResetPasswordPage<'_> {
     fn failed(&self) -> bool {
         self.notice.as_ref().is_some_and(Notice::is_error)
+    }
+}
+
+impl LoginPage for ResetPasswordPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "login-reset-password.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form_with_field(self.action, self.notice.as_ref(), "username");
+        context
+            .add(json!({ "url": { "loginUrl": self.back }, "auth": { "attemptedUsername": self.username } }));
     }
 }

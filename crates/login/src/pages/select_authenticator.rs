@@ -3,7 +3,8 @@
 use std::borrow::Cow;
 
 use askama::Template;
-use keyraft_web::{Frame, Messages};
+use keyraft_web::{Context, Frame, LoginPage, Messages};
+use serde_json::json;
 
 /// One step that the user can pick.
 #[derive(Clone, Debug)]
@@ -14,6 +15,8 @@ pub struct Alternative<'a> {
     pub name: Cow<'a, str>,
     /// One sentence about it.
     pub help: Cow<'a, str>,
+    /// The start of the message keys of both.
+    pub label: &'a str,
 }
 
 /// Lists the alternatives of the current step.
@@ -28,4 +31,38 @@ pub struct SelectAuthenticatorPage<'a> {
     pub action: &'a str,
     /// The alternatives, the preferred one first.
     pub alternatives: &'a [Alternative<'a>],
+}
+
+impl LoginPage for SelectAuthenticatorPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "select-authenticator.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form(self.action, None);
+        let mut selections = Vec::new();
+        for Alternative { id, label, .. } in self.alternatives {
+            let (name, help) = (format!("{label}-display-name"), format!("{label}-help-text"));
+            context.translate(self.t, &name);
+            context.translate(self.t, &help);
+            selections.push(json!({ "authExecId": id, "displayName": name, "helpText": help, "iconCssClass": icon(label) }));
+        }
+        context.add(json!({ "auth": { "authenticationSelections": selections } }));
+    }
+}
+
+/// Returns the key under which a theme has the icon of an alternative.
+fn icon(label: &str) -> &'static str {
+    match label {
+        "otp" => "kcAuthenticatorOTPClass",
+        "password" => "kcAuthenticatorPasswordClass",
+        "recovery-authn-codes" => "kcAuthenticatorRecoveryAuthnCodesClass",
+        "webauthn" => "kcAuthenticatorWebAuthnClass",
+        "webauthn-passwordless" => "kcAuthenticatorWebAuthnPasswordlessClass",
+        _ => "kcAuthenticatorDefaultClass",
+    }
 }

@@ -2,7 +2,8 @@
 
 use askama::Template;
 use keyraft_model::Organization;
-use keyraft_web::{Frame, Messages};
+use keyraft_web::{Context, Frame, LoginPage, Messages};
+use serde_json::json;
 
 /// Lists the organizations that the user can continue with.
 #[derive(Debug, Template)]
@@ -16,4 +17,21 @@ pub struct SelectOrganizationPage<'a> {
     pub action: &'a str,
     /// The organizations, by name.
     pub organizations: &'a [&'a Organization],
+}
+
+impl LoginPage for SelectOrganizationPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "select-organization.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form(self.action, None);
+        let organizations: Vec<_> =
+            self.organizations.iter().map(|own| json!({ "alias": own.alias, "name": own.name })).collect();
+        context.add(json!({ "user": { "organizations": organizations } }));
+    }
 }

@@ -2,9 +2,13 @@
 
 use askama::Template;
 use keyraft_model::DurationMs;
-use keyraft_web::{Frame, Html, Messages, Notice, Tone};
+use keyraft_web::{Context, Frame, Html, LoginPage, Messages, Notice, Tone};
+use serde_json::json;
 
-use super::Ceremony;
+use super::{
+    Ceremony,
+    sign_in_context::{describe_form, describe_passkey, describe_providers, describe_registration},
+};
 
 /// The "remember me" checkbox, unchecked by default. Its label states the duration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +42,10 @@ pub struct ProviderButton {
     pub label: String,
     /// The URL of the broker login endpoint.
     pub href: String,
+    /// The provider's display name.
+    pub name: String,
+    /// The provider's type, such as `github`.
+    pub provider_id: String,
 }
 
 /// Prompts for username and password (`auth-username-password-form`).
@@ -86,6 +94,28 @@ impl UsernamePasswordPage<'_> {
     }
 }
 
+impl LoginPage for UsernamePasswordPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "login.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        describe_form(self.action, self.notice.as_ref(), self.remember, context);
+        describe_registration(self.register, context);
+        context.other_way(self.has_other_way);
+        describe_providers(self.providers, context);
+        describe_passkey(self.passkey.as_ref(), context);
+        context.add(json!({
+            "login": { "username": (!self.username.is_empty()).then_some(self.username) },
+            "realm": { "resetPasswordAllowed": self.reset.is_some() },
+        }));
+    }
+}
+
 /// Prompts for the username (`auth-username-form`).
 #[derive(Debug, Template)]
 #[template(path = "login/username.html")]
@@ -122,6 +152,25 @@ impl UsernamePage<'_> {
     }
 }
 
+impl LoginPage for UsernamePage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "login-username.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        describe_form(self.action, self.notice.as_ref(), self.remember, context);
+        describe_registration(self.register, context);
+        context.other_way(self.has_other_way);
+        describe_providers(self.providers, context);
+        describe_passkey(self.passkey.as_ref(), context);
+        context.add(json!({ "login": { "username": (!self.username.is_empty()).then_some(self.username) } }));
+    }
+}
+
 /// Prompts for the password of an identified user (`auth-password-form`, and re-authentication).
 ///
 /// The username stays in the form for password managers; its posted value is ignored.
@@ -150,6 +199,8 @@ pub struct PasswordPage<'a> {
     pub passkey: Option<Ceremony>,
     /// The identity providers to sign in with instead.
     pub providers: &'a [ProviderButton],
+    /// Whether the step is `auth-username-password-form`, whose user is already known.
+    pub hides_username: bool,
 }
 
 impl PasswordPage<'_> {
@@ -166,11 +217,33 @@ impl PasswordPage<'_> {
     }
 }
 
+impl LoginPage for PasswordPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        if self.hides_username { "login.ftl" } else { "login-password.ftl" }
+    }
+
+    fn describe(&self, context: &mut Context) {
+        describe_form(self.action, self.notice.as_ref(), self.remember, context);
+        describe_registration(None, context);
+        context.user(self.username);
+        context.other_way(self.has_other_way);
+        describe_providers(self.providers, context);
+        describe_passkey(self.passkey.as_ref(), context);
+        context.add(
+            json!({ "usernameHidden": true, "realm": { "resetPasswordAllowed": self.reset.is_some() } }),
+        );
+    }
+}
+
 /// Keycloak's id of a notice about the typed username or password.
 const INPUT_ERROR: &str = "input-error-username";
 
 /// Whether the fields are at fault, as opposed to an identity provider, a passkey or the account.
-fn is_about_input(notice: Option<&Notice<'_>>) -> bool {
+pub(super) fn is_about_input(notice: Option<&Notice<'_>>) -> bool {
     notice.is_some_and(|notice| notice.id == Some(INPUT_ERROR))
 }
 

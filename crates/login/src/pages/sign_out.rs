@@ -3,7 +3,8 @@
 use askama::Template;
 use keyraft_web::layout::Link;
 use keyraft_web::pages::InfoPage;
-use keyraft_web::{Frame, Messages};
+use keyraft_web::{Context, Frame, LoginPage, Messages};
+use serde_json::json;
 
 /// Asks for confirmation, because a link alone must not sign a user out.
 #[derive(Template)]
@@ -23,6 +24,25 @@ pub struct SignOutPage<'a> {
     pub stay: Option<&'a str>,
 }
 keyraft_model::redacted_debug!(SignOutPage<'_>);
+
+impl LoginPage for SignOutPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "logout-confirm.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.add(json!({
+            "url": { "logoutConfirmAction": self.action },
+            "logoutConfirm": { "code": self.session_code, "skipLink": self.stay.is_none() },
+            "client": { "baseUrl": self.stay },
+            "keyraft": { "username": self.username },
+        }));
+    }
+}
 
 /// A client that is notified in a hidden frame.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,6 +67,23 @@ pub struct SigningOutPage<'a> {
     pub clients: &'a [ClientFrame],
     /// The URL to continue to.
     pub next: Option<&'a str>,
+}
+
+impl LoginPage for SigningOutPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "frontchannel-logout.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        let describe =
+            |client: &ClientFrame| json!({ "name": client.name, "frontChannelLogoutUrl": client.href });
+        let clients: Vec<_> = self.clients.iter().map(describe).collect();
+        context.add(json!({ "logout": { "clients": clients, "logoutRedirectUri": self.next } }));
+    }
 }
 
 /// Returns the "signed out" page. `next` links back to the client, if that is allowed.

@@ -1,7 +1,7 @@
 //! The page of the required action `TERMS_AND_CONDITIONS`.
 
 use askama::Template;
-use keyraft_web::{Frame, Messages};
+use keyraft_web::{Context, Frame, LoginPage, Messages};
 
 /// Asks the user to accept the terms, whose text a realm sets with `termsText`.
 #[derive(Debug, Template)]
@@ -13,4 +13,19 @@ pub struct TermsPage<'a> {
     pub frame: &'a Frame<'a>,
     /// The URL that the form is posted to.
     pub action: &'a str,
+}
+
+impl LoginPage for TermsPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "terms.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form(self.action, None);
+        context.translate(self.t, "termsText");
+    }
 }

@@ -1,4 +1,5 @@
 use askama::Template as _;
+use keyraft_core::realm::user_profile::UserProfile;
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_web::layout::Link;
 use keyraft_web::pages::{Cause, ErrorPage, FormPostPage};
@@ -80,6 +81,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         passkey: None,
     };
     let password = PasswordPage {
+        hides_username: true,
         providers: &[],
         t,
         frame: &frame,
@@ -119,6 +121,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
     };
     let fields = fields(t);
     let update_profile = UpdateProfilePage {
+        profile: &UserProfile::default(),
         t,
         frame: &frame,
         action: &action,
@@ -126,9 +129,11 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         fields: &fields,
         may_cancel: false,
     };
-    let scope = |text: &str, detail: Option<&str>| ConsentScope {
+    let scope = |text: &'static str, detail: Option<&str>| ConsentScope {
         text: t.resolve(text).into_owned(),
         detail: detail.map(str::to_owned),
+        configured_text: text,
+        parameter: None,
     };
     let scopes = [
         scope("${profileScopeConsentText}", Some("Alice · alice")),
@@ -142,6 +147,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         code: "hQ4J9m2xYc7sD1pVn0Lk5wRtZ8bEaUfGqXoIyTj3MrA",
         notice: None,
         username: "alice",
+        client_id: "shop",
         client_host: Some("shop.example.com"),
         scopes: &scopes,
         logo: None,
@@ -222,10 +228,13 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         secret: "PrLQnJ6MGal9D8iEhQ7V",
         key: "KBZE YULO JI3E 2R3B NQ4U IODJ IVUF CN2W",
         needs_label: true,
+        uri: key,
+        username: "alice",
+        here: &action,
+        is_manual: false,
         may_cancel: true,
     };
-    let (confirm_heading, todo) =
-        (t.get("confirmExecutionOfActions"), [t.get("updatePasswordTitle").into_owned()]);
+    let (confirm_heading, todo) = (t.get("confirmExecutionOfActions"), ["UPDATE_PASSWORD".to_owned()]);
     let confirm_link = ConfirmLinkPage {
         t,
         frame: &frame,
@@ -236,6 +245,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
     };
     let asked = [&fields[..1], &fields[1..]].concat();
     let registration = RegistrationPage {
+        profile: &UserProfile::default(),
         providers: &[],
         organization: None,
         t,
@@ -263,6 +273,7 @@ fn samples(t: &Messages) -> Vec<(&'static str, String)> {
         restart: Some(&reset),
         notice: notice("recovery-codes-error-invalid"),
         label: &t.get("recovery-authn-codes-display-name"),
+        number: None,
         has_other_way: false,
     };
     let recovery_codes = ConfigureRecoveryCodesPage {

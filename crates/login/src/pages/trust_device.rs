@@ -1,7 +1,8 @@
 //! The page of `keyraft-trust-device`.
 
 use askama::Template;
-use keyraft_web::{Frame, Messages};
+use keyraft_web::{Context, Frame, LoginPage, Messages};
+use serde_json::json;
 
 /// Asks whether this browser may skip the second factor.
 #[derive(Debug, Template)]
@@ -15,4 +16,19 @@ pub struct TrustDevicePage<'a> {
     pub action: &'a str,
     /// The number of days for which it would be trusted.
     pub days: &'a str,
+}
+
+impl LoginPage for TrustDevicePage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "keyraft-trust-device.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form(self.action, None);
+        context.add(json!({ "trustDevice": { "days": self.days } }));
+    }
 }

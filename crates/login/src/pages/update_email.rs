@@ -1,9 +1,11 @@
 //! The page of the required action `UPDATE_EMAIL`.
 
 use askama::Template;
-use keyraft_web::{Frame, Messages, Notice};
+use keyraft_core::realm::user_profile::UserProfile;
+use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+use serde_json::json;
 
-use super::ProfileField;
+use super::{ProfileField, profile_context};
 
 /// Prompts for a new email address.
 #[derive(Debug, Template)]
@@ -23,10 +25,30 @@ pub struct UpdateEmailPage<'a> {
     pub may_discard: bool,
     /// Whether the client requested the action, so that the user may cancel it.
     pub may_cancel: bool,
+    /// The user profile, which defines the attributes for a theme.
+    pub profile: &'a UserProfile,
 }
 
 impl UpdateEmailPage<'_> {
     fn failed(&self) -> bool {
         self.notice.as_ref().is_some_and(Notice::is_error)
+    }
+}
+
+impl LoginPage for UpdateEmailPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "update-email.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        let fields = std::slice::from_ref(self.field);
+        profile_context::form(context, self.action, self.notice.as_ref(), &profile_context::errors(fields));
+        profile_context::attributes(context, self.t, self.profile, fields);
+        context.cancellable(self.may_cancel);
+        context.add(json!({ "keyraft": { "mayDiscard": self.may_discard } }));
     }
 }

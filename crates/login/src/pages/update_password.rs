@@ -1,7 +1,8 @@
 //! The page of the required action `UPDATE_PASSWORD`.
 
 use askama::Template;
-use keyraft_web::{Frame, Messages, Notice};
+use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+use serde_json::json;
 
 /// Prompts for a new password, only once because it can be revealed. Scripts may also post `password-confirm`.
 #[derive(Debug, Template)]
@@ -33,12 +34,59 @@ impl UpdatePasswordPage<'_> {
     }
 }
 
+impl LoginPage for UpdatePasswordPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "login-update-password.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        let is_mismatch =
+            self.notice.as_ref().is_some_and(|notice| notice.id == Some("input-error-password-confirm"));
+        let field = if is_mismatch { "password-confirm" } else { "password" };
+        context.form_with_field(self.action, self.notice.as_ref(), field);
+        context.cancellable(self.may_cancel);
+        context.add(json!({ "username": self.username }));
+        describe_policy(self.frame, context);
+    }
+}
+
 /// Returns the rules of a realm's `passwordPolicy` as sentences, and the minimum length.
-///
-/// Rules that do not constrain the input, such as hashing and expiry, are omitted.
 pub fn password_rules(t: &Messages, policy: &str) -> (Vec<String>, Option<u32>) {
+    let rules = input_rules(policy);
+    let length = rules.iter().rfind(|rule| rule.name == "length");
+    let sentences = rules.iter().map(|rule| t.with(rule.key, &[rule.number]).into_owned());
+    (sentences.collect(), length.and_then(|rule| rule.number.parse().ok()))
+}
+
+/// Adds the rules that a theme can check while the user types.
+pub(super) fn describe_policy(frame: &Frame<'_>, context: &mut Context) {
+    let policy = frame.settings.and_then(|realm| realm.password_policy.as_deref());
+    for Rule { name, number, .. } in input_rules(policy.unwrap_or_default()) {
+        let value = match name {
+            "length" | "maxLength" | "digits" | "lowerCase" | "upperCase" | "specialChars" => {
+                json!(number.parse::<u32>().ok())
+            }
+            "notUsername" | "notEmail" => json!(true),
+            _ => continue,
+        };
+        context.add(json!({ "passwordPolicies": { name: value } }));
+    }
+}
+
+/// A rule of a password policy, with the message key and the argument of its sentence.
+struct Rule<'a> {
+    name: &'a str,
+    key: &'static str,
+    number: &'a str,
+}
+
+/// Returns the rules that constrain the input, which hashing and expiry do not.
+fn input_rules(policy: &str) -> Vec<Rule<'_>> {
     let mut rules = Vec::new();
-    let mut min_length = None;
     for part in policy.split(" and ").map(str::trim).filter(|part| !part.is_empty()) {
         let (name, value) = part.split_once('(').unwrap_or((part, ""));
         let value = value.trim_end_matches(')').trim();
@@ -58,10 +106,7 @@ pub fn password_rules(t: &Messages, policy: &str) -> (Vec<String>, Option<u32>) 
             _ => continue,
         };
         let number = if value.parse::<u32>().is_ok() { value } else { default };
-        if name.trim() == "length" {
-            min_length = number.parse().ok();
-        }
-        rules.push(t.with(key, &[number]).into_owned());
+        rules.push(Rule { name: name.trim(), key, number });
     }
-    (rules, min_length)
+    rules
 }

@@ -1,7 +1,10 @@
 //! The page of the required actions `UPDATE_PROFILE` and `VERIFY_PROFILE`.
 
 use askama::Template;
-use keyraft_web::{Frame, Messages, Notice};
+use keyraft_core::realm::user_profile::UserProfile;
+use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+
+use super::profile_context;
 
 /// An option of a select field.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -104,6 +107,8 @@ pub struct ProfileField {
     pub html_attributes: Vec<(&'static str, String)>,
     /// The attribute group that starts with this field.
     pub group: Option<FieldGroup>,
+    /// The values of a read-only choice, whose labels are in [`Self::value`].
+    pub fixed_choices: Vec<String>,
 }
 
 impl ProfileField {
@@ -159,11 +164,34 @@ pub struct UpdateProfilePage<'a> {
     pub fields: &'a [ProfileField],
     /// Whether the client requested the action, so that the user may cancel it.
     pub may_cancel: bool,
+    /// The user profile, which defines the attributes for a theme.
+    pub profile: &'a UserProfile,
 }
 
 impl UpdateProfilePage<'_> {
     fn failed(&self) -> bool {
         self.notice.as_ref().is_some_and(Notice::is_error)
             || self.fields.iter().any(|field| field.error.is_some())
+    }
+}
+
+impl LoginPage for UpdateProfilePage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "login-update-profile.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        profile_context::form(
+            context,
+            self.action,
+            self.notice.as_ref(),
+            &profile_context::errors(self.fields),
+        );
+        profile_context::attributes(context, self.t, self.profile, self.fields);
+        context.cancellable(self.may_cancel);
     }
 }

@@ -2,7 +2,8 @@
 
 use askama::Template;
 use keyraft_model::UnixMs;
-use keyraft_web::{Frame, Messages, Notice, time};
+use keyraft_web::{Context, Frame, LoginPage, Messages, Notice, time};
+use serde_json::json;
 
 /// Reports that a verification email was sent, or offers to send one.
 #[derive(Debug, Template)]
@@ -33,5 +34,21 @@ impl VerifyEmailPage<'_> {
     /// Returns the time of sending in RFC 3339 format.
     fn sent_exactly(&self) -> String {
         self.sent.map(time::rfc3339).unwrap_or_default()
+    }
+}
+
+impl LoginPage for VerifyEmailPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "login-verify-email.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form(self.action, self.notice.as_ref());
+        context.cancellable(self.may_cancel);
+        context.add(json!({ "user": { "email": self.email }, "verifyEmail": self.sent.map(|_| self.email) }));
     }
 }

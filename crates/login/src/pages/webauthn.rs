@@ -2,10 +2,12 @@
 
 use askama::Template;
 use keyraft_web::{
-    Frame, Messages, Notice,
+    Context, Frame, LoginPage, Messages, Notice,
     assets::{self, Asset},
 };
-use serde_json::Value;
+use serde_json::{Value, json};
+
+use super::sign_in_context::describe_registration;
 
 /// The input of the WebAuthn script on one page.
 #[derive(Clone, Debug)]
@@ -20,6 +22,25 @@ impl Ceremony {
     /// Creates the input from the options under Keycloak's names.
     pub fn new(options: &Value, allowed: Vec<String>) -> Self {
         Self { options: options.to_string().replace('<', "\\u003c").replace('&', "\\u0026"), allowed }
+    }
+
+    /// Returns the options for a theme. The built-in page has all of them in its markup.
+    fn theme_options(&self) -> Value {
+        serde_json::from_str(&self.options).unwrap_or_else(|_| json!({}))
+    }
+
+    /// Adds an authentication to a theme's context.
+    ///
+    /// Prevents user enumeration: a key has only its id, because a label or a date would tell it from a decoy.
+    pub(super) fn describe_authentication(&self, context: &mut Context) {
+        let mut options = self.theme_options();
+        options["isUserIdentified"] = options["isUserIdentified"].to_string().into();
+        context.add(options);
+        let key = |id| json!({ "credentialId": id, "label": "", "createdAt": "", "transports": { "iconClass": "" } });
+        let keys: Vec<_> = self.allowed.iter().map(key).collect();
+        context.add(
+            json!({ "authenticators": { "authenticators": keys }, "shouldDisplayAuthenticators": false }),
+        );
     }
 
     /// Returns the URL of the script, which includes that of the other login pages.
@@ -52,6 +73,24 @@ pub struct WebAuthnPage<'a> {
     pub has_other_way: bool,
 }
 
+impl LoginPage for WebAuthnPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "webauthn-authenticate.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form(self.action, self.notice.as_ref());
+        context.user(self.username);
+        context.other_way(self.has_other_way);
+        describe_registration(self.register, context);
+        self.ceremony.describe_authentication(context);
+    }
+}
+
 /// Registers a security key or a passkey (`webauthn-register`, `webauthn-register-passwordless`).
 #[derive(Debug, Template)]
 #[template(path = "login/webauthn_register.html")]
@@ -70,6 +109,22 @@ pub struct WebAuthnRegisterPage<'a> {
     pub is_offer: bool,
     /// The message key of the button that declines, if the user may.
     pub cancel: Option<&'a str>,
+}
+
+impl LoginPage for WebAuthnRegisterPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        if self.is_offer { "keyraft-passkey-offer.ftl" } else { "webauthn-register.ftl" }
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form(self.action, None);
+        context.cancellable(self.cancel.is_some());
+        context.add(self.ceremony.theme_options());
+    }
 }
 
 /// Reports a refused key, with Keycloak's form for another try.
@@ -96,13 +151,30 @@ pub struct WebAuthnErrorPage<'a> {
     pub signal: Option<Ceremony>,
 }
 
+impl LoginPage for WebAuthnErrorPage<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "webauthn-error.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form(self.action, self.notice.as_ref());
+        context.other_way(self.has_other_way);
+        context.cancellable(self.cancel.is_some());
+        context.add(json!({ "execution": self.execution }));
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn webauthn_options_cannot_end_their_script_element() {
-        let options = serde_json::json!({ "username": "</script><!--&#38;" });
+        let options = json!({ "username": "</script><!--&#38;" });
 
         let ceremony = Ceremony::new(&options, Vec::new());
 

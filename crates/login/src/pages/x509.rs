@@ -1,7 +1,8 @@
 //! The page of `auth-x509-client-username-form`.
 
 use askama::Template;
-use keyraft_web::{Frame, Messages, Notice};
+use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
+use serde_json::json;
 
 /// Asks whether to sign in as the user of a client certificate.
 #[derive(Debug, Template)]
@@ -19,4 +20,21 @@ pub struct X509Page<'a> {
     pub subject: &'a str,
     /// The user that the certificate maps to.
     pub username: &'a str,
+}
+
+impl LoginPage for X509Page<'_> {
+    fn frame(&self) -> &Frame<'_> {
+        self.frame
+    }
+
+    fn page_id(&self) -> &'static str {
+        "login-x509-info.ftl"
+    }
+
+    fn describe(&self, context: &mut Context) {
+        context.form(self.action, self.notice.as_ref());
+        context.add(json!({
+            "x509": { "formData": { "subjectDN": self.subject, "username": self.username, "isUserEnabled": true } },
+        }));
+    }
 }

@@ -136,7 +136,7 @@ pub(crate) fn overloaded(mut form: Response) -> Response {
 pub(crate) fn unavailable(browser: &Browser, error: &Error) -> Response {
     let t = super::messages(browser, None);
     let client = client_name(browser, &t);
-    let frame = Frame::new(&t, browser.realm.title(), &browser.origin.root).to(Some(&client));
+    let frame = Frame::of_realm(&t, &browser.realm.settings, &browser.origin.root).to(Some(&client));
     fail(&t, &frame, browser.origin.at, error)
 }
 
@@ -241,7 +241,7 @@ pub(crate) fn home(client: &ClientView, realm: &RealmView, origin: &RequestOrigi
 
 fn plain(req: &BrowserRequest, status: StatusCode, key: &str, exits: ExitLinks<'_>) -> Response {
     let t = Messages::for_locale(&req.realm.settings, &Locales::read(&req.headers, &req.query));
-    let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
+    let frame = Frame::of_realm(&t, &req.realm.settings, &req.origin.root);
     let (sentence, advice) = (t.get(key), advice(&t, key, ""));
     let client_id = req.query.filled("client_id").map(str::to_owned);
     let page = ErrorPage {

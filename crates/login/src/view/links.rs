@@ -1,7 +1,7 @@
 //! The pages of emailed links.
 
 use axum::response::{IntoResponse as _, Response};
-use keyraft_web::{Link, Page, mail::action_name, pages::InfoPage};
+use keyraft_web::{Link, Page, pages::InfoPage};
 
 use super::{client_name, errors::home, frame, texts};
 use crate::{auth_context::AuthContext, pages::ConfirmLinkPage};
@@ -29,10 +29,7 @@ pub(crate) fn confirm_link(cx: &AuthContext, what: Confirmation<'_>, href: &str)
             let detail = t.with("confirmEmailAddressVerification", &[address]).into_owned();
             (t.get("confirmEmailAddressVerificationHeader"), Some(detail), Vec::new())
         }
-        Confirmation::Actions(aliases) => {
-            let names = aliases.iter().map(|alias| action_name(&t, alias)).collect();
-            (t.get("confirmExecutionOfActions"), None, names)
-        }
+        Confirmation::Actions(aliases) => (t.get("confirmExecutionOfActions"), None, aliases.to_vec()),
         Confirmation::Identity { provider, username } => {
             let detail = t.with("confirmAccountLinkingBody", &[username, provider]).into_owned();
             (t.with("emailLinkIdpTitle", &[provider]), Some(detail), Vec::new())

@@ -68,6 +68,7 @@ pub(crate) fn select_authenticator(cx: &AuthContext, prompt: &Prompt) -> Respons
             id: id.as_str(),
             name: text(label, "display-name"),
             help: text(label, "help-text"),
+            label,
         })
         .collect();
     let page = SelectAuthenticatorPage {

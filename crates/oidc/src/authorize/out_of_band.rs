@@ -39,7 +39,7 @@ fn show(req: &RealmRequest, response: &Fields) -> Response {
         return pages::error(req, response, sentence);
     };
     let t = pages::texts(req, response);
-    let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
+    let frame = Frame::of_realm(&t, &req.realm.settings, &req.origin.root);
     Page::new(&OutOfBandPage { t: &t, frame: &frame, code }, &t).into_response()
 }
 

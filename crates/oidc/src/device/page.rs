@@ -105,7 +105,7 @@ async fn login_request(
 
 fn prompt(req: &RealmRequest, query: &Fields, code: &str, wrong: Option<&str>) -> Response {
     let t = pages::texts(req, query);
-    let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
+    let frame = Frame::of_realm(&t, &req.realm.settings, &req.origin.root);
     let notice = wrong.map(|key| Notice::new(Tone::Error, t.get(key)));
     let action = verification_url(&req.issuer);
     let page = DevicePage { t: &t, frame: &frame, action: &action, code, notice };
@@ -115,7 +115,7 @@ fn prompt(req: &RealmRequest, query: &Fields, code: &str, wrong: Option<&str>) -
 /// Shows the result of the authorization.
 pub(crate) async fn status(req: RealmRequest, Query(query): Query) -> Response {
     let t = pages::texts(&req, &query);
-    let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
+    let frame = Frame::of_realm(&t, &req.realm.settings, &req.origin.root);
     let (heading, detail) = match query.filled("error") {
         None => ("deviceDoneTitle", "deviceDoneDetail"),
         Some("access_denied") => ("deviceFailedTitle", "deviceDeniedMessage"),

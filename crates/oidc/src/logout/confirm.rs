@@ -46,7 +46,8 @@ impl LogoutContext<'_> {
             None => None,
         };
         let t = pages::texts_of_client(self.req, self.query, request.client.as_deref());
-        let frame = Frame::new(&t, self.req.realm.title(), &self.req.origin.root);
+        let frame = Frame::of_realm(&t, &self.req.realm.settings, &self.req.origin.root)
+            .about(request.client.as_ref().map(|view| &view.client));
         let client_id = client_id.as_deref().unwrap_or(DEFAULT_CLIENT);
         let client_id: String = url::form_urlencoded::byte_serialize(client_id.as_bytes()).collect();
         let path = self.req.origin.realm_path(&self.req.realm.settings);
@@ -107,7 +108,7 @@ async fn handle_form(
 /// Handles a `GET` of the confirmation URL: does nothing, and responds as Keycloak does.
 pub(crate) async fn confirm_directly(req: RealmRequest, Query(query): Query) -> Response {
     let t = pages::texts(&req, &query);
-    let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
+    let frame = Frame::of_realm(&t, &req.realm.settings, &req.origin.root);
     let heading = t.get("successLogout");
     let page = signed_out(&t, &frame, &heading, None);
     uncached(Page::new(&page, &t).status(StatusCode::BAD_REQUEST).into_response())

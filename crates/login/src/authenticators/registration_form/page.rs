@@ -67,6 +67,7 @@ pub(crate) fn registration(cx: &AuthContext, execution: &FlowId, notice: &ViewNo
         notice: first.map(|text| Notice::new(Tone::Error, text)),
         locale,
         organization: invited.map(|invited| invited.organization.as_str()),
+        profile: cx.browser.realm.profile(),
         fields: &fields,
         password,
         asks_terms: parts.asks_terms,

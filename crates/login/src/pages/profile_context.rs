@@ -1,0 +1,123 @@
+//! Describes the fields of a profile form to a theme, as `profile.attributesByName`.
+
+use keyraft_core::realm::user_profile::{Attribute, Group, UserProfile};
+use keyraft_model::JsonObject;
+use keyraft_web::{Context, Messages, Notice};
+use serde_json::{Value, json};
+
+use super::ProfileField;
+
+/// The validators that a theme may check in the browser. A `pattern` can spell out an invitation code.
+const PUBLIC_VALIDATORS: [&str; 5] = ["double", "email", "integer", "length", "multivalued"];
+
+/// Adds a profile form's URL and message. A message that repeats the error of a field belongs to that field.
+pub(super) fn form(
+    context: &mut Context,
+    action: &str,
+    notice: Option<&Notice<'_>>,
+    errors: &[(&str, &str)],
+) {
+    match errors.iter().find(|(_, error)| notice.is_some_and(|notice| notice.text == *error)) {
+        Some((field, _)) => context.form_with_field(action, notice, field),
+        None => context.form(action, notice),
+    }
+    for (field, error) in errors {
+        context.field_error(field, Some(error));
+    }
+}
+
+/// Returns the name and the error of each invalid field.
+pub(super) fn errors(fields: &[ProfileField]) -> Vec<(&str, &str)> {
+    fields.iter().filter_map(|field| Some((field.name.as_str(), field.error.as_deref()?))).collect()
+}
+
+/// Adds the attributes that have a field. `profile` supplies only their definitions.
+pub(super) fn attributes(
+    context: &mut Context,
+    t: &Messages,
+    profile: &UserProfile,
+    fields: &[ProfileField],
+) {
+    context.add(json!({ "profile": { "attributesByName": {}, "html5DataAnnotations": {} } }));
+    let undefined = Attribute::default();
+    for field in fields {
+        let name = field.name.as_str();
+        let attribute = profile.attributes().find(|known| known.name == name).unwrap_or(&undefined);
+        let data = data_annotations(&attribute.annotations);
+        let definition = json!({
+            "displayName": attribute.display_name.as_deref().unwrap_or(name),
+            "multivalued": attribute.multivalued,
+            "validators": validators(attribute),
+            "annotations": attribute.annotations,
+            "html5DataAnnotations": data,
+            "group": profile.groups.iter().find(|known| attribute.group.as_ref() == Some(&known.name)).map(group),
+        });
+        translate(context, t, &definition, "");
+        if let Some(prefix) = definition["annotations"]["inputOptionLabelsI18nPrefix"].as_str() {
+            translate(context, t, &definition["validators"], &format!("{prefix}."));
+        }
+        context.add(
+            json!({ "profile": { "attributesByName": { name: definition }, "html5DataAnnotations": data } }),
+        );
+        context.add(json!({ "profile": { "attributesByName": { name: state(field) } } }));
+    }
+}
+
+fn state(field: &ProfileField) -> Value {
+    let values: Vec<_> = if field.fixed_choices.is_empty() {
+        std::iter::once(&field.value).chain(&field.more_values).filter(|value| !value.is_empty()).collect()
+    } else {
+        field.fixed_choices.iter().collect()
+    };
+    json!({
+        "name": field.name,
+        "value": values.first(),
+        "values": values,
+        "required": field.required,
+        "readOnly": field.read_only,
+        "autocomplete": field.purpose(),
+    })
+}
+
+fn validators(attribute: &Attribute) -> JsonObject {
+    let annotation = |key: &str| attribute.annotations.get(key).and_then(Value::as_str);
+    // Without an input type, Keycloakify lists the options too.
+    let lists_options = annotation("inputType").is_none_or(|kind| kind.contains("select"));
+    let mut public = JsonObject::new();
+    for (name, settings) in &attribute.validations {
+        let has_options =
+            name == "options" || annotation("inputOptionsFromValidation") == Some(name.as_str());
+        if PUBLIC_VALIDATORS.contains(&name.as_str()) || (has_options && lists_options) {
+            let mut settings = settings.clone();
+            // Otherwise the theme would refuse an optional field that is left empty.
+            settings.insert("ignore.empty.value".to_owned(), true.into());
+            public.insert(name.clone(), settings.into());
+        }
+    }
+    public
+}
+
+fn group(group: &Group) -> Value {
+    json!({
+        "name": group.name,
+        "displayHeader": group.display_header.as_ref().unwrap_or(&group.name),
+        "displayDescription": group.display_description,
+        "annotations": group.annotations,
+        "html5DataAnnotations": data_annotations(&group.annotations),
+    })
+}
+
+/// Returns the annotations that become `data-` attributes.
+fn data_annotations(annotations: &JsonObject) -> JsonObject {
+    annotations.clone().into_iter().filter(|(name, _)| name.starts_with("kc")).collect()
+}
+
+/// Adds the text of every string in a definition that, after `prefix`, is a message key.
+fn translate(context: &mut Context, t: &Messages, definition: &Value, prefix: &str) {
+    match definition {
+        Value::String(key) => context.translate(t, &format!("{prefix}{key}")),
+        Value::Array(items) => items.iter().for_each(|item| translate(context, t, item, prefix)),
+        Value::Object(fields) => fields.values().for_each(|field| translate(context, t, field, prefix)),
+        _ => {}
+    }
+}

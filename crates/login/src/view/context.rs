@@ -1,0 +1,31 @@
+//! The part of a theme's context that all pages of a login in progress share.
+
+use keyraft_model::client_attribute::{LOGO_URI, POLICY_URI, TOS_URI};
+use keyraft_web::{Context, Messages, context::ContextSource};
+use serde_json::json;
+
+use super::{client_link, home};
+use crate::auth_context::AuthContext;
+
+impl ContextSource for AuthContext {
+    /// Prevents user enumeration by reading nothing of the user.
+    fn describe(&self, t: &Messages, context: &mut Context) {
+        let (browser, links) = (&self.browser, self.links());
+        let url = |endpoint| links.to(endpoint, None, false);
+        ContextSource::describe(&browser.client.client, t, context);
+        context.add(json!({
+            "url": {
+                "loginUrl": url("authenticate"),
+                "loginRestartFlowUrl": url("restart"),
+                "ssoLoginInOtherTabsUrl": url("restart"),
+                "loginResetCredentialsUrl": url("reset-credentials"),
+                "registrationUrl": url("registration"),
+            },
+            "client": { "baseUrl": home(&browser.client, &browser.realm, &browser.origin) },
+        }));
+        // Other attributes hold private keys and rotated secrets.
+        for name in [LOGO_URI, POLICY_URI.key, TOS_URI.key] {
+            context.add(json!({ "client": { "attributes": { name: client_link(self, name) } } }));
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! The fields of every context: the realm, the client and the language.
+
+use keyraft_model::{Client, Realm};
+use serde_json::{Value, json};
+
+use super::{Context, ContextSource};
+use crate::{Frame, Html, Messages, extract::segment, messages::autonym};
+
+pub(super) fn describe(frame: &Frame<'_>, context: &mut Context) {
+    context.add(json!({
+        "themeType": "login",
+        "url": {},
+        "realm": { "displayName": frame.realm },
+        "client": { "name": frame.client, "attributes": {} },
+        "auth": { "showUsername": false, "showResetCredentials": false, "showTryAnotherWayLink": false },
+        "authenticationSession": frame.browser_hash.as_ref().map(|hash| json!({ "authSessionIdHash": hash })),
+        "scripts": [],
+        "messagesPerField": {},
+        "x-keycloakify": { "messages": {} },
+    }));
+    let Some(settings) = frame.settings else { return };
+    // Outside a login there is nothing to resume, but themes follow these URLs on every page.
+    let account = format!("{}/realms/{}/account/", frame.root, segment(&settings.name));
+    context.add(json!({
+        "url": { "loginUrl": account, "loginRestartFlowUrl": account, "ssoLoginInOtherTabsUrl": account },
+        "realm": realm(settings),
+        "locale": settings.internationalization_enabled.then(|| locale(frame)),
+    }));
+}
+
+fn realm(realm: &Realm) -> Value {
+    let html = realm.display_name_html.clone().filter(|html| !html.trim().is_empty());
+    json!({
+        "name": realm.name,
+        "displayNameHtml": html.unwrap_or_else(|| Html::escaped(realm.title()).into_string()),
+        "duplicateEmailsAllowed": realm.duplicate_emails_allowed,
+        "editUsernameAllowed": realm.edit_username_allowed,
+        "internationalizationEnabled": realm.internationalization_enabled,
+        "loginWithEmailAllowed": realm.login_with_email_allowed,
+        "password": true,
+        "registrationAllowed": realm.registration_allowed,
+        "registrationEmailAsUsername": realm.registration_email_as_username,
+        "rememberMe": realm.remember_me,
+        "resetPasswordAllowed": realm.reset_password_allowed,
+    })
+}
+
+/// A page that offers no choice lists only its own language.
+fn locale(frame: &Frame<'_>) -> Value {
+    let current = frame.t.lang();
+    let entry = |tag: &str, url: &str| json!({ "languageTag": tag, "label": autonym(tag), "url": url });
+    let mut supported: Vec<_> = frame.languages.iter().map(|link| entry(&link.tag, &link.href)).collect();
+    if supported.is_empty() {
+        supported.push(entry(current, "#"));
+    }
+    supported.sort_by(|one, other| one["label"].as_str().cmp(&other["label"].as_str()));
+    json!({
+        "currentLanguageTag": current,
+        "current": autonym(current),
+        "rtl": frame.t.dir() == "rtl",
+        "supported": supported,
+    })
+}
+
+impl ContextSource for Client {
+    fn describe(&self, t: &Messages, context: &mut Context) {
+        context.add(json!({ "client": { "clientId": self.client_id, "name": t.resolve(self.title()) } }));
+    }
+}

@@ -1,0 +1,113 @@
+//! Prevents cross-site scripting and injected links in a Keycloakify theme, which inserts most texts as HTML.
+//!
+//! Escaping does not work there. Version 11 decodes entities and then allows links and images, and some pages print the
+//! same field as text. An invisible character after `<` works everywhere, also in version 10, which sanitizes nothing.
+
+use serde_json::Value;
+
+use crate::markup;
+
+const WORD_JOINER: char = '\u{2060}';
+
+/// What a theme does with a string.
+enum Usage {
+    /// It puts it into a form control, so it must not change.
+    FormValue,
+    /// It shows markup that an administrator wrote.
+    Markup,
+    /// It links to it.
+    Url,
+    /// Anything else.
+    Text,
+}
+
+fn usage(path: &[&str]) -> Usage {
+    match path {
+        ["login", "username"]
+        | ["auth", "attemptedUsername"]
+        | ["profile", "attributesByName", _, "value" | "values"]
+        | ["profile", "attributesByName", _, "annotations", "inputTypePattern"] => Usage::FormValue,
+        ["realm", "displayNameHtml"]
+        | ["x-keycloakify", "messages", _]
+        | ["profile", .., "displayName" | "displayHeader" | "displayDescription"]
+        | ["profile", .., "inputHelperTextBefore" | "inputHelperTextAfter"]
+        | ["profile", .., "inputOptionLabels", _] => Usage::Markup,
+        ["profile" | "messagesPerField", ..] => Usage::Text,
+        [.., name] if name.ends_with("Url") || name.ends_with("Uri") => Usage::Url,
+        _ => Usage::Text,
+    }
+}
+
+/// Makes every string in a value harmless. `path` has the names of the fields that lead to it.
+pub(super) fn neutralize(value: &mut Value, path: &[&str]) {
+    match value {
+        Value::String(text) => match usage(path) {
+            Usage::FormValue => {}
+            // A placeholder inside a link would let its argument end the attribute.
+            Usage::Markup if text.contains('<') => {
+                *text = markup::sanitize(text).into_string().replace('{', "&#123;")
+            }
+            Usage::Url if runs_script(text) => text.clear(),
+            Usage::Url => *text = text.replace('<', "%3C").replace('"', "%22"),
+            Usage::Markup | Usage::Text => *text = inert(text),
+        },
+        Value::Array(items) => {
+            for item in items {
+                neutralize(item, path);
+            }
+        }
+        Value::Object(fields) => {
+            for (name, field) in fields {
+                neutralize(field, &[path, &[name.as_str()]].concat());
+            }
+        }
+        _ => {}
+    }
+}
+
+fn runs_script(url: &str) -> bool {
+    // Only the scheme is parsed, because a browser may accept a rest that this parser refuses.
+    let scheme = url.split_once(':').and_then(|(scheme, _)| url::Url::parse(&format!("{scheme}:x")).ok());
+    scheme.is_some_and(|url| matches!(url.scheme(), "javascript" | "data" | "vbscript"))
+}
+
+/// Breaks up only what could become a tag, so that an option such as `<18` or `R&D` is posted as it is.
+fn inert(text: &str) -> String {
+    let mut result = String::with_capacity(text.len());
+    for (at, letter) in text.char_indices() {
+        let rest = &text[at + letter.len_utf8()..];
+        let is_active = match letter {
+            '<' => !rest.starts_with(|next: char| next.is_ascii_digit() || matches!(next, ' ' | '=')),
+            '&' => ["#", "lt", "LT"].iter().any(|entity| rest.starts_with(entity)),
+            // JavaScript's `replace` expands these to parts of the message that the text is an argument of.
+            '$' => rest.starts_with(['`', '\'']),
+            _ => false,
+        };
+        result.push(letter);
+        result.extend(is_active.then_some(WORD_JOINER));
+    }
+    result
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn strings_are_neutralized_according_to_their_usage() {
+        for (path, text, expected) in [
+            ("client.name", "<a>&lt;&#60;$`<", "<|a>&|lt;&|#60;$|`<|"),
+            ("anything.new", "<img>", "<|img>"),
+            ("profile.attributesByName.age.validators.options.options", "<18 R&D ${a}", "<18 R&D ${a}"),
+            ("profile.attributesByName.bio.value", "<b>", "<b>"),
+            ("profile.attributesByName.bio.annotations.value", "<b>", "<|b>"),
+            ("x-keycloakify.messages.termsText", "<b onclick=x>{0}<script>", "<b>&#123;0}&lt;script&gt;</b>"),
+            ("client.baseUrl", " Java\tScript://[", ""),
+            ("pageRedirectUri", "app:/back?a&ltr=\"", "app:/back?a&ltr=%22"),
+        ] {
+            let mut value = Value::from(text);
+            neutralize(&mut value, &path.split('.').collect::<Vec<_>>());
+            assert_eq!(value.as_str().unwrap().replace(WORD_JOINER, "|"), expected, "{path}");
+        }
+    }
+}
