@@ -108,7 +108,7 @@ fn themes() -> Value {
     let named = |kind: &str, built_in: &[&'static str]| {
         let kind = keyraft_model::branding::ThemeKind::ALL.into_iter().find(|known| known.name() == kind);
         let installed = kind.into_iter().flat_map(keyraft_web::theme::names);
-        let names = ["keyraft"].iter().chain(built_in).copied().chain(installed);
+        let names = ["keyraft"].iter().chain(built_in).copied().map(str::to_owned).chain(installed);
         names.map(|name| json!({"name": name})).collect()
     };
     themes

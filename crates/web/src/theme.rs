@@ -1,17 +1,20 @@
 //! The look of pages and emails: a theme from a folder, and the branding of a realm and a client on top of it.
 //!
 //! [`Messages`](crate::Messages) carries an [`Appearance`], so every page that has texts is themed. Theme folders are
-//! read once by [`install`]; a request only looks a name up in memory and never forms a file path.
+//! read by [`install`]; a request only looks a name up in memory and never forms a file path.
 
 mod catalog;
+mod chain;
 mod folder;
 mod frame;
+mod keycloak_keys;
 mod stylesheet;
+pub(crate) mod texts;
 
 use std::{
     collections::BTreeSet,
-    path::Path as FilePath,
-    sync::{Mutex, OnceLock, PoisonError},
+    sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, RwLockReadGuard},
+    time::Duration,
 };
 
 use axum::{
@@ -30,6 +33,7 @@ use keyraft_model::{
 use sha2::{Digest as _, Sha256};
 
 use self::catalog::{Catalog, Theme};
+pub use self::folder::Folders;
 
 /// The number of unknown theme names that are logged.
 const MAX_WARNINGS: usize = 1_000;
@@ -37,24 +41,59 @@ const MAX_WARNINGS: usize = 1_000;
 /// The policy of a theme's file. An SVG that is opened as a document runs no script and has no origin.
 const SANDBOX: &str = "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data:";
 
-static CATALOG: OnceLock<Catalog> = OnceLock::new();
+/// The interval at which [`watch`] looks for edits.
+const WATCH_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Reads the themes in a folder, and logs what it does not use. `default` is the theme of realms that choose none.
+static CATALOG: OnceLock<RwLock<Catalog>> = OnceLock::new();
+
+/// Reads the themes, and logs what it does not use. `default` is the theme of realms that choose none. It blocks.
 ///
-/// It blocks, and only the first call has an effect.
-pub fn install(folder: &FilePath, default: Option<&str>) {
-    CATALOG.get_or_init(|| Catalog::new(&folder::read(folder), default));
+/// # Errors
+///
+/// Names the file and line of an invalid template. The themes of an earlier call then stay installed.
+pub fn install(folders: &Folders, default: Option<&str>) -> Result<(), String> {
+    let catalog = Catalog::new(&folders.read(), default)?;
+    *CATALOG.get_or_init(RwLock::default).write().unwrap_or_else(PoisonError::into_inner) = catalog;
+    Ok(())
+}
+
+/// Like [`install`], and starts a thread that installs the themes again after every edit.
+///
+/// # Errors
+///
+/// Fails if the first installation does. Later failures are logged.
+#[expect(clippy::disallowed_methods, reason = "the thread that sleeps serves no requests")]
+pub fn watch(folders: Folders, default: Option<String>) -> Result<(), String> {
+    let mut installed = folders.version();
+    install(&folders, default.as_deref())?;
+    let thread = std::thread::Builder::new().name("themes".to_owned()).spawn(move || {
+        loop {
+            std::thread::sleep(WATCH_INTERVAL);
+            let current = folders.version();
+            if current != installed
+                && let Err(error) = install(&folders, default.as_deref())
+            {
+                tracing::error!(%error, "failed to reload the themes; keeping the previous ones");
+            }
+            installed = current;
+        }
+    });
+    thread.map(drop).map_err(|error| format!("cannot start the thread that reloads themes: {error}"))
+}
+
+fn catalog() -> Option<RwLockReadGuard<'static, Catalog>> {
+    Some(CATALOG.get()?.read().unwrap_or_else(PoisonError::into_inner))
 }
 
 /// Returns the names of the installed themes of a kind, sorted.
-pub fn names(kind: ThemeKind) -> impl Iterator<Item = &'static str> {
-    CATALOG.get().into_iter().flat_map(move |catalog| catalog.names(kind))
+pub fn names(kind: ThemeKind) -> impl Iterator<Item = String> {
+    catalog().map(|catalog| catalog.names(kind)).unwrap_or_default().into_iter()
 }
 
 /// Returns the theme that a setting chooses; `None` stands for the built-in one.
-fn choose(kind: ThemeKind, name: Option<&str>) -> Option<&'static Theme> {
-    let Some(name) = name else { return CATALOG.get()?.default(kind) };
-    let theme = CATALOG.get().and_then(|catalog| catalog.find(kind, name));
+fn choose(kind: ThemeKind, name: Option<&str>) -> Option<Arc<Theme>> {
+    let Some(name) = name else { return catalog()?.default_theme(kind) };
+    let theme = catalog().and_then(|catalog| catalog.find(kind, name));
     if theme.is_none() && !is_built_in_theme(name) {
         warn_once(kind, name);
     }
@@ -73,7 +112,7 @@ fn warn_once(kind: ThemeKind, name: &str) {
 /// The theme and branding of one page or email.
 #[derive(Clone, Debug, Default)]
 pub struct Appearance {
-    pub(crate) theme: Option<&'static Theme>,
+    pub(crate) theme: Option<Arc<Theme>>,
     branding: Branding,
     realm_id: String,
     pub(crate) realm_title: String,
@@ -98,7 +137,7 @@ impl Appearance {
     }
 
     pub(crate) fn has_fonts(&self) -> bool {
-        self.theme.is_some_and(|theme| theme.has_fonts)
+        self.theme.as_ref().is_some_and(|theme| theme.has_fonts)
     }
 
     /// Returns the inline style that brands the button of an email.
@@ -118,8 +157,8 @@ pub fn router<S: Clone + Send + Sync + 'static>() -> Router<S> {
 
 async fn serve(Path((hash, kind, name, path)): Path<(String, String, String, String)>) -> Response {
     let kind = ThemeKind::ALL.into_iter().find(|known| known.name() == kind);
-    let theme = CATALOG.get().zip(kind).and_then(|(catalog, kind)| catalog.find(kind, &name));
-    match theme.and_then(|theme| Some((theme, theme.files.get(&path)?))) {
+    let theme = catalog().zip(kind).and_then(|(catalog, kind)| catalog.find(kind, &name));
+    match theme.as_ref().and_then(|theme| Some((theme, theme.files.get(&path)?))) {
         Some((theme, file)) => file_response(file.media_type, file.bytes.clone(), theme.hash == hash),
         None => refusal(StatusCode::NOT_FOUND),
     }

@@ -82,7 +82,7 @@ async fn example_theme_rebrands_login_account_and_email() -> Result<()> {
 async fn keycloak_theme_gives_messages_and_images_and_the_log_names_the_rest() -> Result<()> {
     let home = Folder::new()?;
     // Laid out like the mount of a ConfigMap.
-    let (theme, large) = (home.path().join("themes/old"), vec![0; (2 << 20) + 1]);
+    let (theme, large) = (home.path().join("themes/old"), vec![0; (16 << 20) + 1]);
     let files: [(&str, &[u8]); 7] = [
         ("theme.properties", b"parent=keycloak.v2\nstyles=css/styles.css"),
         ("login.ftl", b"<#import>"),
@@ -125,8 +125,7 @@ async fn keycloak_theme_gives_messages_and_images_and_the_log_names_the_rest() -
     let lines = |text: &str| log.lines().filter(|line| line.contains(text)).collect::<Vec<_>>();
     let unused = lines("some files of a theme are not used");
     assert_eq!((unused.len(), lines("theme is not installed").len()), (1, 1), "{log}");
-    for name in ["login/login.ftl", "css/styles.css", "large.png (not a regular file", "logo.png (links out"]
-    {
+    for name in ["login/login.ftl", "css/styles.css", "large.png (larger than", "logo.png (links out"] {
         assert!(unused[0].contains(name), "{name}: {}", unused[0]);
     }
     Ok(())

@@ -48,7 +48,7 @@ pub(super) fn run(mode: Mode, options: Start) -> anyhow::Result<()> {
     }
     config.use_blacklists_folder();
     config.use_crl_folder();
-    config.themes.install(&config.general);
+    config.install_themes(mode)?;
     for warning in &loaded.warnings {
         tracing::warn!("{warning}");
     }

@@ -2,13 +2,15 @@
 
 use std::path::PathBuf;
 
-use super::{General, section::section};
+use keyraft_web::theme::{self, Folders};
+
+use super::{Config, Mode, section::section};
 
 section! {
     /// The look of login pages, account pages and emails.
     pub Themes in "themes" {
-        /// Folder with one subfolder for each theme. It is read once, at startup, and every node needs the same
-        /// files.
+        /// Folder with a subfolder or JAR for each theme. It is read at startup, and by `start-dev` after every edit.
+        /// Every node needs the same files.
         ///
         /// Default: `themes` in `keycloak_home` if that is set, or else in the working directory. Env
         /// `KEYRAFT_THEMES_DIR`, Keycloak's `KC_SPI_THEME__FOLDER__DIR` and `KC_SPI_THEME_FOLDER_DIR`.
@@ -22,12 +24,18 @@ section! {
     }
 }
 
-impl Themes {
-    /// Reads the themes into memory. A theme that cannot be read is logged and left out.
-    pub(crate) fn install(&self, general: &General) {
-        let usual = general.keycloak_home.clone().unwrap_or_default().join("themes");
-        if let Some(folder) = self.dir.as_ref().or(usual.exists().then_some(&usual)) {
-            keyraft_web::theme::install(folder, self.default.as_deref());
+impl Config {
+    /// Reads the themes into memory. A theme that cannot be read is logged and left out; an invalid template is an error.
+    pub(crate) fn install_themes(&self, mode: Mode) -> anyhow::Result<()> {
+        let themes = self.themes.dir.clone().or_else(|| self.general.existing_in_home("themes"));
+        let folders = Folders { themes, providers: self.providers.folder(&self.general) };
+        if folders.themes.is_none() && folders.providers.is_none() {
+            return Ok(());
         }
+        let installed = match mode {
+            Mode::Dev => theme::watch(folders, self.themes.default.clone()),
+            Mode::Production => theme::install(&folders, self.themes.default.as_deref()),
+        };
+        installed.map_err(anyhow::Error::msg)
     }
 }

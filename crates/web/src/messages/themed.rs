@@ -3,7 +3,13 @@
 use keyraft_model::{Client, Realm, branding::ThemeKind};
 
 use super::{Bundle, Messages, RealmLocales, format};
-use crate::{Html, Locales, markup, theme::Appearance};
+use crate::{
+    Html, Locales, markup,
+    theme::{
+        Appearance,
+        texts::{HEADING, TITLE},
+    },
+};
 
 impl Messages {
     pub(super) fn themed(realm: &Realm, locales: &Locales, kind: ThemeKind) -> Self {
@@ -39,17 +45,24 @@ impl Messages {
         markup::sanitize(&self.get(key))
     }
 
+    /// Returns the key of the login page's heading. A realm's title takes precedence over a theme's heading.
+    pub fn login_heading_key(&self) -> &'static str {
+        let realm_has = |key: &str| self.own.as_ref().is_some_and(|texts| texts.get(key).is_some());
+        let has_heading = self.custom(HEADING).is_some_and(|text| !text.trim().is_empty());
+        if has_heading && (realm_has(HEADING) || !realm_has(TITLE)) { HEADING } else { TITLE }
+    }
+
     /// Returns the realm's or the theme's text for this language.
     ///
     /// The theme's English counts only where the built-in text would be English too, as in Keycloak.
     pub(super) fn custom(&self, key: &str) -> Option<&str> {
         let own = self.own.as_ref().and_then(|texts| texts.get(key).map(String::as_str));
-        own.or_else(|| self.appearance.theme?.text(&self.tag, key))
+        own.or_else(|| self.appearance.theme.as_ref()?.text(&self.tag, key))
             .or_else(|| self.english_of_theme(key).filter(|_| std::ptr::eq(self.bundle, Bundle::of("en"))))
     }
 
     pub(super) fn english_of_theme(&self, key: &str) -> Option<&str> {
-        self.appearance.theme?.text("en", key)
+        self.appearance.theme.as_ref()?.text("en", key)
     }
 
     /// Fills the realm's or the theme's text of a key. The text is taken as it is, and `escape` is applied to arguments.

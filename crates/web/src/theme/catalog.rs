@@ -1,20 +1,29 @@
-//! Combines the files of each theme with those of its parents.
+//! The installed themes, each with everything that it inherits.
 
-use std::collections::{BTreeMap, HashMap};
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use keyraft_model::branding::{ThemeKind, is_built_in_theme};
 
-use super::folder::{self, Files, STYLESHEET};
-use crate::{extract::segment, markup, messages::properties};
+use super::{
+    chain::Chain,
+    folder::{self, Library, Package},
+    renderer::Renderer,
+    texts::Texts,
+    variables,
+};
+use crate::{extract::segment, messages::properties};
 
-/// The longest chain of a theme and its parents.
-const MAX_CHAIN: usize = 8;
+/// The number of unused files or message keys that one log line names.
+const MAX_LOGGED: usize = 50;
 
 /// The installed themes.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Catalog {
-    themes: BTreeMap<ThemeKind, BTreeMap<String, Theme>>,
+    themes: BTreeMap<ThemeKind, BTreeMap<String, Arc<Theme>>>,
     default: Option<String>,
 }
 
@@ -26,11 +35,12 @@ pub(super) struct File {
 }
 
 /// One kind of one theme, with everything that it inherits.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Theme {
-    /// The texts by normalized locale and key.
-    texts: HashMap<String, HashMap<String, String>>,
-    properties: HashMap<String, String>,
+    pub(super) name: String,
+    texts: Texts,
+    raw_texts: Texts,
+    pub(super) properties: HashMap<String, String>,
     /// The files by their path below `resources`.
     pub(super) files: BTreeMap<String, File>,
     pub(super) hash: String,
@@ -39,134 +49,123 @@ pub(crate) struct Theme {
     pub(super) header: Option<String>,
     pub(super) footer: Option<String>,
     pub(super) has_fonts: bool,
+    pub(super) renderer: Renderer,
 }
 
 impl Catalog {
-    pub(super) fn new(folders: &BTreeMap<String, Files>, default: Option<&str>) -> Self {
-        let of_kind = |kind| {
-            let themes =
-                folders.keys().filter_map(|name| Some((name.clone(), Theme::new(folders, kind, name)?)));
-            (kind, themes.collect())
-        };
-        if let Some(name) = default.filter(|name| !folders.contains_key(*name) && !is_built_in_theme(name)) {
+    /// Builds every theme, and logs what has no effect. It fails if a template is invalid.
+    pub(super) fn new(library: &Library, default: Option<&str>) -> Result<Self, String> {
+        let mut catalog = Self { themes: BTreeMap::new(), default: default.map(str::to_owned) };
+        for (name, package) in library {
+            for kind in ThemeKind::ALL {
+                let Some(chain) = Chain::of(library, kind, name) else { continue };
+                let theme = Arc::new(Theme::new(&chain, kind, name)?);
+                catalog.themes.entry(kind).or_default().insert(name.clone(), theme);
+            }
+            catalog.log_unused_files(name, package);
+        }
+        if let Some(name) = default.filter(|name| !library.contains_key(*name) && !is_built_in_theme(name)) {
             tracing::warn!(theme = ?name, "the default theme is not installed; using the built-in one");
         }
-        Self { themes: ThemeKind::ALL.map(of_kind).into(), default: default.map(str::to_owned) }
+        Ok(catalog)
     }
 
-    pub(super) fn find(&self, kind: ThemeKind, name: &str) -> Option<&Theme> {
-        self.themes.get(&kind)?.get(name)
+    fn log_unused_files(&self, name: &str, package: &Package) {
+        let draws_pages = self.find(ThemeKind::Login, name).is_some_and(|theme| theme.renderer.draws_pages());
+        let mut unused = package.skipped.clone();
+        for (kind, files) in &package.kinds {
+            if !(draws_pages && kind == ThemeKind::Login.name()) {
+                unused.extend(
+                    files.keys().filter(|path| !folder::is_used(path)).map(|path| format!("{kind}/{path}")),
+                );
+            }
+        }
+        if !unused.is_empty() {
+            let count = unused.len();
+            unused.truncate(MAX_LOGGED);
+            tracing::warn!(theme = ?name, count, files = ?unused, "some files of a theme are not used");
+        }
     }
 
-    pub(super) fn default(&self, kind: ThemeKind) -> Option<&Theme> {
+    pub(super) fn find(&self, kind: ThemeKind, name: &str) -> Option<Arc<Theme>> {
+        self.themes.get(&kind)?.get(name).cloned()
+    }
+
+    pub(super) fn default_theme(&self, kind: ThemeKind) -> Option<Arc<Theme>> {
         self.find(kind, self.default.as_deref()?)
     }
 
-    pub(super) fn names(&self, kind: ThemeKind) -> impl Iterator<Item = &str> {
-        self.themes.get(&kind).into_iter().flat_map(BTreeMap::keys).map(String::as_str)
+    pub(super) fn names(&self, kind: ThemeKind) -> Vec<String> {
+        self.themes.get(&kind).into_iter().flat_map(BTreeMap::keys).cloned().collect()
     }
 }
 
-/// The files of one kind of a theme, by their path in that kind's folder.
-type Layer<'a> = BTreeMap<&'a str, &'a Bytes>;
-
-fn layer<'a>(folders: &'a BTreeMap<String, Files>, kind: ThemeKind, name: &str) -> Option<Layer<'a>> {
-    let files = folders.get(name)?.iter();
-    let layer: Layer<'a> = files
-        .filter_map(|(path, bytes)| Some((path.strip_prefix(kind.name())?.strip_prefix('/')?, bytes)))
-        .collect();
-    (!layer.is_empty()).then_some(layer)
-}
-
-/// Returns the layers of a theme and its parents, the theme's own first.
-fn chain<'a>(folders: &'a BTreeMap<String, Files>, kind: ThemeKind, name: &str) -> Option<Vec<Layer<'a>>> {
-    let (mut layers, mut names) = (vec![layer(folders, kind, name)?], vec![name.to_owned()]);
-    let parent_of = |layer: &Layer<'_>| {
-        let parent = properties::decode(layer.get("theme.properties")?).remove("parent")?;
-        Some(parent.trim().to_owned()).filter(|parent| !parent.is_empty() && !is_built_in_theme(parent))
-    };
-    while let Some(parent) = layers.last().and_then(parent_of) {
-        let may_follow = !names.contains(&parent) && layers.len() < MAX_CHAIN;
-        let Some(next) = layer(folders, kind, &parent).filter(|_| may_follow) else {
-            let kind = kind.name();
-            tracing::warn!(theme = ?name, kind, ?parent, "parent theme is not installed, circular or too deep");
-            break;
-        };
-        layers.push(next);
-        names.push(parent);
-    }
-    Some(layers)
-}
-
-/// Returns one spelling for a language tag and Keycloak's name of its bundle.
-fn normalized(tag: &str) -> String {
-    match tag.to_ascii_lowercase().replace('_', "-").as_str() {
-        "zh-hans" => "zh-cn".to_owned(),
-        "zh-hant" => "zh-tw".to_owned(),
-        other => other.to_owned(),
-    }
+/// Returns the paths where an image is looked for: the value of its property, then `img/{stem}` with a usual extension.
+pub(super) fn image_paths(named: Option<&String>, stem: &str) -> impl Iterator<Item = String> {
+    let usual = ["svg", "png", "webp", "jpg", "ico"]
+        .into_iter()
+        .map(move |extension| format!("img/{stem}.{extension}"));
+    named.map(|path| path.trim().trim_start_matches('/').to_owned()).into_iter().chain(usual)
 }
 
 impl Theme {
-    fn new(folders: &BTreeMap<String, Files>, kind: ThemeKind, name: &str) -> Option<Self> {
-        let mut theme = Self::default();
-        for (path, bytes) in chain(folders, kind, name)?.into_iter().rev().flatten() {
-            theme.add(kind, path, bytes);
+    fn new(chain: &Chain<'_>, kind: ThemeKind, name: &str) -> Result<Self, String> {
+        for parent in &chain.missing {
+            let kind = kind.name();
+            tracing::warn!(theme = ?name, kind, ?parent, "parent or imported theme is not installed, circular or too deep");
         }
-        let contents = theme.files.iter().flat_map(|(path, file)| [path.as_bytes(), &file.bytes[..]]);
-        theme.hash = super::hash(contents);
-        theme.url = format!("/resources/themes/{}/{}/{}", theme.hash, kind.name(), segment(name));
-        theme.has_fonts = theme.files.values().any(|file| file.media_type.starts_with("font/"));
-        Some(theme)
+        let (sources, raw_texts) = (chain.files(), Texts::read(chain));
+        let renderer = Renderer::new(kind, name, &sources)?;
+        let unused = raw_texts.unused(kind, &sources);
+        if !unused.is_empty() && !renderer.draws_pages() {
+            let (count, keys): (_, Vec<_>) = (unused.len(), unused.iter().take(MAX_LOGGED).collect());
+            let kind = kind.name();
+            tracing::warn!(theme = ?name, kind, count, ?keys, "some texts of a theme are shown only where a realm refers to them");
+        }
+        let served = sources.iter().filter_map(|(path, bytes)| {
+            let path = path.strip_prefix("resources/")?;
+            let media_type =
+                if renderer.draws_pages() { folder::any_media_type(path) } else { folder::media_type(path)? };
+            Some((path.to_owned(), File { media_type, bytes: bytes.clone() }))
+        });
+        let files: BTreeMap<_, _> = served.collect();
+        let hash = super::hash(files.iter().flat_map(|(path, file)| [path.as_bytes(), &file.bytes[..]]));
+        let markup = |path: &str| {
+            Some(properties::text(sources.get(path)?).trim().to_owned()).filter(|html| !html.is_empty())
+        };
+        Ok(Self {
+            name: name.to_owned(),
+            texts: raw_texts.shown(kind),
+            raw_texts,
+            properties: chain
+                .properties()
+                .into_iter()
+                .map(|(key, value)| (key, variables::substitute(&value)))
+                .collect(),
+            url: format!("/resources/themes/{hash}/{}/{}", kind.name(), segment(name)),
+            hash,
+            header: markup("header.html"),
+            footer: markup("footer.html"),
+            has_fonts: files.values().any(|file| file.media_type.starts_with("font/")),
+            files,
+            renderer,
+        })
     }
 
-    /// Adds a file over those of the parents. A stylesheet is appended to theirs.
-    fn add(&mut self, kind: ThemeKind, path: &str, bytes: &Bytes) {
-        if let Some(locale) = folder::locale(path) {
-            let texts = properties::decode(bytes).into_iter().map(|(key, text)| {
-                // Keycloak's pages print texts as HTML, so they often have entities and tags. Ours escape them.
-                let keeps_markup = kind == ThemeKind::Email || key == "termsText";
-                if keeps_markup {
-                    return (key, text);
-                }
-                // A single apostrophe would start a quotation in the message format.
-                let text = markup::to_text(&text.replace("&#39;", "''").replace("&apos;", "''"));
-                (key, text)
-            });
-            self.texts.entry(normalized(locale)).or_default().extend(texts);
-        } else if let Some(path) = path.strip_prefix("resources/")
-            && let Some(media_type) = folder::media_type(path)
-        {
-            let inherited = self.files.get(path).filter(|_| path == STYLESHEET);
-            let bytes = inherited.map_or_else(
-                || bytes.clone(),
-                |file| [&file.bytes[..], &b"\n"[..], &bytes[..]].concat().into(),
-            );
-            self.files.insert(path.to_owned(), File { media_type, bytes });
-        } else {
-            let markup = || Some(properties::text(bytes).trim().to_owned()).filter(|html| !html.is_empty());
-            match path {
-                "header.html" => self.header = markup(),
-                "footer.html" => self.footer = markup(),
-                _ => self.properties.extend(properties::decode(bytes)),
-            }
-        }
-    }
-
-    /// Returns the text of a key for a language tag, or else for its language.
+    /// Returns the text that built-in pages show for a language tag and key.
     pub(crate) fn text(&self, tag: &str, key: &str) -> Option<&str> {
-        let tag = normalized(tag);
-        let find = |tag: &str| self.texts.get(tag)?.get(key).map(String::as_str);
-        find(&tag).or_else(|| find(tag.split_once('-')?.0))
+        self.texts.get(tag, key)
+    }
+
+    /// Returns a text as it is written, with its markup.
+    pub(crate) fn raw_text(&self, tag: &str, key: &str) -> Option<&str> {
+        self.raw_texts.get(tag, key)
     }
 
     /// Returns the URL of the image that a property names, or else of `img/{stem}` with a usual extension.
     pub(super) fn image(&self, property: &str, stem: &str) -> Option<String> {
-        let named = self.properties.get(property).map(|path| path.trim().to_owned());
-        let usual = ["svg", "png", "webp", "jpg", "ico"]
-            .into_iter()
-            .map(|extension| format!("img/{stem}.{extension}"));
-        let path = named.into_iter().chain(usual).find(|path| self.files.contains_key(path))?;
+        let path =
+            image_paths(self.properties.get(property), stem).find(|path| self.files.contains_key(path))?;
         Some(path.split('/').fold(self.url.clone(), |url, part| format!("{url}/{}", segment(part))))
     }
 }
@@ -176,11 +175,13 @@ mod tests {
     use super::*;
 
     fn catalog(files: &[(&str, &str, &'static str)]) -> Catalog {
-        let mut folders = BTreeMap::<String, Files>::new();
+        let mut folders = Library::new();
         for (theme, path, text) in files {
-            folders.entry((*theme).to_owned()).or_default().insert(format!("login/{path}"), (*text).into());
+            let (kind, name) = theme.split_once('/').unwrap_or(("login", theme));
+            let files = folders.entry(name.to_owned()).or_default().kinds.entry(kind.to_owned()).or_default();
+            files.insert((*path).to_owned(), (*text).into());
         }
-        Catalog::new(&folders, Some("child"))
+        Catalog::new(&folders, Some("child")).unwrap()
     }
 
     #[test]
@@ -196,21 +197,38 @@ mod tests {
             ("brand", "resources/css/keyraft.css", "a{}"),
             ("brand", "resources/img/a b.png", ""),
         ]);
-        let theme = catalog.default(ThemeKind::Login).unwrap();
+        let theme = catalog.default_theme(ThemeKind::Login).unwrap();
 
         let texts = ["a", "b", "c", "d"].map(|key| theme.text("pt-BR", key));
         assert_eq!(texts, [Some("child"), Some("parent"), Some("« language"), None]);
         assert_eq!([theme.text("zh-CN", "a"), theme.text("zh-TW", "a")], [Some("simplified"), None]);
-        assert_eq!(theme.files[STYLESHEET].bytes, "a{}\nb{}");
+        assert_eq!(theme.files[folder::STYLESHEET].bytes, "a{}\nb{}");
         assert!(theme.image("logo", "logo").unwrap().ends_with("/login/child/img/a%20b.png"));
-        assert!(catalog.default(ThemeKind::Email).is_none());
+        assert!(catalog.default_theme(ThemeKind::Email).is_none());
+    }
+
+    #[test]
+    fn import_ranks_between_a_theme_and_its_parent() {
+        let bundle = "messages/messages_en.properties";
+        let catalog = catalog(&[
+            ("child", "theme.properties", "parent=brand\nimport=common/shared"),
+            ("child", bundle, "a=child"),
+            ("common/shared", bundle, "a=import\nb=import"),
+            ("brand", "theme.properties", "import=common/brand"),
+            ("brand", bundle, "b=parent\nc=parent"),
+            ("common/brand", bundle, "c=last\nd=last"),
+        ]);
+        let theme = catalog.default_theme(ThemeKind::Login).unwrap();
+
+        let texts = ["a", "b", "c", "d"].map(|key| theme.text("en", key).unwrap());
+        assert_eq!(texts, ["child", "import", "parent", "last"]);
     }
 
     #[test]
     fn hash_changes_with_any_served_file() {
         let hash = |text| {
             let catalog = catalog(&[("child", "resources/img/logo.svg", text)]);
-            catalog.default(ThemeKind::Login).unwrap().hash.clone()
+            catalog.default_theme(ThemeKind::Login).unwrap().hash.clone()
         };
         assert_eq!(hash("one"), hash("one"));
         assert_ne!(hash("one"), hash("two"));

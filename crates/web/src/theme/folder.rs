@@ -1,38 +1,75 @@
-//! Reads the usable files of theme folders into memory, within limits.
-//!
-//! Symbolic links are followed as long as they stay inside the themes folder, because Kubernetes mounts every file of a
-//! `ConfigMap` as a link into a hidden folder. Hidden names themselves are skipped.
+//! Finds the themes in folders and JARs, and reads their files into memory.
 
-use std::{
-    collections::BTreeMap,
-    fs,
-    path::{Path, PathBuf},
-};
+use std::{collections::BTreeMap, io, path::PathBuf};
 
 use bytes::Bytes;
+use keyraft_jar::{Limits, Source, Version};
 use keyraft_model::branding::{ThemeKind, is_built_in_theme};
+use serde::Deserialize;
 
-/// The largest file.
-const MAX_FILE_BYTES: u64 = 2 * 1024 * 1024;
-/// The largest total size of the files of all themes.
-const MAX_TOTAL_BYTES: u64 = 64 * 1024 * 1024;
-/// The number of files and folders that are looked at in one theme.
-const MAX_ENTRIES: usize = 2_000;
-/// The deepest folder in a theme.
-const MAX_DEPTH: usize = 8;
-/// The number of unused files that the log names for one theme.
-const MAX_LOGGED: usize = 50;
+use crate::messages::properties;
+
+/// The limits on one folder or JAR. The total size also limits all themes together.
+const LIMITS: Limits = Limits { file_bytes: 16 << 20, total_bytes: 256 << 20, entries: 20_000, depth: 16 };
+
+/// The file that lists the themes of a JAR. Each is in `theme/NAME`.
+const MANIFEST: &str = "META-INF/keycloak-themes.json";
 
 /// The stylesheet, below `resources`. It has a name of its own, because Keycloak's are written for other markup.
 pub(super) const STYLESHEET: &str = "css/keyraft.css";
 
-/// The usable files of one theme, by their path in its folder.
+/// Files by their path in the folder of one kind of a theme.
 pub(super) type Files = BTreeMap<String, Bytes>;
 
-/// Returns the media type of a file below `resources`; `None` if it is not served.
+/// Themes by name.
+pub(super) type Library = BTreeMap<String, Package>;
+
+/// The files of one theme, without what it inherits.
+#[derive(Debug, Default)]
+pub(super) struct Package {
+    /// The files of each folder, such as `login` or `common`.
+    pub(super) kinds: BTreeMap<String, Files>,
+    /// The paths that were not read, with the reason unless Keyraft has no use for such a file.
+    pub(super) skipped: Vec<String>,
+}
+
+/// The places where themes are installed.
+#[derive(Clone, Debug)]
+pub struct Folders {
+    /// A folder of themes, and of JARs with themes.
+    pub themes: Option<PathBuf>,
+    /// A folder of JARs, packed or unpacked.
+    pub providers: Option<PathBuf>,
+}
+
+#[derive(Deserialize)]
+struct Manifest {
+    themes: Vec<Declared>,
+}
+
+#[derive(Deserialize)]
+struct Declared {
+    name: String,
+    types: Vec<String>,
+}
+
+/// Returns the media type of a file below `resources` that built-in pages can load.
 pub(super) fn media_type(path: &str) -> Option<&'static str> {
-    Some(match path.rsplit_once('.')?.1.to_ascii_lowercase().as_str() {
-        "css" if path == STYLESHEET => "text/css; charset=utf-8",
+    let media_type = any_media_type(path);
+    (path == STYLESHEET || media_type.starts_with("image/") || media_type.starts_with("font/"))
+        .then_some(media_type)
+}
+
+/// Returns the media type of any file below `resources`.
+pub(super) fn any_media_type(path: &str) -> &'static str {
+    match extension(path).as_str() {
+        "css" => "text/css; charset=utf-8",
+        "html" => "text/html; charset=utf-8",
+        "js" | "mjs" => "text/javascript; charset=utf-8",
+        "md" | "txt" => "text/plain; charset=utf-8",
+        "json" | "map" | "webmanifest" => "application/json",
+        "pdf" => "application/pdf",
+        "wasm" => "application/wasm",
         "avif" => "image/avif",
         "gif" => "image/gif",
         "ico" => "image/x-icon",
@@ -44,8 +81,15 @@ pub(super) fn media_type(path: &str) -> Option<&'static str> {
         "ttf" => "font/ttf",
         "woff" => "font/woff",
         "woff2" => "font/woff2",
-        _ => return None,
-    })
+        "mp4" => "video/mp4",
+        "webm" => "video/webm",
+        _ => "application/octet-stream",
+    }
+}
+
+/// Returns the extension of a path in lowercase, or an empty string.
+pub(super) fn extension(path: &str) -> String {
+    path.rsplit_once('.').unwrap_or_default().1.to_ascii_lowercase()
 }
 
 /// Returns the locale in the path of a message bundle.
@@ -53,119 +97,157 @@ pub(super) fn locale(path: &str) -> Option<&str> {
     path.strip_prefix("messages/messages_")?.strip_suffix(".properties")
 }
 
-/// Whether a file or folder, given by its path in a theme, is read.
-fn is_used(path: &str, is_folder: bool) -> bool {
-    let (kind, rest) = path.split_once('/').unwrap_or((path, ""));
-    let resource = rest.strip_prefix("resources/");
-    let is_known = if is_folder {
-        matches!(rest, "" | "messages" | "resources")
-            || resource.is_some_and(|_| !rest.ends_with("/node_modules"))
-    } else {
-        matches!(rest, "theme.properties" | "header.html" | "footer.html")
-            || locale(rest).is_some()
-            || resource.and_then(media_type).is_some()
-    };
-    is_known && ThemeKind::ALL.iter().any(|known| known.name() == kind)
+/// Whether a file is markup that Keyraft renders.
+pub(super) fn is_markup(path: &str) -> bool {
+    matches!(path, "header.html" | "footer.html")
+        || (path.starts_with("templates/") && matches!(extension(path).as_str(), "html" | "txt"))
 }
 
-/// Reads every theme in a folder, by name.
-pub(super) fn read(folder: &Path) -> BTreeMap<String, Files> {
-    let listed = folder.canonicalize().and_then(|root| Ok((entries(&root)?, root)));
-    let (names, root) = match listed {
-        Ok(listed) => listed,
-        Err(error) => {
-            tracing::warn!(folder = %folder.display(), %error, "failed to read the themes folder");
-            return BTreeMap::new();
-        }
+/// Whether a file has an effect in a theme that is not built with Keycloakify.
+pub(super) fn is_used(path: &str) -> bool {
+    path == "theme.properties"
+        || is_markup(path)
+        || locale(path).is_some()
+        || path.strip_prefix("resources/").and_then(media_type).is_some()
+}
+
+/// Whether a file or folder, given by its path in a theme's folder, is read.
+fn is_wanted_in_theme(path: &str) -> bool {
+    let Some((kind, rest)) = path.split_once('/') else { return false };
+    // Keycloakify copies the few packages that its pages load. Elsewhere, such a folder has thousands of files.
+    let is_npm = rest.contains("node_modules/") && !rest.contains("resources-common/");
+    let is_known = match rest.split_once('/') {
+        Some(("messages" | "resources", _)) => !is_npm,
+        Some(("templates", _)) => kind != ThemeKind::Account.name(),
+        Some(_) => false,
+        None => rest.is_empty() || is_used(rest) || extension(rest) == "ftl",
     };
-    let (mut themes, mut bytes_left) = (BTreeMap::new(), MAX_TOTAL_BYTES);
-    for (name, path) in names.into_iter().filter(|(_, path)| path.is_dir()) {
+    is_known && (kind == "common" || ThemeKind::ALL.iter().any(|known| known.name() == kind))
+}
+
+/// Like [`is_wanted_in_theme`], for a path in a JAR.
+fn is_wanted_in_jar(path: &str) -> bool {
+    let in_theme = path.strip_prefix("theme/").and_then(|path| path.split_once('/'));
+    matches!(path, "META-INF/" | MANIFEST | "theme/")
+        || in_theme.is_some_and(|(_, path)| path.is_empty() || is_wanted_in_theme(path))
+}
+
+fn is_wanted(path: &str) -> bool {
+    is_wanted_in_jar(path) || is_wanted_in_theme(path)
+}
+
+impl Folders {
+    /// Lists each folder, and says whether it is the themes folder. As in Keycloak, later sources take precedence.
+    fn list(&self) -> impl Iterator<Item = (&PathBuf, bool, io::Result<Vec<Source>>)> {
+        [(&self.providers, false), (&self.themes, true)].into_iter().filter_map(|(folder, is_themes)| {
+            let folder = folder.as_ref()?;
+            let mut sources = keyraft_jar::list(folder);
+            if let Ok(sources) = &mut sources {
+                sources.sort_by_key(Source::is_folder);
+            }
+            Some((folder, is_themes, sources))
+        })
+    }
+
+    /// Returns a value that changes when a theme is added, edited or removed.
+    pub(super) fn version(&self) -> Vec<Version> {
+        let sources = self.list().flat_map(|(_, _, sources)| sources.unwrap_or_default());
+        sources.map(|source| source.version(LIMITS, is_wanted)).collect()
+    }
+
+    /// Reads every theme. What cannot be read is logged and left out.
+    pub(super) fn read(&self) -> Library {
+        let mut library = Library::new();
+        for (folder, is_themes, sources) in self.list() {
+            if let Err(error) = &sources {
+                tracing::warn!(folder = %folder.display(), %error, "failed to read a folder of themes");
+            }
+            for source in sources.unwrap_or_default() {
+                match read(&source, is_themes, &library) {
+                    Ok(found) => add(&mut library, found, source.name()),
+                    Err(reason) => {
+                        tracing::warn!(theme = ?source.name(), %reason, "failed to read a theme; it is not installed");
+                    }
+                }
+            }
+        }
+        library
+    }
+}
+
+fn add(library: &mut Library, found: Library, source: &str) {
+    for (name, package) in found {
         if is_built_in_theme(&name) {
             tracing::warn!(theme = ?name, "theme folder is not used, because its name means the built-in theme");
             continue;
         }
-        let mut walk = Walk { root: &root, bytes_left, entries: 0, files: Files::new(), unused: Vec::new() };
-        if let Err(reason) = walk.resolve(&path).and_then(|path| walk.folder(&path, "")) {
-            tracing::warn!(theme = ?name, %reason, "failed to read a theme; it is not installed");
-            continue;
+        let files: usize = package.kinds.values().map(Files::len).sum();
+        tracing::info!(theme = ?name, ?source, files, "loaded a theme");
+        let known = library.entry(name.clone()).or_default();
+        if package.kinds.keys().any(|kind| known.kinds.contains_key(kind)) {
+            tracing::warn!(theme = ?name, ?source, "theme is installed twice; this source replaces the earlier one");
         }
-        if !walk.unused.is_empty() {
-            let count = walk.unused.len();
-            walk.unused.truncate(MAX_LOGGED);
-            tracing::warn!(theme = ?name, count, files = ?walk.unused, "some files of a theme are not used");
-        }
-        tracing::info!(theme = ?name, files = walk.files.len(), "loaded a theme");
-        bytes_left = walk.bytes_left;
-        themes.insert(name, walk.files);
+        known.kinds.extend(package.kinds);
+        known.skipped.extend(package.skipped);
     }
-    themes
 }
 
-/// Lists a folder without its hidden entries, sorted by name.
-fn entries(folder: &Path) -> std::io::Result<Vec<(String, PathBuf)>> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(folder)? {
-        let entry = entry?;
-        found.push((entry.file_name().to_string_lossy().into_owned(), entry.path()));
-    }
-    found.retain(|(name, _)| !name.starts_with('.'));
-    found.sort();
-    Ok(found)
-}
-
-/// The reading of one theme.
-struct Walk<'a> {
-    /// The canonical path of the themes folder.
-    root: &'a Path,
-    bytes_left: u64,
-    entries: usize,
-    files: Files,
-    /// The paths that were skipped, with the reason unless Keyraft has no use for such a file.
-    unused: Vec<String>,
-}
-
-impl Walk<'_> {
-    fn resolve(&self, path: &Path) -> Result<PathBuf, String> {
-        let resolved = path.canonicalize().map_err(|error| error.to_string())?;
-        if resolved.starts_with(self.root) {
-            Ok(resolved)
-        } else {
-            Err("links out of the themes folder".into())
+/// Reads the themes that a source's manifest lists. Without one, a folder that `may_be_theme` is one theme.
+///
+/// The files of `earlier` count towards the total size.
+pub(super) fn read(source: &Source, may_be_theme: bool, earlier: &Library) -> Result<Library, String> {
+    let files = earlier.values().flat_map(|package| package.kinds.values()).flat_map(Files::values);
+    let total_bytes = LIMITS.total_bytes.saturating_sub(files.map(|file| file.len() as u64).sum());
+    let contents = source.read(Limits { total_bytes, ..LIMITS }, is_wanted).map_err(|error| match error {
+        keyraft_jar::Error::TooLarge(_) => {
+            format!("all themes together may have {} MiB", LIMITS.total_bytes >> 20)
         }
-    }
-
-    fn folder(&mut self, folder: &Path, prefix: &str) -> Result<(), String> {
-        if prefix.matches('/').count() > MAX_DEPTH {
-            return Err(format!("more than {MAX_DEPTH} folders deep"));
-        }
-        for (name, path) in entries(folder).map_err(|error| error.to_string())? {
-            self.entries += 1;
-            if self.entries > MAX_ENTRIES {
-                return Err(format!("the theme has more than {MAX_ENTRIES} files and folders"));
-            }
-            let name = format!("{prefix}{name}");
-            if !is_used(&name, path.is_dir()) {
-                self.unused.push(name);
-            } else if let Err(reason) = self.entry(&path, &name) {
-                self.unused.push(format!("{name} ({reason})"));
+        error => error.to_string(),
+    })?;
+    let package = |prefix: &str, is_declared: &dyn Fn(&str) -> bool| {
+        let refused = contents.refused.iter().map(|(path, reason)| format!("{path} ({reason})"));
+        let skipped = refused.chain(contents.unwanted.iter().cloned());
+        let skipped = skipped.filter_map(|path| path.strip_prefix(prefix).map(str::to_owned)).collect();
+        let mut package = Package { kinds: BTreeMap::new(), skipped };
+        for (path, bytes) in &contents.files {
+            let Some((kind, path)) = path.strip_prefix(prefix).and_then(|path| path.split_once('/')) else {
+                continue;
+            };
+            if is_declared(kind) {
+                package.kinds.entry(kind.to_owned()).or_default().insert(path.to_owned(), bytes.clone());
+            } else {
+                package.skipped.push(format!("{kind}/{path} (its type is not in {MANIFEST})"));
             }
         }
-        Ok(())
-    }
-
-    #[expect(clippy::disallowed_methods, reason = "it runs at startup, before any request is served")]
-    fn entry(&mut self, path: &Path, name: &str) -> Result<(), String> {
-        let path = self.resolve(path)?;
-        let metadata = path.metadata().map_err(|error| error.to_string())?;
-        if metadata.is_dir() {
-            return self.folder(&path, &format!("{name}/"));
+        package
+    };
+    match contents.files.get(MANIFEST) {
+        // The folder of a theme may hold the manifest for a JAR that is built from it.
+        _ if may_be_theme
+            && source.is_folder()
+            && contents.files.keys().any(|path| is_wanted_in_theme(path)) =>
+        {
+            Ok([(source.name().to_owned(), package("", &|_| true))].into())
         }
-        if !metadata.is_file() || metadata.len() > MAX_FILE_BYTES {
-            return Err(format!("not a regular file of at most {} MiB", MAX_FILE_BYTES >> 20));
+        Some(manifest) => {
+            let manifest: Manifest = serde_json::from_str(&properties::text(manifest))
+                .map_err(|error| format!("{MANIFEST}: {error}"))?;
+            let themes = manifest.themes.iter().map(|Declared { name, .. }| {
+                let entries = manifest.themes.iter().filter(|entry| entry.name == *name);
+                let types: Vec<_> = entries.flat_map(|entry| &entry.types).collect();
+                let is_declared = |kind: &str| types.iter().any(|listed| listed.eq_ignore_ascii_case(kind));
+                (name.clone(), package(&format!("theme/{name}/"), &is_declared))
+            });
+            Ok(themes.collect())
         }
-        let too_large = || format!("all themes together may have {} MiB", MAX_TOTAL_BYTES >> 20);
-        self.bytes_left = self.bytes_left.checked_sub(metadata.len()).ok_or_else(too_large)?;
-        self.files.insert(name.to_owned(), fs::read(&path).map_err(|error| error.to_string())?.into());
-        Ok(())
+        None if !may_be_theme && !contents.files.keys().any(|path| is_wanted_in_jar(path)) => {
+            Ok(Library::new())
+        }
+        None => Err(match contents.refused.first_key_value() {
+            Some((path, reason)) => format!("{path}: {reason}"),
+            None => {
+                format!("it has no {MANIFEST}, and is not a folder with files in login, account or email")
+            }
+        }),
     }
 }

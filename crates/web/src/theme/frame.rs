@@ -9,6 +9,7 @@ impl Frame<'_> {
     /// Returns the URLs of the stylesheets that follow ours: the theme's, then the branding's.
     pub fn theme_styles(&self) -> Vec<String> {
         let Appearance { theme, branding, .. } = self.t.appearance();
+        let theme = theme.as_deref();
         let own = theme.filter(|theme| theme.files.contains_key(STYLESHEET));
         let own = own.map(|theme| format!("{}{}/{STYLESHEET}", self.root, theme.url));
         let has_parts = theme.is_some_and(|theme| theme.header.is_some() || theme.footer.is_some());
@@ -63,7 +64,7 @@ impl Appearance {
     }
 
     fn theme_image(&self, root: &str, property: &str, stem: &str) -> Option<String> {
-        Some(format!("{root}{}", self.theme?.image(property, stem)?))
+        Some(format!("{root}{}", self.theme.as_ref()?.image(property, stem)?))
     }
 
     fn image_url(&self, root: &str, id: ImageId) -> String {
@@ -78,13 +79,13 @@ impl Appearance {
 impl Messages {
     /// Returns the theme's `header.html`. `root` is the path before `/resources`.
     pub fn theme_header(&self, root: &str) -> Option<Html> {
-        let theme = self.appearance().theme?;
+        let theme = self.appearance().theme.as_ref()?;
         Some(self.expand(theme.header.as_deref()?, &format!("{root}{}", theme.url)))
     }
 
     /// Returns the theme's `footer.html`. `root` is the path before `/resources`.
     pub fn theme_footer(&self, root: &str) -> Option<Html> {
-        let theme = self.appearance().theme?;
+        let theme = self.appearance().theme.as_ref()?;
         Some(self.expand(theme.footer.as_deref()?, &format!("{root}{}", theme.url)))
     }
 

@@ -1,0 +1,154 @@
+//! Merges the message bundles of a theme and its parents.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use keyraft_model::branding::ThemeKind;
+
+use super::{
+    chain::{self, Chain},
+    folder::{self, Files},
+    keycloak_keys,
+};
+use crate::{
+    markup,
+    messages::{Bundle, properties},
+};
+
+/// The key of the login page's title. It is also the heading, unless [`HEADING`] has a text.
+pub(crate) const TITLE: &str = "loginTitle";
+/// Keycloak's key of the login page's heading.
+pub(crate) const HEADING: &str = "loginAccountTitle";
+
+/// Texts by normalized locale and key.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Texts(pub(super) BTreeMap<String, BTreeMap<String, String>>);
+
+/// Returns one spelling for a language tag and Keycloak's name of its bundle.
+fn normalized(tag: &str) -> String {
+    match tag.to_ascii_lowercase().replace('_', "-").as_str() {
+        "zh-hans" => "zh-cn".to_owned(),
+        "zh-hant" => "zh-tw".to_owned(),
+        other => other.to_owned(),
+    }
+}
+
+/// Whether a layer has templates or stylesheets that only Keycloak loads.
+fn is_for_keycloak(layer: &Files) -> bool {
+    layer.keys().any(|path| folder::extension(path) == "ftl")
+        || chain::properties_of(layer).contains_key("styles")
+}
+
+impl Texts {
+    /// Reads the texts as they are written.
+    pub(super) fn read(chain: &Chain<'_>) -> Self {
+        let mut texts = Self::default();
+        for layer in chain.layers.iter().rev().copied() {
+            let is_for_keycloak = is_for_keycloak(layer);
+            for (locale, bytes) in
+                layer.iter().filter_map(|(path, bytes)| Some((folder::locale(path)?, bytes)))
+            {
+                let (mut own, merged) =
+                    (properties::decode(bytes), texts.0.entry(normalized(locale)).or_default());
+                match own.get(TITLE) {
+                    // Keycloak shows it only in the browser's tab. As a heading, it would be a bare client ID.
+                    Some(title) if is_for_keycloak && matches!(title.trim(), "" | "{0}") => own.remove(TITLE),
+                    Some(_) if !is_for_keycloak => merged.remove(HEADING),
+                    _ => None,
+                };
+                merged.extend(own);
+            }
+        }
+        texts
+    }
+
+    /// Returns the texts for built-in pages and emails. Keyraft's key of an element takes precedence over Keycloak's.
+    pub(super) fn shown(&self, kind: ThemeKind) -> Self {
+        let mut shown = self.clone();
+        for texts in shown.0.values_mut() {
+            // Keycloak's pages print texts as HTML, so they often have entities and tags. Ours escape them.
+            for (_, text) in
+                texts.iter_mut().filter(|(key, _)| kind != ThemeKind::Email && *key != "termsText")
+            {
+                // A single apostrophe would start a quotation in the message format.
+                *text = markup::to_text(&text.replace("&#39;", "''").replace("&apos;", "''"));
+            }
+            let translated: Vec<_> =
+                texts.iter().flat_map(|(key, text)| keycloak_keys::translate(kind, key, text)).collect();
+            for (key, text) in translated {
+                texts.entry(key.to_owned()).or_insert(text);
+            }
+        }
+        shown
+    }
+
+    /// Returns the keys that neither Keyraft nor the markup among a theme's `files` refers to.
+    pub(super) fn unused(&self, kind: ThemeKind, files: &Files) -> BTreeSet<&str> {
+        let markup = files.iter().filter(|(path, _)| folder::is_markup(path));
+        let markup: String = markup.map(|(_, bytes)| properties::text(bytes)).collect();
+        let quoted: BTreeSet<_> = markup.split(['{', '}', '"', '\'']).collect();
+        let is_used = |key: &str, text: &str| {
+            Bundle::of("en").find(key).is_some()
+                || quoted.contains(key)
+                || (kind == ThemeKind::Login && key == HEADING)
+                || (kind == ThemeKind::Email && keycloak_keys::is_email(key))
+                || !keycloak_keys::translate(kind, key, text).is_empty()
+        };
+        self.0
+            .values()
+            .flatten()
+            .filter(|(key, text)| !is_used(key, text))
+            .map(|(key, _)| key.as_str())
+            .collect()
+    }
+
+    /// Returns the text of a key for a language tag, or else for its language.
+    pub(super) fn get(&self, tag: &str, key: &str) -> Option<&str> {
+        let tag = normalized(tag);
+        let find = |tag: &str| self.0.get(tag)?.get(key).map(String::as_str);
+        find(&tag).or_else(|| find(tag.split_once('-')?.0))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Reads layers, the theme's own first, from their properties and English texts.
+    fn read(layers: &[[&'static str; 2]]) -> Texts {
+        let names = ["theme.properties", "messages/messages_en.properties"].map(str::to_owned);
+        let layers: Vec<Files> = layers
+            .iter()
+            .map(|layer| names.clone().into_iter().zip(layer.map(bytes::Bytes::from)).collect())
+            .collect();
+        Texts::read(&Chain { layers: layers.iter().collect(), ..Chain::default() })
+    }
+
+    #[test]
+    fn title_stays_the_heading_of_a_theme_for_keyraft() {
+        let parent = ["styles=a.css", "loginAccountTitle=Parent"];
+        for (own, title, heading) in [
+            (["", "loginTitle={0}"], Some("{0}"), None),
+            (["styles=a.css", "loginTitle={0}"], None, Some("Parent")),
+            (["styles=a.css", "loginTitle=Tab"], Some("Tab"), Some("Parent")),
+            (["", "loginTitle=Tab\nloginAccountTitle=Own"], Some("Tab"), Some("Own")),
+        ] {
+            let texts = read(&[own, parent]);
+            assert_eq!([TITLE, HEADING].map(|key| texts.get("en", key)), [title, heading], "{own:?}");
+        }
+    }
+
+    #[test]
+    fn keycloak_keys_apply_where_they_fit_and_the_rest_is_listed() {
+        let bundle = "doSubmit=<b>Go</b>\nemailForgotSend=Own\nerrorTitle=\ndeleteCredentialTitle=Delete {0}\n\
+                      help=Help\ndoLogIn=Enter\nlinkExpirationFormatter.timePeriodUnit.days=d";
+        let texts = read(&[["", bundle]]);
+        let shown = texts.shown(ThemeKind::Login);
+
+        let keys = ["saveAndContinue", "emailForgotSend", "errorHeading", "deleteCredentialConfirm"];
+        assert_eq!(keys.map(|key| shown.get("en", key)), [Some("Go"), Some("Own"), None, None]);
+        assert_eq!(texts.shown(ThemeKind::Email).get("en", "spanDays"), Some("{0} d"));
+        let unused = texts.unused(ThemeKind::Login, &[("footer.html".to_owned(), "${help}".into())].into());
+        let expected = ["deleteCredentialTitle", "errorTitle", "linkExpirationFormatter.timePeriodUnit.days"];
+        assert_eq!(unused, BTreeSet::from(expected));
+    }
+}
