@@ -54,7 +54,7 @@ async fn show(
     let frame = Frame::new(&t, &realm.name, &origin.root);
     let issuer = origin.issuer(&realm.settings);
     let console = origin.console_url(&realm.settings);
-    Page::new(
+    Page::built_in(
         &WelcomePage { t: &t, frame: &frame, issuer: &issuer, account: &account, console: &console },
         &t,
     )

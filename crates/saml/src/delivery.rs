@@ -80,7 +80,7 @@ impl Delivery<'_> {
         let t = Messages::for_locale(&self.realm.settings, locales).for_client(self.client);
         let name = t.resolve(self.client.title());
         let frame = Frame::new(&t, self.realm.title(), &self.origin.root).to(Some(&name));
-        Page::new(&FormPostPage { t: &t, frame: &frame, action: self.url, fields }, &t).into_response()
+        Page::built_in(&FormPostPage { t: &t, frame: &frame, action: self.url, fields }, &t).into_response()
     }
 }
 

@@ -177,7 +177,7 @@ pub(crate) fn repost(req: &RealmRequest, form: &Fields, received: &Received) -> 
     let (t, action) = (error_pages::texts(req, &Fields::default()), descriptor::endpoint(&req.issuer));
     let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
     Some(
-        Page::new(&FormPostPage { t: &t, frame: &frame, action: &action, fields: &fields }, &t)
+        Page::built_in(&FormPostPage { t: &t, frame: &frame, action: &action, fields: &fields }, &t)
             .into_response(),
     )
 }

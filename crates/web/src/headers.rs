@@ -45,11 +45,26 @@ impl ContentPolicy {
         (is_plain && parsed.username().is_empty() && parsed.password().is_none())
             .then(|| Self::Image(parsed.origin().ascii_serialization()))
     }
+
+    /// Returns the sources of the page's frames.
+    fn frames(&self) -> Option<String> {
+        match self {
+            Self::Frames(origins) => Some(origins.join(" ")),
+            Self::Recaptcha(origin) => {
+                Some(format!("{origin}/recaptcha/ https://recaptcha.google.com/recaptcha/"))
+            }
+            _ => None,
+        }
+    }
 }
 
 /// A response extension that marks a page whose theme has fonts, which its policy then allows.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ThemeFonts;
+
+/// A response extension that marks a page that a Keycloakify theme draws. It gets the realm's policy instead of ours.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct KeycloakifyPage;
 
 /// The security headers of one realm (`browserSecurityHeaders`).
 #[derive(Clone, Debug)]
@@ -113,6 +128,7 @@ impl BrowserHeaders {
     pub fn apply(&self, request: BodyKind, response: &mut Response) {
         let policy = response.extensions().get::<ContentPolicy>().cloned();
         let has_fonts = response.extensions().get::<ThemeFonts>().is_some();
+        let is_keycloakify = response.extensions().get::<KeycloakifyPage>().is_some();
         let kind = Kind::of(request, response.headers());
         let headers = response.headers_mut();
         for (name, value) in &self.always {
@@ -126,8 +142,12 @@ impl BrowserHeaders {
             set(headers, header::X_FRAME_OPTIONS, value);
         }
         if kind == Kind::Html {
-            let ours =
-                is(headers, "text/html").then(|| self.page_policy(&policy.unwrap_or_default(), has_fonts));
+            let policy = policy.unwrap_or_default();
+            let ours = if is_keycloakify {
+                self.policy_with_frames(&policy)
+            } else {
+                is(headers, "text/html").then(|| self.page_policy(&policy, has_fonts))
+            };
             if let Some(value) = ours.as_ref().or(self.policy.as_ref()) {
                 set(headers, header::CONTENT_SECURITY_POLICY, value);
             }
@@ -137,17 +157,25 @@ impl BrowserHeaders {
         }
     }
 
+    /// Returns the realm's policy with the frames that a page needs; `None` if it needs no change.
+    fn policy_with_frames(&self, policy: &ContentPolicy) -> Option<HeaderValue> {
+        let (frames, text) = (policy.frames()?, self.policy.as_ref()?.to_str().ok()?);
+        let (own, others): (Vec<_>, Vec<_>) =
+            text.split(';').partition(|directive| is_named(directive, "frame-src"));
+        let own = own.first().map_or("frame-src", |directive| directive.trim().trim_end_matches("'none'"));
+        HeaderValue::try_from(format!("{own} {frames}; {}", others.join(";").trim())).ok()
+    }
+
     /// Returns the policy of one of our pages. It forbids inline scripts and styles, so injected markup has no effect.
     fn page_policy(&self, policy: &ContentPolicy, has_fonts: bool) -> HeaderValue {
         let (mut scripts, mut images) = (String::new(), String::new());
+        let frames = policy.frames().unwrap_or_default();
         let extra = match policy {
             ContentPolicy::Recaptcha(origin) => {
                 scripts = format!(
                     " {origin}/recaptcha/ https://www.gstatic.com/recaptcha/ https://www.gstatic.cn/recaptcha/"
                 );
-                format!(
-                    " frame-src {origin}/recaptcha/ https://recaptcha.google.com/recaptcha/; connect-src {origin}/recaptcha/;"
-                )
+                format!(" frame-src {frames}; connect-src {origin}/recaptcha/;")
             }
             ContentPolicy::Image(origin) => {
                 images = format!(" {origin}");
@@ -155,7 +183,7 @@ impl BrowserHeaders {
             }
             ContentPolicy::SameOriginForms => " form-action 'self';".to_owned(),
             ContentPolicy::Console => " connect-src 'self'; form-action 'self';".to_owned(),
-            ContentPolicy::Frames(origins) => format!(" frame-src 'self' {};", origins.join(" ")),
+            ContentPolicy::Frames(_) => format!(" frame-src 'self' {frames};"),
             ContentPolicy::Page | ContentPolicy::SessionFrame => String::new(),
         };
         let fonts = if has_fonts { " font-src 'self';" } else { "" };
@@ -228,12 +256,14 @@ fn set(headers: &mut HeaderMap, name: HeaderName, value: &HeaderValue) {
     headers.entry(name).or_insert_with(|| value.clone());
 }
 
+fn is_named(directive: &str, name: &str) -> bool {
+    directive.split_whitespace().next().is_some_and(|first| first.eq_ignore_ascii_case(name))
+}
+
 /// Extracts `frame-ancestors`. There is no default, because browsers that see the directive ignore `X-Frame-Options`.
 fn frame_ancestors(policy: Option<&HeaderValue>) -> String {
     let text = String::from_utf8_lossy(policy.map_or(&[], HeaderValue::as_bytes));
-    let is_it = |directive: &&str| {
-        directive.split_whitespace().next().is_some_and(|name| name.eq_ignore_ascii_case("frame-ancestors"))
-    };
+    let is_it = |directive: &&str| is_named(directive, "frame-ancestors");
     text.split([';', ',']).find(is_it).map(|directive| format!(" {};", directive.trim())).unwrap_or_default()
 }
 
@@ -254,6 +284,25 @@ mod tests {
         let request = [(header::CONTENT_TYPE, HeaderValue::from_static(request))].into_iter().collect();
         BrowserHeaders::default().apply(BodyKind::of(&request), &mut response);
         std::mem::take(response.headers_mut())
+    }
+
+    #[test]
+    fn keycloakify_page_has_the_realms_policy_and_its_own_frames() {
+        let frames = ContentPolicy::Frames(vec!["https://a.example".to_owned()]);
+        for (of_realm, policy, expected) in [
+            (POLICY, ContentPolicy::Page, POLICY),
+            ("img-src *; frame-src 'self'", frames.clone(), "frame-src 'self' https://a.example; img-src *"),
+            ("default-src 'self';", frames, "frame-src https://a.example; default-src 'self';"),
+        ] {
+            let response = Response::builder().header(header::CONTENT_TYPE, "text/html");
+            let mut response =
+                response.extension(policy).extension(KeycloakifyPage).body(Body::empty()).unwrap();
+            let settings = [("contentSecurityPolicy".to_owned(), of_realm.to_owned())].into_iter().collect();
+
+            BrowserHeaders::read(&settings).apply(BodyKind::Other, &mut response);
+
+            assert_eq!(response.headers()[header::CONTENT_SECURITY_POLICY], expected);
+        }
     }
 
     #[test]

@@ -6,9 +6,11 @@
 mod custom;
 mod event;
 mod letterhead;
+pub(crate) mod overrides;
 
 use askama::Template;
 use keyraft_model::DurationMs;
+use serde_json::json;
 
 pub use self::{event::credential_type_key, letterhead::Letterhead};
 use crate::layout::Link;
@@ -77,11 +79,25 @@ impl RenderedEmail {
             link: "mailResetLink",
             ignore: "mailResetIgnore",
         };
-        Self::write(head, &keys, realm, &[], Some(link))
+        Self::write(head, &keys, realm, &[], Some(link)).themed_with_link(
+            head,
+            "password-reset",
+            link,
+            &|| json!({}),
+        )
     }
 
     /// Renders the email verification email for `realm`.
     pub fn verify_email(head: &Letterhead, realm: &str, link: MailedLink<'_>) -> Self {
+        Self::verification(head, realm, link).themed_with_link(
+            head,
+            "email-verification",
+            link,
+            &|| json!({}),
+        )
+    }
+
+    fn verification(head: &Letterhead, realm: &str, link: MailedLink<'_>) -> Self {
         let keys = MessageKeys {
             subject: "emailVerificationSubject",
             lead: "mailVerifyLead",
@@ -93,9 +109,14 @@ impl RenderedEmail {
 
     /// Renders the email that confirms a new `address`: the verification email, unless it has custom texts of its own.
     pub fn update_email(head: &Letterhead, realm: &str, address: &str, link: MailedLink<'_>) -> Self {
-        let (key, mut email) = ("emailUpdateConfirmationSubject", Self::verify_email(head, realm, link));
+        let (key, mut email) = ("emailUpdateConfirmationSubject", Self::verification(head, realm, link));
         email.subject = head.t.fill_custom(key, &[realm], str::to_owned).unwrap_or(email.subject);
-        email.with_custom_bodies(head, key, address, &[], Some(link))
+        email.with_custom_bodies(head, key, address, &[], Some(link)).themed_with_link(
+            head,
+            "email-update-confirmation",
+            link,
+            &|| json!({"newEmail": address}),
+        )
     }
 
     /// Renders an administrator's request to perform the named required actions in `realm`.
@@ -107,7 +128,12 @@ impl RenderedEmail {
             ignore: "mailActionsIgnore",
         };
         let actions: Vec<String> = actions.iter().map(|action| action_name(&head.t, action)).collect();
-        Self::write(head, &keys, realm, &actions, Some(link))
+        Self::write(head, &keys, realm, &actions, Some(link)).themed_with_link(
+            head,
+            "executeActions",
+            link,
+            &|| json!({"requiredActions": actions}),
+        )
     }
 
     /// Renders an invitation to `organization`.
@@ -118,7 +144,12 @@ impl RenderedEmail {
             link: "mailInviteLink",
             ignore: "mailInviteIgnore",
         };
-        Self::write(head, &keys, organization, &[], Some(link))
+        Self::write(head, &keys, organization, &[], Some(link)).themed_with_link(
+            head,
+            "org-invite",
+            link,
+            &|| json!({"organization": {"name": organization}}),
+        )
     }
 
     /// Renders the email that confirms a link to the account `username` at the identity provider called `provider`.
@@ -129,7 +160,12 @@ impl RenderedEmail {
             link: "confirmLinkIdpContinue",
             ignore: "mailActionsIgnore",
         };
-        Self::write(head, &keys, provider, &[username.to_owned()], Some(link))
+        Self::write(head, &keys, provider, &[username.to_owned()], Some(link)).themed_with_link(
+            head,
+            "identity-provider-link",
+            link,
+            &|| json!({"identityProvider": {"displayName": provider, "username": username}}),
+        )
     }
 
     /// Renders the email with a link that signs in to `realm`.
@@ -141,6 +177,7 @@ impl RenderedEmail {
             ignore: "mailSignInIgnore",
         };
         Self::write(head, &keys, realm, &[], Some(link))
+            .themed_with_link(head, "sign-in-link", link, &|| json!({}))
     }
 
     /// Renders the email with a code that signs in to `realm`. The subject omits it, because lock screens show subjects.
@@ -151,13 +188,17 @@ impl RenderedEmail {
             link: "",
             ignore: "mailSignInIgnore",
         };
-        Self::write_with_code(head, &keys, realm, &[], None, Some((code, lifespan)))
+        Self::write_with_code(head, &keys, realm, &[], None, Some((code, lifespan))).themed(
+            head,
+            "sign-in-code",
+            &|| json!({"code": code, "lifespan": span(&head.t, lifespan)}),
+        )
     }
 
     /// Renders the test email for the SMTP settings.
     pub fn test(head: &Letterhead) -> Self {
         let keys = MessageKeys { subject: "emailTestSubject", lead: "emailTestBody", link: "", ignore: "" };
-        Self::write(head, &keys, "", &[], None)
+        Self::write(head, &keys, "", &[], None).themed(head, "email-test", &|| json!({}))
     }
 
     /// Renders an email. `sender` is the name of the realm or organization.

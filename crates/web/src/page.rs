@@ -4,7 +4,8 @@ use askama::Template;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 
-use crate::headers::{ContentPolicy, ThemeFonts};
+use crate::LoginPage;
+use crate::headers::{ContentPolicy, KeycloakifyPage, ThemeFonts};
 use crate::messages::Messages;
 
 /// A rendered page with its status and Content Security Policy.
@@ -17,16 +18,39 @@ pub struct Page {
     language: String,
     policy: ContentPolicy,
     has_fonts: bool,
+    is_keycloakify: bool,
 }
 
 impl Page {
-    /// Renders a page, status 200.
-    pub fn new(template: &impl Template, t: &Messages) -> Self {
+    /// Renders a login page, status 200. The theme may draw it, or override its templates.
+    pub fn new(page: &impl LoginPage, t: &Messages) -> Self {
+        if let Some(html) = t.appearance().keycloakify_page(page) {
+            return Self { is_keycloakify: true, ..Self::of(Some(html), t) };
+        }
+        let built_in = Self::built_in(page, t);
+        match t.appearance().overridden_page(page, built_in.html()) {
+            Some(html) => Self { html: Some(html), ..built_in },
+            None => built_in,
+        }
+    }
+
+    /// Renders a page whose markup no theme can replace, status 200.
+    pub fn built_in(template: &impl Template, t: &Messages) -> Self {
         let html = template.render().inspect_err(|error| tracing::error!(%error, "failed to render a page"));
         // Escapes `&` as Keycloak does, because login scripts extract URLs from the markup.
-        let html = html.map(|html| html.replace("&#38;", "&amp;")).ok();
+        Self::of(html.map(|html| html.replace("&#38;", "&amp;")).ok(), t)
+    }
+
+    fn of(html: Option<String>, t: &Messages) -> Self {
         let (language, has_fonts) = (t.lang().to_owned(), t.appearance().has_fonts());
-        Self { status: StatusCode::OK, html, language, policy: ContentPolicy::Page, has_fonts }
+        Self {
+            status: StatusCode::OK,
+            html,
+            language,
+            policy: ContentPolicy::Page,
+            has_fonts,
+            is_keycloakify: false,
+        }
     }
 
     /// Sets the status.
@@ -62,6 +86,9 @@ impl IntoResponse for Page {
         if self.has_fonts {
             response.extensions_mut().insert(ThemeFonts);
         }
+        if self.is_keycloakify {
+            response.extensions_mut().insert(KeycloakifyPage);
+        }
         let headers = response.headers_mut();
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("text/html;charset=utf-8"));
         headers.insert(header::CACHE_CONTROL, NO_STORE);
@@ -93,7 +120,7 @@ mod tests {
 
     #[test]
     fn urls_in_pages_are_escaped_as_login_scripts_expect() {
-        let page = Page::new(&Asking { action: "/x?a=1&b=<2>" }, &Messages::of_tag("en"));
+        let page = Page::built_in(&Asking { action: "/x?a=1&b=<2>" }, &Messages::of_tag("en"));
         assert_eq!(page.html(), r#"<form action="/x?a=1&amp;b=&#60;2&#62;">"#);
     }
 }

@@ -8,8 +8,12 @@ mod chain;
 mod folder;
 mod frame;
 mod keycloak_keys;
+mod keycloakify;
+mod renderer;
 mod stylesheet;
+mod templates;
 pub(crate) mod texts;
+mod variables;
 
 use std::{
     collections::BTreeSet,

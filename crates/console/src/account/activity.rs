@@ -60,7 +60,7 @@ pub(super) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
     let older = (events.len() > PAGE_SIZE && number < MAX_PAGE).then(|| link(number + 1));
     let (t, notice) = (&signed_in.t, signed_in.notice());
     Ok(signed_in.respond(|frame, bar| {
-        Page::new(&ActivityPage { t, frame, bar, notice, lede, entries: &entries, newer, older }, t)
+        Page::built_in(&ActivityPage { t, frame, bar, notice, lede, entries: &entries, newer, older }, t)
     }))
 }
 

@@ -67,7 +67,7 @@ pub(super) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
     let action = signed_in.account.may(MANAGES_CONSENT).then(|| signed_in.url("/revoke"));
     let (t, notice, token) = (&signed_in.t, signed_in.notice(), signed_in.token());
     Ok(signed_in.respond(|frame, bar| {
-        Page::new(
+        Page::built_in(
             &ApplicationsPage { t, frame, bar, notice, tiles: &tiles, entries: &entries, action, token },
             t,
         )

@@ -51,7 +51,7 @@ pub(super) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
     let delete = may_delete.then(|| signed_in.login_url("kc_action", Action::DeleteAccount.alias()));
     let (t, notice, token) = (&signed_in.t, signed_in.notice(), signed_in.token());
     Ok(signed_in.respond(|frame, bar| {
-        Page::new(&DataPage { t, frame, bar, notice, may_download, sign_in, delete, token }, t)
+        Page::built_in(&DataPage { t, frame, bar, notice, may_download, sign_in, delete, token }, t)
     }))
 }
 

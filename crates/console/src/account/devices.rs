@@ -36,7 +36,10 @@ pub(super) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
     let (password, may_manage) =
         (signed_in.action_url(Action::UpdatePassword), signed_in.account.may(MANAGES));
     Ok(signed_in.respond(|frame, bar| {
-        Page::new(&DevicesPage { t, frame, bar, notice, devices: &devices, password, may_manage, token }, t)
+        Page::built_in(
+            &DevicesPage { t, frame, bar, notice, devices: &devices, password, may_manage, token },
+            t,
+        )
     }))
 }
 

@@ -167,7 +167,7 @@ fn render(signed_in: &SignedInUser<'_>, values: &MultiAttributes, faults: &[Faul
     };
     let (action, token) = (is_editable(signed_in).then(|| signed_in.url("/profile")), signed_in.token());
     signed_in.respond(|frame, bar| {
-        Page::new(&ProfilePage { t, frame, bar, notice, fields: &fields, email, action, token }, t)
+        Page::built_in(&ProfilePage { t, frame, bar, notice, fields: &fields, email, action, token }, t)
             .status(status)
     })
 }

@@ -78,7 +78,7 @@ pub(super) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
     let next = (found.len() > PAGE_SIZE).then(|| link(number + 1));
     let notice = signed_in.notice();
     Ok(signed_in.respond(|frame, bar| {
-        Page::new(
+        Page::built_in(
             &ResourcesPage { t, frame, bar, notice, views: &views, entries: &entries, previous, next },
             t,
         )

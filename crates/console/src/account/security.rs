@@ -83,7 +83,7 @@ async fn render(signed_in: &SignedInUser<'_>, edit: Option<Edit<'_>>) -> Result<
         (signed_in.notice(), StatusCode::OK)
     };
     Ok(signed_in.respond(|frame, bar| {
-        Page::new(&SecurityPage { t, frame, bar, notice, sections: &sections, links }, t).status(status)
+        Page::built_in(&SecurityPage { t, frame, bar, notice, sections: &sections, links }, t).status(status)
     }))
 }
 

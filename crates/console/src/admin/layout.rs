@@ -42,7 +42,7 @@ impl Layout<'_> {
     }
 
     fn respond(&self) -> Response {
-        let page = keyraft_web::Page::new(self, &Messages::of_tag("en"));
+        let page = keyraft_web::Page::built_in(self, &Messages::of_tag("en"));
         page.status(self.page.status).policy(ContentPolicy::Console).into_response()
     }
 }

@@ -151,7 +151,7 @@ fn repost(req: &BrowserRequest, action: &str, form: &Fields) -> Response {
     let fields: Vec<_> = known.chain([(REPOSTED, "true")]).collect();
     let t = Messages::for_locale(&req.realm.settings, &Locales::read(&req.headers, &req.query));
     let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
-    Page::new(&FormPostPage { t: &t, frame: &frame, action, fields: &fields }, &t).into_response()
+    Page::built_in(&FormPostPage { t: &t, frame: &frame, action, fields: &fields }, &t).into_response()
 }
 
 /// Emits the event and renders the page of a refused message that belongs to no login.

@@ -229,6 +229,7 @@ async fn send(
     let t = error_pages::texts(req, logout.query);
     let frame = Frame::new(&t, req.realm.title(), &req.origin.root);
     Ok(Some(
-        Page::new(&FormPostPage { t: &t, frame: &frame, action: url, fields: &fields }, &t).into_response(),
+        Page::built_in(&FormPostPage { t: &t, frame: &frame, action: url, fields: &fields }, &t)
+            .into_response(),
     ))
 }

@@ -85,7 +85,7 @@ impl AuthorizationResponse {
         claim_order::sort(&mut fields, |(name, _)| name);
         let frame = Frame::new(t, realm.title(), root);
         let page = FormPostPage { t, frame: &frame, action: &self.redirect_uri, fields: &fields };
-        Page::new(&page, t).into_response()
+        Page::built_in(&page, t).into_response()
     }
 }
 

@@ -2,6 +2,7 @@
 
 use askama::Template;
 use keyraft_model::{EventType, UnixMs, credential_type};
+use serde_json::json;
 
 use super::{Letterhead, RenderedEmail};
 
@@ -54,7 +55,10 @@ impl RenderedEmail {
             html: html.unwrap_or_default(),
         };
         let html_key = if sentence == LOCKED { format!("{key}Html") } else { format!("{key}BodyHtml") };
-        Some(email.with_bodies(head, &format!("{key}Body"), &html_key, arguments, ""))
+        let email = email.with_bodies(head, &format!("{key}Body"), &html_key, arguments, "");
+        let event =
+            || json!({"type": kind.as_str(), "date": date, "ipAddress": ip, "credentialType": credential});
+        Some(email.themed(head, "event", &|| json!({"event": event()})))
     }
 }
 

@@ -15,7 +15,7 @@ pub struct Letterhead {
     /// The messages, with the realm's email theme.
     pub t: Messages,
     pub(super) base_url: String,
-    name: Option<String>,
+    pub(super) name: Option<String>,
     pub(super) username: Option<String>,
     zone: Option<String>,
 }

@@ -184,7 +184,7 @@ async fn render(
             may_manage,
             token: signed_in.token(),
         };
-        Page::new(&page, t).status(status)
+        Page::built_in(&page, t).status(status)
     }))
 }
 

@@ -51,5 +51,6 @@ pub(in crate::broker) fn to_provider(
     let t = view::texts(cx);
     let name = t.resolve(keyraft_core::broker::links::display_name(provider));
     let frame = Frame::new(&t, realm.title(), &cx.browser.origin.root).to(Some(&name));
-    Ok(Page::new(&FormPostPage { t: &t, frame: &frame, action: url, fields: &fields }, &t).into_response())
+    Ok(Page::built_in(&FormPostPage { t: &t, frame: &frame, action: url, fields: &fields }, &t)
+        .into_response())
 }

@@ -1,11 +1,11 @@
 //! Shows sample pages with the values that a branding form holds, in both colour schemes.
 //!
 //! Each sample is a document of its own in a frame, with the real stylesheets. The frame's `color-scheme` decides the
-//! scheme inside it.
+//! scheme inside it. The frames share the console's origin, so they run no script and no template of a theme.
 
 use askama::Template;
 use keyraft_model::{Client, Realm, branding};
-use keyraft_web::{Frame, Locales, Messages};
+use keyraft_web::{Frame, Locales, Messages, theme::Appearance};
 
 use crate::admin::prelude::*;
 
@@ -30,6 +30,8 @@ struct SamplePage<'a> {
 pub(in crate::admin::pages) struct Preview {
     /// The reason why the values would be refused.
     problem: Option<String>,
+    /// A sentence about what the samples cannot show of the login theme.
+    omission: Option<&'static str>,
     /// The name and markup of each sample.
     samples: Vec<(&'static str, String)>,
 }
@@ -39,6 +41,7 @@ pub(in crate::admin::pages) struct Preview {
 #[template(path = "console/branding-thumbnails.html")]
 pub(in crate::admin::pages) struct Thumbnails {
     problem: Option<String>,
+    omission: Option<&'static str>,
     html: String,
 }
 
@@ -62,17 +65,32 @@ impl Preview {
         }
         let attributes = client.map_or(&realm.attributes, |client| &client.attributes);
         let problem = branding::check(attributes).err().map(|fault| fault.message);
-        Self { problem, samples }
+        Self { problem, omission: omission(login.appearance()), samples }
     }
 
     pub(in crate::admin::pages) fn thumbnails(&self) -> Thumbnails {
         let html = self.samples.first().map(|(_, html)| html.clone()).unwrap_or_default();
-        Thumbnails { problem: self.problem.clone(), html }
+        Thumbnails { problem: self.problem.clone(), omission: self.omission, html }
     }
 
     /// Appends the samples to a form's page.
     pub(in crate::admin::pages) fn below(self, reply: Reply) -> Reply {
         let Reply::Page(page) = reply else { return reply };
         page.with(self).into()
+    }
+}
+
+fn omission(login: &Appearance) -> Option<&'static str> {
+    if login.is_keycloakify() {
+        Some(
+            "This login theme draws its pages with scripts, which the preview does not run. The branding and \
+             this preview apply only to the steps that the theme lacks. Use Test sign-in to see the theme.",
+        )
+    } else if login.has_templates() {
+        Some(
+            "The preview does not show the templates and scripts of this login theme. Use Test sign-in to see them.",
+        )
+    } else {
+        None
     }
 }

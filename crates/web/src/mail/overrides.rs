@@ -1,0 +1,66 @@
+//! Describes an email to the templates of a theme.
+
+use serde_json::{Value, json};
+
+use super::{Letterhead, MailedLink, RenderedEmail, span};
+use crate::Html;
+
+/// The comment on either side of the content of an HTML body, where a theme's templates cut it.
+pub(crate) const BOUNDARY: &str = "<!--keyraft-content-->";
+
+/// The names of the emails. They are those of Keycloak's templates where it has one.
+pub(crate) const EMAIL_IDS: [&str; 10] = [
+    "email-test",
+    "email-update-confirmation",
+    "email-verification",
+    "event",
+    "executeActions",
+    "identity-provider-link",
+    "org-invite",
+    "password-reset",
+    "sign-in-code",
+    "sign-in-link",
+];
+
+impl Letterhead {
+    /// Returns the boundary if the theme has templates, which remove it again.
+    pub(super) fn boundary(&self) -> Html {
+        Html::trusted(if self.t.appearance().has_templates() { BOUNDARY.to_owned() } else { String::new() })
+    }
+}
+
+impl RenderedEmail {
+    /// Applies the theme's templates to the email `id`. `fields` returns an object with the data of this email.
+    pub(super) fn themed(self, head: &Letterhead, id: &str, fields: &dyn Fn() -> Value) -> Self {
+        debug_assert!(EMAIL_IDS.contains(&id), "{id} is not listed");
+        let subject = self.subject.clone();
+        self.overridden(&head.t, &head.base_url, &|| {
+            let mut context = fields();
+            context["emailId"] = json!(id);
+            context["subject"] = json!(subject);
+            context["realmName"] = json!(head.t.appearance().realm_title);
+            context["greeting"] = json!(head.greeting());
+            // The letterhead withholds both names from an address that the user has not verified.
+            context["user"] = json!({"firstName": head.name, "username": head.username});
+            context["url"] = json!({"logo": head.logo()});
+            context
+        })
+    }
+
+    /// Like [`Self::themed`], for an email with a link.
+    pub(super) fn themed_with_link(
+        self,
+        head: &Letterhead,
+        id: &str,
+        link: MailedLink<'_>,
+        fields: &dyn Fn() -> Value,
+    ) -> Self {
+        self.themed(head, id, &|| {
+            let mut context = fields();
+            context["link"] = json!(link.href);
+            context["linkExpiration"] = json!(link.lifespan.secs() / 60);
+            context["lifespan"] = json!(span(&head.t, link.lifespan));
+            context
+        })
+    }
+}

@@ -1,0 +1,87 @@
+//! A theme's overrides of the layout, of single pages and of emails, in the syntax of Jinja.
+//!
+//! The built-in template is always rendered first. An override arranges its parts, which it gets as macros, so a form has
+//! only one source. If an override fails, the built-in result is used.
+
+mod email;
+mod engine;
+mod page;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Mutex, PoisonError},
+};
+
+use bytes::Bytes;
+use keyraft_model::branding::ThemeKind;
+
+use self::engine::{Engine, Fault};
+use crate::messages::properties;
+
+/// The compiled templates of one kind of a theme.
+#[derive(Debug)]
+pub(super) struct Templates {
+    /// The path of the templates below the themes folder, for messages.
+    folder: String,
+    engine: Engine,
+    /// The places of the faults that were logged. Anybody can request a page, so each is logged once.
+    logged: Mutex<BTreeSet<String>>,
+}
+
+impl Templates {
+    /// Compiles the files below `templates`, and renders each override once without data; `None` if there are no files.
+    pub(super) fn read(
+        kind: ThemeKind,
+        theme: &str,
+        files: &BTreeMap<String, Bytes>,
+    ) -> Result<Option<Self>, String> {
+        let check = match kind {
+            ThemeKind::Login => page::check,
+            ThemeKind::Email => email::check,
+            ThemeKind::Account => return Ok(None),
+        };
+        let sources: Vec<_> = files
+            .iter()
+            .filter_map(|(path, bytes)| Some((path.strip_prefix("templates/")?, bytes)))
+            .collect();
+        if sources.is_empty() {
+            return Ok(None);
+        }
+        let (folder, mut engine) = (format!("{theme}/{}/templates", kind.name()), Engine::new());
+        let locate = |fault: Fault| format!("{folder}/{fault}");
+        for (name, bytes) in &sources {
+            engine.add(name, &properties::text(bytes)).map_err(locate)?;
+        }
+        if let Some(fault) = sources
+            .iter()
+            .filter_map(|(name, _)| check(&engine, name).err())
+            .find(|fault| !fault.may_need_data)
+        {
+            return Err(locate(fault));
+        }
+        Ok(Some(Self { folder, engine, logged: Mutex::default() }))
+    }
+
+    /// Renders an override; `None` if the theme does not have it, or if it fails.
+    fn apply(&self, name: &str, render: impl FnOnce() -> Result<String, Fault>) -> Option<String> {
+        self.engine.has(name).then(render)?.inspect_err(|fault| self.log(fault)).ok()
+    }
+
+    fn log(&self, fault: &Fault) {
+        if self.logged.lock().unwrap_or_else(PoisonError::into_inner).insert(fault.place.clone()) {
+            let error = format!("{}/{fault}", self.folder);
+            tracing::error!(?error, "failed to render a theme's template; using the built-in one");
+        }
+    }
+}
+
+/// Refuses a result that lacks the markup of a macro. A form written by hand would miss later fields and fixes.
+fn require(name: &str, output: String, macros: &[(&str, &str)]) -> Result<String, Fault> {
+    match macros.iter().find(|(_, markup)| !output.contains(markup)) {
+        Some((missing, _)) => Err(Fault::new(name, format!("it must print keyraft.{missing}() unchanged"))),
+        None => Ok(output),
+    }
+}
+
+#[cfg(test)]
+mod tests;

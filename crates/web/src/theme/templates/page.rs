@@ -1,0 +1,105 @@
+//! Cuts a built-in login page into its parts, and lets a theme's page and layout arrange them.
+
+use serde_json::{Value, json};
+
+use super::{
+    Templates,
+    engine::{Engine, Fault, Scope},
+    require,
+};
+use crate::{Frame, Messages};
+
+const LAYOUT: &str = "layout.html";
+
+/// The parts of a page that extends `layout/signin.html`.
+struct Parts<'a> {
+    head: &'a str,
+    header: &'a str,
+    logo: &'a str,
+    /// The heading, notice and form together.
+    content: &'a str,
+    heading: &'a str,
+    notice: &'a str,
+    form: &'a str,
+    footer: &'a str,
+}
+
+/// The parts with which templates are checked.
+const SAMPLE: Parts<'static> = Parts {
+    head: "(head)",
+    header: "(header)",
+    logo: "(logo)",
+    content: "(heading)(notice)(form)",
+    heading: "(heading)",
+    notice: "(notice)",
+    form: "(form)",
+    footer: "(footer)",
+};
+
+impl<'a> Parts<'a> {
+    /// Cuts a page at its tags. No user's or administrator's text can contain one, because the page escaped it.
+    fn of(html: &'a str, logo: &'a str) -> Option<Self> {
+        let (head, rest) = html[html.find("<meta")?..].split_once("<body>")?;
+        let (header, rest) = rest.split_once("<main>")?;
+        let (main, rest) = rest.split_once("</main>")?;
+        let (footer, _) = rest.rsplit_once("</body>")?;
+        let content = main.trim_start().strip_prefix(logo)?.trim();
+        let (heading, rest) = leading(content, "<header>", "</header>");
+        let (notice, form) = leading(rest, r#"<div class="notice"#, "</div>");
+        let [head, header, footer] = [head, header, footer].map(str::trim);
+        Some(Self { head, header, logo, content, heading, notice, form, footer })
+    }
+
+    /// Renders the override of one page, which replaces the content.
+    fn page(&self, engine: &Engine, name: &str, scope: &Scope) -> Result<String, Fault> {
+        let form = ("form", self.form);
+        let macros = [("content", self.content), ("heading", self.heading), ("notice", self.notice), form];
+        require(name, engine.render(name, scope, &macros)?, &[form])
+    }
+
+    fn layout(&self, engine: &Engine, scope: &Scope, content: &str) -> Result<String, Fault> {
+        let (head, content) = (("head", self.head), ("content", content));
+        let macros = [head, ("header", self.header), ("logo", self.logo), content, ("footer", self.footer)];
+        require(LAYOUT, engine.render(LAYOUT, scope, &macros)?, &[head, content])
+    }
+}
+
+/// Splits off the element with which some markup starts, if it is of this kind.
+fn leading<'a>(markup: &'a str, start: &str, end: &str) -> (&'a str, &'a str) {
+    let length = markup.find(end).filter(|_| markup.starts_with(start)).map_or(0, |at| at + end.len());
+    (&markup[..length], markup[length..].trim_start())
+}
+
+/// Renders a file of a login theme with sample parts, if it is an override.
+pub(super) fn check(engine: &Engine, name: &str) -> Result<(), Fault> {
+    let scope = |stem: &str| Scope::new(&json!({"pageId": format!("{stem}.ftl")}), &Messages::of_tag("en"));
+    if name == LAYOUT {
+        SAMPLE.layout(engine, &scope("login"), SAMPLE.content)?;
+    } else if let Some(file) = name.strip_prefix("pages/") {
+        let stem = file.strip_suffix(".html").ok_or_else(|| Fault::new(name, "no page has this name"))?;
+        SAMPLE.page(engine, name, &scope(stem))?;
+    }
+    Ok(())
+}
+
+impl Templates {
+    /// Returns a page as the theme overrides it; `None` if it does not, or fails.
+    pub(in crate::theme) fn page(
+        &self,
+        page_id: &str,
+        frame: &Frame<'_>,
+        built_in: &str,
+        context: &dyn Fn() -> Value,
+    ) -> Option<String> {
+        let (engine, name) = (&self.engine, format!("pages/{}.html", page_id.trim_end_matches(".ftl")));
+        if !engine.has(&name) && !engine.has(LAYOUT) {
+            return None;
+        }
+        let (logo, scope) = (frame.logo().into_string(), Scope::new(&context(), frame.t));
+        let parts = Parts::of(built_in, &logo)?;
+        let own = self.apply(&name, || parts.page(engine, &name, &scope));
+        let whole =
+            self.apply(LAYOUT, || parts.layout(engine, &scope, own.as_deref().unwrap_or(parts.content)));
+        whole.or_else(|| Some(built_in.replacen(parts.content, own.as_deref()?, 1)))
+    }
+}
