@@ -65,3 +65,20 @@ async fn branded_page_is_accessible_and_previewed_in_both_schemes() -> Result<()
     browser.fill("[name='attributes/keyraft.branding.accent']", "#9a3412").await?;
     eventually("the typed accent", async || shows(&json!(["rgb(154, 52, 18)", false]), 0).await).await
 }
+
+#[tokio::test]
+async fn example_layout_is_accessible_and_keeps_the_forms_script() -> Result<()> {
+    let Some(browser) = Browser::open(Window::default()).await? else { return Ok(()) };
+    let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &[("KEYRAFT_THEMES_DIR", THEMES)]).await?;
+    let realm = keyraft.realm("wide", json!({"loginTheme": "acme-wide"})).await?;
+    let shop = App::start(&realm, "shop", json!({})).await?;
+
+    for window in [Window::default(), Window { dark: true, size: (320, 640), ..Window::default() }] {
+        browser.set_window(window).await?;
+        browser.go(&shop.sign_in()).await?;
+        browser.find(".wide [data-show]:not([hidden])").await?;
+        accessible(&browser).await?;
+        fits(&browser).await?;
+    }
+    Ok(())
+}

@@ -3,6 +3,7 @@
 pub(crate) mod branding;
 mod folders;
 mod languages;
+mod templates;
 
 use anyhow::{Context as _, Result};
 use keyraft_harness::{Agent, Keyraft};
