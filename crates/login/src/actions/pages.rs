@@ -199,7 +199,7 @@ pub(crate) fn profile_fields(
 pub(crate) fn with_empty_choices(cx: &AuthContext, form: &Fields) -> Fields {
     let (t, mut pairs) = (texts(cx), form.clone().into_pairs());
     if t.appearance().is_keycloakify() {
-        let fields = profile_fields(cx, &t, &MultiAttributes::new(), &[], true);
+        let fields = profile_fields(cx, &t, &MultiAttributes::default(), &[], true);
         let choices = fields.into_iter().filter(|field| field.control.is_multiple());
         pairs.extend(choices.map(|field| (field.name, String::new())));
     }
