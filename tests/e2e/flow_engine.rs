@@ -13,6 +13,7 @@ mod recaptcha;
 mod recovery_codes;
 mod registration;
 mod reset;
+mod sms;
 mod trusted_devices;
 
 use anyhow::{Result, ensure};

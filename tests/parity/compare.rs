@@ -120,7 +120,11 @@ impl<'a> Comparison<'a> {
 
     fn array(&mut self, path: &str, expected: &[Value], got: &[Value]) {
         // Keyraft's own providers are one fact, so that Keycloak's in the same list are still compared.
-        let is_own = |item: &Value| item["id"].as_str().is_some_and(|id| id.starts_with("keyraft-"));
+        let is_own = |item: &Value| {
+            ["id", "providerId"]
+                .iter()
+                .any(|key| item[key].as_str().is_some_and(|id| id.starts_with("keyraft-")))
+        };
         if got.iter().any(is_own) && !expected.iter().any(is_own) {
             let (own, shared): (Vec<_>, Vec<_>) = got.iter().cloned().partition(is_own);
             self.differ(&format!("{path}(own providers)"), String::new(), names(&own));

@@ -88,11 +88,12 @@ pub(crate) async fn clear_crl_cache(cx: Context) -> Result<Reply, Error> {
 }
 
 /// The required actions that register a credential.
-const REGISTRATORS: [&str; 4] = [
+const REGISTRATORS: [&str; 5] = [
     action_id::CONFIGURE_TOTP,
     action_id::WEBAUTHN_REGISTER,
     action_id::WEBAUTHN_REGISTER_PASSWORDLESS,
     action_id::CONFIGURE_RECOVERY_CODES,
+    action_id::CONFIGURE_SMS,
 ];
 
 /// `GET credential-registrators`.

@@ -23,6 +23,7 @@ pub mod role_index;
 pub mod saml_encryption;
 pub mod scope_parameters;
 pub mod settings;
+pub mod sms;
 
 pub mod token_protection;
 pub mod user_profile;

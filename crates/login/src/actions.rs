@@ -4,6 +4,7 @@
 //! Actions run in the realm's order. A due action that is not implemented fails the login with an error that names it.
 
 mod configure_recovery_codes;
+mod configure_sms;
 mod configure_totp;
 mod delete_account;
 mod delete_credential;
@@ -98,6 +99,7 @@ pub(crate) enum Change {
 pub(crate) fn of(action: Action) -> &'static dyn RequiredAction {
     match action {
         Action::ConfigureRecoveryCodes => &configure_recovery_codes::ConfigureRecoveryCodes,
+        Action::ConfigureSms => &configure_sms::ConfigureSms,
         Action::ConfigureTotp => &configure_totp::ConfigureTotp,
         Action::DeleteAccount => &delete_account::DeleteAccount,
         Action::DeleteCredential => &delete_credential::DeleteCredential,

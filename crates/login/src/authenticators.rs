@@ -27,6 +27,7 @@ mod reset_email;
 mod reset_otp;
 mod reset_password;
 pub mod session_limits;
+mod sms_code;
 pub mod spnego;
 pub(crate) mod trust_device;
 mod username_form;
@@ -180,6 +181,7 @@ fn registered(authenticator: Authenticator) -> Registered {
         A::ResetOtp => Silent(&reset_otp::ResetOtp),
         A::ResetPassword => Silent(&reset_password::ResetPassword),
         A::SessionLimits => Silent(&session_limits::UserSessionLimits),
+        A::SmsCode => Interactive(&sms_code::SmsCode),
         A::Spnego => Interactive(&spnego::Spnego),
         A::TrustDevice => Interactive(&trust_device::TrustDevice),
         A::UsernameForm => Interactive(&username_form::UsernameForm),

@@ -36,6 +36,7 @@ mod required_action;
 mod reset_credentials;
 mod router;
 pub mod second_factor;
+mod sms;
 mod switch_user;
 mod view;
 

@@ -28,6 +28,7 @@ mod select_organization;
 mod sign_in;
 mod sign_in_context;
 mod sign_out;
+mod sms;
 mod terms;
 mod trust_device;
 mod update_email;
@@ -60,6 +61,7 @@ pub use sign_in::{
     PasswordPage, ProviderButton, Remember, UsernamePage, UsernamePasswordPage, wrong_credentials,
 };
 pub use sign_out::{ClientFrame, SignOutPage, SigningOutPage, signed_out};
+pub use sms::{ConfigureSmsPage, SentSms, SmsCodePage};
 pub use terms::TermsPage;
 pub use trust_device::TrustDevicePage;
 pub use update_email::UpdateEmailPage;

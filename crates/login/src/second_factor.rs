@@ -6,7 +6,7 @@ mod requirement;
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     Error,
-    auth::{email_challenge::Recipient, notes::given as note_name},
+    auth::{challenge::Recipient, notes::given as note_name},
     realm::flows::{providers, providers::EMAIL_FACTOR},
 };
 use keyraft_model::{Requirement, UserId, credential_type};
@@ -19,11 +19,12 @@ use crate::{
 };
 
 /// The credential types that a password alone must not be enough to change.
-pub const GUARDED: [&str; 5] = [
+pub const GUARDED: [&str; 6] = [
     credential_type::OTP,
     credential_type::WEBAUTHN,
     credential_type::WEBAUTHN_PASSWORDLESS,
     credential_type::RECOVERY_CODES,
+    credential_type::SMS,
     EMAIL_FACTOR,
 ];
 

@@ -1,4 +1,4 @@
-//! The provider ids of Keycloak's required actions, which are also their default aliases.
+//! The provider ids of the required actions, which are also their default aliases.
 
 /// Sets a new password.
 pub const UPDATE_PASSWORD: &str = "UPDATE_PASSWORD";
@@ -14,6 +14,8 @@ pub const UPDATE_EMAIL: &str = "UPDATE_EMAIL";
 pub const CONFIGURE_TOTP: &str = "CONFIGURE_TOTP";
 /// Generates recovery codes.
 pub const CONFIGURE_RECOVERY_CODES: &str = "CONFIGURE_RECOVERY_AUTHN_CODES";
+/// Verifies a phone number for codes by SMS. Keycloak has no such action.
+pub const CONFIGURE_SMS: &str = "keyraft-configure-sms";
 /// Accepts the terms and conditions.
 pub const TERMS_AND_CONDITIONS: &str = "TERMS_AND_CONDITIONS";
 /// Registers a WebAuthn key as a second factor.

@@ -12,14 +12,15 @@ pub const WEBAUTHN: &str = "webauthn";
 pub const WEBAUTHN_PASSWORDLESS: &str = "webauthn-passwordless";
 /// A set of recovery codes.
 pub const RECOVERY_CODES: &str = "recovery-authn-codes";
+/// A verified phone number, to which codes are sent. Keycloak has no such type.
+pub const SMS: &str = "keyraft-sms";
 /// A browser that may skip the second factor until it expires. Keycloak has no such type.
 pub const TRUSTED_DEVICE: &str = "keyraft-trusted-device";
 
 /// The types that count as a second factor.
-pub const SECOND_FACTORS: [&str; 4] = [OTP, WEBAUTHN, WEBAUTHN_PASSWORDLESS, RECOVERY_CODES];
+pub const SECOND_FACTORS: [&str; 5] = [OTP, WEBAUTHN, WEBAUTHN_PASSWORDLESS, RECOVERY_CODES, SMS];
 
 /// Whether logins use credentials of this type.
 pub fn is_built(kind: &str) -> bool {
-    [PASSWORD, PASSWORD_HISTORY, OTP, WEBAUTHN, WEBAUTHN_PASSWORDLESS, RECOVERY_CODES, TRUSTED_DEVICE]
-        .contains(&kind)
+    SECOND_FACTORS.contains(&kind) || [PASSWORD, PASSWORD_HISTORY, TRUSTED_DEVICE].contains(&kind)
 }

@@ -51,7 +51,7 @@ pub(super) async fn change_user(realm: &Realm<'_>, id: &str, changes: Value) -> 
 }
 
 /// Waits until the realm has stored `count` events of a type, and returns them.
-async fn events(realm: &Realm<'_>, kind: &str, count: usize) -> Result<Vec<Value>> {
+pub(super) async fn events(realm: &Realm<'_>, kind: &str, count: usize) -> Result<Vec<Value>> {
     let began = Instant::now();
     loop {
         let found = realm.keyraft().read(&realm.path(&format!("/events?type={kind}"))).await?;
@@ -65,7 +65,7 @@ async fn events(realm: &Realm<'_>, kind: &str, count: usize) -> Result<Vec<Value
 }
 
 /// The visible text of a page without its digits, which the times differ in.
-fn words(page: &Answer) -> String {
+pub(super) fn words(page: &Answer) -> String {
     let text: String = page.body.split(['<', '>']).step_by(2).collect();
     format!("{} {}", page.status, text.replace(|letter: char| letter.is_ascii_digit(), ""))
 }

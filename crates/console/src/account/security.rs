@@ -3,7 +3,10 @@
 use askama::Template;
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_core::{Error, realm::required_actions::Action};
+use keyraft_core::{
+    Error,
+    realm::{required_actions::Action, sms::PhoneNumber},
+};
 use keyraft_model::{Credential, UnixMs, credential_type};
 use keyraft_web::{Fields, Frame, Messages, Notice, Page, Tone};
 
@@ -102,7 +105,7 @@ impl Builder<'_> {
         if let Some(add) = self.add(credential_type::OTP, add_key) {
             codes.push(self.offer("otp-display-name", add, codes.is_empty()));
         }
-        let secrets = self.password().into_iter().chain(codes).collect();
+        let secrets = self.password().into_iter().chain(codes).chain(self.phone_number()).collect();
         let recovery = self.recovery_codes().into_iter().chain(self.recovery_email()).collect();
         let mut sections = vec![
             listed("accountPasskeys", credential_type::WEBAUTHN_PASSWORDLESS, "accountAddPasskey"),
@@ -150,6 +153,23 @@ impl Builder<'_> {
             buttons: self.add(kind, "accountChangePassword").into_iter().collect(),
             ..Row::default()
         })
+    }
+
+    fn phone_number(&self) -> Option<Row> {
+        let (t, kind, name_key) = (&self.signed_in.t, credential_type::SMS, "keyraft-sms-display-name");
+        let container = self.container(kind)?;
+        let Some(held) = container.held.first() else {
+            return Some(self.offer(name_key, self.add(kind, "accountSetUp")?, true));
+        };
+        let name = t.get(name_key).into_owned();
+        let number = PhoneNumber::of(held).map(|number| keyraft_web::Html::escaped(&number.masked()));
+        let facts = number.into_iter().chain(dated(t, "accountAddedAt", held.created_date)).collect();
+        let buttons = self
+            .remove(container, held, &name)
+            .into_iter()
+            .chain(self.add(kind, "smsChangeNumber"))
+            .collect();
+        Some(Row { name, facts, buttons, ..Row::default() })
     }
 
     fn recovery_codes(&self) -> Option<Row> {

@@ -14,8 +14,7 @@ use crate::{
 
 /// Whether users may delete their own credentials of this type.
 pub fn is_removable_by_owner(kind: &str) -> bool {
-    use credential_type::{OTP, RECOVERY_CODES, TRUSTED_DEVICE, WEBAUTHN, WEBAUTHN_PASSWORDLESS};
-    [OTP, WEBAUTHN, WEBAUTHN_PASSWORDLESS, RECOVERY_CODES, TRUSTED_DEVICE].contains(&kind)
+    credential_type::SECOND_FACTORS.contains(&kind) || kind == credential_type::TRUSTED_DEVICE
 }
 
 impl Administration<'_> {
@@ -31,6 +30,30 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         let of = &realm.id;
         self.write(async |tx| {
+            trusted_devices::revoke_all(&tx, of, user).await?;
+            credentials::insert(&tx, of, user, credential).await
+        })
+        .await?;
+        Ok(())
+    }
+
+    /// Stores a credential in place of the user's others of its type, and revokes their trusted devices.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn replace_credential(
+        &self,
+        realm: &RealmView,
+        user: &UserId,
+        credential: &Credential,
+    ) -> Result<(), Error> {
+        let of = &realm.id;
+        self.write(async |tx| {
+            for held in credentials::list(&tx, of, user).await? {
+                if held.value.kind == credential.kind {
+                    credentials::delete(&tx, of, user, &held.value.id).await?;
+                }
+            }
             trusted_devices::revoke_all(&tx, of, user).await?;
             credentials::insert(&tx, of, user, credential).await
         })

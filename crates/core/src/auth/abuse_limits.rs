@@ -1,4 +1,4 @@
-//! Limits how often a client IP address may fail to log in, register or cause email, and how much email a user gets.
+//! Limits how often a client IP address may fail to log in, register or cause messages, and how many a user gets.
 //!
 //! The counts are cluster-wide (`counters`) and the rates are realm attributes (`settings`). Failed logins are limited
 //! inside [`Core::check_password`] and [`Core::check_otp`] (`logins`). The operator's view is in `docs/abuse-limits.md`.
@@ -9,11 +9,14 @@ mod email_sign_in;
 mod logins;
 mod network;
 mod settings;
+mod sms;
+mod wrong_codes;
 
 use std::net::{IpAddr, Ipv4Addr};
 
 use keyraft_model::{Event, EventType, UserId};
 
+pub use self::sms::SmsPurpose;
 pub(crate) use self::{
     client_secrets::ClientAddresses, counters::Counters, logins::RecentFailures, settings::check_settings,
 };
@@ -33,6 +36,7 @@ enum Action {
     ResetMail,
     VerificationMail,
     SignInMail,
+    Sms(SmsPurpose),
     /// An email of the event listener about this type of event.
     EventMail(EventType),
 }
@@ -46,6 +50,7 @@ impl Action {
             Self::Registration => EventType::RegisterError,
             Self::ResetMail => EventType::SendResetPasswordError,
             Self::VerificationMail | Self::SignInMail => EventType::SendVerifyEmailError,
+            Self::Sms(_) => EventType::CustomRequiredActionError,
             Self::EventMail(kind) => kind.error(),
         }
     }
@@ -54,6 +59,7 @@ impl Action {
     fn counter_prefix(self) -> String {
         match self {
             Self::SignInMail => "SIGN_IN_MAIL".to_owned(),
+            Self::Sms(purpose) => format!("SMS_{}", purpose.as_str()),
             Self::EventMail(kind) => format!("EVENT_MAIL_{kind}"),
             _ => self.event().to_string(),
         }
@@ -66,7 +72,7 @@ struct Request<'a> {
     action: Action,
     realm: &'a RealmView,
     ip: IpAddr,
-    /// The recipient of an email.
+    /// The recipient of a message.
     user: Option<&'a UserId>,
 }
 
@@ -161,7 +167,11 @@ impl Core {
     /// Counts a request against those of `limits` that apply to it. Returns `false`, with an event, if one is reached.
     async fn count_within(&self, request: Request<'_>, limits: &[Limit]) -> Result<bool, Error> {
         let counters: Vec<_> = limits.iter().filter_map(|limit| Counter::of(request, *limit)).collect();
-        let Some(limit) = Box::pin(self.count_all(&counters)).await? else { return Ok(true) };
+        self.count_or_report(request, &counters).await
+    }
+
+    async fn count_or_report(&self, request: Request<'_>, counters: &[Counter]) -> Result<bool, Error> {
+        let Some(limit) = Box::pin(self.count_all(counters)).await? else { return Ok(true) };
         self.report_refusal(request, limit);
         Ok(false)
     }

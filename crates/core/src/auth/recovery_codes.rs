@@ -135,30 +135,6 @@ impl Core {
             .and_then(|Unused { codes }| Some(Remaining { next: codes.first()?.number, count: codes.len() })))
     }
 
-    /// Stores a set in place of the user's previous one, and revokes their trusted devices.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`].
-    pub async fn replace_recovery_codes(
-        &self,
-        realm: &RealmView,
-        user: &UserId,
-        set: &Credential,
-    ) -> Result<(), Error> {
-        let of = &realm.id;
-        self.write(async |tx| {
-            for held in credentials::list(&tx, of, user).await? {
-                if held.value.kind == RECOVERY_CODES {
-                    credentials::delete(&tx, of, user, &held.value.id).await?;
-                }
-            }
-            trusted_devices::revoke_all(&tx, of, user).await?;
-            credentials::insert(&tx, of, user, set).await
-        })
-        .await?;
-        Ok(())
-    }
-
     /// Checks and consumes the user's next recovery code. The last one removes the set and adds the required action
     /// that generates another. `before` is the user's successful attempt in the same request, if any.
     ///

@@ -21,7 +21,7 @@ pub const LISTS: [(AccessList, &str); 3] = [
     (AccessList::Groups, client_attribute::SECOND_FACTOR_GROUPS),
 ];
 /// The types of stored credentials that are a second factor.
-pub const CREDENTIALS: [&str; 4] = credential_type::SECOND_FACTORS;
+pub const CREDENTIALS: [&str; 5] = credential_type::SECOND_FACTORS;
 
 /// The users of whom a realm or client requires a second factor.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,5 +1,5 @@
 //! The providers of authentication flows and their configuration.
 
 pub mod catalog;
-pub mod email_options;
+pub mod code_options;
 pub mod providers;

@@ -41,6 +41,8 @@ pub enum Action {
     Terms,
     /// `CONFIGURE_RECOVERY_AUTHN_CODES`: generates recovery codes.
     ConfigureRecoveryCodes,
+    /// `keyraft-configure-sms`: verifies a phone number.
+    ConfigureSms,
     /// `webauthn-register`: registers a WebAuthn key as a second factor.
     WebAuthnRegister,
     /// `webauthn-register-passwordless`: registers a passkey.
@@ -59,7 +61,7 @@ pub enum Action {
 
 impl Action {
     /// All supported actions.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::UpdatePassword,
         Self::UpdateProfile,
         Self::VerifyProfile,
@@ -67,6 +69,7 @@ impl Action {
         Self::ConfigureTotp,
         Self::Terms,
         Self::ConfigureRecoveryCodes,
+        Self::ConfigureSms,
         Self::WebAuthnRegister,
         Self::WebAuthnRegisterPasswordless,
         Self::UpdateEmail,
@@ -91,6 +94,7 @@ impl Action {
             Self::ConfigureTotp => action_id::CONFIGURE_TOTP,
             Self::Terms => action_id::TERMS_AND_CONDITIONS,
             Self::ConfigureRecoveryCodes => action_id::CONFIGURE_RECOVERY_CODES,
+            Self::ConfigureSms => action_id::CONFIGURE_SMS,
             Self::WebAuthnRegister => action_id::WEBAUTHN_REGISTER,
             Self::WebAuthnRegisterPasswordless => action_id::WEBAUTHN_REGISTER_PASSWORDLESS,
             Self::UpdateEmail => action_id::UPDATE_EMAIL,
@@ -116,6 +120,7 @@ impl Action {
         match self {
             Self::ConfigureTotp => Some(credential_type::OTP),
             Self::ConfigureRecoveryCodes => Some(credential_type::RECOVERY_CODES),
+            Self::ConfigureSms => Some(credential_type::SMS),
             Self::WebAuthnRegister => Some(credential_type::WEBAUTHN),
             Self::WebAuthnRegisterPasswordless => Some(credential_type::WEBAUTHN_PASSWORDLESS),
             _ => None,
@@ -131,6 +136,7 @@ impl Action {
             | Self::VerifyEmail
             | Self::ConfigureTotp
             | Self::ConfigureRecoveryCodes
+            | Self::ConfigureSms
             | Self::WebAuthnRegister
             | Self::WebAuthnRegisterPasswordless
             | Self::UpdateEmail

@@ -49,7 +49,12 @@ fn providers() -> [(&'static str, Running, &'static [&'static str]); 4] {
         (
             "requiredActions",
             keys(ACTIONS, |()| &[]),
-            &["core/src/realm/required_actions.rs", "core/src/auth/recovery_codes.rs", "login/src"],
+            &[
+                "core/src/realm/required_actions.rs",
+                "core/src/realm/sms.rs",
+                "core/src/auth/recovery_codes.rs",
+                "login/src",
+            ],
         ),
         ("clientRegistrationPolicies", keys(POLICIES, |()| &[]), &["core/src/admin/client_registration"]),
     ]

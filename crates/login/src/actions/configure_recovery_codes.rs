@@ -126,7 +126,7 @@ impl RequiredAction for ConfigureRecoveryCodes {
                 form.get("userLabel").unwrap_or_default().trim().chars().take(MAX_LABEL).collect();
             let set =
                 recovery_codes::credential(id, &codes, Some(label).filter(|label| !label.is_empty()), cx.now);
-            cx.core().replace_recovery_codes(&cx.browser.realm, &user.user.id, &set).await?;
+            cx.core().admin().replace_credential(&cx.browser.realm, &user.user.id, &set).await?;
             cx.event(EventType::UpdateCredential, None, &EVENT_DETAILS);
             if form.has("logout-sessions") {
                 end_others(cx, user).await?;

@@ -13,12 +13,13 @@ use crate::{
 };
 
 /// The credentials that an unknown username is assumed to have, tried in this order until the flow asks for one.
-const ASSUMED: [&[&str]; 5] = [
+const ASSUMED: [&[&str]; 6] = [
     &[credential_type::PASSWORD],
     &[credential_type::PASSWORD, credential_type::OTP],
     &[credential_type::PASSWORD, credential_type::WEBAUTHN],
     &[credential_type::PASSWORD, credential_type::WEBAUTHN_PASSWORDLESS],
     &[credential_type::PASSWORD, credential_type::RECOVERY_CODES],
+    &[credential_type::PASSWORD, credential_type::SMS],
 ];
 
 impl AuthContext {
@@ -123,6 +124,13 @@ impl AuthContext {
     /// Whether the browser has neither a session nor passed a step that checks a credential.
     pub(crate) fn is_unauthenticated(&self) -> bool {
         self.continued().is_none() && self.auth_session.passed.values().all(String::is_empty)
+    }
+
+    /// Whether a form was answered in this tab. Until then a step sends no message unasked, because each reload of the
+    /// client's request opens a new tab.
+    pub(crate) fn has_answered(&self) -> bool {
+        !self.auth_session.passed.is_empty()
+            || self.auth_session.extension.chosen.values().any(|step| !step.as_str().is_empty())
     }
 
     /// Records the actions of the reset steps. Every run of the flow returns them, but they are done only once.

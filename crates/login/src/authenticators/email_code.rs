@@ -47,7 +47,7 @@ impl Form for EmailCode {
         let (realm, user) = (Arc::clone(&cx.browser.realm), cx.user.clone());
         let challenge = step.challenge(&realm, user.as_deref(), sent_at);
         let (ip, is_second_factor) = (cx.browser.origin.client_ip, !cx.is_unauthenticated());
-        let check = cx.core().check_email_code(&challenge, code, ip, is_second_factor).await?;
+        let check = cx.core().check_sent_code(&challenge, code, ip, is_second_factor).await?;
         email_step::conclude(cx, prompt, check, wrong).await
     }
 }

@@ -9,11 +9,11 @@ use axum::response::{IntoResponse as _, Response};
 use keyraft_core::{
     Error, RealmView, UserRecord,
     auth::{
+        challenge::{Challenge, Channel, Recipient},
         credential_check::CredentialCheck,
-        email_challenge::{Challenge, Recipient},
     },
     realm::flows::{
-        email_options::EmailOptions,
+        code_options::CodeOptions,
         providers,
         providers::{Authenticator, EMAIL_FACTOR},
     },
@@ -33,7 +33,7 @@ use crate::{
 pub(super) struct EmailStep<'a> {
     prompt: &'a Prompt,
     login: String,
-    options: EmailOptions,
+    options: CodeOptions,
     /// The time at which the last email was requested.
     pub(super) sent_at: Option<UnixMs>,
 }
@@ -45,7 +45,7 @@ impl<'a> EmailStep<'a> {
         let mut executions = realm.flows.iter().flat_map(|flow| &flow.executions);
         let execution = executions.find(|execution| execution.id == prompt.execution);
         let config = Flows::of(realm).config(execution.ok_or(Error::NotFound(EntityKind::Execution))?);
-        let options = EmailOptions::of(config).map_err(Error::Internal)?;
+        let options = CodeOptions::of_email(config).map_err(Error::Internal)?;
         Ok(Self { prompt, login: cx.login_id(), options, sent_at: sent_at(cx, prompt) })
     }
 
@@ -57,6 +57,7 @@ impl<'a> EmailStep<'a> {
     ) -> Challenge<'b> {
         Challenge {
             realm,
+            channel: Channel::Email,
             recipient: Recipient::of(realm, user).ok(),
             login: &self.login,
             execution: self.prompt.execution.as_str(),
@@ -71,19 +72,15 @@ impl<'a> EmailStep<'a> {
 }
 
 pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
-    match EmailOptions::of(context.config(node)) {
+    match CodeOptions::of_email(context.config(node)) {
         Ok(_) => Ok(Outcome::Challenge),
         Err(_) => Err(FlowFailure::Broken(context.tree.nodes[node].name.to_owned())),
     }
 }
 
 /// Sends the first email of an email step before its page is shown, and returns the page's notice.
-///
-/// A tab in which no form was answered gets a button instead: each reload of the client's request opens a new tab.
 async fn prepare(cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Notice, Error> {
-    let has_answered = !cx.auth_session.passed.is_empty()
-        || cx.auth_session.extension.chosen.values().any(|step| !step.as_str().is_empty());
-    if !has_answered || notice != Notice::None || sent_at(cx, prompt).is_some() {
+    if !cx.has_answered() || notice != Notice::None || sent_at(cx, prompt).is_some() {
         return Ok(notice);
     }
     Box::pin(send(cx, prompt)).await

@@ -140,7 +140,12 @@ impl AuthContext {
 
     /// Whether this is a brokered login that checked no secret which brute-force detection protects.
     pub(crate) fn is_brokered_without_secret(&self) -> bool {
-        let guessable = [credential_type::PASSWORD, credential_type::OTP, credential_type::RECOVERY_CODES];
+        let guessable = [
+            credential_type::PASSWORD,
+            credential_type::OTP,
+            credential_type::RECOVERY_CODES,
+            credential_type::SMS,
+        ];
         self.brokered.is_some()
             && !self.auth_session.passed.values().any(|kind| guessable.contains(&kind.as_str()))
     }

@@ -121,8 +121,11 @@ impl AuthContext {
             ("username", name.clone()),
         ];
         let remembered = session.remember_me.then(|| ("remember_me", "true".to_owned()));
-        let is_by_email = second_factor::is_verified(&self.auth_session.progress(), EMAIL_FACTOR);
-        let details = details.chain(is_by_email.then(|| ("credential_type", EMAIL_FACTOR.to_owned())));
+        let progress = self.auth_session.progress();
+        let by_message = [EMAIL_FACTOR, keyraft_model::credential_type::SMS]
+            .into_iter()
+            .find(|kind| second_factor::is_verified(&progress, kind));
+        let details = details.chain(by_message.map(|kind| ("credential_type", kind.to_owned())));
         let details = details.chain(known).chain(remembered).map(|(name, text)| (name.to_owned(), text));
         self.core().events.emit(&Event {
             kind: EventType::Login.to_string(),

@@ -12,7 +12,7 @@ use keyraft_core::{
 };
 use keyraft_model::{
     Execution, Flow, FlowId, HasSettings as _, Requirement, Support,
-    credential_type::{OTP, PASSWORD, RECOVERY_CODES, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
+    credential_type::{OTP, PASSWORD, RECOVERY_CODES, SMS, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
     setting::flow_config,
 };
 
@@ -29,7 +29,7 @@ use crate::{
 
 /// The credentials of the sample users. The first one's failure explains a flow that admits nobody.
 const CREDENTIALS: [&[&str]; 3] =
-    [&[PASSWORD, OTP, WEBAUTHN, WEBAUTHN_PASSWORDLESS, RECOVERY_CODES], &[PASSWORD], &[]];
+    [&[PASSWORD, OTP, WEBAUTHN, WEBAUTHN_PASSWORDLESS, RECOVERY_CODES, SMS], &[PASSWORD], &[]];
 
 /// The maximum number of roles, scopes, attributes and levels whose combinations are tried.
 const MAX_TRAITS: usize = 6;

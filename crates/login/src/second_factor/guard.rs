@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     Core, Error, RealmView, UserRecord,
-    auth::{email_challenge::Recipient, second_factor::CREDENTIALS},
+    auth::{challenge::Recipient, second_factor::CREDENTIALS},
     realm::{client_policies, flows::providers::EMAIL_FACTOR},
 };
 use keyraft_model::{EntityKind, UnixMs};

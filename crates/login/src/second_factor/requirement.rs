@@ -12,7 +12,7 @@ use keyraft_core::{
 };
 use keyraft_model::{
     FlowId,
-    credential_type::{OTP, PASSWORD, RECOVERY_CODES, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
+    credential_type::{OTP, PASSWORD, RECOVERY_CODES, SMS, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
 };
 
 use super::{GUARDED, guard, holds, needs_step_up_to_enrol, proofs_of};
@@ -26,16 +26,21 @@ use crate::{
 /// The id of this step. It belongs to no flow.
 const STEP: &str = "second-factor";
 /// The authenticator of each credential type, in the order of preference.
-const AUTHENTICATORS: [(&str, Authenticator); 5] = [
+const AUTHENTICATORS: [(&str, Authenticator); 6] = [
     (OTP, Authenticator::OtpForm),
     (WEBAUTHN, Authenticator::WebAuthn),
     (WEBAUTHN_PASSWORDLESS, Authenticator::WebAuthnPasswordless),
+    (SMS, Authenticator::SmsCode),
     (RECOVERY_CODES, Authenticator::RecoveryCodeForm),
     (PASSWORD, Authenticator::PasswordForm),
 ];
 /// The actions that enrol a first factor, in the order of preference.
-const ENROLMENTS: [Action; 3] =
-    [Action::ConfigureTotp, Action::WebAuthnRegister, Action::WebAuthnRegisterPasswordless];
+const ENROLMENTS: [Action; 4] = [
+    Action::ConfigureTotp,
+    Action::WebAuthnRegister,
+    Action::WebAuthnRegisterPasswordless,
+    Action::ConfigureSms,
+];
 /// The note of a login with the id of the user whom a passkey has verified.
 const USER_VERIFIED: &str = "uv";
 

@@ -1,6 +1,7 @@
 //! The configuration of required actions.
 
-use super::{Kind, Literal, Number, Setting, declare};
+use super::{Kind, Literal, Number, Setting, declare, flow_config};
+use crate::HookKind;
 
 declare!(
     pub const MAX_AUTH_AGE: Setting<i64> = Setting::number("max_auth_age", "Maximum Age of Authentication")
@@ -43,4 +44,24 @@ declare!(
         )
         .initial_json(Literal::Number(4))
         .at_least(0);
+    pub const SMS_HOOK: Setting = Setting::hook("keyraft.sms.hook", "SMS hook", HookKind::Sms)
+        .help("The hook that delivers the codes, both for this action and at sign-in.");
+    pub const SMS_PREFIXES: Setting = Setting::text("keyraft.sms.allowedPrefixes", "Allowed prefixes")
+        .help(
+            "Codes are sent only to numbers that start with one of these, such as +447, +3538. \
+             With *, users can cause messages to any destination at your cost.",
+        )
+        .required();
+    pub const SMS_COUNTRY_CODE: Setting =
+        Setting::text("keyraft.sms.defaultCountryCode", "Default country code")
+            .help("Completes a number that is typed without one, such as +44.");
+    pub const SMS_LIFESPAN: Setting<i64> =
+        Setting { key: "keyraft.sms.lifespan", ..flow_config::EMAIL_LIFESPAN }
+            .help("The time for which a code is valid, from 30 to 1800.");
+    pub const SMS_CODE_LENGTH: Setting<i64> =
+        Setting { key: "keyraft.sms.codeLength", ..flow_config::EMAIL_CODE_LENGTH }
+            .help("The number of digits, from 6 to 10.");
+    pub const SMS_RESEND_COOLDOWN: Setting<i64> =
+        Setting { key: "keyraft.sms.resendCooldown", ..flow_config::EMAIL_RESEND_COOLDOWN }
+            .help("The time before the user can ask for another code, from 0 to 600.");
 );

@@ -70,6 +70,7 @@ pub fn credential_type_key(kind: &str) -> &'static str {
         credential_type::WEBAUTHN => "accountSecurityKeys",
         credential_type::WEBAUTHN_PASSWORDLESS => "accountPasskeys",
         credential_type::RECOVERY_CODES => "accountRecoveryCodes",
+        credential_type::SMS => "keyraft-sms-display-name",
         credential_type::TRUSTED_DEVICE => "accountTrustedDevices",
         _ => "accountUnnamed",
     }

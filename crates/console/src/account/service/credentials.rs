@@ -36,12 +36,18 @@ pub(crate) struct Kind {
 }
 
 /// The types in Keycloak's order: by category, then by name.
-static KINDS: [Kind; 6] = [
+static KINDS: [Kind; 7] = [
     Kind {
         name: credential_type::PASSWORD,
         category: "basic-authentication",
         icon: "kcAuthenticatorPasswordClass",
         action: Some(Action::UpdatePassword),
+    },
+    Kind {
+        name: credential_type::SMS,
+        category: "two-factor",
+        icon: "kcAuthenticatorDefaultClass",
+        action: Some(Action::ConfigureSms),
     },
     Kind {
         name: credential_type::TRUSTED_DEVICE,
@@ -80,7 +86,7 @@ pub(crate) struct Container {
     pub(crate) kind: &'static Kind,
     /// The enabled action that adds a credential.
     pub(crate) create: Option<Action>,
-    /// The enabled action that replaces the password.
+    /// The enabled action that replaces the password or phone number.
     pub(crate) update: Option<Action>,
     pub(crate) removable: bool,
     pub(crate) held: Vec<Credential>,
@@ -134,14 +140,18 @@ impl Account {
             held.kind != credential_type::TRUSTED_DEVICE
                 || Details::of(held).expires.is_some_and(|expires| now < UnixMs(expires))
         });
-        let offered = offered_types(&self.realm);
+        let mut offered = offered_types(&self.realm);
+        // A required second factor uses a phone number without any step.
+        offered
+            .extend(all.iter().any(|held| held.kind == credential_type::SMS).then_some(credential_type::SMS));
         let container = |kind: &'static Kind| {
             let held: Vec<_> = all.iter().filter(|held| held.kind == kind.name).cloned().collect();
             let action = kind.action.filter(|action| self.is_enabled(*action));
             let is_of_directory =
                 held.iter().any(|held| held.extra.contains_key(federation::CREDENTIAL_LINK));
             let action = action.filter(|_| !(is_of_directory && self.is_read_only()));
-            let replaces = kind.name == credential_type::PASSWORD && !held.is_empty();
+            let replaces =
+                [credential_type::PASSWORD, credential_type::SMS].contains(&kind.name) && !held.is_empty();
             let (create, update) = if replaces { (None, action) } else { (action, None) };
             Container { kind, create, update, removable: self.is_removable(kind.name), held }
         };

@@ -14,7 +14,7 @@ use crate::{
         actor::Actor,
         audit::{Audit, IdPosition},
     },
-    realm::{flows::catalog, settings::required_actions::ACTIONS, user_profile::Fault},
+    realm::{flows::catalog, settings::required_actions::ACTIONS, sms::SmsSettings, user_profile::Fault},
     representation::input::AttributesInput,
 };
 
@@ -222,6 +222,7 @@ fn validated(
         let (field, message) = (wrong.key.to_owned(), "error-invalid-value".to_owned());
         return Err(Error::Profile(vec![Fault { field, message, params: vec![] }]));
     }
+    SmsSettings::parse(&config)?;
     Ok(config)
 }
 

@@ -7,7 +7,7 @@ use crate::{
     RealmView,
     admin::{Administration, realms::MASKED},
     identity::{actor::Actor, audit::IdPosition},
-    realm::flows::{catalog, email_options::EmailOptions, providers::Config},
+    realm::flows::{catalog, code_options::CodeOptions, providers::Config},
     representation::input::AttributesInput,
 };
 
@@ -101,6 +101,6 @@ fn validated(id: FlowId, input: &ConfigInput) -> Result<AuthenticatorConfig, Flo
     let mut config = input.config.as_ref().map(AttributesInput::to_attributes).unwrap_or_default();
     config.retain(|_, value| !value.is_empty());
     let config = AuthenticatorConfig { id, alias, config, ..AuthenticatorConfig::default() };
-    EmailOptions::of(Config(Some(&config))).map_err(FlowError::Rejected)?;
+    CodeOptions::of_email(Config(Some(&config))).map_err(FlowError::Rejected)?;
     Ok(config)
 }

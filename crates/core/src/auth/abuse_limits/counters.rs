@@ -54,9 +54,17 @@ impl Counter {
         let user = request.user.filter(|_| limit.is_per_user()).map_or("", |user| user.as_str());
         // The window is part of the name, so that markers of a longer window stop counting when it is shortened.
         let (prefix, secs) = (request.action.counter_prefix(), rate.window.secs());
-        // A flood elsewhere must not lift the limit on guesses. If the realm's own share is full, no code is checked.
-        let charged_to = if limit == Limit::WrongEmailCodes { realm.id.clone() } else { MARKER_REALM.into() };
-        Some(Self { limit, rate, name: format!("{prefix}|{secs}|{}|{unit}|{user}", realm.id), charged_to })
+        // A flood elsewhere must not lift the limits on guesses and SMS. If the realm's own share is full, they refuse.
+        let charged_to = if limit == Limit::WrongEmailCodes || limit.is_for_sms() {
+            realm.id.clone()
+        } else {
+            MARKER_REALM.into()
+        };
+        let mut name = format!("{prefix}|{secs}|{}|{unit}|{user}", realm.id);
+        if limit.is_for_sms() {
+            name.extend(["|", limit.name()]);
+        }
+        Some(Self { limit, rate, name, charged_to })
     }
 
     pub(super) fn window(&self) -> DurationMs {
@@ -120,8 +128,10 @@ impl Counters {
                 Ok(true) => return Ok(true),
                 // Another node took the slot first.
                 Ok(false) => {}
-                // Prevents mail flooding by a caller who has filled the markers' capacity first.
-                Err(Error::Busy) if counter.limit.is_for_failure_mails() => return Ok(false),
+                // Prevents mail flooding and SMS pumping by a caller who has filled the markers' capacity first.
+                Err(Error::Busy) if counter.limit.is_for_failure_mails() || counter.limit.is_for_sms() => {
+                    return Ok(false);
+                }
                 Err(Error::Busy) => {
                     note_uncounted(counter.limit, "state_full");
                     return Ok(true);

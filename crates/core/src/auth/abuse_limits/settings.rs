@@ -39,10 +39,17 @@ pub(super) enum Limit {
     RealmFailureMails,
     /// The event listener's emails about changed credentials.
     UserChangeMails,
+    UserSms,
+    /// Each phone number has a counter of its own, whichever users it belongs to.
+    NumberSms,
+    AddressSms,
+    /// Bounds the cost of SMS pumping with many accounts.
+    RealmSms,
+    WrongSmsCodes,
 }
 
 impl Limit {
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 15] = [
         Self::WrongClientSecrets,
         Self::FailedLogins,
         Self::Registrations,
@@ -53,6 +60,11 @@ impl Limit {
         Self::UserFailureMails,
         Self::RealmFailureMails,
         Self::UserChangeMails,
+        Self::UserSms,
+        Self::NumberSms,
+        Self::AddressSms,
+        Self::RealmSms,
+        Self::WrongSmsCodes,
     ];
 
     /// Its name in attributes, events and metrics.
@@ -68,6 +80,11 @@ impl Limit {
             Self::UserFailureMails => "failureMailsPerUser",
             Self::RealmFailureMails => "failureMailsPerRealm",
             Self::UserChangeMails => "changeMailsPerUser",
+            Self::UserSms => "smsPerUser",
+            Self::NumberSms => "smsPerNumber",
+            Self::AddressSms => "smsPerAddress",
+            Self::RealmSms => "smsPerRealm",
+            Self::WrongSmsCodes => "wrongSmsCodesPerUser",
         }
     }
 
@@ -79,7 +96,13 @@ impl Limit {
             Self::AddressMails => (100, 5),
             Self::UserMails => (10, 5),
             Self::UserMailsFromAddress => (5, 5),
-            Self::WrongEmailCodes | Self::UserChangeMails => (10, 60),
+            Self::WrongEmailCodes
+            | Self::UserChangeMails
+            | Self::WrongSmsCodes
+            | Self::UserSms
+            | Self::NumberSms => (10, 60),
+            Self::AddressSms => (50, 60),
+            Self::RealmSms => (500, 60),
             Self::UserFailureMails => (1, 60),
             Self::RealmFailureMails => (200, 60),
         };
@@ -92,7 +115,17 @@ impl Limit {
     }
 
     fn applies_on_every_network(self) -> bool {
-        matches!(self, Self::WrongEmailCodes | Self::UserChangeMails) || self.is_for_failure_mails()
+        matches!(self, Self::WrongEmailCodes | Self::UserChangeMails)
+            || self.is_for_failure_mails()
+            || (self.is_for_sms() && self != Self::AddressSms)
+    }
+
+    /// Whether it counts codes by SMS, which only authenticated users can cause.
+    pub(super) fn is_for_sms(self) -> bool {
+        matches!(
+            self,
+            Self::UserSms | Self::NumberSms | Self::AddressSms | Self::RealmSms | Self::WrongSmsCodes
+        )
     }
 
     /// Whether it counts emails that their recipient did not cause.
@@ -109,6 +142,8 @@ impl Limit {
                 | Self::WrongEmailCodes
                 | Self::UserFailureMails
                 | Self::UserChangeMails
+                | Self::UserSms
+                | Self::WrongSmsCodes
         )
     }
 }

@@ -40,6 +40,7 @@ pub enum Authenticator {
     ResetOtp,
     ResetPassword,
     SessionLimits,
+    SmsCode,
     Spnego,
     TrustDevice,
     UsernameForm,

@@ -1,4 +1,4 @@
-//! Keycloak's required actions.
+//! Keycloak's required actions, and Keyraft's own.
 //!
 //! One that refuses does so when a login is due to run it. An enabled one that is not listed refuses only the users who
 //! have it, and is never triggered for others; see [`crate::realm::required_actions::unknown_providers`].
@@ -49,4 +49,13 @@ pub const ACTIONS: &[ProviderDescriptor] = &[
     ProviderDescriptor::new(action_id::UPDATE_USER_LOCALE)
         .name("Update User Locale")
         .settings(settings![action_config::MAX_AUTH_AGE]),
+    ProviderDescriptor::new(action_id::CONFIGURE_SMS).name("Configure SMS").settings(settings![
+        action_config::SMS_HOOK,
+        action_config::SMS_PREFIXES,
+        action_config::SMS_COUNTRY_CODE,
+        action_config::SMS_LIFESPAN,
+        action_config::SMS_CODE_LENGTH,
+        action_config::SMS_RESEND_COOLDOWN,
+        action_config::MAX_AUTH_AGE
+    ]),
 ];

@@ -24,7 +24,7 @@ const OWN_KEYS: &str = "keyraft.";
 const OWN_PROVIDERS: &str = "keyraft-";
 
 /// The starts of the keys whose loss admits nobody.
-const HARMLESS: [&str; 15] = [
+const HARMLESS: [&str; 16] = [
     branding::PREFIX,
     broker_config::APP_IDS.key,
     broker_config::TRUST_USERNAME.key,
@@ -41,6 +41,7 @@ const HARMLESS: [&str; 15] = [
     client_attribute::SECOND_FACTOR_GROUPS,
     client_attribute::SECOND_FACTOR_REALM_ROLES,
     "keyraft.email.",
+    "keyraft.sms.",
 ];
 
 /// The effect of losing the keys that start alike. A key that lacks [`OWN_KEYS`] is reported only if it is here.
@@ -169,7 +170,7 @@ mod tests {
             x509_config::ALL,
         ];
         for key in declared.into_iter().flatten().map(|setting| setting.key) {
-            let is_own = of_key(key).is_some() || HARMLESS.contains(&key);
+            let is_own = of_key(key).is_some() || HARMLESS.iter().any(|start| key.starts_with(start));
             assert_ne!(keycloak.contains(&format!("{key:?}")), is_own, "{key}");
         }
     }

@@ -6,8 +6,7 @@
 use std::{net::IpAddr, sync::Arc};
 
 use keyraft_core::{
-    Core, Error, RealmView, UserRecord, auth::email_challenge::Recipient, runtime::spans,
-    services::mail::Smtp,
+    Core, Error, RealmView, UserRecord, auth::challenge::Recipient, runtime::spans, services::mail::Smtp,
 };
 use keyraft_model::{DurationMs, Event, EventType, UserId};
 use keyraft_web::mail::{Letterhead, MailedLink, RenderedEmail};
@@ -35,7 +34,7 @@ pub(super) async fn send(cx: &AuthContext, step: &EmailStep<'_>) -> Result<Resul
     // Computed with or without a recipient, so that both take equally long.
     let challenge = step.challenge(realm, cx.user.as_deref(), cx.now);
     let content = if step.has_code() {
-        Content::Code(cx.core().email_code(&challenge))
+        Content::Code(cx.core().code_of(&challenge))
     } else {
         let url = cx.url(email_link::ENDPOINT, None, false);
         Content::Link(mailing::with_key(&url, &cx.core().email_link_key(&challenge)))

@@ -85,7 +85,7 @@ macro_rules! except_denied {
             " AND (NOT $31 OR EXISTS (SELECT 1 FROM usr_link l WHERE l.realm_id = $1 AND l.usr_id = usr.id \
              AND ($32 = '' OR l.alias = $32) AND ($33 = '' OR l.subject = $33))) \
              AND (NOT $34 OR (NOT EXISTS (SELECT 1 FROM credential c WHERE c.realm_id = $1 AND c.usr_id = usr.id \
-                                            AND c.kind IN ($36, $37, $38, $39)) \
+                                            AND c.kind IN ($36, $37, $38, $39, $40)) \
                AND (EXISTS (SELECT 1 FROM credential c WHERE c.realm_id = $1 AND c.usr_id = usr.id AND c.kind = $35) \
                     OR usr.doc LIKE '%\"federationLink\":\"%')))"
         )
@@ -96,17 +96,17 @@ macro_rules! among {
     () => {
         " AND id IN (SELECT val FROM entry WHERE tag = 'u' \
           UNION SELECT usr_id FROM usr_grp WHERE realm_id = $1 AND grp_id IN (SELECT val FROM entry WHERE tag = 'g') \
-          UNION SELECT usr_id FROM usr_role WHERE realm_id = $1 AND role_id = $40 \
-          UNION SELECT usr_id FROM usr_org WHERE realm_id = $1 AND org_id = $41 AND ($42 < 0 OR managed = ($42 = 1)))"
+          UNION SELECT usr_id FROM usr_role WHERE realm_id = $1 AND role_id = $41 \
+          UNION SELECT usr_id FROM usr_org WHERE realm_id = $1 AND org_id = $42 AND ($43 < 0 OR managed = ($43 = 1)))"
     };
 }
 
 statements! {
-    PAGE_EXCEPT = concat!(entries!(), "SELECT doc, ver", except_denied!(), " ORDER BY username LIMIT $40 OFFSET $41");
+    PAGE_EXCEPT = concat!(entries!(), "SELECT doc, ver", except_denied!(), " ORDER BY username LIMIT $41 OFFSET $42");
     COUNT_EXCEPT = concat!(entries!(), "SELECT count(*)", except_denied!());
     /// Orders by an expression, or SQLite would walk the whole realm by username.
     PAGE_AMONG = concat!(entries!(), "SELECT doc, ver", except_denied!(), among!(),
-                         " ORDER BY username || '' LIMIT $43 OFFSET $44");
+                         " ORDER BY username || '' LIMIT $44 OFFSET $45");
     COUNT_AMONG = concat!(entries!(), "SELECT count(*)", except_denied!(), among!());
 }
 

@@ -61,12 +61,17 @@ fn abuse_limits() -> Vec<Field> {
         rate("failureMailsPerUser", "Emails about failed logins per user", "1/1h"),
         rate("failureMailsPerRealm", "Emails about failed logins in the realm", "200/1h"),
         rate("changeMailsPerUser", "Emails about changed credentials per user", "10/1h"),
+rate("smsPerUser", "SMS per user", "10/1h"),
+rate("smsPerNumber", "SMS per phone number", "10/1h"),
+rate("smsPerAddress", "SMS per IP address", "50/1h"),
+rate("smsPerRealm", "SMS in the realm", "500/1h"),
+rate("wrongSmsCodesPerUser", "Wrong SMS codes per user", "10/1h"),
         field("exemptNetworks", "Exempt networks").hint(
-            "Their requests are not limited. Write CIDR ranges with commas between them, or none. \
+            "Only wrong codes and SMS are limited for them. Write CIDR ranges with commas between them, or none. \
              If it is empty, loopback is exempt.",
         ),
         field("sharedNetworks", "Shared networks").hint(
-            "One of their IP addresses may stand for many users, so only the limit per user applies. \
+            "One of their IP addresses may stand for many users, so no limit per IP address applies. \
              If it is empty, these are the private networks.",
         ),
     ]

@@ -1,10 +1,16 @@
 //! A user's credentials.
 
-use keyraft_core::{UserRecord, auth::passwords::NewPassword, realm::federation};
+use keyraft_core::{
+    UserRecord,
+    auth::passwords::NewPassword,
+    realm::{federation, sms::PhoneNumber},
+};
 use keyraft_crypto::Secret;
 use keyraft_model::{
     Credential, EntityKind, UnixMs, User,
-    credential_type::{self, OTP, PASSWORD, RECOVERY_CODES, TRUSTED_DEVICE, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
+    credential_type::{
+        self, OTP, PASSWORD, RECOVERY_CODES, SMS, TRUSTED_DEVICE, WEBAUTHN, WEBAUTHN_PASSWORDLESS,
+    },
 };
 
 use super::{emails, frame, lockout, question, user_path};
@@ -53,6 +59,7 @@ fn kind(credential: &Credential) -> &str {
         WEBAUTHN => "Security key",
         WEBAUTHN_PASSWORDLESS => "Passkey",
         RECOVERY_CODES => "Recovery codes",
+        SMS => "Phone number for SMS",
         TRUSTED_DEVICE => "Trusted device",
         other => other,
     }
@@ -70,10 +77,16 @@ pub(super) fn name(credential: &Credential) -> String {
     }
 }
 
-/// The algorithm of a credential, or the reason why it is not used.
+/// The algorithm or phone number of a credential, or the reason why it is not used.
 fn details(credential: &Credential) -> Text {
     if !credential_type::is_built(&credential.kind) {
         return Text::state(State::Care, "Keyraft cannot verify this type");
+    }
+    if credential.kind == SMS {
+        return match PhoneNumber::of(credential) {
+            Some(number) => Text::code(number.as_str()),
+            None => Text::state(State::Care, "Not an international phone number"),
+        };
     }
     let data: Value = serde_json::from_str(&credential.credential_data).unwrap_or_default();
     Text::join(

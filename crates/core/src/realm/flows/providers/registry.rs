@@ -342,6 +342,18 @@ pub const AUTHENTICATORS: &[Provider] = &[
          If no, create new user",
         )
         .settings(settings![flow_config::REQUIRE_PASSWORD_UPDATE_AFTER_REGISTRATION]),
+    ProviderDescriptor::with(
+        "keyraft-sms-code",
+        step(A::SmsCode)
+            .label(credential_type::SMS)
+            .checking(credential_type::SMS)
+            .enrolled_by(action_id::CONFIGURE_SMS),
+    )
+    .name("SMS Code")
+    .help(
+        "Sends a one-time code to the user's verified phone number and checks it. An earlier step must \
+         authenticate the user. Its settings are those of the required action Configure SMS.",
+    ),
     // Set up for every user. Otherwise changing the address, which makes it unverified, would skip a second factor.
     ProviderDescriptor::with(
         "keyraft-email-code",

@@ -538,6 +538,30 @@ pub(super) const CAUSES: &[Cause] = &[
         fix: fixes::EMAIL,
     },
     Cause {
+        signs: &[Code("sms_not_configured")],
+        summary: "The settings for SMS are missing or invalid.",
+        remedy: "Register the required action Configure SMS, and set its hook and allowed prefixes.",
+        fix: fixes::REQUIRED_ACTIONS,
+    },
+    Cause {
+        signs: &[Code("sms_number_not_allowed")],
+        summary: "The phone number starts with none of the allowed prefixes.",
+        remedy: "If you expect users there, add the prefix to the required action Configure SMS.",
+        fix: fixes::REQUIRED_ACTIONS,
+    },
+    Cause {
+        signs: &[Code("sms_number_invalid")],
+        summary: "The user's stored phone number is not an international one.",
+        remedy: "Delete the credential, so that the user can verify a number.",
+        fix: fixes::USER_CREDENTIALS,
+    },
+    Cause {
+        signs: &[Code("sms_first_factor_missing")],
+        summary: "The flow asks for a code by SMS before the user is authenticated.",
+        remedy: "Move the step after the password or another credential.",
+        fix: fixes::FLOWS,
+    },
+    Cause {
         signs: &[Code("rate_limited"), Code("rateLimitedMessage")],
         summary: "An abuse limit was reached.",
         remedy: "The caller can wait. Raise the limit if many users share an IP address.",

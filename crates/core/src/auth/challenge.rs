@@ -1,7 +1,7 @@
-//! Derives and checks the codes and links with which users sign in by email.
+//! Derives and checks the codes and links with which users sign in by email or SMS.
 //!
 //! Neither is stored. Each is a keyed hash of its [`Challenge`], so it is void in another login, for another user and
-//! after the email address has changed. The browser carries the challenge and can replay it, so guesses and use are
+//! for another address or number. The browser carries the challenge and can replay it, so guesses and use are
 //! recorded in single-use markers. To prevent account enumeration, a wrong code takes the time of the same number of
 //! commands whether or not there is a recipient.
 
@@ -18,7 +18,7 @@ use super::{
     credential_check::CredentialCheck,
     eligibility,
 };
-use crate::{Core, Error, RealmView, UserRecord, realm::flows::email_options::EmailOptions};
+use crate::{Core, Error, RealmView, UserRecord, realm::flows::code_options::CodeOptions};
 
 /// The number of guesses at one code.
 pub const MAX_GUESSES: u8 = 5;
@@ -26,17 +26,26 @@ pub const MAX_GUESSES: u8 = 5;
 /// The lifespan of a marker. It exceeds the longest lifespan of a code, which an administrator may raise at any time.
 const MARKER_LIFESPAN: DurationMs = DurationMs::from_secs(1_860);
 
-/// A user who can sign in by email.
+/// The way in which a challenge reaches its recipient.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Channel {
+    /// An email.
+    Email,
+    /// A text message.
+    Sms,
+}
+
+/// The user to whom a code or link is sent.
 #[derive(Clone, Copy, Debug)]
 pub struct Recipient<'a> {
     /// The user's id.
     pub user: &'a UserId,
-    /// The verified email address.
+    /// The verified email address, or the phone number.
     pub address: &'a str,
 }
 
 impl<'a> Recipient<'a> {
-    /// Returns the user as a recipient.
+    /// Returns the user as the recipient of an email.
     ///
     /// An unverified address does not count. It may be a victim's, entered so that they sign in to the attacker's
     /// account (pre-hijacking), or a mistyped one, whose owner would get the account.
@@ -52,26 +61,32 @@ impl<'a> Recipient<'a> {
     }
 }
 
-/// One email of one login.
+/// One message of one login.
 #[derive(Clone, Copy, Debug)]
 pub struct Challenge<'a> {
     /// The realm.
     pub realm: &'a RealmView,
-    /// The recipient; `None` if no email was sent, so that every answer is wrong.
+    /// The way in which it is sent.
+    pub channel: Channel,
+    /// The recipient; `None` if nothing was sent, so that every answer is wrong.
     pub recipient: Option<Recipient<'a>>,
     /// The id of the login, which is derived from the browser and the tab.
     pub login: &'a str,
-    /// The id of the execution.
+    /// The id of the execution, or another name for the step of the login.
     pub execution: &'a str,
     /// The time of sending.
     pub sent_at: UnixMs,
-    /// The execution's configuration.
-    pub options: EmailOptions,
+    /// The lifespan and length of the code.
+    pub options: CodeOptions,
 }
 
 impl Challenge<'_> {
     fn identity(&self, purpose: &str) -> Vec<u8> {
         let recipient = self.recipient.map(|recipient| (recipient.user, recipient.address));
+        let purpose = match self.channel {
+            Channel::Email => format!("email-{purpose}"),
+            Channel::Sms => format!("sms-{purpose}"),
+        };
         json!([purpose, self.login, self.execution, self.sent_at.0, recipient]).to_string().into_bytes()
     }
 
@@ -91,16 +106,16 @@ impl Challenge<'_> {
 
 impl Core {
     /// Returns the code of a challenge.
-    pub fn email_code(&self, challenge: &Challenge<'_>) -> String {
-        digits(&self.email_secret(challenge, "email-code"), challenge.options.code_length)
+    pub fn code_of(&self, challenge: &Challenge<'_>) -> String {
+        digits(&self.challenge_secret(challenge, "code"), challenge.options.code_length)
     }
 
     /// Returns the secret in the link of a challenge.
     pub fn email_link_key(&self, challenge: &Challenge<'_>) -> String {
-        encoding::base64url(&self.email_secret(challenge, "email-link"))
+        encoding::base64url(&self.challenge_secret(challenge, "link"))
     }
 
-    fn email_secret(&self, challenge: &Challenge<'_>, purpose: &str) -> [u8; 32] {
+    fn challenge_secret(&self, challenge: &Challenge<'_>, purpose: &str) -> [u8; 32] {
         let keys = self.keys.derive("email-challenge", challenge.realm.id.as_str());
         keys.current().keyed_hash(&challenge.identity(purpose))
     }
@@ -111,7 +126,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::RateLimited`] after too many failures from `ip`; [`Error::Busy`]; [`Error::Unavailable`].
-    pub async fn check_email_code(
+    pub async fn check_sent_code(
         &self,
         challenge: &Challenge<'_>,
         code: &str,
@@ -143,6 +158,20 @@ impl Core {
         self.end_limited_login(limited, check).await
     }
 
+    /// Checks and consumes a code that verifies a new recipient. A wrong one is limited like any guess, but is no failed
+    /// login.
+    ///
+    /// # Errors
+    /// [`Error::Busy`]; [`Error::Unavailable`].
+    pub async fn confirm_recipient(
+        &self,
+        challenge: &Challenge<'_>,
+        code: &str,
+        ip: IpAddr,
+    ) -> Result<bool, Error> {
+        Ok(self.guess(challenge, code, ip).await? == Guess::Correct)
+    }
+
     /// Checks the key of a link and consumes it if it is correct. A key cannot be guessed, so a wrong one is not counted.
     ///
     /// # Errors
@@ -168,12 +197,12 @@ impl Core {
     }
 
     async fn guess(&self, challenge: &Challenge<'_>, code: &str, ip: IpAddr) -> Result<Guess, Error> {
-        let (realm, view) = (challenge.realm, self.sessions.view().await?);
+        let view = self.sessions.view().await?;
         let Some(Recipient { user, .. }) = challenge.recipient.filter(|_| !challenge.is_expired(view.now()))
         else {
             return self.simulate_guess().await.map(|()| Guess::Wrong);
         };
-        if Self::has_too_many_wrong_codes(realm, user, ip, &view) {
+        if Self::has_too_many_wrong_codes(challenge, user, ip, &view) {
             return self.simulate_guess().await.map(|()| Guess::Limited);
         }
         // Taken before the comparison, so that parallel guesses cannot exceed the limit.
@@ -181,8 +210,8 @@ impl Core {
             return self.simulate_guess().await.map(|()| Guess::Wrong);
         }
         let code: String = code.chars().filter(|letter| !letter.is_whitespace()).collect();
-        let is_correct = digest::constant_time_eq(code.as_bytes(), self.email_code(challenge).as_bytes());
-        if !self.may_disclose_code_check(realm, user, ip, is_correct).await? {
+        let is_correct = digest::constant_time_eq(code.as_bytes(), self.code_of(challenge).as_bytes());
+        if !self.may_disclose_code_check(challenge, user, ip, is_correct).await? {
             return Ok(Guess::Limited);
         }
         Ok(if is_correct && self.consume(challenge, user).await? { Guess::Correct } else { Guess::Wrong })
@@ -192,7 +221,7 @@ impl Core {
     async fn take_guess(&self, challenge: &Challenge<'_>, user: &UserId) -> Result<bool, Error> {
         let view = self.sessions.view().await?;
         for number in 0..MAX_GUESSES {
-            let key = challenge.marker(user, &format!("email-guess-{number}"));
+            let key = challenge.marker(user, &format!("guess-{number}"));
             if view.is_taken(&key) {
                 continue;
             }
@@ -205,7 +234,7 @@ impl Core {
     }
 
     async fn consume(&self, challenge: &Challenge<'_>, user: &UserId) -> Result<bool, Error> {
-        let key = challenge.marker(user, "email-used");
+        let key = challenge.marker(user, "used");
         self.sessions.take_issued(key, challenge.sent_at, MARKER_LIFESPAN).await
     }
 

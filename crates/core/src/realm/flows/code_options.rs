@@ -1,32 +1,42 @@
-//! Reads and validates the configuration of `keyraft-email-code` and `keyraft-email-link`.
+//! Reads and validates the options of the codes and links that are sent by email or SMS.
 
-use keyraft_model::{DurationMs, HasSettings as _, setting::flow_config};
+use keyraft_model::{
+    DurationMs, HasSettings, Setting,
+    setting::{InvalidNumber, flow_config},
+};
 
 use crate::realm::flows::providers::Config;
 
-/// The configuration of one execution.
+/// The properties of a code or link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct EmailOptions {
+pub struct CodeOptions {
     /// The time for which a code or link is valid.
     pub lifespan: DurationMs,
     /// The number of digits of a code.
     pub code_length: u8,
-    /// The time before another email can be requested.
+    /// The time before another one can be requested.
     pub resend_cooldown: DurationMs,
 }
 
-impl EmailOptions {
-    /// Reads a configuration. A missing or blank value selects the default.
+impl CodeOptions {
+    /// Reads the configuration of an email step. A missing or blank value selects the default.
     ///
     /// # Errors
     /// A sentence that names the invalid key and its range.
-    pub fn of(config: Config<'_>) -> Result<Self, String> {
-        let number = |setting| config.checked::<i64>(setting).map_err(|wrong| wrong.to_string());
+    pub fn of_email(config: Config<'_>) -> Result<Self, String> {
+        let settings =
+            [flow_config::EMAIL_LIFESPAN, flow_config::EMAIL_CODE_LENGTH, flow_config::EMAIL_RESEND_COOLDOWN];
+        Self::read(&config, &settings).map_err(|wrong| wrong.to_string())
+    }
+
+    pub(crate) fn read(
+        config: &impl HasSettings,
+        &[lifespan, code_length, resend_cooldown]: &[Setting<i64>; 3],
+    ) -> Result<Self, InvalidNumber> {
         Ok(Self {
-            lifespan: DurationMs::from_secs(number(flow_config::EMAIL_LIFESPAN)?),
-            code_length: u8::try_from(number(flow_config::EMAIL_CODE_LENGTH)?)
-                .map_err(|error| error.to_string())?,
-            resend_cooldown: DurationMs::from_secs(number(flow_config::EMAIL_RESEND_COOLDOWN)?),
+            lifespan: DurationMs::from_secs(config.checked(lifespan)?),
+            code_length: u8::try_from(config.checked(code_length)?).expect("the setting's range fits a byte"),
+            resend_cooldown: DurationMs::from_secs(config.checked(resend_cooldown)?),
         })
     }
 }
@@ -38,10 +48,10 @@ mod tests {
     use super::*;
     use crate::realm::flows::catalog;
 
-    fn read(key: &str, value: &str) -> Result<EmailOptions, String> {
+    fn read(key: &str, value: &str) -> Result<CodeOptions, String> {
         let mut config = AuthenticatorConfig::default();
         config.config.insert(key.to_owned(), value.to_owned());
-        EmailOptions::of(Config(Some(&config)))
+        CodeOptions::of_email(Config(Some(&config)))
     }
 
     #[test]
@@ -65,7 +75,7 @@ mod tests {
             for setting in catalog::find(id).unwrap().settings {
                 assert_eq!(
                     read(setting.key, &setting.initial.unwrap().text()),
-                    EmailOptions::of(Config(None))
+                    CodeOptions::of_email(Config(None))
                 );
             }
         }

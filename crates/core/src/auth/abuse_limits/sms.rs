@@ -1,0 +1,56 @@
+//! Limits the codes that are sent by SMS, against SMS pumping and the flooding of a phone.
+
+use std::net::IpAddr;
+
+use keyraft_crypto::encoding;
+
+use super::{Action, Request, counters::Counter, settings::Limit};
+use crate::{Core, Error, RealmView, auth::challenge::Recipient};
+
+/// The reason for sending a code. Each has counters of its own, so that enrolling a victim's number, or many numbers,
+/// keeps nobody from signing in.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SmsPurpose {
+    /// The user signs in with their verified number.
+    SignIn,
+    /// The user verifies a number that they have typed.
+    VerifyNumber,
+}
+
+impl SmsPurpose {
+    /// Its name in events and hook calls.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::SignIn => "sign-in",
+            Self::VerifyNumber => "verify-number",
+        }
+    }
+}
+
+impl Core {
+    /// Counts an SMS, and returns whether it may be sent. A refusal emits an event.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn may_send_sms(
+        &self,
+        realm: &RealmView,
+        purpose: SmsPurpose,
+        to: Recipient<'_>,
+        ip: IpAddr,
+    ) -> Result<bool, Error> {
+        let request = Request { action: Action::Sms(purpose), realm, ip, user: Some(to.user) };
+        let of = |limit| Counter::of(request, limit);
+        let of_number = of(Limit::NumberSms).map(|mut counter| {
+            // Keeps phone numbers out of the Raft log.
+            let keys = self.keys.derive("sms-counter", realm.id.as_str());
+            counter.name.push_str(&encoding::base64url(&keys.current().keyed_hash(to.address.as_bytes())));
+            counter
+        });
+        let counters: Vec<_> = [of(Limit::UserSms), of_number, of(Limit::AddressSms), of(Limit::RealmSms)]
+            .into_iter()
+            .flatten()
+            .collect();
+        self.count_or_report(request, &counters).await
+    }
+}

@@ -1,0 +1,128 @@
+//! `keyraft-configure-sms`: verifies a phone number with a code, and stores it in place of the user's previous one.
+
+use async_trait::async_trait;
+use axum::response::{IntoResponse as _, Response};
+use keyraft_core::{
+    Error, UserRecord,
+    auth::abuse_limits::SmsPurpose,
+    realm::{
+        required_actions::Action,
+        sms::{PhoneNumber, SmsSettings},
+    },
+};
+use keyraft_model::{EventType, action_id};
+use keyraft_web::{Fields, Page, layout, time};
+
+use super::{ActionOutcome, RequiredAction, end_others, is_cancellable};
+use crate::{
+    auth_context::AuthContext,
+    pages::{ConfigureSmsPage, SentSms},
+    sms::{self, SentCode, SmsCodes},
+    view::{self, Notice},
+};
+
+/// The note with the text of the number's field, which is shown again after an error and for a correction.
+const TYPED: &str = "sms.typed";
+
+pub(super) struct ConfigureSms;
+
+#[async_trait]
+impl RequiredAction for ConfigureSms {
+    fn page(&self, cx: &AuthContext, action: Action, user: &UserRecord, notice: &Notice) -> Response {
+        let t = view::texts(cx);
+        let client = view::client_name(&cx.browser, &t);
+        let page = ConfigureSmsPage {
+            t: &t,
+            frame: &view::frame(cx, &t, &client),
+            action: &cx.url("required-action", Some(action.alias()), true),
+            notice: match notice {
+                Notice::Problem(key) => Some(layout::Notice::new(layout::Tone::Error, t.get(key))),
+                _ => None,
+            },
+            typed: cx.auth_session.notes.get(TYPED).map_or("", String::as_str),
+            sent: codes(cx)
+                .last(cx)
+                .map(|sent| SentSms { to: sent.to.as_str().to_owned(), at: time::clock(sent.at) }),
+            may_cancel: is_cancellable(cx, action, user),
+        };
+        Page::new(&page, &t).into_response()
+    }
+
+    async fn submit(
+        &self,
+        cx: &mut AuthContext,
+        _: Action,
+        user: &UserRecord,
+        form: &Fields,
+    ) -> Result<ActionOutcome, Error> {
+        let codes = codes(cx);
+        let result = match (form.get("phoneNumber"), codes.last(cx)) {
+            (Some(typed), _) => send_to_typed(cx, typed).await?,
+            (None, Some(sent)) if form.has("send") => codes.send(cx, sent.to).await?,
+            (None, Some(sent)) if !form.has("changeNumber") => return confirm(cx, user, &sent, form).await,
+            (None, _) => {
+                codes.forget(cx);
+                Ok(())
+            }
+        };
+        Ok(ActionOutcome::Retry(result.err().map_or(Notice::None, Notice::Problem)))
+    }
+
+    /// It replaces a second factor, which a password alone must not do.
+    fn awaits_step_up(&self) -> bool {
+        true
+    }
+}
+
+fn codes(cx: &AuthContext) -> SmsCodes {
+    SmsCodes::of(cx, SmsPurpose::VerifyNumber)
+}
+
+async fn send_to_typed(cx: &mut AuthContext, typed: &str) -> Result<Result<(), sms::Problem>, Error> {
+    cx.auth_session.notes.insert(TYPED.to_owned(), typed.chars().take(PhoneNumber::MAX_INPUT).collect());
+    let country_code =
+        SmsSettings::of(&cx.browser.realm.required_actions).and_then(|settings| settings.country_code);
+    let (codes, number) = (codes(cx), PhoneNumber::parse(typed, country_code));
+    if codes.last(cx).map(|sent| sent.to) != number {
+        codes.forget(cx);
+    }
+    let Some(number) = number else { return Ok(Err("smsNumberInvalid")) };
+    codes.send(cx, number).await
+}
+
+/// Stores the number that the code was sent to, if the form has that code.
+async fn confirm(
+    cx: &mut AuthContext,
+    user: &UserRecord,
+    sent: &SentCode,
+    form: &Fields,
+) -> Result<ActionOutcome, Error> {
+    let (codes, masked) = (codes(cx), sent.to.masked());
+    let details = [
+        sms::EVENT_DETAIL,
+        ("custom_required_action", action_id::CONFIGURE_SMS),
+        ("phone_number", masked.as_str()),
+    ];
+    let is_correct = match codes.challenge(cx, sent).zip(form.filled("code")) {
+        Some((challenge, code)) => {
+            Box::pin(cx.core().confirm_recipient(&challenge, code, cx.browser.origin.client_ip)).await?
+        }
+        None => false,
+    };
+    if !is_correct {
+        cx.event(EventType::UpdateCredentialError, Some("invalid_user_credentials"), &details);
+        return Ok(ActionOutcome::Retry(Notice::Problem(sms::WRONG_CODE)));
+    }
+    if !cx.take_link().await? {
+        return Ok(ActionOutcome::Stale);
+    }
+    let credential = sent.to.to_credential(cx.now);
+    cx.core().admin().replace_credential(&cx.browser.realm, &user.user.id, &credential).await?;
+    codes.forget(cx);
+    cx.auth_session.notes.remove(TYPED);
+    cx.event(EventType::UpdateCredential, None, &details);
+    if form.has("logout-sessions") {
+        end_others(cx, user).await?;
+    }
+    Ok(ActionOutcome::Completed)
+}

@@ -1,0 +1,116 @@
+//! `keyraft-sms-code`: sends a code to the user's verified phone number and checks it. It is never the first factor.
+
+use async_trait::async_trait;
+use axum::response::{IntoResponse as _, Response};
+use keyraft_core::{
+    Error,
+    auth::{abuse_limits::SmsPurpose, credential_check::CredentialCheck},
+    realm::sms::{PhoneNumber, SmsSettings},
+};
+use keyraft_model::{EventType, credential_type};
+use keyraft_web::{Fields, Page, time};
+
+use super::{Authenticate, Form};
+use crate::{
+    auth_context::AuthContext,
+    flow::{Facts, Prompt},
+    pages::{SentSms, SmsCodePage},
+    sms::{self, SentCode, SmsCodes},
+    view::{self, Notice, StepForm},
+};
+
+pub(super) struct SmsCode;
+
+impl Authenticate for SmsCode {
+    fn is_broken(&self, _: &Prompt, facts: &Facts<'_>) -> bool {
+        SmsSettings::of(&facts.realm.required_actions).is_none()
+    }
+}
+
+#[async_trait]
+impl Form for SmsCode {
+    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
+        let is_due = notice == Notice::None && cx.has_answered() && pending(cx).await?.is_none();
+        let notice = if is_due { send(cx).await? } else { notice };
+        let sent = pending(cx).await?;
+        cx.show(|cx| view::step(cx, prompt, &notice, |cx, form| render(cx, form, sent.as_ref()))).await
+    }
+
+    async fn verify(
+        &self,
+        cx: &mut AuthContext,
+        prompt: &Prompt,
+        form: &Fields,
+    ) -> Result<Option<Response>, Error> {
+        if form.has("send") {
+            let notice = send(cx).await?;
+            return cx.page(prompt, notice).await.map(Some);
+        }
+        let error = match check(cx, form.filled("code")).await? {
+            CredentialCheck::Valid(attempt) => {
+                cx.attempt = attempt;
+                codes(cx).forget(cx);
+                let user = cx.user.clone();
+                return cx
+                    .record_success(&prompt.execution, user.as_ref(), credential_type::SMS)
+                    .await
+                    .map(|()| None);
+            }
+            CredentialCheck::Invalid => "invalid_user_credentials",
+            CredentialCheck::Locked => "user_temporarily_disabled",
+        };
+        cx.event(EventType::LoginError, Some(error), &[sms::EVENT_DETAIL]);
+        cx.page(prompt, Notice::Problem(sms::WRONG_CODE)).await.map(Some)
+    }
+}
+
+fn codes(cx: &AuthContext) -> SmsCodes {
+    SmsCodes::of(cx, SmsPurpose::SignIn)
+}
+
+/// The verified number of an authenticated user.
+async fn number(cx: &AuthContext) -> Result<Option<PhoneNumber>, Error> {
+    let Some(user) = cx.user.as_ref().filter(|_| !cx.is_unauthenticated()) else { return Ok(None) };
+    Ok(cx.core().credentials(&cx.browser.realm.id, &user.user.id).await?.iter().find_map(PhoneNumber::of))
+}
+
+/// The last code, unless it went to a number that is no longer the user's.
+async fn pending(cx: &AuthContext) -> Result<Option<SentCode>, Error> {
+    let number = number(cx).await?;
+    Ok(codes(cx).last(cx).filter(|sent| Some(&sent.to) == number.as_ref()))
+}
+
+async fn send(cx: &mut AuthContext) -> Result<Notice, Error> {
+    let codes = codes(cx);
+    let (error, problem) = match number(cx).await? {
+        Some(to) => return Ok(codes.send(cx, to).await?.err().map_or(Notice::None, Notice::Problem)),
+        // Prevents SMS pumping and user enumeration with nothing but a username.
+        None if cx.is_unauthenticated() => ("sms_first_factor_missing", sms::SEND_FAILED),
+        None => ("sms_number_invalid", sms::NOT_ALLOWED),
+    };
+    codes.emit(cx, Some(error), &[]);
+    Ok(Notice::Problem(problem))
+}
+
+async fn check(cx: &AuthContext, code: Option<&str>) -> Result<CredentialCheck, Error> {
+    let (codes, sent) = (codes(cx), pending(cx).await?);
+    let Some((challenge, code)) = sent.as_ref().and_then(|sent| codes.challenge(cx, sent)).zip(code) else {
+        return Ok(CredentialCheck::Invalid);
+    };
+    Box::pin(cx.core().check_sent_code(&challenge, code, cx.browser.origin.client_ip, true)).await
+}
+
+fn render(cx: &AuthContext, form: StepForm<'_>, sent: Option<&SentCode>) -> Response {
+    let page = SmsCodePage {
+        t: form.t,
+        frame: form.frame,
+        action: form.action,
+        username: view::name_of(cx),
+        restart: Some(form.restart),
+        notice: form.notice,
+        // The reader may have only the password.
+        sent: sent.map(|sent| SentSms { to: sent.to.masked(), at: time::clock(sent.at) }),
+        has_other_way: form.has_other_way,
+    };
+    Page::new(&page, form.t).into_response()
+}

@@ -1,0 +1,160 @@
+//! Sends codes by SMS through the realm's hook, for `keyraft-sms-code` and `keyraft-configure-sms`.
+//!
+//! The only state is a sealed note with the time of sending and the number; the code is derived from a [`Challenge`].
+
+use http::header::USER_AGENT;
+use keyraft_core::{
+    Error, UserRecord,
+    auth::{
+        abuse_limits::SmsPurpose,
+        challenge::{Challenge, Channel, Recipient},
+    },
+    realm::sms::{PhoneNumber, SmsSettings},
+    services::hooks::{self, HookCall, HookError, payload},
+};
+use keyraft_model::{EventType, HookKind, UnixMs, credential_type};
+use serde::de::IgnoredAny;
+use serde_json::json;
+
+use crate::{auth_context::AuthContext, view};
+
+/// The message key of the reason why no code was sent.
+pub(crate) type Problem = &'static str;
+
+/// The message key for a code that is wrong, expired or used.
+pub(crate) const WRONG_CODE: &str = "smsCodeInvalid";
+/// The problem of a number that gets no messages.
+pub(crate) const NOT_ALLOWED: Problem = "smsNumberNotAllowed";
+/// The problem that the user can do nothing about.
+pub(crate) const SEND_FAILED: Problem = "smsSendFailed";
+/// The detail of every event about a code or number.
+pub(crate) const EVENT_DETAIL: (&str, &str) = ("credential_type", credential_type::SMS);
+
+/// The time and recipient of a code.
+pub(crate) struct SentCode {
+    pub(crate) at: UnixMs,
+    pub(crate) to: PhoneNumber,
+}
+
+/// The codes of one login for one purpose.
+pub(crate) struct SmsCodes {
+    purpose: SmsPurpose,
+    login: String,
+}
+
+impl SmsCodes {
+    pub(crate) fn of(cx: &AuthContext, purpose: SmsPurpose) -> Self {
+        Self { purpose, login: cx.login_id() }
+    }
+
+    /// The last code that was sent.
+    pub(crate) fn last(&self, cx: &AuthContext) -> Option<SentCode> {
+        let (at, to) = cx.auth_session.notes.get(&self.note_name())?.split_once(' ')?;
+        Some(SentCode { at: UnixMs(at.parse().ok()?), to: PhoneNumber::parse(to, None)? })
+    }
+
+    pub(crate) fn forget(&self, cx: &mut AuthContext) {
+        cx.auth_session.notes.remove(&self.note_name());
+    }
+
+    /// The challenge of a code; `None` if the realm is not set up for SMS.
+    pub(crate) fn challenge<'a>(&'a self, cx: &'a AuthContext, sent: &'a SentCode) -> Option<Challenge<'a>> {
+        let realm = &cx.browser.realm;
+        Some(Challenge {
+            realm,
+            channel: Channel::Sms,
+            recipient: cx
+                .user
+                .as_ref()
+                .map(|user| Recipient { user: &user.user.id, address: sent.to.as_str() }),
+            login: &self.login,
+            execution: self.purpose.as_str(),
+            sent_at: sent.at,
+            options: SmsSettings::of(&realm.required_actions)?.options,
+        })
+    }
+
+    /// Sends a new code to the login's user, who must be authenticated.
+    pub(crate) async fn send(
+        &self,
+        cx: &mut AuthContext,
+        to: PhoneNumber,
+    ) -> Result<Result<(), Problem>, Error> {
+        // The previous step's attempt must not stay reserved while a slow hook answers.
+        cx.attempt.settle(&cx.login.services().core.sessions).await?;
+        let code = SentCode { at: cx.now, to };
+        let result = Box::pin(self.deliver(cx, &code)).await?;
+        if result.is_ok() {
+            cx.auth_session.notes.insert(self.note_name(), format!("{} {}", code.at.0, code.to.as_str()));
+        }
+        Ok(result)
+    }
+
+    /// Emits the event of a code that was sent or, with an error, was not. Keycloak has no event type for an SMS.
+    pub(crate) fn emit(&self, cx: &AuthContext, error: Option<&str>, details: &[(&str, &str)]) {
+        let kind = EventType::CustomRequiredAction;
+        let mut all = vec![EVENT_DETAIL, ("sms_purpose", self.purpose.as_str())];
+        all.extend_from_slice(details);
+        cx.event(if error.is_some() { kind.error() } else { kind }, error, &all);
+    }
+
+    async fn deliver(&self, cx: &AuthContext, code: &SentCode) -> Result<Result<(), Problem>, Error> {
+        let realm = &cx.browser.realm;
+        let (Some(settings), Some(challenge), Some(user)) =
+            (SmsSettings::of(&realm.required_actions), self.challenge(cx, code), cx.user.as_deref())
+        else {
+            self.emit(cx, Some("sms_not_configured"), &[]);
+            return Ok(Err(SEND_FAILED));
+        };
+        let masked = code.to.masked();
+        let (number, hook) = (("phone_number", masked.as_str()), ("hook", settings.hook));
+        if !settings.allows(&code.to) {
+            self.emit(cx, Some("sms_number_not_allowed"), &[number]);
+            return Ok(Err(NOT_ALLOWED));
+        }
+        // The cooldown is a courtesy, which a replayed cookie evades; the abuse limits bound the number of messages.
+        if self.last(cx).is_some_and(|last| cx.now < last.at.plus(settings.options.resend_cooldown)) {
+            return Ok(Err("smsTooSoon"));
+        }
+        let recipient = Recipient { user: &user.user.id, address: code.to.as_str() };
+        if !cx.core().may_send_sms(realm, self.purpose, recipient, cx.browser.origin.client_ip).await? {
+            return Ok(Err("rateLimitedMessage"));
+        }
+        if let Err(error) = self.call(cx, settings.hook, user, &code.to, &challenge).await {
+            self.emit(cx, Some(hooks::FAILED), &[number, hook, ("reason", &error.to_string())]);
+            return Ok(Err(SEND_FAILED));
+        }
+        self.emit(cx, None, &[number, hook]);
+        Ok(Ok(()))
+    }
+
+    async fn call(
+        &self,
+        cx: &AuthContext,
+        hook: &str,
+        user: &UserRecord,
+        to: &PhoneNumber,
+        challenge: &Challenge<'_>,
+    ) -> Result<IgnoredAny, HookError> {
+        let (browser, t, code) = (&cx.browser, view::texts(cx), cx.core().code_of(challenge));
+        let user_agent = browser.headers.get(USER_AGENT).and_then(|value| value.to_str().ok());
+        let data = json!({
+            "to": to.as_str(),
+            "text": t.with("smsText", &[&code, &t.resolve(browser.realm.title())]),
+            "code": code,
+            "locale": t.lang(),
+            "expiresIn": challenge.options.lifespan.secs(),
+            "purpose": self.purpose.as_str(),
+            "user": payload::user(&browser.realm, user),
+            "client": payload::client(&browser.client.client),
+            "request": payload::request(Some(&browser.origin.client_ip.to_string()), user_agent),
+        });
+        cx.core()
+            .call_hook(&browser.realm, HookCall { hook, kind: HookKind::Sms, operation: "sms.send", data })
+            .await
+    }
+
+    fn note_name(&self) -> String {
+        format!("sms.{}", self.purpose.as_str())
+    }
+}
