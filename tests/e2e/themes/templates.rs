@@ -177,10 +177,11 @@ async fn keycloakify_theme_gets_a_context_and_a_wider_policy_on_its_own_pages_on
 }
 
 #[tokio::test]
-async fn markup_from_a_realm_does_not_reach_a_keycloakify_theme() -> Result<()> {
+async fn keycloakify_theme_gets_the_markup_of_its_own_texts_but_not_a_realms() -> Result<()> {
     const MARKUP: &str = "<x-markup onclick=a>";
     let themes = Folder::new()?;
     write(&themes, "register.ftl", GENERATED)?;
+    write(&themes, "messages/messages_en.properties", "email=Overridden\nfirstName=<small>It''s</small>")?;
     let keyraft = start(themes.path()).await?;
     let settings = json!({
         "loginTheme": "own", "registrationAllowed": true, "displayName": MARKUP, "displayNameHtml": MARKUP,
@@ -200,5 +201,6 @@ async fn markup_from_a_realm_does_not_reach_a_keycloakify_theme() -> Result<()> 
     let context = context_of(&login_page(&shop, &[("prompt", "create")]).await?)?.to_string();
 
     assert!(context.contains("&lt;x-markup") && !context.contains("<x-markup"), "{context}");
+    assert!(context.contains("<small>It's</small>") && !context.contains("Overridden"), "{context}");
     Ok(())
 }

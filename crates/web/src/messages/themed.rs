@@ -61,6 +61,13 @@ impl Messages {
             .or_else(|| self.english_of_theme(key).filter(|_| std::ptr::eq(self.bundle, Bundle::of("en"))))
     }
 
+    /// Returns the theme's text for this language with its markup, unless the realm has a text of its own.
+    pub(crate) fn markup_of_theme(&self, key: &str) -> Option<String> {
+        let realm_has = self.own.as_ref().is_some_and(|texts| texts.get(key).is_some());
+        let text = self.appearance.theme.as_ref()?.raw_text(&self.tag, key).filter(|_| !realm_has)?;
+        Some(format::format(text, &[], &str::to_owned, &str::to_owned).into_owned())
+    }
+
     pub(super) fn english_of_theme(&self, key: &str) -> Option<&str> {
         self.appearance.theme.as_ref()?.text("en", key)
     }

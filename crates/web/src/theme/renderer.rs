@@ -50,7 +50,13 @@ impl Appearance {
     pub(crate) fn keycloakify_page(&self, page: &impl LoginPage) -> Option<String> {
         let (theme, root) = (self.theme.as_deref()?, page.frame().root);
         let document = theme.renderer.keycloakify.get(page.page_id())?;
-        let context = with_theme(Context::of(page).into_markup_value(), theme, root);
+        let mut context = with_theme(Context::of(page).into_markup_value(), theme, root);
+        // These take precedence over the texts in the theme's scripts, so the theme's own must keep their markup.
+        for (key, text) in context["x-keycloakify"]["messages"].as_object_mut().into_iter().flatten() {
+            if let Some(markup) = page.frame().t.markup_of_theme(key) {
+                *text = json!(markup);
+            }
+        }
         Some(document.render(context, &format!("{root}{}", theme.url)))
     }
 

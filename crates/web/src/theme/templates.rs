@@ -16,7 +16,11 @@ use bytes::Bytes;
 use keyraft_model::branding::ThemeKind;
 
 use self::engine::{Engine, Fault};
+use super::folder::is_markup;
 use crate::messages::properties;
+
+/// The beginnings of the names of overrides. Without one, a `templates` folder is taken for another tool's.
+const OVERRIDES: [&str; 3] = ["layout.", "pages/", "emails/"];
 
 /// The compiled templates of one kind of a theme.
 #[derive(Debug)]
@@ -29,7 +33,7 @@ pub(super) struct Templates {
 }
 
 impl Templates {
-    /// Compiles the files below `templates`, and renders each override once without data; `None` if there are no files.
+    /// Compiles the files below `templates`, and renders each override once without data; `None` if there is none.
     pub(super) fn read(
         kind: ThemeKind,
         theme: &str,
@@ -42,9 +46,10 @@ impl Templates {
         };
         let sources: Vec<_> = files
             .iter()
+            .filter(|(path, _)| is_markup(path))
             .filter_map(|(path, bytes)| Some((path.strip_prefix("templates/")?, bytes)))
             .collect();
-        if sources.is_empty() {
+        if !sources.iter().any(|(name, _)| OVERRIDES.iter().any(|start| name.starts_with(start))) {
             return Ok(None);
         }
         let (folder, mut engine) = (format!("{theme}/{}/templates", kind.name()), Engine::new());

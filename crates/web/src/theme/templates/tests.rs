@@ -70,12 +70,20 @@ fn faults_are_found_at_start_with_file_and_line() {
         ("layout.html", "{{ 'x' * 1100000 }}", "layout.html: the result is larger than 1 MiB"),
         ("pages/login.html", "<form></form>", "pages/login.html: it must print keyraft.form()"),
     ] {
-        let files = [(name, source), ("part.html", "\n{{ 1|nothing }}"), ("part.txt", "")];
+        let files =
+            [("layout.html", LAYOUT), (name, source), ("part.html", "\n{{ 1|nothing }}"), ("part.txt", "")];
         let error = read(ThemeKind::Login, &files).unwrap_err();
         assert!(error.starts_with(&format!("acme/login/templates/{expected}")), "{error}");
     }
     let error = read(ThemeKind::Email, &[("emails/reset.html", "")]).unwrap_err();
     assert!(error.contains("no email has this name") && error.contains("password-reset"), "{error}");
+}
+
+#[test]
+fn folder_without_an_override_is_not_compiled() {
+    let files =
+        ["templates/mail.html", "templates/layout.ftl"].map(|path| (path.to_owned(), Bytes::from("{{#if")));
+    assert!(Templates::read(ThemeKind::Email, "old", &files.into()).unwrap().is_none());
 }
 
 #[test]
