@@ -29,6 +29,7 @@ mod second_factors;
 mod session_iframe;
 mod sign_in;
 mod single_sign_on;
+mod sms;
 mod typing;
 mod weight;
 mod welcome;

@@ -49,6 +49,7 @@ mod refusals;
 mod saml_libraries;
 mod saml_names;
 mod shop;
+mod sms;
 mod upgrade;
 mod user_jobs;
 mod vault;

@@ -43,6 +43,7 @@ mod saml_program;
 mod security_key;
 mod silent_mail;
 mod skip;
+pub mod sms;
 mod tools;
 mod visitor;
 mod webauthn_page;
