@@ -1,7 +1,7 @@
 //! An SMS hook that keeps its messages.
 
 use anyhow::{Context as _, Result};
-use reqwest::Method;
+use http::Method;
 use serde_json::{Value, json};
 
 use crate::{hooks::MockHook, realm::Realm};

@@ -91,7 +91,7 @@ async fn sms_is_not_sent_to_a_trusted_device() -> Result<()> {
         (Shop::open(&realm, "shop").await?, person_with_number(&realm, "alice", NUMBER).await?);
     let (mut agent, page) = begin(&shop, "alice").await?;
     let page = enter_code(&mut agent, &page, &gateway).await?;
-    submit(&mut agent, &page, &[("trustDevice", "true")]).await?;
+    submit(&mut agent, &page, &[("trustDevice", "yes")]).await?;
 
     shop.code(&mut agent, &alice).await?;
 
