@@ -6,6 +6,7 @@
 mod admission;
 mod bindings;
 mod cookies;
+mod custom_steps;
 mod events;
 pub(crate) mod facts;
 mod links;
@@ -70,6 +71,8 @@ pub(crate) struct AuthContext {
     pub(crate) brokered: Option<Box<crate::broker::BrokerLogin>>,
     /// The accounts that a first broker login could end with.
     pub(crate) candidates: Box<crate::broker::first_login::Candidates>,
+    /// The results of hooks and scripts.
+    pub(crate) custom_steps: custom_steps::Results,
     pub(crate) now: UnixMs,
 }
 
@@ -107,6 +110,7 @@ impl AuthContext {
                 recovery_codes: None,
                 brokered: None,
                 candidates: Box::default(),
+                custom_steps: custom_steps::Results::default(),
                 now,
             },
             Err(error) => return Err((Box::new(browser), error)),

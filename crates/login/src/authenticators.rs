@@ -17,6 +17,7 @@ mod idp_detect_existing_user;
 pub(crate) mod idp_email_verification;
 mod idp_review_profile;
 mod idp_username_password_form;
+mod login_hook;
 pub mod organization;
 mod otp_form;
 mod password_form;
@@ -26,6 +27,7 @@ pub(crate) mod registration_form;
 mod reset_email;
 mod reset_otp;
 mod reset_password;
+mod script;
 pub mod session_limits;
 mod sms_code;
 pub mod spnego;
@@ -172,6 +174,7 @@ fn registered(authenticator: Authenticator) -> Registered {
         A::IdpEmailVerification => Interactive(&idp_email_verification::IdpEmailVerification),
         A::IdpReviewProfile => Interactive(&idp_review_profile::IdpReviewProfile),
         A::IdpUsernamePasswordForm => Interactive(&idp_username_password_form::IdpUsernamePasswordForm),
+        A::LoginHook => Silent(&login_hook::LoginHook),
         A::Organization => Interactive(&organization::OrganizationForm),
         A::OtpForm => Interactive(&otp_form::OtpForm),
         A::PasswordForm => Interactive(&password_form::PasswordForm),
@@ -180,6 +183,7 @@ fn registered(authenticator: Authenticator) -> Registered {
         A::ResetEmail => Interactive(&reset_email::ResetEmail),
         A::ResetOtp => Silent(&reset_otp::ResetOtp),
         A::ResetPassword => Silent(&reset_password::ResetPassword),
+        A::Script => Silent(&script::Script),
         A::SessionLimits => Silent(&session_limits::UserSessionLimits),
         A::SmsCode => Interactive(&sms_code::SmsCode),
         A::Spnego => Interactive(&spnego::Spnego),

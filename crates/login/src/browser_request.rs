@@ -8,6 +8,7 @@ use keyraft_web::{CookieJar, Fields, RequestOrigin, extract::Locales};
 
 use crate::{
     auth_session::ClientRef,
+    custom_steps::script::input::ScriptRequest,
     login::Login,
     protocol::{Browser, LoginRequest},
     realm_request::RealmRequest,
@@ -46,6 +47,7 @@ impl BrowserRequest {
             origin: self.origin.clone(),
             locales: Locales::read(&self.headers, &self.query),
             headers: HeaderLines::read(&self.realm, &self.headers, self.origin.is_peer_trusted),
+            for_scripts: ScriptRequest::read(&self.realm, &self.origin, &self.headers, self.query.iter()),
             authorization: crate::authenticators::spnego::authorization(&self.headers),
         }
     }

@@ -100,7 +100,8 @@ impl FromRequest<Login> for FormSubmission {
         let (mut parts, body) = request.into_parts();
         let request = Request::from_parts(parts.clone(), body);
         let Form(form) = Form::from_request(request, login).await?;
-        let resumed = ResumedLogin::from_request_parts(&mut parts, login).await?;
+        let mut resumed = ResumedLogin::from_request_parts(&mut parts, login).await?;
+        resumed.cx.browser.for_scripts.set_form(form.iter());
         Ok(Self { resumed, form })
     }
 }

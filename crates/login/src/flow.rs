@@ -14,6 +14,7 @@ pub(crate) mod asked_factors;
 mod completion;
 mod facts;
 pub mod first_login;
+pub mod hook_coverage;
 mod interpreter;
 pub mod levels;
 pub mod references;
@@ -37,6 +38,7 @@ pub use self::{
     facts::{Device, Facts, Session},
     tree::Flows,
 };
+use crate::custom_steps::{Rejection, script::PendingScript};
 
 /// The answers that the user has given so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -87,6 +89,12 @@ pub enum FlowFailure {
     /// `deny-access-authenticator` was reached. Holds the configured message or message key.
     #[error("the flow denies access")]
     Denied(Option<String>),
+    /// A hook or a script has refused the login, or has failed.
+    #[error("a hook or a script refused the login")]
+    Rejected(Box<Rejection>),
+    /// The flow has reached a script without a verdict. The caller runs the script, and then the flow again.
+    #[error("the script {:?} has not run", .0.provider)]
+    AwaitsScript(PendingScript),
     /// The user may not have tokens.
     #[error(transparent)]
     Ineligible(Ineligible),

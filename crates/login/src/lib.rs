@@ -16,6 +16,7 @@ mod browser_request;
 mod ceremony;
 mod conditions;
 mod consent;
+pub mod custom_steps;
 mod engine;
 pub mod error_pages;
 mod extractors;

@@ -65,7 +65,8 @@ pub struct LoginRequest {
     /// `kc_idp_hint`, even if it is empty. Sealed after the other fields, where nodes of format 1 ignore it.
     #[serde(skip)]
     pub idp_hint: Option<String>,
-    /// The client's parameters that an identity provider may be sent. Sealed after `idp_hint`, in the same way.
+    /// The client's parameters that an identity provider may be sent or a script may read. Sealed after `idp_hint`, in the
+    /// same way.
     #[serde(skip)]
     pub forwarded: Vec<(String, String)>,
 }
@@ -97,6 +98,8 @@ pub struct Browser {
     pub locales: Locales,
     /// The headers, for the rules of `auth-conditional-otp-form`.
     pub headers: keyraft_core::auth::conditional_otp::HeaderLines,
+    /// The request, for script authenticators.
+    pub for_scripts: crate::custom_steps::script::input::ScriptRequest,
     /// The `Authorization` header, for `auth-spnego`.
     pub authorization: Option<keyraft_crypto::Secret>,
 }

@@ -9,7 +9,7 @@ use http::{HeaderMap, StatusCode};
 use keyraft_core::{ClientView, Core, RealmView, auth::conditional_otp::HeaderLines};
 use keyraft_web::{CookieJar, Fields, Locales, RequestId, RequestOrigin, failure};
 
-use crate::{authenticators::spnego, protocol::Browser};
+use crate::{authenticators::spnego, custom_steps::script::input::ScriptRequest, protocol::Browser};
 
 /// A request below `/realms/{realm}`. An unknown realm is rejected before any handler runs.
 #[derive(Clone)]
@@ -54,6 +54,7 @@ impl RealmRequest {
             cookies: CookieJar::read(&self.headers, &self.origin, &self.realm.settings),
             locales: Locales::read(&self.headers, query),
             headers: HeaderLines::read(&self.realm, &self.headers, self.origin.is_peer_trusted),
+            for_scripts: ScriptRequest::read(&self.realm, &self.origin, &self.headers, query.iter()),
             authorization: spnego::authorization(&self.headers),
             realm: self.realm,
             client,

@@ -254,7 +254,11 @@ async fn prepare(
         continuation: continuation.to_bytes()?,
         invitation: None,
         idp_hint: params.get("kc_idp_hint").map(str::to_owned),
-        forwarded: keyraft_login::broker::forwardable(&req.realm, |name| params.standard(name)),
+        forwarded: [
+            keyraft_login::broker::forwardable(&req.realm, |name| params.standard(name)),
+            keyraft_login::custom_steps::script::input::carried_notes(&req.realm, params.iter()),
+        ]
+        .concat(),
     };
     Ok((client, login, binding))
 }

@@ -1,6 +1,7 @@
 //! Runs the realm's direct grant flow with the same interpreter as a browser login, answering steps from the request's
 //! parameters.
 
+pub(crate) mod custom_steps;
 pub(crate) mod x509;
 
 use std::sync::Arc;
@@ -27,6 +28,7 @@ use keyraft_login::{
         organization,
         session_limits::{LimitedLogin, SessionLimits},
     },
+    custom_steps::script::ScriptState,
     flow::{self, Completion, Facts, FlowFailure, Flows, Progress, Prompt, Step},
     second_factor,
 };
@@ -45,6 +47,8 @@ pub(crate) struct Authenticated {
     pub(crate) level: i64,
     /// The notes for the session.
     pub(crate) notes: Notes,
+    /// Whether an OTP was verified.
+    pub(crate) has_otp: bool,
     session_limits: Vec<SessionLimits>,
 }
 
@@ -102,11 +106,18 @@ pub(crate) async fn authenticate(
         attempt,
         identified: UserState::default(),
         progress: Progress::default(),
+        scripts: ScriptState::default(),
     };
     let alias = flow_alias(realm, &cx.client.client);
     // Each turn answers another execution, so the loop ends.
     let completion = loop {
-        let step = run.step(alias).map_err(|refusal| refused(&refusal, alias));
+        let step = match run.step(alias) {
+            Err(FlowFailure::AwaitsScript(script)) => match Box::pin(run.run_script(&script)).await {
+                Ok(()) => continue,
+                Err(error) => Err(error),
+            },
+            step => step.map_err(|refusal| refused(&refusal, alias)),
+        };
         if step.is_err() && run.progress.passed.values().all(String::is_empty) {
             // A flow without a password ends here for an unknown username. The abuse limit must not reveal that.
             cx.oidc.core.reject_otp_of_unknown_user(realm, otp(&cx), &cx.req.ip()).await?;
@@ -122,7 +133,11 @@ pub(crate) async fn authenticate(
     };
     run.verify_required_otp().await?;
     let references = flow::references::notes(&completion, cx.req.origin.at);
-    let notes = second_factor::notes(&run.verified()).into_iter().chain(references).collect();
+    let notes = second_factor::notes(&run.verified())
+        .into_iter()
+        .chain(references)
+        .chain(run.scripts.session_notes())
+        .collect();
     let user = run.finish(&completion).await?;
     if completion.requires_membership {
         organization::check_membership(realm, &user, &[]).map_err(|refusal| refused(&refusal, alias))?;
@@ -130,13 +145,17 @@ pub(crate) async fn authenticate(
     let passed = Authenticated {
         user,
         notes,
+        has_otp: run.verified().contains(&credential_type::OTP),
         level: completion.level.unwrap_or(1),
         session_limits: completion.session_limits,
     };
-    match passed.limited(&cx).denial(&cx.oidc.core).await? {
-        Some(refusal) => Err(refused(&refusal, alias)),
-        None => Ok(passed),
+    if let Some(refusal) = passed.limited(&cx).denial(&cx.oidc.core).await? {
+        return Err(refused(&refusal, alias));
     }
+    if !completion.login_hooks.is_empty() {
+        Box::pin(run.ask_login_hooks(&passed.user, &completion.login_hooks)).await?;
+    }
+    Ok(passed)
 }
 
 fn otp<'a>(cx: &GrantContext<'a>) -> &'a str {
@@ -195,6 +214,7 @@ struct FlowRun<'a> {
     attempt: &'a mut SuccessfulAttempt,
     identified: UserState,
     progress: Progress,
+    scripts: ScriptState,
 }
 
 impl FlowRun<'_> {
@@ -214,6 +234,7 @@ impl FlowRun<'_> {
             scopes: &scopes,
             level: self.level,
             is_interactive: false,
+            scripts: Some(&self.scripts),
             ..Facts::anonymous(realm)
         };
         flow::next(alias, &self.progress, &facts)
@@ -337,7 +358,7 @@ impl FlowRun<'_> {
         Ok(())
     }
 
-    async fn finish(self, completion: &Completion) -> Result<Admitted, GrantError> {
+    async fn finish(&self, completion: &Completion) -> Result<Admitted, GrantError> {
         let user = self.identified.user.clone().ok_or(GrantError::Credentials)?;
         if !self.cx.is_eligible(&user) {
             return Err(GrantError::AccountDisabled);

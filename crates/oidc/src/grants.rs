@@ -125,6 +125,8 @@ pub enum GrantError {
     /// The flow has an authenticator that this release does not run; the event names it.
     #[error("Invalid user credentials")]
     StepNotBuilt(String),
+    #[error("A hook or a script refused the login")]
+    Rejected(Box<keyraft_login::custom_steps::Rejection>),
     /// The user has a required action that this release does not run; the event names it.
     #[error("Account is not fully set up")]
     ActionNotBuilt(String),
@@ -248,6 +250,7 @@ impl GrantError {
             Self::ResourceInvalid | Self::ResourceMismatch => ErrorCode::InvalidTarget,
             Self::ConsentGone | Self::ConsentMissing(_) | Self::Scope(_) => ErrorCode::InvalidScope,
             Self::Ciba(error) => error.code(),
+            Self::Rejected(rejection) => return crate::direct_grant::custom_steps::error_response(rejection),
             Self::Binding(error) => return error.error_response(),
             Self::Exchange(error) => return error.error_response(),
             Self::UserCertificate(refusal, _) => return crate::direct_grant::x509::error_response(refusal),

@@ -1,7 +1,7 @@
 //! Lists and descriptions of execution providers.
 
 use keyraft_core::realm::flows::{
-    catalog::{by_kind, find},
+    catalog::{self, by_kind},
     providers::{FORMS, Provider},
 };
 use keyraft_model::{Setting, setting::flow_config};
@@ -30,8 +30,8 @@ fn list_reply(providers: &[Provider]) -> Reply {
 }
 
 /// `GET authenticator-providers`.
-pub(crate) async fn authenticators(_: Context) -> Result<Reply, Error> {
-    Ok(list_reply(by_kind()[0]))
+pub(crate) async fn authenticators(cx: Context) -> Result<Reply, Error> {
+    Ok(list_reply(&catalog::authenticators(cx.realm.scripts)))
 }
 
 /// `GET client-authenticator-providers`.
@@ -60,7 +60,7 @@ pub(crate) async fn per_client(_: Context) -> Result<Reply, Error> {
 
 /// `GET config-description/{providerId}`.
 pub(crate) async fn description(cx: Context) -> Result<Reply, Error> {
-    let provider = find(cx.parameter("providerId"))
+    let provider = catalog::find_with(cx.realm.scripts, cx.parameter("providerId"))
         .ok_or_else(|| Error::not_found("Could not find authenticator provider"))?;
     Ok(Reply::Json(json!({
         "name": provider.name,

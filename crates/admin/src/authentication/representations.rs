@@ -88,7 +88,7 @@ pub(super) fn info(realm: &RealmView, step: &Step<'_>) -> Result<Value, Error> {
         output["flowId"] = json!(flow.id);
     } else {
         let kind = execution.authenticator.as_deref().unwrap_or_default();
-        let provider = catalog::find(kind);
+        let provider = catalog::find_with(realm.scripts, kind);
         let provider = provider.ok_or_else(|| Error::not_found("Could not find authenticator provider"))?;
         output["displayName"] = json!(provider.name);
         let config = execution.config.as_ref();

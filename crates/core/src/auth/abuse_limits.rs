@@ -78,7 +78,10 @@ struct Request<'a> {
 
 impl Core {
     /// Refuses a self-registration if its limit is already reached, and counts nothing.
-    pub(super) async fn check_registration_limit(&self, realm: &RealmView, ip: IpAddr) -> Result<(), Error> {
+    ///
+    /// # Errors
+    /// [`Error::RateLimited`]; [`Error::Unavailable`].
+    pub async fn check_registration_limit(&self, realm: &RealmView, ip: IpAddr) -> Result<(), Error> {
         let request = Request { action: Action::Registration, realm, ip, user: None };
         if let Some(counter) = Counter::of(request, Limit::Registrations)
             && counter.is_full(&self.sessions.view().await?)

@@ -196,7 +196,7 @@ pub fn session_notes(
 }
 
 /// Whether the server bases decisions on a session note, such as the level or the time of authentication.
-pub(crate) fn is_server_note(name: &str) -> bool {
+pub fn is_server_note(name: &str) -> bool {
     ["", "AUTH_TIME", "loa-map", "device", crate::auth::migrated::SID_NOTE].contains(&name)
         || ["IMPERSONATOR_", "identity_provider", "SAML_", "exchanged "]
             .iter()

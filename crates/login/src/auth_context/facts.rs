@@ -43,6 +43,7 @@ impl AuthContext {
             device: self.device,
             is_interactive: true,
             first_login: self.candidates.facts.filter(|_| self.is_first_login()),
+            scripts: Some(&self.custom_steps.scripts),
         };
         flow::next(&self.flow_alias(), &self.auth_session.progress(), &facts)
     }

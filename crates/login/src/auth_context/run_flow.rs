@@ -23,8 +23,8 @@ const ASSUMED: [&[&str]; 6] = [
 ];
 
 impl AuthContext {
-    /// Returns the flow's next step. If the flow has succeeded, [`AuthContext::completion`] is set too.
-    pub(crate) async fn step(&mut self) -> Result<Result<Step, FlowFailure>, Error> {
+    /// Runs the flow and the checks that follow it, without scripts and hooks; see [`Self::step`].
+    pub(super) async fn run_flow(&mut self) -> Result<Result<Step, FlowFailure>, Error> {
         if !self.is_open() {
             return Ok(Err(FlowFailure::NoAlternativeSucceeded));
         }
@@ -41,6 +41,7 @@ impl AuthContext {
         }
         self.load_credentials().await?;
         self.device = authenticators::trust_device::device(self).await?;
+        self.load_script_state();
         let has_no_flow = match self.auth_session.binding {
             FlowBinding::PostBrokerLogin => self.post_login_flow().is_none(),
             binding => binding == FlowBinding::Link,
@@ -90,6 +91,9 @@ impl AuthContext {
             authenticators::webauthn::passkey::replaces_password(self).then_some(credential_type::PASSWORD),
         );
         let step = self.interpret(&held);
+        if matches!(step, Err(FlowFailure::AwaitsScript(_))) {
+            return step;
+        }
         if let Some(usual) = self.in_place_of_email_step(&step) {
             return Ok(usual);
         }
@@ -105,7 +109,9 @@ impl AuthContext {
             return step;
         }
         let mut assumed = ASSUMED.into_iter().map(|credentials| self.interpret(credentials));
-        assumed.find(|step| matches!(step, Ok(Step::Ask(_)))).unwrap_or(step)
+        assumed
+            .find(|step| matches!(step, Ok(Step::Ask(_)) | Err(FlowFailure::AwaitsScript(_))))
+            .unwrap_or(step)
     }
 
     /// Prevents user enumeration where an email step is an alternative to the password: a user without a password is

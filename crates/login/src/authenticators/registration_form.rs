@@ -1,5 +1,6 @@
 //! `registration-page-form`: creates an account, with the form actions of its sub-flow.
 
+mod hook;
 pub(super) mod page;
 pub(crate) mod parts;
 mod recaptcha;
@@ -35,7 +36,8 @@ impl Authenticate for RegistrationForm {
     }
 
     fn is_broken(&self, prompt: &Prompt, facts: &Facts<'_>) -> bool {
-        !Parts::of(facts.realm, &prompt.execution).creates_user
+        let parts = Parts::of(facts.realm, &prompt.execution);
+        !parts.creates_user || parts.hooks.iter().any(String::is_empty)
     }
 }
 
@@ -106,6 +108,9 @@ impl Form for RegistrationForm {
         }
         if !faults.is_empty() {
             return show_errors(cx, prompt, attributes, faults).await;
+        }
+        if let Some(page) = Box::pin(hook::check(cx, prompt, &parts.hooks, &attributes, &values)).await? {
+            return Ok(Some(page));
         }
         let invitation = cx.invited.as_ref().map(|invited| invited.invitation.clone());
         let details = event_details(&attributes);

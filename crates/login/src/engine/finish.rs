@@ -154,6 +154,7 @@ impl AuthContext {
         let realm = &self.browser.realm;
         let remember_me = self.auth_session.remember_me && realm.remember_me;
         let mut notes = grant.notes;
+        notes.extend(self.custom_steps.scripts.session_notes());
         notes.extend(self.brokered_notes());
         notes.extend(references::notes(&self.completion, self.now));
         let device = device::name(self.browser.origin.user_agent.as_ref());
@@ -181,6 +182,7 @@ impl AuthContext {
 
     fn join(&self, sid: &str, user: &UserRecord, grant: Grant, finished: &Finished) -> SessionStep {
         let mut notes = grant.notes;
+        notes.extend(self.custom_steps.scripts.session_notes());
         notes.extend(self.brokered_notes());
         notes.extend(references::notes(&self.completion, self.now));
         if finished.is_fresh {

@@ -10,6 +10,7 @@ use crate::{
     actions,
     auth_context::AuthContext,
     authenticators,
+    custom_steps::Rejection,
     flow::{FlowFailure, Prompt},
     protocol::AbortReason,
     switch_user,
@@ -81,13 +82,28 @@ impl AuthContext {
         self.with_cookies(response)
     }
 
+    /// Ends a login because of a hook or a script.
+    async fn reject(&self, rejection: &Rejection) -> Response {
+        self.event(EventType::LoginError, Some(rejection.error), &rejection.event_details());
+        if self.request.silent {
+            return self.abort(AbortReason::LoginRequired).await;
+        }
+        self.with_cookies(view::rejected(self, rejection))
+    }
+
     /// Handles a failed flow: shows an error page and emits an event that names the cause.
     pub(crate) async fn refuse(&self, failure: &FlowFailure) -> Response {
-        if self.request.silent && !matches!(failure, FlowFailure::Broken(_) | FlowFailure::NotAdmitted(_)) {
+        if self.request.silent
+            && !matches!(
+                failure,
+                FlowFailure::Broken(_) | FlowFailure::NotAdmitted(_) | FlowFailure::Rejected(_)
+            )
+        {
             return self.abort(AbortReason::LoginRequired).await;
         }
         let error = match failure {
             FlowFailure::NoAccount(why) => return self.with_cookies(self.refuse_first_login(*why)),
+            FlowFailure::Rejected(rejection) => return self.reject(rejection).await,
             FlowFailure::NotBuilt(_) => "authenticator_not_supported",
             FlowFailure::Denied(_) | FlowFailure::NotAdmitted(_) => "access_denied",
             FlowFailure::Ineligible(_) | FlowFailure::Refused(_) => "user_disabled",
@@ -96,7 +112,7 @@ impl AuthContext {
             }
             FlowFailure::NoSecondFactor | FlowFailure::NotConfigured(_) => "credential_setup_required",
             FlowFailure::NoAlternativeSucceeded | FlowFailure::NoCredential => "invalid_user_credentials",
-            FlowFailure::Broken(_) => "invalid_flow",
+            FlowFailure::Broken(_) | FlowFailure::AwaitsScript(_) => "invalid_flow",
         };
         self.event(EventType::LoginError, Some(error), &[("reason", &failure.to_string())]);
         let page = |status, key: &str| view::error(self, status, key);
@@ -123,7 +139,9 @@ impl AuthContext {
             FlowFailure::NoAlternativeSucceeded | FlowFailure::NoCredential | FlowFailure::NoAccount(_) => {
                 page(StatusCode::BAD_REQUEST, "invalidUserMessage")
             }
-            FlowFailure::Broken(_) => page(StatusCode::BAD_REQUEST, "internalServerError"),
+            FlowFailure::Broken(_) | FlowFailure::AwaitsScript(_) | FlowFailure::Rejected(_) => {
+                page(StatusCode::BAD_REQUEST, "internalServerError")
+            }
         })
     }
 }

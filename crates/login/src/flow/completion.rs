@@ -34,6 +34,8 @@ pub struct Completion {
     pub offers_organizations: bool,
     /// The limits on the user's number of sessions.
     pub session_limits: Vec<SessionLimits>,
+    /// The names of the hooks that must allow the login.
+    pub login_hooks: Vec<String>,
     /// The writes that end a first broker login.
     pub first_login: FirstLoginResult,
 }

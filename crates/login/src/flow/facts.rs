@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use keyraft_core::{RealmView, UserRecord, auth::conditional_otp::HeaderLines};
 
 use super::first_login::FirstLoginFacts;
+use crate::custom_steps::script::ScriptState;
 
 /// The realm, the user and the request. The caller loads them, so the interpreter needs no I/O.
 #[derive(Clone, Copy, Debug)]
@@ -36,6 +37,8 @@ pub struct Facts<'a> {
     pub is_interactive: bool,
     /// The facts of a first broker login; `None` in any other flow.
     pub first_login: Option<FirstLoginFacts>,
+    /// The verdicts of scripts so far; `None` if the flow is only examined, so that no script runs.
+    pub scripts: Option<&'a ScriptState>,
 }
 
 impl<'a> Facts<'a> {
@@ -55,6 +58,7 @@ impl<'a> Facts<'a> {
             device: Device::Ineligible,
             is_interactive: true,
             first_login: None,
+            scripts: None,
         }
     }
 

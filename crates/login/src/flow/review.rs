@@ -245,6 +245,7 @@ fn traits<'a>(tree: &Tree<'a>) -> (Vec<Trait<'a>>, bool) {
     }
     // A step's own rules can let a user pass whom no sample user stands for.
     is_complete &= tree.steps_with(Property::HasSkipRules).all(|step| step.config.0.is_none());
+    is_complete &= tree.steps_of(providers::Authenticator::Script).next().is_none();
     is_complete &= traits.len() <= MAX_TRAITS;
     traits.truncate(MAX_TRAITS);
     (traits, is_complete)

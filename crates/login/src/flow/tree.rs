@@ -7,7 +7,7 @@ use keyraft_core::{
         providers::{Authenticator, Condition, Config, Kind, Provider},
     },
 };
-use keyraft_model::{AuthenticatorConfig, Execution, Flow, FlowId, Requirement};
+use keyraft_model::{AuthenticatorConfig, Execution, Flow, FlowId, Requirement, script::Catalog};
 
 use super::FlowFailure;
 use crate::authenticators::Property;
@@ -22,12 +22,13 @@ const MAX_NODES: usize = 512;
 pub struct Flows<'a> {
     flows: &'a [Flow],
     configs: &'a [AuthenticatorConfig],
+    scripts: Catalog,
 }
 
 impl<'a> Flows<'a> {
     /// Borrows the realm's flows.
     pub fn of(realm: &'a RealmView) -> Self {
-        Self { flows: &realm.flows, configs: &realm.configs }
+        Self { flows: &realm.flows, configs: &realm.configs, scripts: realm.scripts }
     }
 
     /// The flow with that alias.
@@ -155,7 +156,9 @@ impl<'a> Tree<'a> {
             let below = below.map(|id| flows.find(id).ok_or_else(|| FlowFailure::Broken(id.to_string())));
             let sub_flow = below.transpose()?.filter(|below| below.provider_id != "form-flow");
             let name = sub_flow.map_or_else(|| step_name(flows, execution), |below| &below.alias);
-            let provider = providers::find(name).filter(|_| sub_flow.is_none());
+            // A script cannot be a part of a form, and must not stand in for it.
+            let scripts = if execution.flow.is_none() { flows.scripts } else { Catalog::default() };
+            let provider = providers::find_with(scripts, name).filter(|_| sub_flow.is_none());
             let id = self.nodes.len();
             match provider.map(|provider| provider.kind) {
                 Some(Kind::Condition(condition)) => self.nodes[parent].conditions.push((id, condition)),

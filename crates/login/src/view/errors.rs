@@ -14,8 +14,8 @@ use keyraft_wire::oauth::redirect_uri;
 
 use super::{client_name, frame, texts};
 use crate::{
-    auth_context::AuthContext, browser_request::BrowserRequest, login::Login, pages::ExpiredPage,
-    protocol::Browser,
+    auth_context::AuthContext, browser_request::BrowserRequest, custom_steps::Rejection, login::Login,
+    pages::ExpiredPage, protocol::Browser,
 };
 
 /// Renders an error of a login in progress. The restart link keeps the client's request.
@@ -36,6 +36,12 @@ pub(crate) fn error_naming(cx: &AuthContext, status: StatusCode, key: &str, name
 pub(crate) fn error_with(cx: &AuthContext, status: StatusCode, key: &str, arguments: &[&str]) -> Response {
     let t = texts(cx);
     page(cx, &t, status, cause(cx, key, ""), &t.with(key, arguments), None)
+}
+
+/// Renders the refusal of a hook or a script.
+pub(crate) fn rejected(cx: &AuthContext, rejection: &Rejection) -> Response {
+    let t = texts(cx);
+    page(cx, &t, rejection.status, cause(cx, rejection.default_key, ""), &t.get(rejection.text()), None)
 }
 
 /// Renders the error for an unavailable step, naming the step and the contact.

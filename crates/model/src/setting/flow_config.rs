@@ -1,6 +1,7 @@
 //! The configuration of authenticators, conditions and form actions.
 
 use super::{Effect, Kind, Literal, Number, Setting, Target, declare};
+use crate::HookKind;
 
 declare!(
     pub const CLIENT_SCOPE: Setting = Setting::text("client_scope", "Client scope name")
@@ -257,6 +258,9 @@ declare!(
              by the user before his email is verified. This option is deprecated and might be removed in \
              the future.",
         );
+    pub const LOGIN_HOOK: Setting = Setting::hook("keyraft.login.hook", "Hook", HookKind::Login).help(
+        "The name of a hook of the kind Login and registration. Without its answer, the user is refused.",
+    );
     pub const JWT_CREDENTIAL_ISSUER: Setting = Setting::text("jwt.credential.issuer", "Identity provider")
         .help("Issuer of the client assertion. Use the alias of an identity provider set up in this realm.")
         .required();

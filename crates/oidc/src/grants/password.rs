@@ -128,11 +128,12 @@ async fn sign_in(cx: GrantContext<'_>, attempt: &mut SuccessfulAttempt) -> Resul
     let kind = if is_offline { Kind::Offline } else { Kind::Online };
     let (sessions, realm, user) = (&cx.oidc.core.sessions, &cx.req.realm, &authenticated.user);
     let start = new_session(&cx, &authenticated, &scope, kind);
-    let started = if !attempt.has_otp() && has_failed_second_factor(sessions, realm, &user.user.id).await? {
-        sessions.start_unauthenticated(user, start, kind).await?
-    } else {
-        sessions.sign_in(realm, user, SessionStep::Start(start, kind), attempt).await?
-    };
+    let started =
+        if !authenticated.has_otp && has_failed_second_factor(sessions, realm, &user.user.id).await? {
+            sessions.start_unauthenticated(user, start, kind).await?
+        } else {
+            sessions.sign_in(realm, user, SessionStep::Start(start, kind), attempt).await?
+        };
     let (session, now) = match started {
         Started::Started { session, now } => (*session, now),
         other => return Err(Error::Internal(format!("failed to start a new session: {other:?}")).into()),

@@ -90,6 +90,9 @@ impl GrantEvents<'_> {
         if let TokenError::Grant(GrantError::StepNotBuilt(name) | GrantError::ActionNotBuilt(name)) = error {
             details.insert("reason".to_owned(), format!("{name} is not available in this release"));
         }
+        if let TokenError::Grant(GrantError::Rejected(rejection)) = error {
+            details.extend(rejection.details.iter().map(|(name, text)| ((*name).to_owned(), text.clone())));
+        }
         if let TokenError::Grant(GrantError::NotAdmitted(client_id, cause)) = error {
             details.insert("reason".to_owned(), cause.to_string());
             details.insert("restricted_client_id".to_owned(), client_id.clone());
@@ -278,6 +281,7 @@ fn event_error(error: &TokenError, knows_user: bool) -> String {
         | GrantError::ServiceAccountDisabled(_)
         | GrantError::AccountDisabled
         | GrantError::CredentialsOfDisabled => "user_disabled",
+        GrantError::Rejected(rejection) => rejection.error,
         GrantError::Credentials if knows_user => "invalid_user_credentials",
         GrantError::UsernameMissing | GrantError::Credentials | GrantError::ServiceAccountGone => {
             "user_not_found"

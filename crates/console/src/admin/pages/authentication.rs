@@ -5,6 +5,7 @@ mod ciba_policy;
 mod configs;
 mod editor;
 mod flows;
+mod hook_warnings;
 mod otp_policy;
 mod password_policy;
 mod required_actions;

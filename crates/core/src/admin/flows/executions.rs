@@ -30,7 +30,7 @@ impl Administration<'_> {
         let path = format!("flows/{}/executions/execution", parent.alias);
         let audit = authorize(actor, realm, Operation::Create, ResourceType::AuthExecution, path)?;
         require_changeable(parent)?;
-        let provider = provider(parent, input.provider.as_deref().unwrap_or("null"))?;
+        let provider = provider(realm, parent, input.provider.as_deref().unwrap_or("null"))?;
         let requirement = match provider.choices {
             [only] => requirement(only)?,
             _ => Requirement::Disabled,
@@ -95,7 +95,7 @@ impl Administration<'_> {
         require_changeable(parent)?;
         let authenticator = non_empty(&input.authenticator);
         if let Some(id) = &authenticator {
-            provider(parent, id)?;
+            provider(realm, parent, id)?;
         }
         let execution = Execution {
             id: FlowId::random(),
@@ -197,8 +197,8 @@ fn require_changeable(flow: &Flow) -> Result<(), FlowError> {
     if flow.built_in { Err(FlowError::BuiltIn) } else { Ok(()) }
 }
 
-fn provider(parent: &Flow, id: &str) -> Result<&'static Provider, FlowError> {
-    catalog::fitting(parent, id)
+fn provider(realm: &RealmView, parent: &Flow, id: &str) -> Result<Provider, FlowError> {
+    catalog::fitting(realm.scripts, parent, id)
         .ok_or_else(|| FlowError::Rejected(format!("No authentication provider found for id: {id}")))
 }
 

@@ -1,13 +1,31 @@
 //! Selects the providers that the admin API and the console offer.
 
-use keyraft_model::{Flow, ProviderDescriptor, Setting};
+use keyraft_model::{
+    Flow, ProviderDescriptor, Setting,
+    script::{self, Catalog},
+};
 
-use super::providers::{AUTHENTICATORS, CLIENT_AUTHENTICATORS, FORM_ACTIONS, Provider};
+use super::providers::{AUTHENTICATORS, CLIENT_AUTHENTICATORS, FORM_ACTIONS, Provider, SCRIPT};
 use crate::realm::settings::required_actions::ACTIONS;
 
 /// The provider with that id.
 pub fn find(id: &str) -> Option<&'static Provider> {
     by_kind().into_iter().flatten().find(|provider| provider.id == id)
+}
+
+/// Like [`find`], with the deployed scripts.
+pub fn find_with(scripts: Catalog, id: &str) -> Option<Provider> {
+    find(id).copied().or_else(|| deployed(scripts).find(|provider| provider.id == id))
+}
+
+/// The deployed script authenticators.
+pub fn deployed(scripts: Catalog) -> impl Iterator<Item = Provider> {
+    scripts.of(script::Kind::Authenticator).map(|script| script.provider(&SCRIPT))
+}
+
+/// The authenticators and conditions, followed by the deployed scripts.
+pub fn authenticators(scripts: Catalog) -> Vec<Provider> {
+    AUTHENTICATORS.iter().copied().chain(deployed(scripts)).collect()
 }
 
 /// Whether a configuration key may be shown: some provider describes it, and none marks it as secret.
@@ -33,17 +51,17 @@ pub fn sub_flow_choices(flow: &Flow) -> &'static [&'static str] {
 }
 
 /// The providers that fit the type of a flow.
-pub fn for_flow(flow: &Flow) -> &'static [Provider] {
+pub fn for_flow(scripts: Catalog, flow: &Flow) -> Vec<Provider> {
     match flow.provider_id.as_str() {
-        "client-flow" => CLIENT_AUTHENTICATORS,
-        "form-flow" => FORM_ACTIONS,
-        _ => AUTHENTICATORS,
+        "client-flow" => CLIENT_AUTHENTICATORS.to_vec(),
+        "form-flow" => FORM_ACTIONS.to_vec(),
+        _ => authenticators(scripts),
     }
 }
 
 /// The provider with that id, if it fits the type of the flow.
-pub(crate) fn fitting(flow: &Flow, id: &str) -> Option<&'static Provider> {
-    for_flow(flow).iter().find(|provider| provider.id == id)
+pub(crate) fn fitting(scripts: Catalog, flow: &Flow, id: &str) -> Option<Provider> {
+    for_flow(scripts, flow).into_iter().find(|provider| provider.id == id)
 }
 
 /// The configuration keys of a required action; `None` if it is not configurable.

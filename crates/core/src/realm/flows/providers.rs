@@ -5,9 +5,12 @@
 
 mod registry;
 
-use keyraft_model::{AuthenticatorConfig, ProviderDescriptor};
+use keyraft_model::{
+    AuthenticatorConfig, ProviderDescriptor,
+    script::{self, Catalog},
+};
 
-pub use self::registry::{AUTHENTICATORS, CLIENT_AUTHENTICATORS, FORM_ACTIONS, FORMS};
+pub use self::registry::{AUTHENTICATORS, CLIENT_AUTHENTICATORS, FORM_ACTIONS, FORMS, SCRIPT};
 
 /// An authenticator that is built. The `login` crate has one file for each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -31,6 +34,7 @@ pub enum Authenticator {
     IdpEmailVerification,
     IdpReviewProfile,
     IdpUsernamePasswordForm,
+    LoginHook,
     Organization,
     OtpForm,
     PasswordForm,
@@ -39,6 +43,7 @@ pub enum Authenticator {
     ResetEmail,
     ResetOtp,
     ResetPassword,
+    Script,
     SessionLimits,
     SmsCode,
     Spnego,
@@ -102,6 +107,7 @@ pub enum Condition {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[expect(missing_docs, reason = "the registry gives each variant's provider id")]
 pub enum FormAction {
+    Hook,
     Password,
     Recaptcha,
     RecaptchaEnterprise,
@@ -261,6 +267,11 @@ pub const COMPLETED_NOTE: &str = "authenticator-completed:";
 /// The row of a provider id; `None` for a third-party provider.
 pub fn find(id: &str) -> Option<&'static Provider> {
     all().find(|provider| provider.id == id)
+}
+
+/// Like [`find`], with [`SCRIPT`] for a deployed script. One that is not deployed is a third-party provider.
+pub fn find_with(scripts: Catalog, id: &str) -> Option<&'static Provider> {
+    find(id).or_else(|| scripts.find(script::Kind::Authenticator, id).map(|_| &SCRIPT))
 }
 
 /// The provider id of an authenticator.

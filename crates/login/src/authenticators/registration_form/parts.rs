@@ -34,6 +34,8 @@ pub(crate) struct Parts<'a> {
     pub(crate) creates_user: bool,
     pub(crate) password: Password,
     pub(crate) asks_terms: bool,
+    /// The names of the hooks to ask. That of an action without a configuration is empty, and so refuses.
+    pub(crate) hooks: Vec<String>,
     /// One entry per reCAPTCHA action; `None` for one that is not configured.
     pub(crate) recaptchas: Vec<Option<Recaptcha<'a>>>,
 }
@@ -48,6 +50,9 @@ impl<'a> Parts<'a> {
             let config = flows.config(part);
             match action {
                 FormAction::UserCreation => parts.creates_user = true,
+                FormAction::Hook => {
+                    parts.hooks.push(config.get(flow_config::LOGIN_HOOK.key).unwrap_or_default().to_owned())
+                }
                 FormAction::Terms => parts.asks_terms = true,
                 FormAction::Password => {
                     let is_forced = config.setting(flow_config::ALWAYS_SET_PASSWORD_ON_REGISTER_FORM);

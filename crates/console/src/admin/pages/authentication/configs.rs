@@ -42,7 +42,7 @@ const X509_ESSENTIALS: [&str; 6] = [
 
 /// The fields that the step's provider describes, and those for the `amr` claim.
 fn fields(placed: &PlacedStep<'_>, is_stored: bool) -> Vec<Field> {
-    let Some(described) = placed.provider() else { return Vec::new() };
+    let Some(described) = placed.provider else { return Vec::new() };
     // A step does not apply the initial value to a missing key.
     let field = |setting: &Setting| {
         let field = provider::field("config", if is_stored { setting.without_initial() } else { *setting });

@@ -32,8 +32,8 @@ pub(super) fn routes() -> Vec<Route> {
 }
 
 /// The limits of Keyraft's support for a provider; `None` if it runs.
-pub(super) fn limitation(provider: &str) -> Option<String> {
-    match providers::find(provider).map_or(Support::Refuses, |row| row.support) {
+pub(super) fn limitation(cx: &Context, provider: &str) -> Option<String> {
+    match providers::find_with(cx.realm.scripts, provider).map_or(Support::Refuses, |row| row.support) {
         Support::Run => None,
         Support::Harmless(reason) => Some(format!("Keyraft skips this step: {reason}.")),
         Support::Refuses => Some("Keyraft does not run this step.".to_owned()),
@@ -83,7 +83,7 @@ fn row(cx: &Context, placed: &PlacedStep<'_>) -> Row {
     let note = match step.flow {
         Some(below) if below.provider_id == "form-flow" => Some("Form".to_owned()),
         Some(_) => Some("Subflow".to_owned()),
-        None => limitation(provider).or_else(|| placed.config(cx).map(|config| config.alias.clone())),
+        None => limitation(cx, provider).or_else(|| placed.config(cx).map(|config| config.alias.clone())),
     };
     let change = |text, page: &str| {
         cx.link(text, &format!("{path}/{page}")).about(name).only_if(!placed.parent.built_in)
@@ -115,13 +115,13 @@ async fn add_step(cx: Context) -> Result<Reply, Error> {
     let flow = flow(&cx)?;
     let (parent, wants_condition) = (parent(&cx, flow)?, cx.query.get("kind") == Some("condition"));
     let (title, label) = if wants_condition { ("Add condition", "Condition") } else { ("Add step", "Step") };
-    let mut offered: Vec<_> = catalog::for_flow(parent)
-        .iter()
+    let mut offered: Vec<_> = catalog::for_flow(cx.realm.scripts, parent)
+        .into_iter()
         .filter(|provider| is_condition(provider.id) == wants_condition)
         .collect();
-    offered.sort_by_key(|provider| (limitation(provider.id).is_some(), provider.name.to_lowercase()));
+    offered.sort_by_key(|provider| (limitation(&cx, provider.id).is_some(), provider.name.to_lowercase()));
     let choices = offered.iter().map(|provider| {
-        let hint = limitation(provider.id).unwrap_or_else(|| provider.help.to_owned());
+        let hint = limitation(&cx, provider.id).unwrap_or_else(|| provider.help.to_owned());
         Choice::new(provider.id, provider.name).hint(hint)
     });
     let api = path!("authentication/flows/{}/executions/execution", parent.alias);

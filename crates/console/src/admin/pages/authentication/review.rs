@@ -47,7 +47,9 @@ pub(super) fn findings(realm: &RealmView, alias: &str, purpose: Option<Purpose>)
             "A step names the role {name}, which does not exist. Write a client role as client.role."
         ),
     });
-    review(realm, alias, purpose).into_iter().map(finding).chain(unknown).collect()
+    let of_hooks = super::hook_warnings::of_flow(realm, alias, purpose);
+    let of_hooks = of_hooks.into_iter().map(|sentence| Finding { is_severe: false, sentence });
+    review(realm, alias, purpose).into_iter().map(finding).chain(unknown).chain(of_hooks).collect()
 }
 
 /// Returns the names in the enabled steps of a flow that can be no role, whichever client their prefix names.
@@ -146,7 +148,11 @@ pub(super) fn likely_purpose(realm: &RealmView, flow: &Flow) -> Option<Purpose> 
             .filter_map(|step| step.execution.authenticator.as_deref())
             .any(|id| id.starts_with(prefix))
     };
-    if !flow.top_level || has("docker-") || has("http-basic-") {
+    // A post login flow starts with a known user, so the review of a browser flow would say that it admits nobody.
+    let mut providers = realm.identity_providers.iter();
+    let follows_provider =
+        providers.any(|provider| provider.post_broker_login_flow_alias.as_ref() == Some(&flow.alias));
+    if !flow.top_level || follows_provider || has("docker-") || has("http-basic-") {
         None
     } else if flow.provider_id == "client-flow" {
         Some(Purpose::Clients)

@@ -2,7 +2,10 @@
 
 use keyraft_core::{
     admin::flows::{Direction, Step, walk},
-    realm::flows::{catalog, providers::Provider},
+    realm::flows::{
+        catalog,
+        providers::{self, Kind, Provider},
+    },
 };
 use keyraft_model::{AuthenticatorConfig, EntityKind, Flow, Requirement};
 
@@ -52,21 +55,20 @@ pub(super) struct PlacedStep<'a> {
     /// That flow, or the subflow that directly contains the step.
     pub(super) parent: &'a Flow,
     pub(super) step: Step<'a>,
+    /// Its provider, if the admin API offers that.
+    pub(super) provider: Option<Provider>,
 }
 
 impl PlacedStep<'_> {
     /// The alias of a subflow, or the display name of a provider.
     pub(super) fn name(&self) -> &str {
         let provider = self.step.execution.authenticator.as_deref().unwrap_or("Unknown step");
-        self.step.flow.map_or_else(|| provider_name(provider), |below| below.alias.as_str())
+        let name = self.provider.map_or_else(|| provider_name(provider), |row| row.name);
+        self.step.flow.map_or(name, |below| below.alias.as_str())
     }
 
     pub(super) fn path(&self) -> String {
         flow_path(self.flow) + &path!("/steps/{}", self.step.execution.id)
-    }
-
-    pub(super) fn provider(&self) -> Option<&'static Provider> {
-        self.step.execution.authenticator.as_deref().and_then(catalog::find)
     }
 
     /// The step's configuration, with its secrets.
@@ -77,15 +79,15 @@ impl PlacedStep<'_> {
 
     /// Whether the step is an authenticator, which can have a value for the `amr` claim.
     pub(super) fn takes_reference(&self) -> bool {
-        use keyraft_core::realm::flows::providers::{Kind, find};
-        let row = self.step.execution.authenticator.as_deref().and_then(find);
+        let row =
+            self.step.execution.authenticator.as_deref().and_then(providers::find).or(self.provider.as_ref());
         row.is_some_and(|row| matches!(row.kind, Kind::Authenticator(_)))
     }
 
     pub(super) fn is_configurable(&self) -> bool {
         self.step.execution.config.is_some()
             || self.takes_reference()
-            || self.provider().is_some_and(|provider| !provider.settings.is_empty())
+            || self.provider.is_some_and(|provider| !provider.settings.is_empty())
     }
 
     /// The requirement in a table cell, where it is edited if the caller may and there is a choice.
@@ -101,7 +103,7 @@ impl PlacedStep<'_> {
         let provider = execution.authenticator.as_deref().unwrap_or_default();
         let state = match execution.requirement {
             Requirement::Disabled => State::Off,
-            _ if self.step.flow.is_none() && limitation(provider).is_some() => State::Care,
+            _ if self.step.flow.is_none() && limitation(cx, provider).is_some() => State::Care,
             _ => State::On,
         };
         Text::state(state, requirement_label(execution.requirement))
@@ -119,7 +121,7 @@ impl PlacedStep<'_> {
     }
 
     fn allows(&self, requirement: &str) -> bool {
-        match (self.step.flow, self.provider()) {
+        match (self.step.flow, self.provider) {
             (Some(below), _) => catalog::sub_flow_choices(below).contains(&requirement),
             (None, Some(provider)) => provider.choices.contains(&requirement),
             // A third-party provider cannot run, so it can only be turned off.
@@ -135,7 +137,9 @@ pub(super) fn all<'a>(cx: &'a Context, flow: &'a Flow) -> Vec<PlacedStep<'a>> {
         parents.truncate(step.level + 1);
         let parent = parents.last().copied().unwrap_or(flow);
         parents.extend(step.flow);
-        PlacedStep { flow, parent, step }
+        let provider =
+            step.execution.authenticator.as_deref().and_then(|id| catalog::find_with(cx.realm.scripts, id));
+        PlacedStep { flow, parent, step, provider }
     };
     walk(&cx.realm, flow).into_iter().map(place).collect()
 }
@@ -187,7 +191,7 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     let limitation = execution.authenticator.as_deref().and_then(limitation);
     let configure = cx.link("Configure", &format!("{}/config", placed.path()));
     let page = flows::subpage(&cx, placed.flow, placed.name(), lede)
-        .detail(placed.provider().map(|provider| provider.help))
+        .detail(placed.provider.map(|provider| provider.help))
         .action(configure.button().only_if(placed.is_configurable()))
         .with_all(limitation.map(Notice::warning));
     form.serve(&cx, page, async |submission| {

@@ -104,6 +104,7 @@ pub(super) const DIRECTORY: Fix = page("Open the directory", "user-federation/{d
 pub(super) const DIRECTORY_SYNC: Fix = page("Open the directory", "user-federation/{directory}/sync");
 pub(super) const DIRECTORIES: Fix = page("Open user federation", "user-federation");
 pub(super) const ORGANIZATIONS: Fix = page("Open the organizations", "organizations");
+pub(super) const HOOKS: Fix = page("Open the hooks", "hooks");
 pub(super) const FLOWS: Fix = page("Open the flows", "authentication");
 pub(super) const REQUIRED_ACTIONS: Fix = page("Open the required actions", "authentication/required-actions");
 pub(super) const SECOND_FACTOR: Fix = page("Open the second-factor settings", "authentication/second-factor");

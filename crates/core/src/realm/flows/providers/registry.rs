@@ -386,6 +386,13 @@ pub const AUTHENTICATORS: &[Provider] = &[
          Use it with Condition - trusted device.",
         )
         .settings(settings![flow_config::DAYS]),
+    ProviderDescriptor::with("keyraft-login-hook", step(A::LoginHook).choices(ON_OR_OFF))
+        .name("Login hook")
+        .help(
+            "Asks a hook to allow or deny the login, once the user is authenticated. It covers only the logins \
+         that pass it, so put it last at the top level, after a required subflow with Cookie and the forms.",
+        )
+        .settings(settings![flow_config::LOGIN_HOOK]),
     ProviderDescriptor::with("keyraft-conditional-trusted-device", condition(C::TrustedDevice))
         .name("Condition - trusted device")
         .help(
@@ -398,6 +405,11 @@ pub const AUTHENTICATORS: &[Provider] = &[
                 .initial("true")
         ]),
 ];
+
+/// The row that all deployed script authenticators share.
+pub static SCRIPT: Provider = ProviderDescriptor::with("script", step(A::Script))
+    .name("Script")
+    .help("Runs a script from the providers folder.");
 
 /// The methods of client authentication.
 pub const CLIENT_AUTHENTICATORS: &[Provider] = &[
@@ -466,6 +478,10 @@ pub const FORM_ACTIONS: &[Provider] = &[
     ProviderDescriptor::with("registration-terms-and-conditions", form_action(FormAction::Terms))
         .name("Terms and conditions")
         .help("Asks the user to accept terms and conditions before submitting its registration form."),
+    ProviderDescriptor::with("keyraft-registration-hook", form_action(FormAction::Hook))
+        .name("Registration hook")
+        .help("Asks a hook to allow or deny a valid registration, before the user is created.")
+        .settings(settings![flow_config::LOGIN_HOOK]),
 ];
 
 /// The forms.

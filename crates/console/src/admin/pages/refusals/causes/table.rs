@@ -11,6 +11,24 @@ use super::{
 pub(super) const CAUSES: &[Cause] = &[
     // Causes that share their code with others. They come first, because the first match counts.
     Cause {
+        signs: &[Code("hook_failed")],
+        summary: "A hook gave no valid answer, so the request was refused.",
+        remedy: "The details name the hook and the reason. Check its service, and test it.",
+        fix: fixes::HOOKS,
+    },
+    Cause {
+        signs: &[Code("hook_denied")],
+        summary: "A hook denied the login or the registration.",
+        remedy: "The details name the hook. Its service made the decision.",
+        fix: fixes::HOOKS,
+    },
+    Cause {
+        signs: &[Reason("the script refused"), Reason("the script failed")],
+        summary: "A script in the authentication flow refused the login, or failed.",
+        remedy: "The details name the script and, if it failed, the line.",
+        fix: fixes::FLOWS,
+    },
+    Cause {
         signs: &[Reason("client_policy_error")],
         summary: "A client policy refused the request.",
         remedy: "Change the application to meet the policy, or change the policy.",

@@ -1,0 +1,78 @@
+//! Warns of a flow's hooks that are missing, and of the ways to sign in that pass a login hook by.
+
+use std::collections::BTreeSet;
+
+use keyraft_core::{RealmView, admin::flows::walk};
+use keyraft_login::flow::{
+    Flows,
+    hook_coverage::{hooks_in, is_always_asked},
+    review::Purpose,
+};
+use keyraft_model::{
+    Requirement,
+    setting::{Target, flow_config},
+};
+
+use crate::admin::ui::count;
+
+/// Returns the warnings of a flow, in words.
+pub(super) fn of_flow(realm: &RealmView, alias: &str, purpose: Purpose) -> Vec<String> {
+    let missing = missing_hooks(realm, alias).into_iter().map(|name| {
+        format!(
+            "A step names the hook {name}, which does not exist or is of another kind. Its users are refused."
+        )
+    });
+    let mut warnings: Vec<_> = missing.collect();
+    for hook in hooks_in(realm, alias) {
+        if !is_always_asked(realm, alias, hook) {
+            let example =
+                if purpose == Purpose::Browser { ", such as single sign-on by Cookie," } else { "" };
+            warnings.push(format!(
+                "Logins that take another branch{example} do not ask the hook {hook}. To cover all, put the \
+                 alternatives into a required subflow, and Login hook after it."
+            ));
+        }
+        let others = if purpose == Purpose::Browser { flows_without(realm, hook) } else { Vec::new() };
+        if !others.is_empty() {
+            warnings.push(format!(
+                "Users can also sign in without the hook {hook}. Add Login hook to each of these: {}.",
+                others.join(", ")
+            ));
+        }
+    }
+    warnings
+}
+
+fn missing_hooks<'a>(realm: &'a RealmView, alias: &str) -> BTreeSet<&'a str> {
+    let steps = realm.flow_by_alias(alias).map(|flow| walk(realm, flow)).unwrap_or_default();
+    let mut missing = BTreeSet::new();
+    for step in steps.iter().filter(|step| step.execution.requirement != Requirement::Disabled) {
+        let config = Flows::of(realm).config(step.execution);
+        for setting in flow_config::ALL {
+            if let Some((Target::Hook(kind), _)) = setting.reference {
+                missing.extend(config.filled(setting.key).filter(|name| realm.hook(name, kind).is_none()));
+            }
+        }
+    }
+    missing
+}
+
+/// Names the realm's other flows that end in a session without asking a hook.
+fn flows_without(realm: &RealmView, hook: &str) -> Vec<String> {
+    let may_register = realm.registration_allowed || realm.organizations_enabled();
+    let bindings = [
+        ("the direct grant flow", &realm.direct_grant_flow, true),
+        ("the reset credentials flow", &realm.reset_credentials_flow, realm.reset_password_allowed),
+        ("the registration flow", &realm.registration_flow, may_register),
+    ];
+    let open =
+        bindings.into_iter().filter(|(_, alias, is_used)| *is_used && !is_always_asked(realm, alias, hook));
+    let providers = realm.identity_providers.iter().filter(|provider| {
+        let alias = provider.post_broker_login_flow_alias.as_deref();
+        provider.is_enabled() && alias.is_none_or(|alias| !is_always_asked(realm, alias, hook))
+    });
+    let providers = Some(providers.count()).filter(|number| *number > 0).map(|number| {
+        format!("the post login flow of {}", count(number, "identity provider", "identity providers"))
+    });
+    open.map(|(name, ..)| name.to_owned()).chain(providers).collect()
+}

@@ -1,0 +1,36 @@
+//! `keyraft-registration-hook`: lets a hook deny a valid registration before the user is created.
+
+use axum::response::Response;
+use keyraft_core::{Error, UserRecord, realm::user_profile};
+use keyraft_model::{EventType, MultiAttributes};
+
+use super::{event_details, fault};
+use crate::{auth_context::AuthContext, custom_steps::hook::Denial, flow::Prompt, view::Notice};
+
+/// Asks the hooks about the validated `values`. Unless all allow them, returns the form with what was `typed`.
+pub(super) async fn check(
+    cx: &mut AuthContext,
+    prompt: &Prompt,
+    hooks: &[String],
+    typed: &MultiAttributes,
+    values: &MultiAttributes,
+) -> Result<Option<Response>, Error> {
+    if hooks.is_empty() {
+        return Ok(None);
+    }
+    if cx.invited.is_none() {
+        cx.core().check_registration_limit(&cx.browser.realm, cx.browser.origin.client_ip).await?;
+    }
+    let mut record = UserRecord::default();
+    user_profile::set_values(&mut record.user, values.clone());
+    let denial = cx.question(&record, true).check_registration(cx.core(), hooks).await;
+    let Some(Denial { mut rejection, field_errors }) = denial else { return Ok(None) };
+    rejection.details.extend(event_details(typed));
+    cx.event(EventType::RegisterError, Some(rejection.error), &rejection.event_details());
+
+    let mut faults: Vec<_> = field_errors.iter().map(|(field, text)| fault(field, text)).collect();
+    if faults.is_empty() || rejection.message.is_some() {
+        faults.insert(0, fault("", rejection.text()));
+    }
+    cx.page(prompt, Notice::Profile(typed.clone(), faults)).await.map(Some)
+}

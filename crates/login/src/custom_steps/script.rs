@@ -1,0 +1,176 @@
+//! Runs script authenticators, and keeps their verdicts and notes for the rest of the login.
+
+mod effects;
+pub mod input;
+
+use std::collections::BTreeMap;
+
+use futures::future::BoxFuture;
+use http::StatusCode;
+use keyraft_core::{
+    Core, Error, RealmView, UserRecord,
+    services::scripts::{self, Subject},
+};
+use keyraft_model::{
+    Attributes, Client, FlowId,
+    script::{Authentication, Call, Cause, Failure, Kind, Request, Script, Verdict},
+};
+use serde::{Deserialize, Serialize};
+
+use super::{Rejection, one_line};
+use crate::flow::Flows;
+
+/// A script step that the flow has reached.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PendingScript {
+    pub(crate) execution: FlowId,
+    /// The script's provider id.
+    pub(crate) provider: String,
+    /// Whether an earlier step has identified the user. Otherwise the script sees none.
+    pub(crate) has_user: bool,
+    /// Whether the flow would try another alternative after its failure.
+    pub(crate) has_alternatives: bool,
+}
+
+/// The results of the scripts of one login.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ScriptState {
+    /// For each execution, whether its script saw a user and whether it passed.
+    verdicts: BTreeMap<FlowId, (bool, bool)>,
+    auth_notes: Attributes,
+    session_notes: Attributes,
+}
+
+impl ScriptState {
+    /// Whether the step's script has passed; `None` if it has yet to run. A verdict without a user says nothing about one.
+    pub(crate) fn passes(&self, step: &PendingScript) -> Option<bool> {
+        let (had_user, passes) = *self.verdicts.get(&step.execution)?;
+        (had_user == step.has_user).then_some(passes)
+    }
+
+    /// Whether any script has seen the user.
+    pub(crate) fn has_seen_user(&self) -> bool {
+        self.verdicts.values().any(|(had_user, _)| *had_user)
+    }
+
+    /// The notes that scripts have set for the user session.
+    pub fn session_notes(&self) -> Attributes {
+        self.session_notes.clone()
+    }
+}
+
+/// The login that a script sees.
+pub struct ScriptLogin<'a> {
+    /// The realm.
+    pub realm: &'a RealmView,
+    /// The client.
+    pub client: &'a Client,
+    /// The user, if there is one.
+    pub user: Option<&'a UserRecord>,
+    /// Whether the user does not exist yet, and so cannot be changed.
+    pub is_new_user: bool,
+    /// The client's protocol.
+    pub protocol: &'a str,
+    /// See [`Authentication::client_notes`].
+    pub client_notes: Attributes,
+    /// The HTTP request.
+    pub request: Option<Request>,
+}
+
+impl<'a> ScriptLogin<'a> {
+    /// Runs a step's script and applies its changes, after which the caller reads the user again. Unless the login is
+    /// rejected, `state` then has the step's verdict.
+    pub fn run(
+        self,
+        core: &'a Core,
+        step: &'a PendingScript,
+        state: &'a mut ScriptState,
+    ) -> BoxFuture<'a, Result<Option<Rejection>, Error>> {
+        Box::pin(async move {
+            let script = self.realm.scripts.find(Kind::Authenticator, &step.provider);
+            let script =
+                script.ok_or_else(|| Error::Internal(format!("{} is not deployed", step.provider)))?;
+            let passes = match self.verdict(core, script, step, state).await? {
+                Ok(Verdict::Allow) => true,
+                Ok(Verdict::Attempted) => false,
+                // As in Keycloak, a failure without a page of its own leads to the next alternative.
+                Ok(Verdict::Failure { message: None, status: None, .. }) if step.has_alternatives => false,
+                Ok(Verdict::Failure { error, message, status }) => {
+                    return Ok(Some(refused(script, &error, message.as_deref(), status)));
+                }
+                Ok(Verdict::Deny) => return Ok(Some(refused(script, "ACCESS_DENIED", None, None))),
+                Err(failure) => return Ok(Some(failed(&failure))),
+            };
+            state.verdicts.insert(step.execution.clone(), (step.has_user, passes));
+            Ok(None)
+        })
+    }
+
+    async fn verdict(
+        self,
+        core: &Core,
+        script: &Script,
+        step: &PendingScript,
+        state: &mut ScriptState,
+    ) -> Result<Result<Verdict, Failure>, Error> {
+        let (realm, user) = (self.realm, self.user.filter(|_| step.has_user));
+        let subject = Subject { user, client: Some(self.client), session: None, request: self.request };
+        let call = Call::Authenticate(Box::new(Authentication {
+            protocol: self.protocol.to_owned(),
+            redirect_uri: self.client_notes.get("redirect_uri").cloned(),
+            client_notes: self.client_notes,
+            auth_notes: state.auth_notes.clone(),
+            session_notes: state.session_notes.clone(),
+            config: Flows::of(realm).config_of(&step.execution).0.map(|config| config.config.clone()),
+        }));
+        let output = match core.run_script(realm, script, &scripts::snapshot(realm, subject), &call).await {
+            Ok(output) => output,
+            Err(failure) => return Ok(Err(failure)),
+        };
+        let failure = |message: String| Failure::new(script, Cause::Exception, message);
+        let Some(verdict) = output.verdict else {
+            return Ok(Err(failure(
+                "authenticate() called neither success(), attempted() nor failure()".to_owned(),
+            )));
+        };
+        match effects::apply(core, realm, user.filter(|_| !self.is_new_user), state, &output.effects).await {
+            Ok(()) => Ok(Ok(verdict)),
+            Err(Error::Invalid { rule, .. }) => Ok(Err(failure(rule))),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// The event and the page that Keycloak has for a constant of its `AuthenticationFlowError`.
+fn refused(script: &Script, flow_error: &str, message: Option<&str>, status: Option<u16>) -> Rejection {
+    let (error, default_key) = match flow_error {
+        "INVALID_USER" => ("user_not_found", "invalidUserMessage"),
+        "USER_DISABLED" => ("user_disabled", "accountDisabledMessage"),
+        "USER_TEMPORARILY_DISABLED" => ("user_temporarily_disabled", "accountTemporarilyDisabledMessage"),
+        "INVALID_CLIENT_SESSION" => ("invalid_code", "invalidCodeMessage"),
+        "EXPIRED_CODE" => ("expired_code", "expiredCodeMessage"),
+        "CREDENTIAL_SETUP_REQUIRED" => ("invalid_user_credentials", "credentialSetupRequired"),
+        "GENERIC_AUTHENTICATION_ERROR" => ("generic_authentication_error", "accessDenied"),
+        _ => ("invalid_user_credentials", "invalidUserMessage"),
+    };
+    let status =
+        status.filter(|code| (400..600).contains(code)).and_then(|code| StatusCode::from_u16(code).ok());
+    Rejection {
+        error,
+        details: vec![("reason", "the script refused the login".to_owned()), ("script", script.file.clone())],
+        status: status.unwrap_or(StatusCode::BAD_REQUEST),
+        message: message.and_then(one_line),
+        default_key,
+    }
+}
+
+/// The event and the page are Keycloak's, and so do not confirm the password.
+fn failed(failure: &Failure) -> Rejection {
+    Rejection {
+        error: "invalid_user_credentials",
+        details: vec![("reason", "the script failed".to_owned()), (Failure::DETAIL, failure.to_string())],
+        status: StatusCode::BAD_REQUEST,
+        message: None,
+        default_key: "invalidUserMessage",
+    }
+}

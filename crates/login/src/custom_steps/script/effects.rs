@@ -1,0 +1,151 @@
+//! Applies the changes that a script authenticator has asked for.
+
+use keyraft_core::{
+    Core, Error, RealmView, RolesOf, UserRecord,
+    admin::{role_lists::RoleList, roles::RoleInput},
+    broker::mappers::is_server_note,
+    identity::actor::Actor,
+    realm::user_profile,
+};
+use keyraft_model::{User, script::Effect, user_attribute};
+use serde_json::json;
+
+use super::ScriptState;
+
+/// The maximum number of changes by one call.
+const MAX_EFFECTS: usize = 100;
+/// The maximum size of a login's notes as JSON, in bytes. They travel in its cookie.
+const MAX_NOTES: usize = 1_024;
+/// The maximum size of an attribute with its values, in bytes.
+const MAX_ATTRIBUTE: usize = 8 * 1_024;
+
+fn invalid(rule: impl Into<String>) -> Error {
+    Error::Invalid { field: "script".into(), rule: rule.into() }
+}
+
+/// Applies the changes. All are checked before the first is written, and one that is not allowed is [`Error::Invalid`].
+pub(super) async fn apply(
+    core: &Core,
+    realm: &RealmView,
+    user: Option<&UserRecord>,
+    state: &mut ScriptState,
+    effects: &[Effect],
+) -> Result<(), Error> {
+    if effects.len() > MAX_EFFECTS {
+        return Err(invalid(format!("a script can make at most {MAX_EFFECTS} changes")));
+    }
+    if let Some(rule) = effects.iter().find_map(|effect| broken_rule(realm, effect, user.is_some())) {
+        return Err(invalid(rule));
+    }
+    change_notes(state, effects)?;
+    let Some(record) = user else { return Ok(()) };
+    let mut changed = record.user.clone();
+    change_user(&mut changed, effects);
+    if changed != record.user {
+        core.change_user(realm, &record.user.id, |user| change_user(user, effects)).await?;
+    }
+    for effect in effects {
+        Box::pin(change_membership(core, realm, record, effect)).await?;
+    }
+    Ok(())
+}
+
+fn broken_rule(realm: &RealmView, effect: &Effect, has_stored_user: bool) -> Option<&'static str> {
+    match effect {
+        Effect::Claim(..) | Effect::PermissionClaim(..) => Some("an authenticator cannot set claims"),
+        Effect::AuthNote(..) => None,
+        // Prevents a forged second factor, level or time of authentication.
+        Effect::SessionNote(name, _) if is_server_note(name) => {
+            Some("the session note belongs to the server")
+        }
+        Effect::SessionNote(name, value) => {
+            (name.contains('\0') || value.contains('\0')).then_some("a session note cannot contain NUL")
+        }
+        _ if !has_stored_user => Some("the user is not stored yet; change them in a post login flow"),
+        // These identify the account, and have checks of their own.
+        Effect::UserAttribute(name, _)
+            if name == user_attribute::USERNAME || name == user_attribute::EMAIL =>
+        {
+            Some("a script cannot change the username or the email address")
+        }
+        Effect::UserAttribute(name, values) => {
+            let text = values.join(",") + name;
+            let is_valid =
+                (1..=255).contains(&name.len()) && text.len() <= MAX_ATTRIBUTE && !text.contains('\0');
+            (!is_valid).then_some("an attribute has no name, is too long or contains NUL")
+        }
+        Effect::RequiredAction(alias, is_added) => {
+            let is_known = realm.required_actions.iter().any(|action| action.alias == *alias);
+            (*is_added && !is_known).then_some("the realm has no such required action")
+        }
+        Effect::Role(id, _) => realm.roles.find(id).is_none().then_some("the realm has no such role"),
+        Effect::Group(id, _) => realm.groups.find(id).is_none().then_some("the realm has no such group"),
+    }
+}
+
+fn change_notes(state: &mut ScriptState, effects: &[Effect]) -> Result<(), Error> {
+    for effect in effects {
+        match effect {
+            Effect::AuthNote(name, Some(value)) => state.auth_notes.insert(name.clone(), value.clone()),
+            Effect::AuthNote(name, None) => state.auth_notes.shift_remove(name),
+            Effect::SessionNote(name, value) => state.session_notes.insert(name.clone(), value.clone()),
+            _ => None,
+        };
+    }
+    if json!([state.auth_notes, state.session_notes]).to_string().len() > MAX_NOTES {
+        return Err(invalid(format!("the notes of a login can have at most {MAX_NOTES} bytes")));
+    }
+    Ok(())
+}
+
+fn change_user(user: &mut User, effects: &[Effect]) {
+    let mut attributes = user_profile::values_of(user);
+    for effect in effects {
+        match effect {
+            Effect::UserAttribute(name, values) if values.is_empty() => {
+                attributes.shift_remove(name);
+            }
+            Effect::UserAttribute(name, values) => {
+                attributes.insert(name.clone(), values.clone());
+            }
+            Effect::RequiredAction(alias, true) if !user.required_actions.contains(alias) => {
+                user.required_actions.push(alias.clone());
+            }
+            Effect::RequiredAction(alias, false) => user.required_actions.retain(|due| due != alias),
+            _ => {}
+        }
+    }
+    user_profile::set_values(user, attributes);
+}
+
+/// Changes a role or a group with the server's own permissions, because only the operator deploys scripts.
+async fn change_membership(
+    core: &Core,
+    realm: &RealmView,
+    user: &UserRecord,
+    effect: &Effect,
+) -> Result<(), Error> {
+    if !matches!(effect, Effect::Role(..) | Effect::Group(..)) {
+        return Ok(());
+    }
+    let user = core.user(realm, &user.user.id).await?.ok_or_else(|| invalid("the user was deleted"))?;
+    let (admin, actor) = (core.admin(), Actor::system());
+    match effect {
+        Effect::Role(id, is_granted) if user.roles.contains(id) != *is_granted => {
+            let client = realm.roles.find(id).and_then(|role| role.client.as_ref());
+            let list = RoleList { holder: RolesOf::User(&user.user.id), client };
+            let roles = [RoleInput { id: Some(id.to_string()), ..RoleInput::default() }];
+            if *is_granted {
+                admin.grant_roles(&actor, realm, list, &roles).await
+            } else {
+                admin.revoke_roles(&actor, realm, list, &roles).await
+            }
+        }
+        Effect::Group(id, joins) if user.groups.contains(id) != *joins => match realm.groups.find(id) {
+            Some(group) if *joins => admin.join_group(&actor, realm, &user, group).await,
+            Some(group) => admin.leave_group(&actor, realm, &user, group).await,
+            None => Ok(()),
+        },
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,47 @@
+//! Finds the logins that do not pass a login hook, from the shape of the flows.
+
+use std::collections::BTreeSet;
+
+use keyraft_core::{RealmView, realm::flows::providers::Authenticator};
+use keyraft_model::{Requirement, setting::flow_config};
+
+use super::{
+    Flows,
+    tree::{Node, NodeId, ROOT, Tree},
+};
+
+/// Returns the names of the hooks in the enabled steps of a flow.
+pub fn hooks_in<'a>(realm: &'a RealmView, alias: &str) -> BTreeSet<&'a str> {
+    let tree = Tree::build(Flows::of(realm), alias);
+    tree.map(|tree| tree.nodes.iter().filter_map(hook_of).collect()).unwrap_or_default()
+}
+
+/// Whether every login that completes a flow passes this hook, single sign-on included.
+pub fn is_always_asked(realm: &RealmView, alias: &str, hook: &str) -> bool {
+    Tree::build(Flows::of(realm), alias).is_ok_and(|tree| covers(&tree, ROOT, hook))
+}
+
+fn hook_of<'a>(node: &Node<'a>) -> Option<&'a str> {
+    node.config
+        .filled(flow_config::LOGIN_HOOK.key)
+        .filter(|_| node.authenticator() == Some(Authenticator::LoginHook))
+}
+
+/// Whether a step or sub-flow cannot succeed without the hook.
+fn covers(tree: &Tree<'_>, id: NodeId, hook: &str) -> bool {
+    let node = &tree.nodes[id];
+    if !node.is_flow {
+        // These two never succeed. A brokered login continues in its provider's flows.
+        let ends = matches!(
+            node.authenticator(),
+            Some(Authenticator::DenyAccess | Authenticator::IdentityProviderRedirector)
+        );
+        return ends || hook_of(node) == Some(hook);
+    }
+    match tree.alternatives(id) {
+        [] => tree
+            .required(id)
+            .any(|step| tree.nodes[step].requirement == Requirement::Required && covers(tree, step, hook)),
+        alternatives => alternatives.iter().all(|step| covers(tree, *step, hook)),
+    }
+}

@@ -1,0 +1,85 @@
+//! Runs the scripts and asks the login hooks of a direct grant.
+
+use http::StatusCode;
+use keyraft_core::{UserRecord, services::hooks::FAILED};
+use keyraft_login::custom_steps::{
+    Rejection,
+    hook::{DENIED, LoginDetails, Question},
+    script::{PendingScript, ScriptLogin, input::ScriptRequest},
+};
+use keyraft_wire::oauth::ErrorCode;
+
+use super::FlowRun;
+use crate::{error_response::ErrorResponse, grants::GrantError};
+
+impl FlowRun<'_> {
+    pub(super) async fn run_script(&mut self, step: &PendingScript) -> Result<(), GrantError> {
+        let (core, req, params) = (&self.cx.oidc.core, self.cx.req, self.cx.params);
+        // An OTP is verified only once the Raft log has consumed it.
+        self.attempt.settle(&core.sessions).await?;
+        let mut request = ScriptRequest::read(&req.realm, &req.origin, &req.headers, std::iter::empty());
+        request.set_form(params.iter());
+        let notes = [("iss", Some(req.issuer.as_str())), ("scope", params.standard("scope"))];
+        let login = ScriptLogin {
+            realm: self.identified.realm.as_ref().unwrap_or(&req.realm),
+            client: &self.cx.client.client,
+            user: self.identified.user.as_deref(),
+            is_new_user: false,
+            protocol: "openid-connect",
+            client_notes: notes
+                .into_iter()
+                .filter_map(|(name, value)| Some((name.to_owned(), value?.to_owned())))
+                .collect(),
+            request: request.to_request(),
+        };
+        if let Some(rejection) = login.run(core, step, &mut self.scripts).await? {
+            return Err(GrantError::Rejected(Box::new(rejection)));
+        }
+        if let Some(user) = self.identified.user.clone() {
+            self.identified.user =
+                Some(core.user(&req.realm, &user.user.id).await?.ok_or(GrantError::Credentials)?);
+        }
+        Ok(())
+    }
+
+    pub(super) async fn ask_login_hooks(
+        &mut self,
+        user: &UserRecord,
+        hooks: &[String],
+    ) -> Result<(), GrantError> {
+        let (core, req) = (&self.cx.oidc.core, self.cx.req);
+        self.attempt.settle(&core.sessions).await?;
+        let login = LoginDetails {
+            flow: "direct-grant",
+            credentials: self.verified().into_iter().filter(|kind| !kind.is_empty()).collect(),
+            scopes: self.cx.requested_scopes()?.iter().map(|scope| scope.name.clone()).collect(),
+            ..LoginDetails::default()
+        };
+        let question = Question {
+            realm: self.identified.realm.as_ref().unwrap_or(&req.realm),
+            client: &self.cx.client.client,
+            origin: &req.origin,
+            user,
+            is_new_user: false,
+            login,
+        };
+        match question.check_login(core, hooks).await {
+            Some(rejection) => Err(GrantError::Rejected(Box::new(rejection))),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Returns the token endpoint's response to a rejection.
+pub(crate) fn error_response(rejection: &Rejection) -> ErrorResponse {
+    let description = match rejection.error {
+        FAILED => {
+            let description = "The login could not be checked";
+            return ErrorResponse::new(rejection.status, ErrorCode::TemporarilyUnavailable, description);
+        }
+        DENIED => rejection.message.as_deref().unwrap_or("Access denied").to_owned(),
+        // Prevents user enumeration: a script may run before the password is checked.
+        _ => GrantError::Credentials.to_string(),
+    };
+    ErrorResponse::new(StatusCode::BAD_REQUEST, ErrorCode::InvalidGrant, description)
+}
