@@ -2,6 +2,7 @@
 
 pub(crate) mod branding;
 mod folders;
+mod keycloak;
 mod languages;
 mod templates;
 

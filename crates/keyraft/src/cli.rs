@@ -6,6 +6,7 @@
 pub(crate) mod import_users;
 mod keycloak;
 pub(crate) mod migrate;
+pub(crate) mod theme;
 
 use std::{io::Write as _, path::PathBuf, sync::LazyLock};
 
@@ -98,6 +99,12 @@ pub(crate) enum Command {
     Export(Export),
     /// Run Keycloak's migrations on realms that were imported without them. The server may keep running.
     Repair(RepairRealms),
+    /// Convert a theme that was written for Keycloak.
+    Theme {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: theme::ThemeCommand,
+    },
 }
 
 /// Options of `start` and `start-dev`.

@@ -5,6 +5,8 @@
 
 mod catalog;
 mod chain;
+mod convert;
+mod file;
 mod folder;
 mod frame;
 mod keycloak_keys;
@@ -28,7 +30,7 @@ use axum::{
     routing::get,
 };
 use bytes::Bytes;
-use http::{StatusCode, header};
+use http::{HeaderMap, StatusCode, header};
 use keyraft_model::{
     Client, Realm,
     branding::{Branding, Palette, Scheme, ThemeKind, is_built_in_theme},
@@ -37,7 +39,10 @@ use keyraft_model::{
 use sha2::{Digest as _, Sha256};
 
 use self::catalog::{Catalog, Theme};
-pub use self::folder::Folders;
+pub use self::{
+    convert::{Converted, Report, convert},
+    folder::Folders,
+};
 
 /// The number of unknown theme names that are logged.
 const MAX_WARNINGS: usize = 1_000;
@@ -159,11 +164,14 @@ pub fn router<S: Clone + Send + Sync + 'static>() -> Router<S> {
         .route("/resources/branding/{realm}/{hash}/{name}/branding.css", get(stylesheet::serve))
 }
 
-async fn serve(Path((hash, kind, name, path)): Path<(String, String, String, String)>) -> Response {
+async fn serve(
+    Path((hash, kind, name, path)): Path<(String, String, String, String)>,
+    headers: HeaderMap,
+) -> Response {
     let kind = ThemeKind::ALL.into_iter().find(|known| known.name() == kind);
     let theme = catalog().zip(kind).and_then(|(catalog, kind)| catalog.find(kind, &name));
     match theme.as_ref().and_then(|theme| Some((theme, theme.files.get(&path)?))) {
-        Some((theme, file)) => file_response(file.media_type, file.bytes.clone(), theme.hash == hash),
+        Some((theme, file)) => file.response(&headers, theme.hash == hash).await,
         None => refusal(StatusCode::NOT_FOUND),
     }
 }

@@ -17,6 +17,7 @@ mod migrate;
 mod offline;
 mod repair;
 mod start;
+mod theme;
 
 pub(crate) use import::first_start;
 pub(crate) use import_users::FailedRows;
@@ -53,6 +54,7 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
         Command::ImportUsers(options) => import_users::run(&options),
         Command::Migrate { verb } => migrate::run(verb),
         Command::Repair(options) => repair::run(options),
+        Command::Theme { verb } => theme::run(verb),
     }
 }
 

@@ -1,6 +1,9 @@
-//! Parses Java's `.properties` format.
+//! Parses and writes Java's `.properties` format.
 
-use std::{borrow::Cow, collections::HashMap};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, HashMap},
+};
 
 const BLANKS: [char; 3] = [' ', '\t', '\u{c}'];
 
@@ -27,6 +30,26 @@ pub(crate) fn text(bytes: &[u8]) -> Cow<'_, str> {
 /// Parses a file in any of these encodings.
 pub(crate) fn decode(bytes: &[u8]) -> HashMap<String, String> {
     parse(&text(bytes))
+}
+
+/// Returns a file that [`decode`] reads as these entries.
+pub(crate) fn encode(entries: &BTreeMap<String, String>) -> String {
+    let mut file = String::new();
+    for (key, value) in entries {
+        for (text, is_key) in [(key, true), (value, false)] {
+            for (at, letter) in text.char_indices() {
+                let is_syntax = BLANKS.contains(&letter) || "=:#!".contains(letter);
+                match letter {
+                    '\n' => file.push_str("\\n"),
+                    '\r' => file.push_str("\\r"),
+                    _ if letter == '\\' || (is_syntax && (is_key || at == 0)) => file.extend(['\\', letter]),
+                    _ => file.push(letter),
+                }
+            }
+            file.push(if is_key { '=' } else { '\n' });
+        }
+    }
+    file
 }
 
 /// Parses comments, keys that end at `=`, `:` or a blank, line continuations and escapes.

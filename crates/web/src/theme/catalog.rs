@@ -5,12 +5,13 @@ use std::{
     sync::Arc,
 };
 
-use bytes::Bytes;
 use keyraft_model::branding::{ThemeKind, is_built_in_theme};
 
 use super::{
     chain::Chain,
+    file::File,
     folder::{self, Library, Package},
+    keycloakify,
     renderer::Renderer,
     texts::Texts,
     variables,
@@ -27,15 +28,7 @@ pub(super) struct Catalog {
     default: Option<String>,
 }
 
-/// A file that is served.
-#[derive(Debug)]
-pub(super) struct File {
-    pub(super) media_type: &'static str,
-    pub(super) bytes: Bytes,
-}
-
 /// One kind of one theme, with everything that it inherits.
-#[derive(Debug)]
 pub(crate) struct Theme {
     pub(super) name: String,
     texts: Texts,
@@ -51,6 +44,9 @@ pub(crate) struct Theme {
     pub(super) has_fonts: bool,
     pub(super) renderer: Renderer,
 }
+
+// The properties may hold values from the environment.
+keyraft_model::redacted_debug!(Theme: name, hash);
 
 impl Catalog {
     /// Builds every theme, and logs what has no effect. It fails if a template is invalid.
@@ -71,14 +67,18 @@ impl Catalog {
     }
 
     fn log_unused_files(&self, name: &str, package: &Package) {
-        let draws_pages = self.find(ThemeKind::Login, name).is_some_and(|theme| theme.renderer.draws_pages());
         let mut unused = package.skipped.clone();
         for (kind, files) in &package.kinds {
-            if !(draws_pages && kind == ThemeKind::Login.name()) {
-                unused.extend(
-                    files.keys().filter(|path| !folder::is_used(path)).map(|path| format!("{kind}/{path}")),
-                );
-            }
+            // The files in `common` are those of the kinds that import it.
+            let kinds = ThemeKind::ALL.into_iter().filter(|known| kind == known.name() || kind == "common");
+            let draws_pages =
+                kinds.filter_map(|kind| self.find(kind, name)).any(|theme| theme.renderer.draws_pages());
+            let is_used = |path: &str, bytes: &[u8]| {
+                folder::is_used(path)
+                    || (draws_pages && (path.starts_with("resources/") || keycloakify::is_page(bytes)))
+            };
+            let files = files.iter().filter(|(path, bytes)| !is_used(path, bytes));
+            unused.extend(files.map(|(path, _)| format!("{kind}/{path}")));
         }
         if !unused.is_empty() {
             let count = unused.len();
@@ -126,7 +126,7 @@ impl Theme {
             let path = path.strip_prefix("resources/")?;
             let media_type =
                 if renderer.draws_pages() { folder::any_media_type(path) } else { folder::media_type(path)? };
-            Some((path.to_owned(), File { media_type, bytes: bytes.clone() }))
+            Some((path.to_owned(), File::new(media_type, bytes.clone())))
         });
         let files: BTreeMap<_, _> = served.collect();
         let hash = super::hash(files.iter().flat_map(|(path, file)| [path.as_bytes(), &file.bytes[..]]));

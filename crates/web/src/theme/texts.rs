@@ -38,6 +38,11 @@ fn is_for_keycloak(layer: &Files) -> bool {
         || chain::properties_of(layer).contains_key("styles")
 }
 
+/// Whether a text has placeholders of Keycloak's account console, such as `{{name}}`, which no page here fills.
+fn has_foreign_arguments(kind: ThemeKind, text: &str) -> bool {
+    kind == ThemeKind::Account && text.contains("{{")
+}
+
 impl Texts {
     /// Reads the texts as they are written.
     pub(super) fn read(chain: &Chain<'_>) -> Self {
@@ -65,6 +70,7 @@ impl Texts {
     pub(super) fn shown(&self, kind: ThemeKind) -> Self {
         let mut shown = self.clone();
         for texts in shown.0.values_mut() {
+            texts.retain(|_, text| !has_foreign_arguments(kind, text));
             // Keycloak's pages print texts as HTML, so they often have entities and tags. Ours escape them.
             for (_, text) in
                 texts.iter_mut().filter(|(key, _)| kind != ThemeKind::Email && *key != "termsText")
@@ -96,7 +102,7 @@ impl Texts {
         self.0
             .values()
             .flatten()
-            .filter(|(key, text)| !is_used(key, text))
+            .filter(|(key, text)| !is_used(key, text) || has_foreign_arguments(kind, text))
             .map(|(key, _)| key.as_str())
             .collect()
     }

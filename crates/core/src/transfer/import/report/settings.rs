@@ -14,9 +14,11 @@ use crate::{
     transfer::realm_data::RealmData,
 };
 
-/// The part of a custom theme that has no effect. An import cannot know which theme folders the nodes have.
-const THEME_PARTS: &str = "pages and emails get only the theme's messages and images, and only if its folder is \
-                           installed; its FreeMarker templates and Keycloak stylesheets are not used";
+/// What becomes of a custom theme. An import cannot know which themes the nodes have.
+const THEME_PARTS: &str = "pages and emails use the theme only if every node has its folder or JAR; a Keycloakify \
+                           login theme then runs unchanged; any other gives its texts and images, but not its \
+                           FreeMarker templates or Keycloak stylesheets, from which `keyraft theme convert` takes \
+                           the login page's logo, background, colours and fonts";
 
 pub(super) fn client_attributes(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut Vec<String>) {
     let of_oidc = client::ATTRIBUTES.iter().map(|group| (group, false));

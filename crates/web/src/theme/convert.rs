@@ -1,0 +1,212 @@
+//! Converts a theme that was written for Keycloak's markup into one for Keyraft's.
+//!
+//! The theme's stylesheets are applied to an outline of the login page that Keycloak would show (`original`). Its logo,
+//! background, colours and fonts are read off the elements (`brand`) and written as a new stylesheet (`restyle`).
+//! Nothing is run or downloaded.
+
+mod brand;
+mod cascade;
+mod color;
+mod freemarker;
+mod original;
+mod page;
+mod restyle;
+mod selector;
+mod sheet;
+mod stock;
+mod value;
+
+use std::{
+    collections::BTreeMap,
+    fmt,
+    path::{Path, PathBuf},
+};
+
+use bytes::Bytes;
+use keyraft_jar::Source;
+use keyraft_model::branding::ThemeKind;
+
+use self::{brand::Brand, cascade::Cascade};
+use super::{
+    chain::Chain,
+    folder::{self, Files, Library},
+    keycloakify,
+    texts::Texts,
+};
+use crate::messages::properties;
+
+/// A new theme, which includes everything that the old one inherited.
+#[derive(Debug, Default)]
+pub struct Converted {
+    /// The files by their relative path in the theme's folder.
+    pub files: BTreeMap<String, Bytes>,
+    /// What was kept, and what is left to do.
+    pub report: Report,
+}
+
+/// The outcome of a conversion, displayed as two lists.
+#[derive(Debug, Default)]
+pub struct Report {
+    kept: Vec<String>,
+    todo: Vec<String>,
+}
+
+/// One kind of the new theme.
+struct Draft {
+    files: Files,
+    properties: BTreeMap<String, String>,
+}
+
+/// Converts the theme in a folder or JAR. `name` chooses among several. It blocks, and writes nothing.
+///
+/// Parents and imports are looked for in the source, in `others`, and in the folders beside the source.
+///
+/// # Errors
+///
+/// Fails if a source cannot be read or lacks the theme, or if the theme needs no conversion.
+pub fn convert(source: &Path, name: Option<&str>, others: &[PathBuf]) -> Result<Converted, String> {
+    let mut library = Library::new();
+    add(&mut library, source)?;
+    let names: Vec<_> = library.keys().map(String::as_str).collect();
+    let name = match (name, &names[..]) {
+        (Some(name), _) if names.contains(&name) => name.to_owned(),
+        (None, &[only]) => only.to_owned(),
+        _ => return Err(format!("choose one of these themes with --name: {}", names.join(", "))),
+    };
+    for other in others {
+        add(&mut library, other)?;
+    }
+    let beside = source.canonicalize().ok().and_then(|path| keyraft_jar::list(path.parent()?).ok());
+    let mut beside = beside.unwrap_or_default();
+    loop {
+        let chains = ThemeKind::ALL.into_iter().filter_map(|kind| Chain::of(&library, kind, &name));
+        let missing: Vec<_> = chains.flat_map(|chain| chain.missing).collect();
+        let Some(at) = beside.iter().position(|source| missing.iter().any(|name| name == source.name()))
+        else {
+            return of_library(&library, &name);
+        };
+        add_source(&mut library, &beside.remove(at))?;
+    }
+}
+
+fn add(library: &mut Library, path: &Path) -> Result<(), String> {
+    add_source(
+        library,
+        &Source::open(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?,
+    )
+}
+
+fn add_source(library: &mut Library, source: &Source) -> Result<(), String> {
+    let found = folder::read(source, true, library)
+        .map_err(|error| format!("cannot read {}: {error}", source.name()))?;
+    for (name, package) in found {
+        library.entry(name).or_insert(package);
+    }
+    Ok(())
+}
+
+fn of_library(library: &Library, name: &str) -> Result<Converted, String> {
+    let mut converted = Converted::default();
+    for kind in ThemeKind::ALL {
+        let Some(chain) = Chain::of(library, kind, name) else { continue };
+        if chain.files().get("login.ftl").is_some_and(|page| keycloakify::is_page(page)) {
+            return Err(format!("{name} is built with Keycloakify and runs unchanged; install it as it is"));
+        }
+        let files = of_kind(&chain, kind, &mut converted.report);
+        converted
+            .files
+            .extend(files.into_iter().map(|(path, bytes)| (format!("{}/{path}", kind.name()), bytes)));
+    }
+    if converted.files.is_empty() {
+        return Err(format!("{name} has no login, account or email theme"));
+    }
+    converted.report.list("These were not read", &library[name].skipped);
+    Ok(converted)
+}
+
+fn of_kind(chain: &Chain<'_>, kind: ThemeKind, report: &mut Report) -> Files {
+    let (files, dropped): (Files, Files) =
+        chain.files().into_iter().partition(|(path, _)| folder::is_used(path));
+    let is_for_keycloak = |key: &str| {
+        matches!(key, "parent" | "import")
+            || ["kc", "scripts", "styles"].iter().any(|start| key.starts_with(start))
+    };
+    let settings = chain.properties().into_iter().filter(|(key, _)| !is_for_keycloak(key));
+    let (mut draft, texts) = (Draft { files, properties: settings.collect() }, Texts::read(chain));
+    report.list("Convert again, with --with for each of these parents and imports", &chain.missing);
+    if kind == ThemeKind::Login {
+        let (page, sheets) = original::assemble(chain, &texts);
+        restyle::apply(&Brand::find(&Cascade::new(&page, &sheets)), &sheets.font_faces, &mut draft, report);
+        report.list(
+            "These stylesheets were not read",
+            sheets.missing.iter().filter(|url| !stock::has_file(url)),
+        );
+    }
+
+    let name = kind.name();
+    for (extension, advice) in [
+        ("ftl", "FreeMarker is not run. Move what these add into header.html, footer.html or a template"),
+        ("css", "Rules for Keycloak's markup do not apply. Move what else you need into keyraft.css from"),
+        ("js", "These scripts are not run"),
+    ] {
+        report.list(
+            &format!("{name}: {advice}"),
+            dropped.keys().filter(|path| folder::extension(path) == extension),
+        );
+    }
+    report.list(
+        &format!("{name}: These texts are shown only where a realm refers to them"),
+        texts.unused(kind, &draft.files),
+    );
+    if !texts.0.is_empty() {
+        report.kept.push(format!("{name} texts: {}", texts.0.keys().cloned().collect::<Vec<_>>().join(", ")));
+    }
+
+    draft.files.retain(|path, _| folder::locale(path).is_none());
+    for (locale, bundle) in &texts.0 {
+        draft
+            .files
+            .insert(format!("messages/messages_{locale}.properties"), properties::encode(bundle).into());
+    }
+    draft.files.insert("theme.properties".to_owned(), properties::encode(&draft.properties).into());
+    draft.files
+}
+
+impl Report {
+    /// The number of files or keys that one task names.
+    const MAX_NAMED: usize = 40;
+
+    fn todo(&mut self, task: impl Into<String>) {
+        let task = task.into();
+        if !self.todo.contains(&task) {
+            self.todo.push(task);
+        }
+    }
+
+    /// Adds a task about some files or keys, unless there are none.
+    fn list(&mut self, task: &str, items: impl IntoIterator<Item: ToString>) {
+        let mut items = items.into_iter();
+        let named: Vec<_> = items.by_ref().take(Self::MAX_NAMED).map(|item| item.to_string()).collect();
+        match items.count() {
+            _ if named.is_empty() => {}
+            0 => self.todo(format!("{task}: {}", named.join(", "))),
+            more => self.todo(format!("{task}: {} and {more} more", named.join(", "))),
+        }
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (heading, lines) in [("Kept", &self.kept), ("Left to do", &self.todo)] {
+            writeln!(f, "{heading}:{}", if lines.is_empty() { " nothing" } else { "" })?;
+            for line in lines {
+                // Prevents terminal escape injection: the lines quote the theme's files.
+                writeln!(f, "  - {}", line.replace(char::is_control, " "))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,70 @@
+//! Turns the `FreeMarker` templates of a login page into approximate HTML, without running them.
+//!
+//! Directives are dropped, so every branch of a condition remains. Properties are filled in, because they hold the
+//! class names that stylesheets refer to.
+
+use std::collections::HashMap;
+
+/// The length after which the result is cut. Templates could otherwise repeat a long property without limit.
+const MAX_BYTES: usize = 16 << 20;
+
+/// Returns the HTML of `page` inside `layout`. `header` is the text of the key `loginTitleHtml`.
+pub(super) fn outline(
+    layout: &str,
+    page: &str,
+    properties: &HashMap<String, String>,
+    header: &str,
+) -> String {
+    let slot = ["<#nested \"form\"", "<#nested", "</body"].into_iter().find_map(|slot| layout.rfind(slot));
+    let whole = match slot.filter(|_| !page.contains("<body")) {
+        Some(at) => [&layout[..at], page, &layout[at..]].concat(),
+        None => page.to_owned(),
+    };
+    let (mut html, mut rest) = (String::new(), whole.as_str());
+    while let Some(letter) = rest.chars().next().filter(|_| html.len() < MAX_BYTES) {
+        if rest.starts_with("<#--") || rest.starts_with("<!--") {
+            rest = rest.split_once("-->").unwrap_or_default().1;
+        } else if ["<#", "</#", "<@", "</@"].iter().any(|start| rest.starts_with(start)) {
+            rest = split_expression(rest, '>').1;
+        } else if let Some(inside) = rest.strip_prefix("${") {
+            let (expression, after) = split_expression(inside, '}');
+            html.push_str(evaluate(expression, properties, header));
+            rest = after;
+        } else {
+            html.push(letter);
+            rest = &rest[letter.len_utf8()..];
+        }
+    }
+    html
+}
+
+/// Splits at the first `end` outside strings and parentheses.
+fn split_expression(text: &str, end: char) -> (&str, &str) {
+    let (mut quote, mut depth) = (None, 0_usize);
+    let parts = text.split_once(|letter: char| {
+        match (quote, letter) {
+            (Some(open), _) if open == letter => quote = None,
+            (None, '"' | '\'') => quote = Some(letter),
+            (None, '(') => depth += 1,
+            (None, ')') => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        letter == end && quote.is_none() && depth == 0
+    });
+    parts.unwrap_or_default()
+}
+
+fn evaluate<'a>(expression: &'a str, properties: &'a HashMap<String, String>, header: &'a str) -> &'a str {
+    let (name, default) = expression.split_once('!').unwrap_or((expression, ""));
+    match name.trim_matches([' ', '(', ')']).split_once('.') {
+        Some(("properties", key)) => {
+            properties.get(key).map_or(default.trim_matches(['"', '\'']), |value| value.trim())
+        }
+        Some(("url", "resourcesPath" | "resourcesCommonPath")) => ".",
+        // It tells the link that resets a password from those in a header or footer.
+        Some(("url", link @ "loginResetCredentialsUrl")) => link,
+        _ if expression.contains("loginTitleHtml") || expression.contains("displayNameHtml") => header,
+        _ if name == "pageId" => "login",
+        _ => "",
+    }
+}

@@ -1,0 +1,58 @@
+//! Assembles the login page that Keycloak would show with a theme, and its stylesheets.
+
+use std::collections::{BTreeMap, HashMap};
+
+use bytes::Bytes;
+
+use super::{
+    freemarker,
+    page::Page,
+    sheet::Sheets,
+    stock::{self, Stock},
+    value,
+};
+use crate::{
+    messages::properties,
+    theme::{chain::Chain, folder, texts::Texts},
+};
+
+pub(super) fn assemble(chain: &Chain<'_>, texts: &Texts) -> (Page, Sheets) {
+    let (stock, mut files) = (Stock::named(chain.base.as_deref()), chain.files());
+    let defaults = stock.properties.iter().copied().chain(stock.stylesheet.map(|(path, _)| ("styles", path)));
+    let settings: HashMap<_, _> =
+        defaults.map(|(key, value)| (key.to_owned(), value.to_owned())).chain(chain.properties()).collect();
+    if let Some((path, css)) = stock.stylesheet {
+        files.entry(format!("resources/{path}")).or_insert(Bytes::from_static(css.as_bytes()));
+    }
+
+    let template = |path: &str, default: &str| {
+        files.get(path).map_or_else(|| default.to_owned(), |bytes| properties::text(bytes).into_owned())
+    };
+    let button = format!("<{0} {1}></{0}><@", stock.button_tag, stock::BUTTON);
+    let form = template("login.ftl", stock::FORM).replacen(stock::BUTTON_MACRO, &button, 1);
+    let header = texts.get("en", "loginTitleHtml").unwrap_or("{0}").replacen("{0}", stock::DISPLAY_NAME, 1);
+    let page =
+        Page::parse(&freemarker::outline(&template("template.ftl", stock.layout), &form, &settings, &header));
+
+    let mut sheets = Sheets::default();
+    sheets.add(&files, stock::PATTERNFLY, "");
+    for list in ["stylesCommon", "styles"] {
+        // Besides the list, a stylesheet can have a key of its own, such as `styles.main`.
+        let entries: BTreeMap<_, _> =
+            settings.iter().filter(|(key, _)| key.split('.').next() == Some(list)).collect();
+        let paths = entries.values().flat_map(|paths| paths.split_whitespace());
+        let paths = paths.map(|path| value::resolve(path.trim_start_matches('/'), ""));
+        for path in paths.filter(|path| folder::extension(path) == "css") {
+            sheets.link(&files, &path);
+        }
+    }
+    for element in &page.elements {
+        let href = value::resolve(element.attribute("href"), "");
+        if element.tag == "style" {
+            sheets.add(&files, &element.text, "");
+        } else if element.attribute("rel") == "stylesheet" && !href.is_empty() {
+            sheets.link(&files, &href);
+        }
+    }
+    (page, sheets)
+}

@@ -1,0 +1,271 @@
+//! Applies a brand to Keyraft's login pages, as a stylesheet and properties.
+//!
+//! Text keeps a contrast of 4.5:1 in both colour schemes: it lies on the card or on a ground of its own, links are
+//! adjusted like a realm's accent, and the label of the main button is white or black.
+
+use base64::{Engine as _, engine::general_purpose::STANDARD_NO_PAD};
+use keyraft_model::branding::{Branding, Color, MAX_RADIUS, Palette, Scheme, Schemes};
+use percent_encoding::percent_decode_str;
+
+use super::{
+    Draft, Report,
+    brand::{Brand, Paint},
+    color::Rgba,
+    sheet::Declaration,
+    stock,
+    value::{self, Value},
+};
+use crate::theme::{catalog::image_paths, folder};
+
+/// The contrast of normal text (WCAG 2, 1.4.3).
+const TEXT_CONTRAST: f64 = 4.5;
+/// The contrast below which a colour is hard to tell from a white card.
+const FAINT: f64 = 1.25;
+
+/// Font families that need no file.
+const SYSTEM_FONTS: [&str; 13] = [
+    "-apple-system",
+    "arial",
+    "blinkmacsystemfont",
+    "georgia",
+    "helvetica",
+    "helvetica neue",
+    "monospace",
+    "sans-serif",
+    "segoe ui",
+    "serif",
+    "system-ui",
+    "ui-sans-serif",
+    "verdana",
+];
+
+struct Restyle<'a> {
+    draft: &'a mut Draft,
+    report: &'a mut Report,
+    rules: Vec<String>,
+}
+
+pub(super) fn apply(brand: &Brand, font_faces: &[Vec<Declaration>], draft: &mut Draft, report: &mut Report) {
+    let mut restyle = Restyle { draft, report, rules: Vec::new() };
+    restyle.logo(brand);
+    restyle.favicon(brand);
+    restyle.background(&brand.page);
+    restyle.colors(brand);
+    restyle.fonts(brand, font_faces);
+    if let Some(radius) = brand.radius {
+        restyle
+            .rules
+            .push(rule(":root", &[format!("--radius: {}px", radius.clamp(0.0, MAX_RADIUS.into()).round())]));
+    }
+    // Rules that were already written for Keyraft come last, and so take precedence.
+    let css = restyle.rules.join("\n");
+    let file = restyle.draft.files.entry(format!("resources/{}", folder::STYLESHEET)).or_default();
+    *file = [css.as_bytes(), &file[..]].concat().into();
+}
+
+fn rule(selector: &str, declarations: &[String]) -> String {
+    format!("{selector} {{\n  {};\n}}\n", declarations.join(";\n  "))
+}
+
+fn media(condition: &str, rule: &str) -> String {
+    format!("@media ({condition}) {{\n  {}\n}}\n", rule.trim_end().replace('\n', "\n  "))
+}
+
+fn contrast_with_white(color: Color) -> f64 {
+    color.contrast(Rgba::WHITE.opaque())
+}
+
+/// Returns the name of a font family, which may or may not be quoted.
+fn family_name(family: &[Value]) -> String {
+    if let [Value::Text(name)] = family { name.clone() } else { value::to_css(family) }
+}
+
+/// Returns a path and the content for the image or font in a `data:` URL.
+fn embedded(url: &str) -> Option<(String, Vec<u8>)> {
+    let (media_type, data) = url.strip_prefix("data:")?.split_once(',')?;
+    let extensions = ["svg", "png", "jpeg", "gif", "webp", "ico", "woff2", "woff", "ttf"];
+    let extension = extensions.into_iter().find(|extension| media_type.contains(extension))?;
+    let mut bytes: Vec<u8> = percent_decode_str(data).collect();
+    if media_type.ends_with(";base64") {
+        bytes.retain(|byte| !byte.is_ascii_whitespace() && *byte != b'=');
+        bytes = STANDARD_NO_PAD.decode(bytes).ok()?;
+    }
+    Some((format!("embedded/{}.{extension}", crate::theme::hash([&bytes[..]])), bytes))
+}
+
+impl Restyle<'_> {
+    fn has(&self, path: &str) -> bool {
+        self.draft.files.contains_key(&format!("resources/{path}"))
+    }
+
+    /// Returns the path of the image or font at a URL, if the new theme has it.
+    fn file(&mut self, url: &str) -> Option<String> {
+        let Some((path, bytes)) = embedded(url) else { return self.has(url).then(|| url.to_owned()) };
+        self.draft.files.insert(format!("resources/{path}"), bytes.into());
+        Some(path)
+    }
+
+    /// Like [`Self::file`], and reports an image that is elsewhere.
+    fn image(&mut self, url: &str) -> Option<String> {
+        let path = self.file(url);
+        if path.is_none() && !url.is_empty() && !stock::has_file(url) {
+            self.report.todo(format!(
+                "The image {url:.200} is not in the theme. Add it to login/resources if you need it."
+            ));
+        }
+        path
+    }
+
+    fn color(&mut self, value: Option<&Value>) -> Option<Color> {
+        let color = Rgba::parse(value?).map(Rgba::opaque);
+        if color.is_none() {
+            self.report.todo(format!("The colour {} was not understood. Set it in keyraft.css.", value?));
+        }
+        color
+    }
+
+    /// Returns the images of a paint that are available, as a value of `background-image`.
+    fn layers(&mut self, paint: &Paint) -> Option<String> {
+        let layers = paint.images.iter().filter_map(|image| match image {
+            Value::Url(url) => Some(Value::Url(self.image(url)?).to_string()),
+            gradient => Some(gradient.to_string()),
+        });
+        Some(layers.collect::<Vec<_>>().join(", ")).filter(|layers| !layers.is_empty())
+    }
+
+    fn logo(&mut self, brand: &Brand) {
+        let found = brand.logos.iter().find_map(|(url, ground)| Some((self.image(url)?, ground.clone())));
+        let usual = image_paths(self.draft.properties.get("logo"), "logo").find(|path| self.has(path));
+        let Some((path, ground)) = found.or(usual.map(|path| (path, Paint::default()))) else {
+            return self
+                .report
+                .todo("No logo was found. Name one with `logo=img/FILE` in login/theme.properties.");
+        };
+        self.report.kept.push(format!("logo: {path}"));
+        self.draft.properties.insert("logo".to_owned(), path);
+
+        // A logo is drawn for its background: a white one would vanish on the card, a dark one in the dark scheme.
+        let was_on_stock = ground
+            .images
+            .iter()
+            .filter_map(Value::url)
+            .any(|url| url.starts_with(stock::BACKGROUND) && !self.has(url));
+        let color = self.color(ground.color.as_ref()).unwrap_or(Rgba::WHITE.opaque()).to_string();
+        let mut plate =
+            vec![format!("background: {} top / cover", if was_on_stock { "#333333" } else { &color })];
+        plate.extend(self.layers(&ground).map(|layers| format!("background-image: {layers}")));
+        plate.extend(["padding: 0.75rem", "border-radius: var(--radius)"].map(str::to_owned));
+        self.rules.push(rule("main > picture", &plate));
+        self.rules.push(rule(".logo", &["inline-size: 100%", "block-size: 4rem"].map(str::to_owned)));
+    }
+
+    fn favicon(&mut self, brand: &Brand) {
+        let linked = brand.favicon.as_ref().and_then(|url| self.image(url));
+        let usual = image_paths(self.draft.properties.get("favicon"), "favicon").find(|path| self.has(path));
+        if let Some(path) = linked.or(usual) {
+            self.report.kept.push(format!("favicon: {path}"));
+            self.draft.properties.insert("favicon".to_owned(), path);
+        }
+    }
+
+    fn background(&mut self, page: &Paint) {
+        // On a phone the card is the page.
+        const WIDE: &str = "min-width: 30.01rem";
+        let (color, layers) = (self.color(page.color.as_ref()), self.layers(page));
+        if let Some(color) = color {
+            self.report.kept.push(format!("background colour: {color}"));
+            let paper = rule(":root", &[format!("--paper: {color}")]);
+            let is_dark = contrast_with_white(color) >= TEXT_CONTRAST;
+            self.rules.push(if is_dark { paper } else { media("prefers-color-scheme: light", &paper) });
+        }
+        if let Some(layers) = &layers {
+            self.report.kept.push(format!("background image: {layers}"));
+            let mut body = vec![format!("background-image: {layers}")];
+            body.extend(page.is_tiled.then(|| "background-size: auto".to_owned()));
+            self.rules.push(media(WIDE, &rule("body", &body)));
+        }
+        if color.is_none() && layers.is_none() {
+            return self.report.todo("No background was found. Set --paper in keyraft.css.");
+        }
+        let ground = ["background: var(--surface)", "border-radius: var(--radius)"].map(str::to_owned);
+        self.rules.push(media(WIDE, &rule("body > :is(header, footer)", &ground)));
+    }
+
+    fn colors(&mut self, brand: &Brand) {
+        let mut visible = |value: &Option<Value>| {
+            self.color(value.as_ref()).filter(|color| contrast_with_white(*color) > FAINT)
+        };
+        let (card, button, link) = (visible(&brand.card), visible(&brand.button), visible(&brand.link));
+        if let Some(card) = card {
+            self.report.todo(format!("The form was on {card}; the card is white or dark, as the user prefers. See --surface and --ink."));
+        }
+        let Some(wanted) = link.or(button) else {
+            return self
+                .report
+                .todo("No colour of buttons or links was found. Set --fill and --accent in keyraft.css.");
+        };
+        self.report.kept.extend(button.map(|color| format!("button colour: {color}")));
+        let palette = |color, scheme| {
+            let (accent, paper) = (Schemes { light: Some(color), dark: None }, Schemes::default());
+            Palette::of(&Branding { accent, paper, ..Branding::default() }, scheme)
+        };
+        for (scheme, name) in [(Scheme::Light, "light"), (Scheme::Dark, "dark")] {
+            let Palette { accent, soft, .. } = palette(wanted, scheme);
+            // A light colour stays as it is and gets a black label. A dark one is lightened for the dark card.
+            let is_light = |color: &Color| contrast_with_white(*color) < TEXT_CONTRAST;
+            let unchanged = button.filter(|color| scheme == Scheme::Light || is_light(color));
+            let fill = unchanged.or(palette(button.unwrap_or(wanted), scheme).fill);
+            let label = fill.map(|fill| if is_light(&fill) { Rgba::BLACK } else { Rgba::WHITE }.opaque());
+            let tokens = [("accent", accent), ("soft", soft), ("fill", fill), ("on-fill", label)];
+            let tokens: Vec<_> = tokens
+                .into_iter()
+                .filter_map(|(token, color)| Some(format!("--{token}: {}", color?)))
+                .collect();
+            self.rules.push(media(&format!("prefers-color-scheme: {name}"), &rule(":root", &tokens)));
+        }
+        self.report.kept.push(match palette(wanted, Scheme::Light).accent {
+            Some(accent) if accent != wanted => {
+                format!("link colour: {accent}, because {wanted} lacks contrast")
+            }
+            _ => format!("link colour: {wanted}"),
+        });
+    }
+
+    fn fonts(&mut self, brand: &Brand, font_faces: &[Vec<Declaration>]) {
+        let heading = brand.heading_font.as_ref().filter(|_| brand.heading_font != brand.font);
+        for (families, selector, property) in
+            [(brand.font.as_ref(), ":root", "--sans"), (heading, "h1", "font-family")]
+        {
+            let Some(families) = families else { continue };
+            let names: Vec<_> = value::split(families, ',').map(family_name).collect();
+            let loaded: Vec<_> = font_faces.iter().filter_map(|face| self.font_face(face, &names)).collect();
+            let Some(first) = names.first() else { continue };
+            if loaded.contains(&first) || SYSTEM_FONTS.contains(&first.to_lowercase().as_str()) {
+                self.report.kept.push(format!("font: {first}"));
+            } else {
+                self.report.todo(format!(
+                    "The font {first} has no file in the theme, and pages load nothing from other hosts. Add it with @font-face."
+                ));
+            }
+            let fallback = if names.iter().any(|name| name.ends_with("serif")) { "" } else { ", sans-serif" };
+            self.rules.push(rule(selector, &[format!("{property}: {}{fallback}", value::to_css(families))]));
+        }
+    }
+
+    /// Keeps a `@font-face` of one of the `families` whose file is in the theme, and returns that family.
+    fn font_face<'n>(&mut self, face: &[Declaration], families: &'n [String]) -> Option<&'n String> {
+        let get = |name: &str| face.iter().rfind(|found| found.name == name).map(|found| &found.value);
+        let name = family_name(get("font-family")?);
+        let family = families.iter().find(|family| family.eq_ignore_ascii_case(&name))?;
+        let mut paths = get("src")?.iter().filter_map(|source| self.file(source.url()?));
+        let path = paths.find(|path| folder::any_media_type(path).starts_with("font/"))?;
+        let kept = ["font-family", "font-style", "font-weight", "font-stretch", "unicode-range"];
+        let mut declarations: Vec<_> = kept
+            .into_iter()
+            .filter_map(|name| Some(format!("{name}: {}", value::to_css(get(name)?))))
+            .collect();
+        declarations.extend([format!("src: {}", Value::Url(path)), "font-display: swap".to_owned()]);
+        self.rules.push(rule("@font-face", &declarations));
+        Some(family)
+    }
+}

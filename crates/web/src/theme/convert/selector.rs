@@ -1,0 +1,137 @@
+//! Matches CSS selectors against the elements of a page at rest: nothing is hovered, focused or disabled.
+
+use super::{
+    page::{Element, Page},
+    value::{self, Value},
+};
+
+/// A condition on one element.
+#[derive(Debug)]
+enum Test {
+    Tag(String),
+    Id(String),
+    Class(String),
+    Attribute(String, Option<String>),
+    Any(Vec<Selector>),
+    Not(Vec<Selector>),
+}
+
+/// A compound selector.
+#[derive(Debug, Default)]
+struct Step {
+    /// Whether the previous step must match the parent, and not just any ancestor.
+    is_child: bool,
+    tests: Vec<Test>,
+}
+
+/// A complex selector, with its subject last.
+#[derive(Debug)]
+pub(super) struct Selector(Vec<Step>);
+
+impl Selector {
+    /// Returns `None` for a selector of a state, of siblings or of a position.
+    pub(super) fn parse(mut values: &[Value]) -> Option<Self> {
+        let is_combinator = |value: &&Value| matches!(value, Value::Space | Value::Delimiter('>'));
+        let (mut steps, mut step) = (Vec::new(), Step::default());
+        values.first()?;
+        while let [first, rest @ ..] = values {
+            let mut length = 1;
+            match (first, rest.first()) {
+                _ if is_combinator(&first) => {
+                    length = values.iter().take_while(is_combinator).count();
+                    steps.push(std::mem::take(&mut step));
+                    step.is_child = values[..length].contains(&Value::Delimiter('>'));
+                }
+                (Value::Delimiter('*'), _) | (Value::Delimiter(':'), Some(Value::Delimiter(':'))) => {}
+                (Value::Word(tag), _) => step.tests.push(Test::Tag(tag.to_ascii_lowercase())),
+                (Value::Hash(id), _) => step.tests.push(Test::Id(id.clone())),
+                (Value::Brackets(inside), _) => step.tests.push(Test::attribute(inside)?),
+                (Value::Delimiter('.'), Some(Value::Word(class))) => {
+                    length = 2;
+                    step.tests.push(Test::Class(class.clone()));
+                }
+                (Value::Delimiter(':'), Some(name)) if name.is("before") || name.is("after") => {
+                    length = 2;
+                    steps.push(step);
+                    step = Step { is_child: true, tests: vec![Test::Tag(format!("::{name}"))] };
+                }
+                (Value::Delimiter(':'), Some(name)) => {
+                    length = 2;
+                    step.tests.push(Test::pseudo_class(name)?);
+                }
+                _ => return None,
+            }
+            values = &values[length..];
+        }
+        steps.push(step);
+        Some(Self(steps))
+    }
+
+    /// Returns a number that orders selectors like their specificity.
+    pub(super) fn specificity(&self) -> u64 {
+        let weight = |test: &Test| match test {
+            Test::Tag(_) => 1,
+            Test::Class(_) | Test::Attribute(..) => 1 << 10,
+            Test::Id(_) => 1 << 20,
+            Test::Any(list) | Test::Not(list) => list.iter().map(Self::specificity).max().unwrap_or(1 << 10),
+        };
+        self.0.iter().flat_map(|step| &step.tests).map(weight).sum()
+    }
+
+    /// Whether an id or class of the subject contains a lowercase word.
+    pub(super) fn mentions(&self, word: &str) -> bool {
+        let mut tests = self.0.last().into_iter().flat_map(|step| &step.tests);
+        tests.any(
+            |test| matches!(test, Test::Id(name) | Test::Class(name) if name.to_lowercase().contains(word)),
+        )
+    }
+
+    pub(super) fn matches(&self, page: &Page, element: &Element) -> bool {
+        let mut candidates = vec![element];
+        for step in self.0.iter().rev() {
+            candidates.retain(|candidate| step.tests.iter().all(|test| test.holds(page, candidate)));
+            let Some(&innermost) = candidates.first() else { return false };
+            candidates = if step.is_child {
+                candidates.into_iter().filter_map(|candidate| page.lineage(candidate).nth(1)).collect()
+            } else {
+                page.lineage(innermost).skip(1).collect()
+            };
+        }
+        true
+    }
+}
+
+impl Test {
+    fn attribute(inside: &[Value]) -> Option<Self> {
+        match value::solid(inside)[..] {
+            [Value::Word(name)] => Some(Self::Attribute(name.clone(), None)),
+            [Value::Word(name), Value::Delimiter('='), Value::Word(text) | Value::Text(text)] => {
+                Some(Self::Attribute(name.clone(), Some(text.clone())))
+            }
+            _ => None,
+        }
+    }
+
+    fn pseudo_class(value: &Value) -> Option<Self> {
+        let list = |inside: &[Value]| value::split(inside, ',').filter_map(Selector::parse).collect();
+        match value {
+            Value::Function(name, inside) if name == "not" => Some(Self::Not(list(inside))),
+            Value::Function(name, inside) if name == "is" || name == "where" => Some(Self::Any(list(inside))),
+            _ if value.is("root") => Some(Self::Tag("html".to_owned())),
+            _ if value.is("link") => Some(Self::Attribute("href".to_owned(), None)),
+            _ => None,
+        }
+    }
+
+    fn holds(&self, page: &Page, element: &Element) -> bool {
+        match self {
+            Self::Tag(tag) => element.tag == *tag,
+            Self::Id(id) => element.attribute("id") == id,
+            Self::Class(class) => element.has_class(class),
+            Self::Attribute(name, None) => element.attributes.contains_key(name),
+            Self::Attribute(name, Some(text)) => element.attribute(name) == text,
+            Self::Any(list) => list.iter().any(|selector| selector.matches(page, element)),
+            Self::Not(list) => !list.iter().any(|selector| selector.matches(page, element)),
+        }
+    }
+}

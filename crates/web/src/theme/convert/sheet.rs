@@ -1,0 +1,143 @@
+//! Collects the rules of a theme's stylesheets that apply on a desktop screen in the light colour scheme.
+
+use std::collections::BTreeSet;
+
+use super::{
+    color::Rgba,
+    selector::Selector,
+    value::{self, Value},
+};
+use crate::{messages::properties, theme::folder::Files};
+
+/// The number of stylesheets that are read, including imported ones.
+const MAX_SHEETS: usize = 100;
+/// The width in pixels for which media queries are evaluated.
+const SCREEN_WIDTH: f32 = 1280.0;
+
+#[derive(Debug)]
+pub(super) struct Declaration {
+    pub(super) name: String,
+    pub(super) value: Vec<Value>,
+    pub(super) is_important: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Rule {
+    pub(super) selectors: Vec<Selector>,
+    pub(super) declarations: Vec<Declaration>,
+}
+
+/// The rules of all stylesheets, in their order.
+#[derive(Debug, Default)]
+pub(super) struct Sheets {
+    pub(super) rules: Vec<Rule>,
+    pub(super) font_faces: Vec<Vec<Declaration>>,
+    /// The paths of the stylesheets that were read.
+    pub(super) read: BTreeSet<String>,
+    /// The URLs of those that were not.
+    pub(super) missing: BTreeSet<String>,
+}
+
+impl Sheets {
+    /// Adds the stylesheet at a path below `resources`, once.
+    pub(super) fn link(&mut self, files: &Files, path: &str) {
+        let Some(bytes) = files.get(&format!("resources/{path}")).filter(|_| self.read.len() < MAX_SHEETS)
+        else {
+            self.missing.insert(path.to_owned());
+            return;
+        };
+        if self.read.insert(path.to_owned()) {
+            self.add(files, &properties::text(bytes), path);
+        }
+    }
+
+    /// Adds CSS whose URLs are relative to `path`.
+    pub(super) fn add(&mut self, files: &Files, css: &str, path: &str) {
+        let values = value::parse(css, path);
+        for statement in statements(&values) {
+            if let [Value::At(name), rest @ ..] = statement
+                && name == "import"
+            {
+                match value::trim(rest) {
+                    [Value::Url(url), media @ ..] if applies(media) => self.link(files, url),
+                    [Value::Text(url), media @ ..] if applies(media) => {
+                        self.link(files, &value::resolve(url, path))
+                    }
+                    _ => {}
+                }
+            } else {
+                self.add_rule(statement);
+            }
+        }
+    }
+
+    fn add_rule(&mut self, statement: &[Value]) {
+        match statement {
+            [Value::At(name), condition @ .., Value::Block(body)] => match name.as_str() {
+                "font-face" => self.font_faces.push(declarations(body)),
+                "media" | "supports" | "layer" if applies(condition) => {
+                    statements(body).for_each(|statement| self.add_rule(statement));
+                }
+                _ => {}
+            },
+            [selectors @ .., Value::Block(body)] => {
+                let selectors = value::split(selectors, ',').filter_map(Selector::parse).collect();
+                self.rules.push(Rule { selectors, declarations: declarations(body) });
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Splits rules and declarations, without their semicolons.
+fn statements(values: &[Value]) -> impl Iterator<Item = &[Value]> {
+    let parts = values.split_inclusive(|value| matches!(value, Value::Block(_)));
+    parts.flat_map(|part| value::split(part, ';'))
+}
+
+/// Evaluates a list of media queries.
+fn applies(queries: &[Value]) -> bool {
+    let holds = |term: &Value| match term {
+        Value::Function(function, feature) if function.is_empty() => match value::solid(feature)[..] {
+            [name, .., limit] if name.is("min-width") => limit.pixels().is_some_and(|px| px <= SCREEN_WIDTH),
+            [name, .., limit] if name.is("max-width") => limit.pixels().is_some_and(|px| px >= SCREEN_WIDTH),
+            [name, Value::Delimiter(sign @ ('<' | '>')), .., limit] if name.is("width") => {
+                limit.pixels().is_some_and(|px| (px > SCREEN_WIDTH) == (*sign == '<'))
+            }
+            [.., wanted] => wanted.is("light") || wanted.is("landscape"),
+            [] => false,
+        },
+        _ => !term.is("print") && !term.is("not"),
+    };
+    value::split(queries, ',').any(|query| query.iter().all(holds))
+}
+
+/// Parses the body of a rule. Nested rules are skipped.
+pub(super) fn declarations(body: &[Value]) -> Vec<Declaration> {
+    let parse = |statement: &[Value]| {
+        let [Value::Word(name), rest @ ..] = statement else { return None };
+        let [Value::Delimiter(':'), rest @ ..] = value::trim(rest) else { return None };
+        let mut parts = value::split(rest, '!');
+        let name = if name.starts_with("--") { name.clone() } else { name.to_ascii_lowercase() };
+        Some(Declaration { name, value: parts.next()?.to_vec(), is_important: parts.next().is_some() })
+    };
+    statements(body).filter_map(parse).collect()
+}
+
+/// Returns the part of a shorthand's value that sets a longhand: `font-family`, `background-color` or
+/// `background-image`. For any other longhand it returns the whole value.
+pub(super) fn longhand(name: &str, mut value: Vec<Value>) -> Vec<Value> {
+    match name {
+        "font-family" => {
+            let size = value.iter().rposition(|part| matches!(part, Value::Number(..) | Value::Function(..)));
+            value = value::trim(&value[size.map_or(0, |at| at + 1)..]).to_vec();
+        }
+        "background-image" => value.retain(Value::is_image),
+        "background-color" => value.retain(|part| match part {
+            Value::Function(function, _) => !part.is_image() && function != "calc",
+            _ => Rgba::parse(part).is_some(),
+        }),
+        _ => {}
+    }
+    value
+}
