@@ -23,6 +23,7 @@ mod process;
 mod realms;
 mod saml;
 mod scenario;
+mod script_mapper;
 mod server;
 mod servers;
 mod session_memory;
@@ -67,6 +68,8 @@ enum Benchmark {
     Realms(realms::Options),
     /// Measure SAML single sign-on.
     Saml(saml::Options),
+    /// Measure a token with and without a script mapper.
+    ScriptMapper(script_mapper::Options),
     /// Measure the UMA grant with few and with many resources.
     Uma(uma::Options),
     /// Measure an import of users and bulk actions, with logins beside them.
@@ -95,6 +98,7 @@ fn main() -> Result<()> {
             | Benchmark::Overload(_)
             | Benchmark::Realms(_)
             | Benchmark::Saml(_)
+            | Benchmark::ScriptMapper(_)
             | Benchmark::Uma(_)
             | Benchmark::UserJobs(_),
         )
@@ -115,6 +119,7 @@ fn main() -> Result<()> {
         Some(Benchmark::Overload(options)) => runtime.block_on(overload::run(&options)),
         Some(Benchmark::Realms(options)) => runtime.block_on(realms::run(&options)),
         Some(Benchmark::Saml(options)) => runtime.block_on(saml::run(&options)),
+        Some(Benchmark::ScriptMapper(options)) => runtime.block_on(script_mapper::run(&options)),
         Some(Benchmark::Uma(options)) => runtime.block_on(uma::run(&options)),
         Some(Benchmark::UserJobs(options)) => runtime.block_on(user_jobs::run(&options)),
         Some(Benchmark::Cluster(options)) => runtime.block_on(cluster::run(options)),

@@ -29,7 +29,7 @@ pub(crate) struct RunSettings {
     pub(crate) rounds: usize,
 }
 
-/// A provider under test. Requests go to its targets in turn, and the CPU time of all its processes is counted.
+/// A provider under test. Requests go to its targets in turn, and the CPU time of its processes and their children is counted.
 #[derive(Clone, Debug)]
 pub(crate) struct Contender {
     pub(crate) targets: Vec<Target>,
@@ -125,7 +125,7 @@ impl Runner {
     }
 
     fn spent(&self) -> Result<f64> {
-        self.pids.iter().map(|pid| process::cpu_seconds(*pid)).sum()
+        self.pids.iter().map(|pid| process::cpu_seconds_with_children(*pid)).sum()
     }
 }
 

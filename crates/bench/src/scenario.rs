@@ -60,6 +60,10 @@ impl Scenario {
     pub(crate) const FORWARD_AUTH: Self =
         Self::new("forward authentication check", Operation::ForwardAuth, BENCH);
 
+    /// The scenario of the `script-mapper` benchmark.
+    pub(crate) const SCRIPT_MAPPER: Self =
+        Self::new("client_credentials, RS256", Operation::ClientCredentials, RS256);
+
     /// The scenarios of the `uma` benchmark, which need a resource server.
     pub(crate) const UMA: [Self; 2] = [
         Self::new("UMA decision", Operation::UmaDecision, BENCH),

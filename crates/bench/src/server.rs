@@ -66,7 +66,8 @@ impl Server {
         Self::start_twice(binary, "start", &variables, admin).await
     }
 
-    async fn start_twice(
+    /// Like [`Server::start`], with a command and environment variables.
+    pub(crate) async fn start_twice(
         binary: &Path,
         command: &str,
         variables: &[(&str, &str)],

@@ -1,0 +1,118 @@
+//! Measures a token with and without a script mapper. The CPU time of script workers counts as the server's.
+
+use std::{fmt::Write as _, path::PathBuf, time::Duration};
+
+use anyhow::{Context as _, Result, ensure};
+use clap::Args;
+use keyraft_crypto::jose;
+use serde_json::json;
+
+use crate::{
+    http::{Http, HttpRequest},
+    measure::{self, Contender, RunSettings},
+    peer::Peer,
+    print_line, process,
+    scenario::Scenario,
+    server::Server,
+    setup::{self, AdminClient, Target},
+    table::count,
+};
+
+const REALM: &str = "bench-script";
+const SCENARIO: Scenario = Scenario::SCRIPT_MAPPER;
+
+#[derive(Args, Debug)]
+pub(crate) struct Options {
+    /// Keyraft's binary, which is started, measured first, and stopped.
+    #[arg(long)]
+    server: Option<PathBuf>,
+    /// The providers folder of that server.
+    #[arg(long, default_value = "tests/fixtures/bench-providers")]
+    providers: String,
+    /// `NAME=URL,PID`: a running server with the same script deployed, where the realm `bench-script` is replaced.
+    #[arg(long = "peer")]
+    peers: Vec<Peer>,
+    /// Requests in flight.
+    #[arg(long, default_value_t = 16)]
+    connections: usize,
+    /// Seconds per round.
+    #[arg(long, default_value_t = 2.0)]
+    seconds: f64,
+    /// Seconds of warm-up per row.
+    #[arg(long, default_value_t = 60.0)]
+    warm_up: f64,
+    /// Admin username.
+    #[arg(long, default_value = "admin")]
+    admin: String,
+    /// Admin password.
+    #[arg(long, default_value = "admin")]
+    password: String,
+}
+
+/// Prints the tokens per CPU-second of each server.
+pub(crate) async fn run(options: &Options) -> Result<()> {
+    print_line(&format!("{}; load {}", process::machine(), process::load()));
+    let admin = (options.admin.as_str(), options.password.as_str());
+    let variables = [("KC_FEATURES", "scripts"), ("KEYRAFT_PROVIDERS_DIR", options.providers.as_str())];
+    let server = match &options.server {
+        Some(binary) => Some(Server::start_twice(binary, "start-dev", &variables, admin).await?.0),
+        None => None,
+    };
+    let peers: Vec<Peer> = server.iter().map(Server::peer).chain(options.peers.iter().cloned()).collect();
+    ensure!(!peers.is_empty(), "nothing to measure: name a --server or a --peer");
+    let settings = RunSettings {
+        connections: options.connections,
+        warm_up: Duration::from_secs_f64(options.warm_up),
+        round: Duration::from_secs_f64(options.seconds),
+        rounds: 3,
+    };
+    let names: Vec<&str> = peers.iter().map(|peer| peer.name.as_str()).collect();
+    let mut table =
+        format!("| Per CPU-second | {} |\n|---|{}", names.join(" | "), "---:|".repeat(names.len()));
+    for (row, has_script) in [(SCENARIO.name, false), ("The same with a script mapper", true)] {
+        let mut contenders = Vec::new();
+        for peer in &peers {
+            let target = setup::realm(peer, admin, json!({ "realm": REALM, "enabled": true })).await?;
+            if has_script {
+                add_mapper(peer, admin)
+                    .await
+                    .with_context(|| format!("is bench.js deployed at {}?", peer.name))?;
+                check_claim(&target).await?;
+            }
+            contenders.push(Contender { targets: vec![target], pids: vec![peer.pid] });
+        }
+        write!(table, "\n| {row} |")?;
+        for measured in measure::run(SCENARIO, &contenders, settings).await {
+            write!(table, " {} |", count(measured?.per_cpu_second))?;
+        }
+    }
+    print_line(&table);
+    Ok(())
+}
+
+async fn add_mapper(peer: &Peer, admin: (&str, &str)) -> Result<()> {
+    let mut api = AdminClient::open(&peer.url, admin).await?;
+    let found =
+        api.get(&format!("realms/{REALM}/clients?clientId={}", SCENARIO.client.id)).await?.ok()?.json()?;
+    let id = found[0]["id"].as_str().context("the client is missing")?;
+    let mapper = json!({
+        "name": "script", "protocol": "openid-connect", "protocolMapper": "script-bench.js",
+        "config": { "claim.name": "principal", "jsonType.label": "String", "access.token.claim": "true" },
+    });
+    api.post(&format!("realms/{REALM}/clients/{id}/protocol-mappers/models"), mapper).await
+}
+
+/// Requires the script's claim, because Keycloak also issues a token if the script fails.
+async fn check_claim(target: &Target) -> Result<()> {
+    let basic = SCENARIO.client.basic();
+    let request = HttpRequest::form(&[("grant_type", "client_credentials")]).authorized(&basic);
+    let response = Http::default().post(&target.token, request).await?.ok()?.json()?;
+    let token = jose::decode_unverified(response["access_token"].as_str().context("no access token")?)?;
+    let expected = format!("SERVICE-ACCOUNT-{}@{REALM}", SCENARIO.client.id.to_uppercase());
+    ensure!(
+        token.claims.get("principal") == Some(&json!(expected)),
+        "{} did not run the script",
+        target.token
+    );
+    Ok(())
+}
