@@ -8,6 +8,7 @@ mod lifecycle;
 mod photos;
 mod protection;
 mod recorded;
+mod script_policies;
 mod sharing;
 mod transfer;
 pub(crate) mod uma_grant;

@@ -2,6 +2,7 @@
 
 mod budget;
 mod claims;
+mod deployed;
 mod explanation;
 mod inheritance;
 mod paths;
@@ -15,11 +16,13 @@ mod time;
 use keyraft_model::{
     MultiAttributes,
     authorization::{Policy, Resource, Rule, Scope},
+    script::{Catalog, Kind},
 };
 
 use self::{budget::Budget, inheritance::Inheritance, policies::Evaluator};
 pub use self::{
     budget::{MAX_DEPTH, MAX_STEPS},
+    deployed::{MAX_SCRIPT_CALLS, ScriptCall, ScriptDecision, Scripts},
     paths::resources_at,
 };
 use crate::{PolicySet, RealmNames, Requester, pattern::Pattern};
@@ -88,6 +91,8 @@ pub struct Decision<'a> {
     pub is_confirmed: bool,
     /// The steps that the evaluation took, of [`MAX_STEPS`].
     pub steps: usize,
+    /// The scripts that denied because they have not run. With their results, the decision may be another.
+    pub script_calls: Vec<ScriptCall>,
 }
 
 /// The result of a permission or policy, with those of the policies that it applies.
@@ -147,6 +152,16 @@ pub fn evaluate<'a>(context: Context<'a>, asked: &[Access<'a>]) -> Result<Vec<Ac
 pub fn explain<'a>(context: Context<'a>, asked: &[Access<'a>]) -> Result<Vec<Explanation<'a>>, Error> {
     let mut evaluator = Evaluator::new(context);
     asked.iter().map(|access| evaluator.explain(access)).collect()
+}
+
+/// Returns the scripts that must run before `asked` can be decided.
+///
+/// # Errors
+/// [`Error::OverBudget`].
+pub fn script_calls<'a>(context: Context<'a>, asked: &[Access<'a>]) -> Result<Vec<ScriptCall>, Error> {
+    let mut evaluator = Evaluator::new(context);
+    evaluator.granted(asked)?;
+    Ok(evaluator.scripts.into_calls())
 }
 
 /// Returns everything that a requester can ask for: Keycloak's `Permissions.all`.
@@ -210,6 +225,11 @@ pub fn check_rule(policy: &Policy) -> Result<(), (&'static str, String)> {
         )),
         _ => Ok(()),
     }
+}
+
+/// Whether a policy is [supported](is_supported) or one of these scripts.
+pub fn is_supported_with(scripts: Catalog, policy: &Policy) -> bool {
+    is_supported(policy) || scripts.find(Kind::Policy, policy.rule.type_name()).is_some()
 }
 
 /// Whether a policy can be evaluated. One that cannot denies, whatever its logic is.

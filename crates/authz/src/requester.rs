@@ -5,6 +5,8 @@ use std::collections::HashSet;
 use keyraft_model::{ClientUuid, GroupId, JsonObject, MultiAttributes, RoleId, ScopeId, UnixMs, UserId};
 use serde_json::Value;
 
+use crate::evaluation::Scripts;
+
 /// The user, the client and the time of a request for access.
 #[derive(Clone, Debug, Default)]
 pub struct Requester {
@@ -35,6 +37,8 @@ pub struct Requester {
     pub has_partial_context: bool,
     /// The time of the request. Time policies deny if it is left at its default.
     pub now: UnixMs,
+    /// The results of script policies.
+    pub scripts: Scripts,
 }
 
 impl Requester {

@@ -109,9 +109,11 @@ fn resource_result(verdict: &Verdict, set: &PolicySet) -> Value {
 /// Returns an entry of an RPT's `permissions`.
 fn granted(verdict: &Verdict, input: &EvaluationInput) -> Value {
     let (id, name) = verdict.resource.clone().unzip();
+    let mut claims = input.attributes();
+    claims.extend(verdict.claims.clone());
     json!({
         "scopes": Some(names(&verdict.granted_scopes)).filter(|scopes| !scopes.is_empty()),
-        "claims": Some(input.attributes()).filter(|claims| !claims.is_empty()),
+        "claims": Some(claims).filter(|claims| !claims.is_empty()),
         "rsid": id,
         "rsname": name,
     })

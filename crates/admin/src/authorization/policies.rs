@@ -9,11 +9,11 @@ use http::StatusCode;
 use keyraft_authz::PolicySet;
 use keyraft_core::{
     ClientView, Error as CoreError,
-    admin::authorization::{POLICY_PROVIDERS, PolicyView},
+    admin::authorization::{PolicyView, policy_providers},
     authorization::representation::{PolicyForm, PolicyInput, PolicyQuery},
     representation::input::Input as _,
 };
-use keyraft_model::{Conflict, PolicyId};
+use keyraft_model::{Conflict, PolicyId, script};
 
 use super::{filter, json, json_or_nothing, refusal, server, to_json};
 use crate::{
@@ -40,7 +40,8 @@ const CLASSES: [(&str, &str); 12] = [
     ("user", "UserPolicyRepresentation"),
 ];
 
-fn class_of(kind: &str) -> Option<&'static str> {
+fn class_of(cx: &Context, kind: &str) -> Option<&'static str> {
+    let kind = if cx.realm.scripts.find(script::Kind::Policy, kind).is_some() { "js" } else { kind };
     CLASSES.iter().find(|(known, _)| *known == kind).map(|(_, class)| *class)
 }
 
@@ -61,7 +62,7 @@ impl<'a> Request<'a> {
         let (client, set) = server(cx).await?;
         let mut rest: Vec<&str> = ["type", "id", "what"].map(|name| cx.parameter(name)).to_vec();
         rest.retain(|segment| !segment.is_empty());
-        let kind = rest.first().copied().filter(|first| class_of(first).is_some());
+        let kind = rest.first().copied().filter(|first| class_of(cx, first).is_some());
         if kind.is_some() {
             rest.remove(0);
         }
@@ -90,7 +91,7 @@ impl<'a> Request<'a> {
 
     /// Reads the body in the form of a type, or in the generic form.
     fn input(&self, kind: Option<&str>) -> Result<PolicyInput, Error> {
-        if let Some(class) = kind.and_then(class_of) {
+        if let Some(class) = kind.and_then(|kind| class_of(self.cx, kind)) {
             let input = PolicyInput::from_object(self.cx.object(class)?)?;
             return Ok(PolicyInput { kind: kind.map(str::to_owned), ..input });
         }
@@ -104,7 +105,9 @@ impl<'a> Request<'a> {
         match self.rest[..] {
             [] => self.list().await,
             ["search"] => self.search().await,
-            ["providers"] => Ok(json(POLICY_PROVIDERS)),
+            ["providers"] => {
+                Ok(json(policy_providers(cx.core.policy_scripts(&cx.realm, &client.client.id).await?)))
+            }
             [id] => {
                 let found = cx
                     .core
@@ -195,8 +198,8 @@ pub(crate) async fn search_permissions(cx: Context) -> Result<Reply, Error> {
 
 /// `GET …/providers`, in either tree.
 pub(crate) async fn providers(cx: Context) -> Result<Reply, Error> {
-    server(&cx).await?;
-    Ok(json(POLICY_PROVIDERS))
+    let (client, _) = server(&cx).await?;
+    Ok(json(policy_providers(cx.core.policy_scripts(&cx.realm, &client.client.id).await?)))
 }
 
 /// `POST` to either tree, in the generic form, or to a type in it.

@@ -25,7 +25,7 @@ impl<'a> Evaluator<'a> {
             }
         });
         let permissions = permissions.collect::<Result<_, _>>()?;
-        let claims = self.budget.copy(&asked.claims)?;
+        let claims = self.decided_claims(asked)?;
         Ok(Explanation {
             asked: Access { scopes: asked.scopes.clone(), claims, ..*asked },
             is_granted: outcome.scopes.is_some(),
@@ -57,7 +57,10 @@ impl<'a> Evaluator<'a> {
             Some(_) if is_inverted(policy) => " Its negative logic inverts the result.",
             Some(_) => "",
         };
-        let reason = format!("{}{consequence}", verdict.reason);
+        let reason = match self.script_failure(policy.rule.type_name()) {
+            Some(failure) => format!("The script failed ({failure}).{consequence}"),
+            None => format!("{}{consequence}", verdict.reason),
+        };
         Ok(PolicyResult { policy, is_granted: verdict.is_granted(), reason, applied })
     }
 }

@@ -46,7 +46,7 @@ impl<'a> Evaluator<'a> {
         let mut granted = Vec::new();
         for access in asked {
             if let Some(scopes) = self.decide(access)?.scopes {
-                let claims = self.budget.copy(&access.claims)?;
+                let claims = self.decided_claims(access)?;
                 granted.push(Access { resource: access.resource, scopes, claims, is_granted: true });
             }
         }
@@ -55,6 +55,7 @@ impl<'a> Evaluator<'a> {
 
     pub(super) fn decide(&mut self, asked: &Access<'a>) -> Result<Outcome<'a>, Error> {
         self.budget.spend(1 + asked.scopes.len())?;
+        self.focus(asked);
         let server = &self.context.set.server;
         if server.policy_enforcement_mode == EnforcementMode::Disabled {
             return Ok(unchecked(asked, "Policy enforcement is disabled."));

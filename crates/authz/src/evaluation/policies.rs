@@ -4,12 +4,13 @@ use std::collections::HashMap;
 
 use keyraft_model::{
     Hashing, PolicyId,
-    authorization::{DecisionStrategy, Logic, Policy},
+    authorization::{DecisionStrategy, Logic, Policy, Rule},
 };
 
 use super::{
     Context, Error,
     budget::{Budget, MAX_DEPTH},
+    deployed::ScriptState,
     inheritance::Inheritance,
 };
 
@@ -20,19 +21,21 @@ pub(super) struct Verdict {
     pub(super) grants: Option<bool>,
     /// The reason for the result before the policy's logic was applied.
     pub(super) reason: &'static str,
+    /// Whether it depends on a script, and therefore on the resource and scopes.
+    pub(super) is_scripted: bool,
 }
 
 impl Verdict {
     pub(super) const fn grant(reason: &'static str) -> Self {
-        Self { grants: Some(true), reason }
+        Self { grants: Some(true), reason, is_scripted: false }
     }
 
     pub(super) const fn deny(reason: &'static str) -> Self {
-        Self { grants: Some(false), reason }
+        Self { grants: Some(false), reason, is_scripted: false }
     }
 
     pub(super) const fn unknown(reason: &'static str) -> Self {
-        Self { grants: None, reason }
+        Self { grants: None, reason, is_scripted: false }
     }
 
     pub(super) fn is_granted(self) -> bool {
@@ -45,14 +48,31 @@ pub(super) struct Evaluator<'a> {
     pub(super) context: Context<'a>,
     pub(super) budget: Budget,
     pub(super) inheritance: Inheritance<'a>,
-    /// The results so far. None depends on the resource, so each policy is evaluated once.
+    pub(super) scripts: ScriptState<'a>,
+    /// The policies in `verdicts` that depend on a script.
+    scripted: Vec<&'a PolicyId>,
+    /// The results so far. Only scripts depend on the resource, so every other policy is evaluated once.
     verdicts: HashMap<&'a PolicyId, Verdict, Hashing>,
 }
 
 impl<'a> Evaluator<'a> {
     pub(super) fn new(context: Context<'a>) -> Self {
         let inheritance = Inheritance::new(context.set);
-        Self { context, budget: Budget::default(), inheritance, verdicts: HashMap::default() }
+        Self {
+            context,
+            budget: Budget::default(),
+            inheritance,
+            scripts: ScriptState::default(),
+            scripted: Vec::new(),
+            verdicts: HashMap::default(),
+        }
+    }
+
+    /// Forgets the results that depend on a script.
+    pub(super) fn forget_scripted(&mut self) {
+        for id in self.scripted.drain(..) {
+            self.verdicts.remove(id);
+        }
     }
 
     /// Returns the result of a policy or permission that is `depth` levels below the one that was asked for.
@@ -64,7 +84,9 @@ impl<'a> Evaluator<'a> {
         if depth > MAX_DEPTH {
             return Ok(Verdict::unknown("The policy is nested too deeply."));
         }
-        let mut verdict = if let Some(verdict) = self.rule(policy) {
+        let of_script =
+            if let Rule::Other { provider } = &policy.rule { self.script_verdict(provider)? } else { None };
+        let mut verdict = if let Some(verdict) = of_script.or_else(|| self.rule(policy)) {
             verdict
         } else {
             // A cycle finds this entry, and ends there.
@@ -73,6 +95,9 @@ impl<'a> Evaluator<'a> {
         };
         if is_inverted(policy) {
             verdict.grants = verdict.grants.map(|grants| !grants);
+        }
+        if verdict.is_scripted {
+            self.scripted.push(&policy.id);
         }
         self.verdicts.insert(&policy.id, verdict);
         Ok(verdict)
@@ -83,10 +108,12 @@ impl<'a> Evaluator<'a> {
         if all == 0 {
             return Ok(Verdict::deny("It applies no policy."));
         }
-        let (mut granted, mut unknown) = (0, 0);
+        let (mut granted, mut unknown, mut is_scripted) = (0, 0, false);
         for id in &policy.policies {
             let applied = self.context.set.policy(id).map(|applied| self.verdict(applied, depth + 1));
-            match applied.transpose()?.and_then(|verdict| verdict.grants) {
+            let applied = applied.transpose()?;
+            is_scripted |= applied.is_some_and(|verdict| verdict.is_scripted);
+            match applied.and_then(|verdict| verdict.grants) {
                 Some(true) => granted += 1,
                 Some(false) => {}
                 None => unknown += 1,
@@ -105,13 +132,14 @@ impl<'a> Evaluator<'a> {
                 "No more than half of its policies grant.",
             ),
         };
-        Ok(if granted >= needed {
+        let verdict = if granted >= needed {
             Verdict::grant(enough)
         } else if granted + unknown >= needed {
             Verdict::unknown("The result depends on a policy that cannot be evaluated.")
         } else {
             Verdict::deny(too_few)
-        })
+        };
+        Ok(Verdict { is_scripted, ..verdict })
     }
 }
 

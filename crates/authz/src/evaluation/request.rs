@@ -35,7 +35,13 @@ pub(super) fn authorize<'a>(mut evaluator: Evaluator<'a>, request: &Request) -> 
             || entries.iter().any(|entry| {
                 entry.scopes.is_empty() || entry.scopes.iter().any(|name| index.has_anywhere(name))
             }));
-    Ok(Decision { granted, is_granted, is_confirmed, steps: evaluator.budget.steps })
+    Ok(Decision {
+        granted,
+        is_granted,
+        is_confirmed,
+        steps: evaluator.budget.steps,
+        script_calls: evaluator.scripts.into_calls(),
+    })
 }
 
 /// Returns the resource server's resources, the requester's, and those that are shared with the requester.

@@ -14,7 +14,7 @@ use keyraft_model::{EntityKind, Operation, ResourceType, authorization::Resource
 
 pub use self::{
     evaluation::{Evaluation, EvaluationInput, PolicyVerdict, TrialRequester, TrialSubject, Verdict},
-    policies::{POLICY_PROVIDERS, PolicyProvider, PolicyRelations, PolicyView},
+    policies::{PolicyProvider, PolicyRelations, PolicyView, policy_providers},
     resources::ResourceRelations,
     scopes::ScopeRelations,
 };

@@ -6,6 +6,7 @@
 mod party;
 mod refusal;
 mod request;
+mod scripts;
 
 use std::sync::{Arc, OnceLock};
 
@@ -14,7 +15,7 @@ use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
 use keyraft_authz::{
     PolicySet, Requester,
-    evaluation::{self, Context, Requested},
+    evaluation::{self, Context, Requested, Scripts},
 };
 use keyraft_core::{
     ClientView, Error,
@@ -148,14 +149,15 @@ async fn redeem(cx: GrantContext<'_>, caller: &Caller) -> Result<Granted, Refusa
     }
     let user_agent = req.header(header::USER_AGENT).ok().flatten().map(str::to_owned);
     let origin = Origin { ip: req.ip(), user_agent, claims };
-    let requester = oidc.core.requester_of_token(&req.realm, user, &party.token.claims, &origin).await?;
+    let mut requester = oidc.core.requester_of_token(&req.realm, user, &party.token.claims, &origin).await?;
+    requester.scripts = Scripts::new(oidc.core.policy_scripts(&req.realm, &server.client.id).await?);
     let request = evaluation::Request {
         has_ticket: ticket.is_some(),
         previous: params.get("rpt").map(|_| previous.clone().unwrap_or_default()),
         claims: origin.claims,
         ..request::parse(params, &set, ticket)?
     };
-    let granted = decide(&cx, &set, &requester, &request, now).await?;
+    let granted = decide(&cx, &set, &party, &mut requester, &request, now).await?;
     match params.get("response_mode") {
         Some("decision") => success(&json!({ "result": true }), Attributes::default()),
         Some("permissions") => success(&granted, Attributes::default()),
@@ -210,12 +212,18 @@ async fn resource_server(
 async fn decide(
     cx: &GrantContext<'_>,
     set: &PolicySet,
-    requester: &Requester,
+    party: &Party,
+    requester: &mut Requester,
     request: &evaluation::Request,
     now: UnixMs,
 ) -> Result<Vec<Permission>, Refusal> {
     let realm = &*cx.req.realm;
-    let decision = evaluation::authorize(Context { set, realm, requester }, request)?;
+    let mut decision = evaluation::authorize(Context { set, realm, requester }, request)?;
+    if !decision.script_calls.is_empty() {
+        let calls = std::mem::take(&mut decision.script_calls);
+        scripts::run(cx, set, party, calls, requester).await;
+        decision = evaluation::authorize(Context { set, realm, requester }, request)?;
+    }
     let with_names = request::flag(cx.params, "response_include_resource_name", true);
     let granted: Vec<_> = decision.granted.iter().map(|access| Permission::of(access, with_names)).collect();
     let submits = request.has_ticket && request::flag(cx.params, "submit_request", true);
@@ -242,7 +250,7 @@ async fn issue(cx: &GrantContext<'_>, rpt: &Rpt<'_>) -> Result<Granted, Refusal>
         return Err(ProofError::Missing.into());
     }
     mtls::require(&client.client, &cx.req.origin).map_err(super::GrantError::from)?;
-    let mut response = rpt.issue(cx.oidc, cx.req).await?;
+    let mut response = rpt.issue(cx.oidc, cx.req, cx.params).await?;
     let details = std::mem::take(&mut response.details);
     success(&response, details)
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use indexmap::IndexMap;
 use keyraft_authz::{
     PolicySet,
-    evaluation::{self, Access, Context, Explanation, PolicyResult},
+    evaluation::{self, Access, Context, Explanation, PolicyResult, Scripts},
 };
 use keyraft_model::{
     ClientUuid, JsonObject, MultiAttributes, ResourceId, UserId,
@@ -22,6 +22,7 @@ use crate::{
     authorization::{
         representation::{Mentioned, ResourceInput},
         requester::Origin,
+        script_policies::PolicyRequest,
     },
     identity::actor::{Actor, Resource},
     realm::admin_roles::Permission,
@@ -29,6 +30,7 @@ use crate::{
         input::{AttributesInput, Input, List},
         merge::invalid,
     },
+    services::scripts,
 };
 
 /// The most resources that one request may list.
@@ -106,6 +108,8 @@ pub struct Verdict {
     pub scopes: Vec<Scope>,
     /// The scopes that are granted.
     pub granted_scopes: Vec<Scope>,
+    /// The claims that scripts added, if the caller may view the user.
+    pub claims: MultiAttributes,
     /// Whether any of it is granted.
     pub is_granted: bool,
     /// Why, as an English sentence.
@@ -142,6 +146,7 @@ impl Verdict {
                 .map(|resource| (resource.id.to_string(), resource.name.clone())),
             scopes: explanation.asked.scopes.into_iter().cloned().collect(),
             granted_scopes: explanation.granted_scopes.into_iter().cloned().collect(),
+            claims: explanation.asked.claims,
             is_granted: explanation.is_granted,
             reason: explanation.reason,
             permissions: explanation
@@ -206,8 +211,13 @@ fn asked<'a>(set: &'a PolicySet, entry: &ResourceInput) -> Result<Vec<Access<'a>
     Ok(resources.into_iter().map(|resource| evaluation::access(set, resource, &scopes)).collect())
 }
 
-fn explain(context: Context<'_>, entries: &[ResourceInput]) -> Result<Vec<Verdict>, Error> {
-    let refused = |error: evaluation::Error| invalid(Field::Resources, error.to_string());
+#[expect(clippy::needless_pass_by_value, reason = "it is an argument of `map_err`")]
+fn refused(error: evaluation::Error) -> Error {
+    invalid(Field::Resources, error.to_string())
+}
+
+/// Returns what a request asks for.
+fn all_asked<'a>(context: Context<'a>, entries: &[ResourceInput]) -> Result<Vec<Access<'a>>, Error> {
     let mut all = Vec::new();
     for entry in entries {
         all.extend(asked(context.set, entry)?);
@@ -215,7 +225,11 @@ fn explain(context: Context<'_>, entries: &[ResourceInput]) -> Result<Vec<Verdic
     if all.is_empty() {
         all = evaluation::everything(context).map_err(refused)?;
     }
-    let explained = evaluation::explain(context, &all).map_err(refused)?;
+    Ok(all)
+}
+
+fn explain(context: Context<'_>, entries: &[ResourceInput]) -> Result<Vec<Verdict>, Error> {
+    let explained = evaluation::explain(context, &all_asked(context, entries)?).map_err(refused)?;
     let mut results: Vec<_> = explained.into_iter().map(|one| Verdict::of(context.set, one)).collect();
     results.sort_by_cached_key(|verdict| verdict.resource.as_ref().map(|(_, name)| name.clone()));
     Ok(results)
@@ -270,7 +284,7 @@ impl Administration<'_> {
                 format!("An evaluation can list at most {MAX_RESOURCES} resources."),
             ));
         }
-        let requester = self.requester_of_trial(realm, user, &claims, origin).await?;
+        let mut requester = self.requester_of_trial(realm, user, &claims, origin).await?;
         let mut results = if self.has_authorization_schema(realm, &client.client.id) {
             let entry = entries.first().ok_or_else(|| invalid(Field::Resources, "No resources provided"))?;
             let kind = input.resource_type.as_deref();
@@ -281,10 +295,29 @@ impl Administration<'_> {
             let id = trial.explanation.asked.resource.map_or(trial.id, |resource| resource.id.to_string());
             vec![Verdict { resource: Some((id, trial.name)), ..Verdict::of(&set, trial.explanation) }]
         } else {
+            requester.scripts = Scripts::new(self.policy_scripts(realm, &client.client.id).await?);
+            let context = Context { set: &set, realm, requester: &requester };
+            let calls = evaluation::script_calls(context, &all_asked(context, entries)?).map_err(refused)?;
+            if !calls.is_empty() {
+                let subject = scripts::Subject {
+                    user: Some(user),
+                    client: Some(&client.client),
+                    ..scripts::Subject::default()
+                };
+                self.run_script_policies(
+                    PolicyRequest { realm, set: &set, subject, claims: &claims },
+                    calls,
+                    &mut requester,
+                )
+                .await;
+            }
             explain(Context { set: &set, realm, requester: &requester }, entries)?
         };
         if actor.require(realm, Permission::ViewUsers, Resource::User(&user.user.id)).is_err() {
             claims.retain(|name, _| NEUTRAL_CLAIMS.contains(&name.as_str()));
+            for verdict in &mut results {
+                verdict.claims.clear();
+            }
         }
         for verdict in &mut results {
             let resource = verdict.resource.as_ref().and_then(|(id, _)| set.resource(&id.as_str().into()));

@@ -7,6 +7,7 @@ use keyraft_model::{
     Conflict, EntityKind, Operation, PolicyId,
     ResourceType::AuthorizationPolicy,
     authorization::{Policy, Resource},
+    script::{self, Catalog},
 };
 use serde::Serialize;
 
@@ -43,7 +44,16 @@ pub struct PolicyProvider {
 }
 
 /// The types of policies and permissions that administrators can create.
-pub const POLICY_PROVIDERS: [PolicyProvider; 10] = [
+pub fn policy_providers(scripts: Catalog) -> Vec<PolicyProvider> {
+    let of_scripts = scripts.of(script::Kind::Policy).map(|script| PolicyProvider {
+        kind: &script.id,
+        name: &script.name,
+        group: "Rule Based",
+    });
+    BUILT_IN.into_iter().chain(of_scripts).collect()
+}
+
+const BUILT_IN: [PolicyProvider; 10] = [
     PolicyProvider { kind: "regex", name: "Regex", group: "Identity Based" },
     PolicyProvider { kind: "role", name: "Role", group: "Identity Based" },
     PolicyProvider { kind: "resource", name: "Resource-Based", group: "Permission" },
@@ -297,6 +307,12 @@ impl Administration<'_> {
         let set = self.manage_resource_server(actor, realm, client).await?;
         if input.kind.as_deref() == Some("uma") {
             return Err(invalid("type", "User-managed permissions are created through the protection API"));
+        }
+        let is_script = |scripts: Catalog| {
+            input.kind.as_ref().is_some_and(|kind| scripts.find(script::Kind::Policy, kind).is_some())
+        };
+        if is_script(realm.scripts) && !is_script(self.policy_scripts(realm, &client.client.id).await?) {
+            return Err(invalid("type", "Admin permissions cannot use script policies"));
         }
         let targets = self.admin_targets(realm, &set, input, None).await?;
         let names = self.authorization_names(realm, &mentioned(realm, input)).await?;

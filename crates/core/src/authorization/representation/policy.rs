@@ -39,7 +39,7 @@ pub fn build_policy(
     stored: Option<&Policy>,
 ) -> Result<Policy, Error> {
     let policy = convert(set, &mut Resolver { realm, names, dropped: Vec::new() }, input, stored)?;
-    require_supported(&policy, stored)?;
+    require_supported(realm, &policy, stored)?;
     Ok(policy)
 }
 
@@ -61,7 +61,11 @@ pub fn put_policy(
 }
 
 /// Refuses a new script or provider that cannot be evaluated. One that an import has stored may be kept.
-pub(super) fn require_supported(policy: &Policy, stored: Option<&Policy>) -> Result<(), Error> {
+pub(super) fn require_supported(
+    realm: &RealmView,
+    policy: &Policy,
+    stored: Option<&Policy>,
+) -> Result<(), Error> {
     if stored.is_some_and(|stored| stored.rule == policy.rule) {
         return Ok(());
     }
@@ -69,7 +73,7 @@ pub(super) fn require_supported(policy: &Policy, stored: Option<&Policy>) -> Res
         Rule::Js { .. } if !evaluation::is_supported(policy) => {
             Err(invalid("code", "Script upload is disabled"))
         }
-        Rule::Other { provider } => {
+        Rule::Other { provider } if !evaluation::is_supported_with(realm.scripts, policy) => {
             Err(invalid("type", format!("Couldn't find policy provider with type [{provider}]")))
         }
         _ => Ok(()),

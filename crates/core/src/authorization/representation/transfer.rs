@@ -216,10 +216,14 @@ impl Import<'_> {
         let mut resolver = Resolver { realm: self.realm, names: self.names, dropped: Vec::new() };
         let policy = policy::convert(self.edit, &mut resolver, input, stored.as_ref())?;
         if self.mode == ImportMode::Strict {
-            policy::require_supported(&policy, stored.as_ref())?;
+            policy::require_supported(self.realm, &policy, stored.as_ref())?;
         }
-        let unsupported = (!evaluation::is_supported(&policy))
-            .then(|| format!("This policy of type [{}] cannot be run. It denies.", policy.rule.type_name()));
+        let unsupported = (!evaluation::is_supported_with(self.realm.scripts, &policy)).then(|| {
+            let kind = policy.rule.type_name();
+            let advice =
+                keyraft_model::script::deployment_advice(kind).map(|advice| format!(" To run it, {advice}."));
+            format!("This policy of type [{kind}] cannot be run. It denies.{}", advice.unwrap_or_default())
+        });
         self.edit.put_policy(policy)?;
         let dropped = resolver.dropped.into_iter().map(|cause| format!("{cause} It is left out."));
         for message in dropped.chain(unsupported) {

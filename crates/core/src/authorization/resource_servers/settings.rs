@@ -10,6 +10,7 @@ use keyraft_authz::{Edit, PolicySet};
 use keyraft_model::{
     Client, ClientUuid, EntityKind, RealmId, UserId,
     authorization::{Entity, ResourceServer},
+    script::Catalog,
     text,
 };
 use keyraft_store::{
@@ -140,13 +141,13 @@ pub(crate) async fn install_empty(tx: &Tx, realm: &RealmId, client: &ClientUuid)
 /// Gives a new client the resource server that `json` describes, or fails for anything that it cannot resolve.
 pub(crate) fn install<'a>(
     tx: &'a Tx,
-    realm: &'a RealmId,
+    realm: &'a RealmView,
     client: &'a ClientUuid,
     json: &'a Value,
 ) -> BoxFuture<'a, Result<(), Error>> {
     Box::pin(async move {
-        let view = view_in(tx, realm).await?;
-        Ok(Conversion::of(tx, &view, client, json, ImportMode::Strict).await?.store(tx, realm).await?)
+        let view = view_in(tx, &realm.id, realm.scripts).await?;
+        Ok(Conversion::of(tx, &view, client, json, ImportMode::Strict).await?.store(tx, &realm.id).await?)
     })
 }
 
@@ -161,7 +162,8 @@ pub(super) async fn migrate(store: &Db, realm: &RealmView, client: &ClientUuid) 
         }
         let found = clients::find(&tx, of, client).await?.filter(|found| is_enabled(&found.value));
         let Some(found) = found else { return Ok(Vec::new()) };
-        let converted = Conversion::leniently(&tx, &view_in(&tx, of).await?, &found.value).await?;
+        let converted =
+            Conversion::leniently(&tx, &view_in(&tx, of, realm.scripts).await?, &found.value).await?;
         converted.store(&tx, of).await?;
         Ok::<_, Error>(converted.problems)
     });
@@ -187,8 +189,11 @@ pub(super) async fn drop_json(tx: &Tx, realm: &RealmId, client: &ClientUuid) -> 
 }
 
 /// Returns the realm with what the transaction has written.
-async fn view_in(tx: &Tx, realm: &RealmId) -> Result<RealmView, Error> {
-    realm_parts::load(tx, realm).await?.map(RealmView::of).ok_or(Error::NotFound(EntityKind::Realm))
+async fn view_in(tx: &Tx, realm: &RealmId, scripts: Catalog) -> Result<RealmView, Error> {
+    let mut view =
+        RealmView::of(realm_parts::load(tx, realm).await?.ok_or(Error::NotFound(EntityKind::Realm))?);
+    view.scripts = scripts;
+    Ok(view)
 }
 
 /// Looks up the mentioned users and clients, including those that the transaction has written.
@@ -223,13 +228,14 @@ pub(crate) fn install_imported<'a>(
     tx: &'a Tx,
     realm: &'a RealmId,
     imported: &'a [ClientData],
+    scripts: Catalog,
 ) -> BoxFuture<'a, Result<Vec<String>, Error>> {
     Box::pin(async move {
         let mut lines = Vec::new();
         if !imported.iter().any(|entry| is_enabled(&entry.client)) {
             return Ok(lines);
         }
-        let view = view_in(tx, realm).await?;
+        let view = view_in(tx, realm, scripts).await?;
         for ClientData { client, .. } in imported {
             if !is_enabled(client) {
                 continue;

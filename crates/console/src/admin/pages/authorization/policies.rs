@@ -1,10 +1,11 @@
 //! Policies, and what their pages share with those of permissions.
 
-use keyraft_authz::evaluation::is_supported;
+use keyraft_authz::evaluation::{is_supported, is_supported_with};
 use keyraft_core::authorization::representation::PolicyInput;
 use keyraft_model::{
     EntityKind,
     authorization::{EntityId, Logic, Policy, Rule},
+    script,
 };
 
 use super::{
@@ -24,11 +25,21 @@ pub(super) fn type_label(policy: &Policy) -> &str {
         Rule::Scope => "Scope permission",
         Rule::Uma => "User-managed permission",
         Rule::Js { .. } => "JavaScript",
+        Rule::Other { provider } if provider.starts_with(script::ID_PREFIX) => "Script",
         rule => TYPES
             .iter()
             .find(|(name, ..)| *name == rule.type_name())
             .map_or(rule.type_name(), |found| found.1),
     }
+}
+
+/// The types that have a form, each with its label and purpose: the built-in ones and the deployed scripts.
+fn types(server: &Server) -> Vec<(&'static str, &'static str, &'static str)> {
+    let scripts = server.scripts.of(script::Kind::Policy).map(|script| {
+        let purpose = Some(script.description.as_str()).filter(|text| !text.is_empty());
+        (script.id.as_str(), script.name.as_str(), purpose.unwrap_or("Grants if the deployed script does."))
+    });
+    TYPES.into_iter().chain(scripts).collect()
 }
 
 /// The policies or the permissions that administrators manage and that match the search.
@@ -58,7 +69,7 @@ pub(super) async fn list(cx: Context) -> Result<Page, Error> {
     let matches = matching(&server, false).filter(|found| kind.is_empty() || found.rule.type_name() == kind);
     let (policies, pager) = page_of(&cx, matches);
     let row = |policy: &Policy| {
-        let note = if is_supported(policy) {
+        let note = if is_supported_with(server.scripts, policy) {
             (policy.logic == Logic::Negative).then(|| Text::meta("Negative"))
         } else {
             Some(Text::from(" ") + Text::state(State::Care, "Always denies"))
@@ -67,7 +78,8 @@ pub(super) async fn list(cx: Context) -> Result<Page, Error> {
             .cell(Text::from(type_label(policy)) + note)
             .cell(dependents(&server, policy))
     };
-    let types = [("", "All")].into_iter().chain(TYPES.map(|(name, label, _)| (name, label)));
+    let types =
+        [("", "All")].into_iter().chain(types(&server).into_iter().map(|(name, label, _)| (name, label)));
     let columns = [Column::new("Name"), Column::new("Type"), Column::secondary("Applied by")];
     Ok(page
         .action(create.primary())
@@ -86,7 +98,7 @@ pub(super) fn type_chooser<'a>(
     types: impl IntoIterator<Item = (&'a str, &'a str, &'a str)>,
 ) -> Table {
     let rows = types.into_iter().map(|(name, label, purpose)| {
-        Row::new(server.link(label, &format!("{list}/new/{name}"))).cell(purpose)
+        Row::new(server.link(label, &path!("{}/new/{}", list, name))).cell(purpose)
     });
     Table::new("Types", [Column::new("Type"), Column::new("Purpose")]).rows(rows)
 }
@@ -94,7 +106,7 @@ pub(super) fn type_chooser<'a>(
 pub(super) async fn choose_type(cx: Context) -> Result<Page, Error> {
     let server = Server::of(&cx).await?;
     let page = server.subpage("Policies", "Create policy", "Choose what the policy tests.").named();
-    Ok(page.with(type_chooser(&server, "policies", TYPES)))
+    Ok(page.with(type_chooser(&server, "policies", types(&server))))
 }
 
 pub(super) fn name_fields() -> [Field; 2] {
@@ -175,10 +187,10 @@ pub(super) async fn save(
 
 pub(super) async fn create(cx: Context) -> Result<Reply, Error> {
     let server = Server::of(&cx).await?;
-    let found = TYPES.into_iter().find(|(name, ..)| *name == cx.parameter("type"));
+    let found = types(&server).into_iter().find(|(name, ..)| *name == cx.parameter("type"));
     let (kind, label, purpose) = found.ok_or(Error::NotFound(EntityKind::PolicyType))?;
     let form = with_fields(&server, Form::action("Create policy"), kind, None)
-        .api_calls(|body| vec![ApiCall::new("POST", server.api(&format!("policy/{kind}"))).json(body)])
+        .api_calls(|body| vec![ApiCall::new("POST", server.api(&path!("policy/{}", kind))).json(body)])
         .cancel(server.link("Cancel", "policies"));
     let page = server.subpage("Policies", &format!("Create {} policy", label.to_lowercase()), purpose);
     form.serve(&cx, page, async |submission| {
@@ -194,6 +206,7 @@ pub(super) async fn frame(server: &Server, policy: &Policy, lede: &str) -> Resul
     let mut facts = Facts::new()
         .with("Id", Text::id(&policy.id))
         .with("Type", type_label(policy))
+        .with("Script", policy.rule.type_name().strip_prefix(script::ID_PREFIX).map(Text::code))
         .with("Applied by", dependents(server, policy));
     if let Some(owner) = &policy.owner {
         facts = facts.with("Managed by", Kind::User.link(cx, owner.as_str()).await?);
@@ -221,16 +234,18 @@ pub(super) async fn show(server: &Server, policy: &Policy) -> Result<Page, Error
         rule if rule.is_permission() => None,
         rule => Some(Code::json("the settings", &rules::values(&server.cx, rule).await?)),
     };
-    Ok(frame(server, policy, lede).await?.with_all(warning(policy)).with(facts).with_all(settings))
+    Ok(frame(server, policy, lede).await?.with_all(warning(server, policy)).with(facts).with_all(settings))
 }
 
-fn warning(policy: &Policy) -> Option<Notice> {
+fn warning(server: &Server, policy: &Policy) -> Option<Notice> {
+    let is_script = policy.rule.type_name().starts_with(script::ID_PREFIX);
     let cause = match policy.rule {
-        Rule::Js { .. } => "Keyraft does not run scripts",
+        Rule::Js { .. } => "Keyraft does not run scripts that are stored in a realm",
+        Rule::Other { .. } if is_script => "This script is not deployed for these permissions",
         Rule::Other { .. } => "Keyraft does not know this type of policy",
         _ => "Keyraft cannot evaluate these settings",
     };
-    (!is_supported(policy))
+    (!is_supported_with(server.scripts, policy))
         .then(|| Notice::warning(format!("{cause}, so this policy denies, whatever its logic is.")))
 }
 
@@ -241,8 +256,9 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     if matches!(policy.rule, Rule::Resource | Rule::Scope) && policy.owner.is_none() {
         return permissions::edit(&server, policy).await;
     }
-    let found =
-        TYPES.into_iter().find(|(name, ..)| *name == policy.rule.type_name() && policy.owner.is_none());
+    let found = types(&server)
+        .into_iter()
+        .find(|(name, ..)| *name == policy.rule.type_name() && policy.owner.is_none());
     let Some((kind, _, purpose)) = found else { return Ok(show(&server, policy).await?.into()) };
     let mut current = common_values(&server, policy);
     for (key, value) in rules::values(&cx, &policy.rule).await?.as_object().into_iter().flatten() {
@@ -252,7 +268,7 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     let form = with_fields(&server, Form::edit(current), kind, Some(policy))
         .api_calls(|body| vec![ApiCall::new("PUT", &call).json(body)]);
     let lede = if policy.logic == Logic::Negative { "Denies if its condition holds." } else { purpose };
-    let page = frame(&server, policy, lede).await?.with_all(warning(policy));
+    let page = frame(&server, policy, lede).await?.with_all(warning(&server, policy));
     form.serve(&cx, page, async |submission| {
         save(&server, kind, Some(policy), rules::resolve(&cx, kind, submission.body).await?).await
     })

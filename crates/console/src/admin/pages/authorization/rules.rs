@@ -138,7 +138,7 @@ fn time_fields() -> Vec<Field> {
 
 /// The values of [`fields`] for a stored rule.
 pub(super) async fn values(cx: &Context, rule: &Rule) -> Result<Value, Error> {
-    let mut values = json!(rule);
+    let mut values = if matches!(rule, Rule::Other { .. }) { json!({}) } else { json!(rule) };
     if let Some(values) = values.as_object_mut() {
         values.retain(|_, value| !value.is_null());
     }

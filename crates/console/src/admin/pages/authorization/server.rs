@@ -7,6 +7,7 @@ use keyraft_core::{ClientView, identity::fine_grained::schema};
 use keyraft_model::{
     AuthzScopeId, EntityKind, PolicyId, ResourceId,
     authorization::{Policy, Resource, Scope},
+    script::Catalog,
     text,
 };
 
@@ -28,6 +29,8 @@ pub(super) struct Server {
     pub(super) set: Arc<PolicySet>,
     /// Whether it holds the admin permissions of version 2.
     pub(super) is_admin: bool,
+    /// The scripts that its policies can run.
+    pub(super) scripts: Catalog,
 }
 
 /// The path of a client's Authorization tab.
@@ -50,7 +53,8 @@ impl Server {
             return Err(Error::NotFound(EntityKind::Page));
         }
         let set = cx.core.admin().view_resource_server(&cx.actor, &cx.realm, &client).await?;
-        Ok(Self { cx: cx.clone(), client, set, is_admin })
+        let scripts = cx.core.policy_scripts(&cx.realm, &client.client.id).await?;
+        Ok(Self { cx: cx.clone(), client, set, is_admin, scripts })
     }
 
     /// The path of one of its pages, such as `policies/new`.

@@ -1,0 +1,130 @@
+//! Runs the scripts that an evaluation of policies asks for.
+
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use keyraft_authz::{
+    PolicySet, Requester,
+    evaluation::{ScriptCall, ScriptDecision},
+};
+use keyraft_model::{
+    AuthzScopeId, ClientUuid, JsonObject,
+    script::{self, Call, Catalog, Cause, Effect, Failure, Identity, Kind, Output, Script, Verdict},
+};
+use tokio::time::Instant;
+
+use crate::{Core, Error, RealmView, services::scripts};
+
+/// The time after which a request starts no further script.
+const TIME_LIMIT: Duration = Duration::from_secs(5);
+
+/// The request that script policies decide.
+pub struct PolicyRequest<'a> {
+    /// The realm.
+    pub realm: &'a RealmView,
+    /// The resource server.
+    pub set: &'a PolicySet,
+    /// The requesting party with their client and session.
+    pub subject: scripts::Subject<'a>,
+    /// The claims of the requesting party's token.
+    pub claims: &'a JsonObject,
+}
+
+impl Core {
+    /// Runs scripts one after another, and records their results in `requester`.
+    pub fn run_script_policies<'a>(
+        &'a self,
+        request: PolicyRequest<'a>,
+        calls: Vec<ScriptCall>,
+        requester: &'a mut Requester,
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let PolicyRequest { realm, set, subject, claims } = request;
+            let (snapshot, identity) = (scripts::snapshot(realm, subject), identity(requester, claims));
+            let began = Instant::now();
+            // A script that hit a limit would occupy a worker again for every other resource.
+            let mut stopped: Option<Failure> = None;
+            for call in calls {
+                let result = if let Some(failure) = stopped.as_ref().filter(|it| it.file == call.script.file)
+                {
+                    Err(failure.clone())
+                } else if began.elapsed() > TIME_LIMIT {
+                    Err(Failure::new(
+                        call.script,
+                        Cause::Timeout,
+                        "the scripts of this request took too long",
+                    ))
+                } else {
+                    let input = Call::Policy(Box::new(script::Evaluation {
+                        identity: identity.clone(),
+                        attributes: requester.context.clone(),
+                        permission: permission(set, &call),
+                    }));
+                    let output = self.run_script(realm, call.script, &snapshot, &input).await;
+                    output.and_then(|output| decision(call.script, output))
+                };
+                stopped = result.as_ref().err().filter(|failure| failure.cause != Cause::Exception).cloned();
+                requester.scripts.insert(call, result);
+            }
+        })
+    }
+
+    /// Returns the scripts that the policies of a resource server can run. Those of admin permissions run none.
+    ///
+    /// # Errors
+    /// The database is unavailable.
+    pub async fn policy_scripts(&self, realm: &RealmView, server: &ClientUuid) -> Result<Catalog, Error> {
+        let runs_none = realm.scripts.of(Kind::Policy).next().is_none()
+            || self.has_authorization_schema(realm, server)
+            || Box::pin(self.is_management(realm, server)).await?;
+        Ok(if runs_none { Catalog::default() } else { realm.scripts })
+    }
+}
+
+/// As in Keycloak, a script that decides nothing denies.
+fn decision(script: &Script, output: Output) -> Result<ScriptDecision, Failure> {
+    let claims = output.effects.into_iter().map(|effect| match effect {
+        Effect::PermissionClaim(name, values) => Ok((name, values)),
+        _ => Err(Failure::new(script, Cause::Exception, "a policy can change only the permission's claims")),
+    });
+    Ok(ScriptDecision {
+        grants: output.verdict == Some(Verdict::Allow),
+        claims: claims.collect::<Result<_, _>>()?,
+    })
+}
+
+fn identity(requester: &Requester, claims: &JsonObject) -> Identity {
+    let mut attributes = requester.claims.clone();
+    // Prevents forged roles: a mapper could write a claim under the name of one of these attributes.
+    attributes.retain(|name, _| !name.starts_with(Requester::RESERVED_PREFIX));
+    let of_realm = claims.get("realm_access").map(|access| ("kc.realm.roles".to_owned(), access));
+    let of_clients =
+        claims.get("resource_access").and_then(serde_json::Value::as_object).into_iter().flatten();
+    let of_clients = of_clients.map(|(client_id, access)| (format!("kc.client.{client_id}.roles"), access));
+    for (name, access) in of_clients.chain(of_realm) {
+        let roles = access["roles"].as_array().into_iter().flatten();
+        attributes.insert(name, roles.filter_map(|role| Some(role.as_str()?.to_owned())).collect());
+    }
+    let client = requester.service_account_of.as_ref().map(ToString::to_string);
+    let id = client.or_else(|| requester.user.as_ref().map(ToString::to_string));
+    Identity { id: id.unwrap_or_default(), attributes }
+}
+
+fn permission(set: &PolicySet, call: &ScriptCall) -> script::Permission {
+    let scopes = |ids: &[AuthzScopeId]| {
+        let known = ids.iter().filter_map(|id| set.scope(id));
+        known.map(|scope| script::Scope { id: scope.id.to_string(), name: scope.name.clone() }).collect()
+    };
+    let resource = call.resource.as_ref().and_then(|id| set.resource(id)).map(|resource| script::Resource {
+        id: resource.id.to_string(),
+        name: resource.name.clone(),
+        display_name: resource.display_name.clone(),
+        kind: resource.kind.clone(),
+        owner: resource.owner.as_ref().map_or_else(|| set.server.id.to_string(), ToString::to_string),
+        owner_managed_access: resource.owner_managed_access,
+        uris: resource.uris.clone(),
+        scopes: scopes(&resource.scopes),
+        attributes: resource.attributes.clone(),
+    });
+    script::Permission { resource, scopes: scopes(&call.scopes), claims: call.claims.clone() }
+}

@@ -1,0 +1,46 @@
+//! Runs the script policies of a request.
+
+use keyraft_authz::{PolicySet, Requester, evaluation::ScriptCall};
+use keyraft_core::{authorization::script_policies::PolicyRequest, services::scripts};
+use keyraft_model::{
+    Event, EventType,
+    script::{Failure, Request},
+};
+
+use super::party::Party;
+use crate::{
+    events::{details, event},
+    grants::GrantContext,
+};
+
+/// Records the scripts' results in `requester`. A failure has an event of its own, as other policies may still grant.
+pub(super) async fn run(
+    cx: &GrantContext<'_>,
+    set: &PolicySet,
+    party: &Party,
+    calls: Vec<ScriptCall>,
+    requester: &mut Requester,
+) {
+    let (core, req, live) = (&cx.oidc.core, cx.req, &party.live);
+    let http = Request {
+        ip_address: Some(req.ip()),
+        headers: Some(scripts::headers(&req.headers)),
+        ..Request::default()
+    };
+    let subject = scripts::Subject {
+        user: Some(&live.user),
+        client: Some(&live.client.client),
+        session: live.session.as_deref(),
+        request: Some(http),
+    };
+    let request = PolicyRequest { realm: &req.realm, set, subject, claims: &party.token.claims };
+    core.run_script_policies(request, calls, requester).await;
+    if let Some(failure) = requester.scripts.failure() {
+        core.events.emit(&Event {
+            error: Some(scripts::FAILED.to_owned()),
+            user_id: Some(live.user.user.id.to_string()),
+            details: details([(Failure::DETAIL, failure.to_string().as_str())]),
+            ..event(req, EventType::PermissionTokenError, Some(&cx.client.client.client_id))
+        });
+    }
+}
