@@ -49,6 +49,7 @@ mod escalation;
 mod events;
 mod exchange;
 mod export_to_keycloak;
+mod external_claims;
 mod factors;
 mod flow_cycles;
 mod flow_engine;

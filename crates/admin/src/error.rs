@@ -155,6 +155,10 @@ fn map_core_error(error: &keyraft_core::Error) -> (StatusCode, Value) {
             json!({"error": violation.error, "error_description": violation.description}),
         ),
         E::Profile(faults) => (StatusCode::BAD_REQUEST, profile(faults)),
+        E::Unavailable(cause) if error.mapper_failure().is_some() => (
+            StatusCode::SERVICE_UNAVAILABLE,
+            json!({"error": "mapper_failed", "error_description": cause.to_string()}),
+        ),
         _ if error.is_of_directory() => {
             let again = "The user's directory is unavailable, try again later";
             (StatusCode::SERVICE_UNAVAILABLE, json!({"error": "unavailable", "error_description": again}))

@@ -5,8 +5,9 @@ mod providers;
 mod saml;
 
 use keyraft_core::{
-    admin::mappers::TYPES,
+    admin::mappers,
     features::Features,
+    realm::settings::mappers::available,
     realm::{admin_roles::Permission, policies::password, scope_parameters},
     transfer::realm_defaults,
 };
@@ -141,16 +142,21 @@ fn installations() -> Value {
 
 /// Returns the ids of the protocol mapper types.
 pub(crate) fn mapper_kinds(switches: Features) -> Value {
-    TYPES.iter().copied().filter(|name| server_info::is_listed(switches, name)).collect()
+    mappers::types(switches.deployed_scripts)
+        .into_iter()
+        .filter(|name| server_info::is_listed(switches, name))
+        .collect()
 }
 
 fn mapper_types(switches: Features) -> Value {
-    let of = |prefix: &str| -> Value {
-        let types =
-            TYPES.iter().filter(|name| name.starts_with(prefix) && server_info::is_listed(switches, name));
+    let mut kinds: Vec<_> = available(switches.deployed_scripts).collect();
+    kinds.retain(|kind| server_info::is_listed(switches, kind.id));
+    kinds.sort_by_key(|kind| kind.id);
+    let of = |protocol: &str| -> Value {
+        let types = kinds.iter().filter(|kind| kind.detail.id() == protocol).map(|kind| kind.id);
         types.map(|name| json!({"id": name, "name": name, "category": "Token mapper", "helpText": "", "priority": 0, "properties": []})).collect()
     };
-    json!({"openid-connect": of("oidc-"), "saml": saml::mapper_types(), "docker-v2": of("docker-")})
+    json!({"openid-connect": of("openid-connect"), "saml": saml::mapper_types(&kinds), "docker-v2": of("docker-v2")})
 }
 
 /// The OpenID Connect mappers that can be added as they are: those of the built-in client scopes, and three of session notes.

@@ -18,6 +18,7 @@ pub mod level_names;
 pub mod limits;
 pub mod organization_index;
 pub mod policies;
+pub mod protected_claims;
 pub mod required_actions;
 pub mod role_index;
 pub mod saml_encryption;

@@ -2,6 +2,7 @@
 
 pub mod admin_urls;
 pub mod events;
+pub mod external_mappers;
 pub(crate) mod fallback_keys;
 pub mod hooks;
 mod intents;

@@ -14,10 +14,10 @@ use keyraft_cluster::{
     session::{ClientSession, Notes, UserSession},
 };
 use keyraft_core::{
-    ClientView, Error, RealmView,
+    ClientView, Core, Error, RealmView,
     auth::{admission::Admitted, migrated::OpenLogin},
 };
-use keyraft_model::{Client, InvitationId, ScopeId, UnixMs};
+use keyraft_model::{Client, Event, EventType, InvitationId, ScopeId, UnixMs};
 use keyraft_web::{CookieJar, RequestOrigin, extract::Locales};
 use serde::{Deserialize, Serialize};
 
@@ -102,6 +102,20 @@ pub struct Browser {
     pub for_scripts: crate::custom_steps::script::input::ScriptRequest,
     /// The `Authorization` header, for `auth-spnego`.
     pub authorization: Option<keyraft_crypto::Secret>,
+}
+
+impl Browser {
+    /// Emits an error event if the client got no response because a script mapper or a hook mapper failed.
+    pub fn emit_mapper_failure(&self, core: &Core, error: &Error) {
+        if error.mapper_failure().is_some() {
+            core.events.emit(&error.with_mapper_failure(Event {
+                kind: EventType::LoginError.to_string(),
+                realm_id: self.realm.id.clone(),
+                ip_address: Some(self.origin.client_ip.to_string()),
+                ..Event::default()
+            }));
+        }
+    }
 }
 
 /// The result of a successful login, before its session is started.

@@ -39,8 +39,7 @@ impl Bearer {
             requested_claims: None,
             now,
         });
-        let mut claims = Claims::default();
-        mappers::apply(context.mappers, &context, Target::Introspection, &mut claims);
-        Ok(claims.aud.iter().any(|audience| audience == client_id))
+        let mapped = mappers::apply(&context, Target::Introspection, Claims::default());
+        Ok(mapped.audiences().iter().any(|audience| audience == client_id))
     }
 }

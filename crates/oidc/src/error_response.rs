@@ -52,6 +52,11 @@ impl ErrorResponse {
                 ErrorCode::TemporarilyUnavailable,
                 "Too many failed logins from this IP address, try again later",
             ),
+            _ if error.mapper_failure().is_some() => Self::new(
+                StatusCode::SERVICE_UNAVAILABLE,
+                ErrorCode::TemporarilyUnavailable,
+                "A script or hook that adds claims failed, try again later",
+            ),
             _ if error.is_of_directory() => Self::new(
                 StatusCode::SERVICE_UNAVAILABLE,
                 ErrorCode::TemporarilyUnavailable,

@@ -7,14 +7,18 @@ pub mod trial;
 use std::sync::Arc;
 
 use keyraft_cluster::{handle, session::Notes};
-use keyraft_core::{ClientView, Error, RealmView, UserRecord, realm::limits};
+use keyraft_core::{
+    ClientView, Error, RealmView, UserRecord, realm::limits, services::external_mappers::Purpose,
+};
 use keyraft_crypto::random;
+use keyraft_model::UnixMs;
 use serde_json::Value;
 
 use crate::Oidc;
-use crate::mappers::Mapper;
+use crate::mappers::{External, Mapped, Mapper, Occasion, to_object};
 use crate::tokens::{
     AccessTokenType, GrantedScopes, Hashes, RequestValues, Subject, TokenBuilder, TokenContext,
+    userinfo_fields,
 };
 
 /// The kind of example.
@@ -49,20 +53,38 @@ pub struct ExampleRequest<'a> {
 ///
 /// # Errors
 ///
-/// [`Error::Unavailable`]; [`Error::Internal`] when claims do not serialise.
+/// [`Error::Unavailable`], also if a script or hook fails.
 pub async fn example(oidc: &Oidc, case: ExampleRequest<'_>, kind: Example) -> Result<Value, Error> {
-    with_builder(oidc, case, kind, |context, build| build(context.mappers)).await
+    with_builder(oidc, case, kind, |_, _, token| token).await
 }
 
 /// Builds the claims of one example with any mappers. Ids and times are the same in every call.
-type Build<'a> = &'a dyn Fn(&[Mapper]) -> Result<Value, Error>;
+struct Recipe<'a> {
+    context: TokenContext<'a>,
+    kind: Example,
+    kind_of_token: AccessTokenType,
+    id: &'a str,
+    scope: &'a str,
+    end: UnixMs,
+}
 
-/// Gathers the data of an example and passes it to `run`.
+impl Recipe<'_> {
+    fn build<'m>(&'m self, mappers: &'m [Mapper]) -> Mapped<'m> {
+        let builder = TokenBuilder::new(TokenContext { mappers, ..self.context });
+        match self.kind {
+            Example::AccessToken => builder.access_token(self.kind_of_token, self.id, self.scope, self.end),
+            Example::IdToken => builder.id_token(self.id.to_owned(), Hashes::default(), self.end),
+            Example::UserInfo => builder.userinfo(),
+        }
+    }
+}
+
+/// Builds an example and passes it, with what made it, to `run`.
 async fn with_builder<T>(
     oidc: &Oidc,
     case: ExampleRequest<'_>,
     kind: Example,
-    run: impl FnOnce(&TokenContext<'_>, Build<'_>) -> Result<T, Error>,
+    run: impl FnOnce(&Recipe<'_>, &External<'_>, Result<Value, Error>) -> Result<T, Error>,
 ) -> Result<T, Error> {
     let ExampleRequest { realm, client, user, .. } = case;
     let scopes = GrantedScopes::of(realm, client, case.scope).permitted(realm, user);
@@ -85,15 +107,12 @@ async fn with_builder<T>(
     let end = limits::access_token_end(&realm.settings, &client.client, None, now);
     let kind_of_token = AccessTokenType { session: if is_offline { "of" } else { "on" }, grant: "na" };
     let id = random::uuid();
-    run(&context, &|mappers| {
-        let builder = TokenBuilder::new(TokenContext { mappers, ..context });
-        let claims = match kind {
-            Example::AccessToken => {
-                serde_json::to_value(builder.access_token(kind_of_token, &id, &visible, end))
-            }
-            Example::IdToken => serde_json::to_value(builder.id_token(id.clone(), Hashes::default(), end)),
-            Example::UserInfo => serde_json::to_value(builder.userinfo()),
-        };
-        claims.map_err(|error| Error::Internal(error.to_string()))
-    })
+    let recipe = Recipe { context, kind, kind_of_token, id: &id, scope: &visible, end };
+    let occasion = Occasion { purpose: Purpose::Example, session: None, req: None, form: None };
+    let mut external = External::new(&oidc.core, &context, occasion);
+    let token = external.complete(recipe.build(context.mappers)).await.map(|claims| match kind {
+        Example::UserInfo => to_object(&userinfo_fields(claims)),
+        Example::AccessToken | Example::IdToken => to_object(&claims),
+    });
+    run(&recipe, &external, token.map(Value::Object))
 }

@@ -15,6 +15,7 @@ use keyraft_core::{
     ClientView,
     auth::eligibility,
     realm::client_policies::{self, Violation},
+    services::external_mappers::Purpose,
 };
 use keyraft_model::{Event, EventType, HasSettings as _, client_attribute};
 use keyraft_web::Form;
@@ -30,7 +31,7 @@ use crate::{
     error_response::{ErrorResponse, json},
     events::event,
     live::{self, ActiveToken, Inactive},
-    mappers::{self, Target},
+    mappers::{self, External, Mapped, Occasion, Target},
     notes,
     realm_request::RealmRequest,
     tokens::{
@@ -153,6 +154,11 @@ fn emit_event(
     let kind = if error.is_some() { EventType::IntrospectTokenError } else { EventType::IntrospectToken };
     let event =
         || Event { error, ..event(req, kind, client_auth::claimed_client_id(req, params).as_deref()) };
+    if let Err(IntrospectionError::Failure(cause)) = answer
+        && cause.mapper_failure().is_some()
+    {
+        return oidc.core.events.emit(&cause.with_mapper_failure(event()));
+    }
     oidc.core.events.passed(&req.realm.settings, kind, event);
 }
 
@@ -261,17 +267,18 @@ impl Introspection<'_> {
             requested_claims: None,
             now: self.view.now(),
         });
-        let mut claims = self.claims();
-        mappers::apply(context.mappers, &context, Target::Introspection, &mut claims);
-        let is_resource = self.is_resource_server(&claims);
-        self.restrict_audience(&mut claims);
+        let mapped = mappers::apply(&context, Target::Introspection, self.claims());
+        let is_resource = self.is_resource_server(&mapped);
+        let mapped = mapped.adjust(|claims| self.restrict_audience(claims));
         let is_addressed = is_refresh_token
             || is_resource
             || self.client.client.setting(client_attribute::INTROSPECTION_WITHOUT_AUDIENCE_CHECK)
-            || self.is_for_client(&claims);
+            || self.is_for_client(&mapped);
         if !is_addressed {
             return Ok(None);
         }
+        let occasion = Occasion { purpose: Purpose::Introspection, session, req: Some(self.req), form: None };
+        let mut claims = External::new(&self.oidc.core, &context, occasion).complete(mapped).await?;
         let jwt = self.wants_jwt().then(|| sign(Use::AccessToken, realm, &self.live.client.client, &claims));
         self.add_tail(&mut claims, jwt.transpose()?);
         serde_json::to_vec(&claims)
@@ -280,10 +287,10 @@ impl Introspection<'_> {
     }
 
     /// Whether the client is in the audience. A token's own `aud` takes precedence over what mappers would add now.
-    fn is_for_client(&self, mapped: &Claims<'_>) -> bool {
+    fn is_for_client(&self, mapped: &Mapped<'_>) -> bool {
         let (client_id, named) = (self.client.client.client_id.as_str(), self.token.texts("aud"));
         if named.is_empty() {
-            mapped.aud.iter().any(|audience| audience == client_id)
+            mapped.audiences().iter().any(|audience| audience == client_id)
         } else {
             named.contains(&client_id)
         }
@@ -291,13 +298,13 @@ impl Introspection<'_> {
 
     /// Whether the token is restricted to this client's resource URL. Any client can claim a URL, so mappers must also
     /// name the client as an audience.
-    fn is_resource_server(&self, mapped: &Claims<'_>) -> bool {
+    fn is_resource_server(&self, mapped: &Mapped<'_>) -> bool {
         let client = &self.client.client;
         crate::resource::is_restricted(&self.oidc.core, self.token)
             && client
                 .attribute(client_attribute::RESOURCE_URL)
                 .is_some_and(|url| self.token.texts("aud").contains(&url))
-            && mapped.aud.iter().any(|audience| *audience == client.client_id)
+            && mapped.audiences().iter().any(|audience| *audience == client.client_id)
     }
 
     /// Removes the audiences that a resource or an exchange excluded, and for an exchange their roles,

@@ -4,12 +4,15 @@
 //! token. It reads the [`TokenContext`] and writes [`Claims`]; it has no clock and no I/O. A value that does not
 //! fit its type adds nothing. A mapper of an unknown type is not compiled; `protection` refuses the tokens that it would
 //! apply to.
+//!
+//! Scripts and hooks run afterwards, in the one asynchronous step that turns [`Mapped`] into claims.
 
 mod audience;
 pub mod catalog;
 mod claim_path;
 mod compile;
 mod convert;
+mod external;
 mod hardcoded;
 pub(crate) mod organizations;
 mod parameters;
@@ -21,10 +24,12 @@ mod user;
 
 use std::any::Any;
 
-use keyraft_model::ProtocolMapper;
-use keyraft_wire::oidc::claims::{Claim, Claims, Object};
+use keyraft_model::{JsonObject, ProtocolMapper};
+use keyraft_wire::oidc::claims::{Claim, Claims, Object, Text};
+use serde::Serialize;
+use serde_json::Value;
 
-use crate::tokens::TokenContext;
+use crate::tokens::{TokenContext, userinfo_fields};
 use claim_path::{ClaimPath, Reserved};
 use convert::JsonType;
 
@@ -77,6 +82,8 @@ pub struct Mapper {
     claim: ClaimPath,
     json_type: JsonType,
     multivalued: bool,
+    /// Whether its rule is a script or a hook.
+    is_external: bool,
     targets: Targets,
 }
 keyraft_model::redacted_debug!(Mapper: claim, targets);
@@ -117,6 +124,8 @@ enum Phase {
     ResolveAudience,
     WriteRoles,
     ReplaceSubject,
+    CallHooks,
+    RunScripts,
 }
 
 /// The token that a mapper is writing to.
@@ -127,32 +136,75 @@ struct Draft<'a, 'b> {
     claims: &'b mut Claims<'a>,
 }
 
+pub(crate) use external::{External, Occasion};
 pub use roles::Access;
 
-/// Runs the mappers that take part in `target`, in their order.
-pub fn apply<'a>(mappers: &'a [Mapper], context: &TokenContext<'a>, target: Target, claims: &mut Claims<'a>) {
-    for mapper in mappers.iter().filter(|mapper| mapper.targets.has(target)) {
-        mapper.rule.write(&mut Draft { mapper, context, target, claims });
+/// The fields of the token response that mappers cannot write.
+const STANDARD_FIELDS: [&str; 9] = [
+    "access_token",
+    "expires_in",
+    "refresh_expires_in",
+    "refresh_token",
+    "token_type",
+    "id_token",
+    "not-before-policy",
+    "session_state",
+    "scope",
+];
+
+/// Runs the built-in mappers that take part in `target`, in their order.
+pub fn apply<'a>(context: &TokenContext<'a>, target: Target, mut claims: Claims<'a>) -> Mapped<'a> {
+    for mapper in context.mappers.iter().filter(|mapper| mapper.targets.has(target)) {
+        mapper.rule.write(&mut Draft { mapper, context, target, claims: &mut claims });
     }
-    roles::adopt(claims);
+    roles::adopt(&mut claims);
+    Mapped { claims, target }
 }
 
-/// Returns the fields that mappers add to the token response. Keycloak does not expand `${client_id}` there, and
+/// The claims of the built-in mappers. They cannot be serialized or signed until `External::complete` has added those of
+/// scripts and hooks.
+#[derive(Debug)]
+#[must_use]
+pub struct Mapped<'a> {
+    claims: Claims<'a>,
+    target: Target,
+}
+
+impl<'a> Mapped<'a> {
+    /// The audiences, which are final: scripts and hooks cannot change them.
+    pub(crate) fn audiences(&self) -> &[Text<'a>] {
+        &self.claims.aud
+    }
+
+    /// Corrects the claims that the server has the last word on.
+    pub(crate) fn adjust(mut self, change: impl FnOnce(&mut Claims<'a>)) -> Self {
+        change(&mut self.claims);
+        self
+    }
+
+    /// Returns the claims so far, for scripts and for explanations.
+    pub(crate) fn preview(&self) -> JsonObject {
+        if self.target == Target::UserInfo {
+            to_object(&userinfo_fields(self.claims.clone()))
+        } else {
+            to_object(&self.claims)
+        }
+    }
+}
+
+/// Converts claims to JSON, which cannot fail: all their keys are strings.
+pub(crate) fn to_object(claims: &impl Serialize) -> JsonObject {
+    match serde_json::to_value(claims) {
+        Ok(Value::Object(fields)) => fields,
+        _ => JsonObject::new(),
+    }
+}
+
+/// Returns the fields that built-in mappers add to the token response. Keycloak does not expand `${client_id}` there, and
 /// mappers cannot overwrite standard fields.
-pub fn response_fields<'a>(mappers: &'a [Mapper], context: &TokenContext<'a>) -> Object<'a> {
-    const STANDARD_FIELDS: [&str; 9] = [
-        "access_token",
-        "expires_in",
-        "refresh_expires_in",
-        "refresh_token",
-        "token_type",
-        "id_token",
-        "not-before-policy",
-        "session_state",
-        "scope",
-    ];
+fn response_fields<'a>(context: &TokenContext<'a>) -> Object<'a> {
     let mut beside = Object::default();
-    for mapper in mappers.iter().filter(|mapper| mapper.targets.response) {
+    for mapper in context.mappers.iter().filter(|mapper| mapper.targets.response) {
         let is_own =
             mapper.claim.segments().first().is_some_and(|name| STANDARD_FIELDS.contains(&name.as_str()));
         let value = mapper.rule.response_value(context).filter(|_| !is_own);

@@ -86,11 +86,11 @@ fn audiences(context: &TokenContext<'_>, is_lightweight: bool) -> Vec<String> {
     } else {
         &[Target::AccessToken]
     };
-    let mut claims = Claims::default();
+    let mut aud = Vec::new();
     for target in targets {
-        mappers::apply(context.mappers, context, *target, &mut claims);
+        aud = mappers::apply(context, *target, Claims { aud, ..Claims::default() }).audiences().to_vec();
     }
-    claims.aud.iter().map(ToString::to_string).collect()
+    aud.iter().map(ToString::to_string).collect()
 }
 
 /// Whether a token is restricted to a resource.

@@ -223,7 +223,8 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
     let reloaded = cx.request_for(&authorization.user).await?;
     let req = reloaded.as_deref().unwrap_or(req);
 
-    match issue::issue(oidc, req, client, authorization, &check.effects).await {
+    let pending_rotation = authorization.pending_rotation.take();
+    match issue::issue(oidc, req, cx.params, client, authorization, &check.effects).await {
         Ok(mut tokens) => {
             if let Some(id_token) = tokens.id_token_mut() {
                 if recipient.is_none() {
@@ -231,6 +232,9 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
                     recipient = keys.recipient(&oidc.core, realm, &target.client, Protected::IdToken).await?;
                 }
                 *id_token = encryption::nest(recipient.as_ref(), std::mem::take(id_token))?;
+            }
+            if let Some(rotation) = pending_rotation {
+                Box::pin(rotation.record(&cx)).await?;
             }
             Ok(tokens)
         }

@@ -18,7 +18,7 @@ mod signing;
 mod subject;
 pub mod verify;
 
-pub use build::{AccessTokenType, Hashes, RefreshClaims, TokenBuilder, bearer_type};
+pub use build::{AccessTokenType, Hashes, RefreshClaims, TokenBuilder, bearer_type, userinfo_fields};
 pub use context::{TokenContext, web_origins};
 pub use plan::{Plan, Plans};
 pub use restrictions::Restrictions;

@@ -17,6 +17,7 @@ use keyraft_core::{
         client_policies::{self, Violation},
         token_protection::Protected,
     },
+    services::external_mappers::Purpose,
 };
 use keyraft_crypto::{jose::jwe::Recipient, keys::Algorithm};
 use keyraft_model::{Event, EventType, HasSettings as _, client_attribute};
@@ -36,10 +37,11 @@ use crate::{
     events::{details, event},
     interaction_id,
     live::{self, ActiveToken, Inactive},
+    mappers::{External, Occasion},
     mtls,
     protection::Unprotected,
     realm_request::RealmRequest,
-    tokens::{GrantedScopes, RequestValues, Subject, TokenBuilder, Use, sign, verify::Kind},
+    tokens::{GrantedScopes, RequestValues, Subject, TokenBuilder, Use, sign, userinfo_fields, verify::Kind},
 };
 
 /// An error of the userinfo endpoint.
@@ -193,7 +195,13 @@ async fn respond(oidc: &Oidc, req: &RealmRequest, method: &Method, in_form: InFo
                     ..event(req, EventType::UserInfoRequestError, client_id)
                 }
             };
-            oidc.core.events.passed(&req.realm.settings, EventType::UserInfoRequestError, event);
+            if let UserinfoError::Failure(cause) = &error
+                && cause.mapper_failure().is_some()
+            {
+                oidc.core.events.emit(&cause.with_mapper_failure(event()));
+            } else {
+                oidc.core.events.passed(&req.realm.settings, EventType::UserInfoRequestError, event);
+            }
             no_store(error.respond(req, &cors))
         }
     }
@@ -256,6 +264,7 @@ async fn answer(
     if !scopes.organizations_hold(&req.realm, &live.user) {
         return Err(UserinfoError::NotInOrganization);
     }
+    let response = claims_response(oidc, req, &live, scopes, recipient.as_ref(), view.now()).await?;
     let event = || Event {
         user_id: Some(live.user.user.id.to_string()),
         session_id: live.session.as_ref().map(|session| public_sid(session).to_owned()),
@@ -267,7 +276,7 @@ async fn answer(
         ..event(req, EventType::UserInfoRequest, Some(&live.client.client.client_id))
     };
     oidc.core.events.passed(&req.realm.settings, EventType::UserInfoRequest, event);
-    Ok(claims_response(oidc, req, &live, scopes, recipient.as_ref(), view.now()).await?)
+    Ok(response)
 }
 
 fn is_signed(client: &ClientView) -> bool {
@@ -319,7 +328,9 @@ async fn claims_response(
             .map(String::as_str),
         now,
     });
-    let mut claims = TokenBuilder::new(context).userinfo();
+    let occasion = Occasion { purpose: Purpose::UserInfo, session, req: Some(req), form: None };
+    let mapped = TokenBuilder::new(context).userinfo();
+    let mut claims = userinfo_fields(External::new(&oidc.core, &context, occasion).complete(mapped).await?);
     let response = match client.client.attribute(client_attribute::USER_INFO_RESPONSE_SIGNATURE_ALG) {
         None | Some("none") => {
             let body = serde_json::to_vec(&claims)

@@ -2,17 +2,14 @@
 
 mod attributes;
 pub(crate) mod exchange;
+mod external;
 mod mappers;
 mod names;
 
-use keyraft_cluster::{
-    handle,
-    session::{Kind, Notes, UserSession},
-};
+use keyraft_cluster::session::UserSession;
 use keyraft_core::{
-    ClientView, Core, Error, RealmView, UserRecord,
-    auth::migrated::public_sid,
-    realm::{limits, saml_encryption},
+    ClientView, Core, Error, RealmView, UserRecord, auth::migrated::public_sid, realm::saml_encryption,
+    services::external_mappers::Purpose,
 };
 use keyraft_model::{
     Client, ClientUuid, DurationMs, HasSettings as _, ScopeId, UnixMs, saml_attribute as attribute,
@@ -57,6 +54,8 @@ pub(crate) struct Authentication<'a> {
     pub(crate) class_ref: Option<&'a str>,
     /// The level of authentication; `None` if the flow has no levels.
     pub(crate) level: Option<i64>,
+    /// Whether it is an assertion or an example, for hooks.
+    pub(crate) purpose: Purpose,
     pub(crate) now: UnixMs,
 }
 
@@ -158,24 +157,6 @@ fn lifespan(client: &Client, of_realm: i64) -> DurationMs {
 /// Returns the `SessionIndex` of a client session, in Keycloak's form.
 pub(crate) fn session_index(sid: &str, client: &ClientUuid) -> String {
     format!("{sid}::{client}")
-}
-
-/// Returns a session that is never stored, for an assertion that belongs to no login.
-pub(crate) fn transient_session(realm: &RealmView, user: &UserRecord, now: UnixMs) -> UserSession {
-    UserSession {
-        sid: handle::new_sid(&realm.id, &user.user.id),
-        kind: Kind::Online,
-        realm: realm.id.clone(),
-        user: user.user.id.clone(),
-        started: now,
-        last_use: now,
-        expires: now,
-        limits: limits::of_session(&realm.settings, Kind::Online, false),
-        remember_me: false,
-        ip_address: String::new(),
-        notes: Notes::new(),
-        clients: std::iter::empty().collect(),
-    }
 }
 
 /// The error for settings or data from which no assertion can be made.

@@ -2,7 +2,10 @@
 //!
 //! The example is never signed, so no service provider that checks signatures accepts it. Nothing is stored.
 
-use keyraft_core::{ClientView, Core, Error, RealmView, UserRecord};
+use keyraft_core::{
+    ClientView, Core, Error, RealmView, UserRecord,
+    services::external_mappers::{Purpose, transient_session},
+};
 use keyraft_wire::oauth::redirect_uri;
 
 use crate::assertions::{self, Authentication};
@@ -43,7 +46,7 @@ pub async fn response(core: &Core, request: ExampleRequest<'_>) -> Result<Option
         issuer,
         client,
         user,
-        session: &assertions::transient_session(realm, user, now),
+        session: &transient_session(realm, user, now),
         scopes: &scopes,
         name_id: &name_id,
         recipient: home.as_deref().unwrap_or_default(),
@@ -51,6 +54,7 @@ pub async fn response(core: &Core, request: ExampleRequest<'_>) -> Result<Option
         in_response_to: None,
         class_ref: None,
         level: None,
+        purpose: Purpose::Example,
         now,
     };
     let assertion = assertions::assertion(core, authentication).await?;

@@ -11,6 +11,7 @@ use keyraft_core::{
     ClientView, Core, Error, RealmView,
     auth::migrated::OpenLogin,
     realm::{client_policies, limits},
+    services::external_mappers::Purpose,
 };
 use keyraft_crypto::keys::Algorithm;
 use keyraft_login::{
@@ -82,6 +83,7 @@ impl SamlProtocol {
             in_response_to: sign_on.in_response_to(),
             class_ref: sign_on.class_ref.as_deref().filter(|_| finished.level >= request.level),
             level: finished.level,
+            purpose: Purpose::Assertion,
             now: granted.now,
         };
         let response = assertions::response(&self.core, authentication).await?;
@@ -386,6 +388,7 @@ fn error_page(browser: &Browser, key: &'static str) -> Response {
 fn unsent(core: &Core, browser: &Browser, error: &Error) -> Response {
     let req = RealmRequest::of(browser);
     if matches!(error, Error::Busy | Error::Unavailable(_)) {
+        browser.emit_mapper_failure(core, error);
         return error_pages::unavailable(&req, error);
     }
     let refusal = Refusal::new("failedToProcessResponseMessage", "invalid_saml_response", error.to_string());

@@ -1,24 +1,20 @@
 //! The parts of `serverinfo` that describe SAML clients.
 
-use keyraft_core::{
-    admin::mappers::TYPES,
-    realm::settings::mappers::{MAPPERS, MapperType, Protocol},
-};
+use keyraft_core::realm::settings::mappers::{MapperType, Protocol};
 use keyraft_model::Setting;
 use keyraft_saml::installation::FORMATS;
 use serde_json::{Value, json};
 
 /// The entry of `protocolMapperTypes`.
-pub(super) fn mapper_types() -> Value {
-    let describe = |id: &&str| {
-        let kind = MapperType::find(MAPPERS, id)?;
+pub(super) fn mapper_types(kinds: &[MapperType]) -> Value {
+    let describe = |kind: &MapperType| {
         let Protocol::Saml { title, category, .. } = kind.detail else { return None };
         let properties: Value = kind.settings.iter().map(property).collect();
         Some(
-            json!({"id": id, "name": title, "category": category, "helpText": "", "priority": 0, "properties": properties}),
+            json!({"id": kind.id, "name": title, "category": category, "helpText": "", "priority": 0, "properties": properties}),
         )
     };
-    TYPES.iter().filter_map(describe).collect()
+    kinds.iter().filter_map(describe).collect()
 }
 
 fn property(setting: &Setting) -> Value {

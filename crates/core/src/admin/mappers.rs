@@ -4,13 +4,15 @@
 //! creator may grant.
 
 pub mod bounds;
+pub mod external;
 pub mod pairwise;
 pub mod saml;
 
-use std::{collections::BTreeSet, sync::LazyLock};
+use std::collections::BTreeSet;
 
 use keyraft_model::{
-    Conflict, EntityKind, JsonObject, Operation, ProtocolMapper, ResourceType, setting::mapper_config,
+    Conflict, EntityKind, HookKind, JsonObject, Operation, ProtocolMapper, ResourceType, script::Catalog,
+    setting::mapper_config,
 };
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +23,7 @@ use crate::{
         actor::{Actor, Resource},
         audit::Audit,
     },
-    realm::{admin_roles::Permission, settings::mappers::MAPPERS},
+    realm::{admin_roles::Permission, settings::mappers::available},
     representation::{
         input::{AttributesInput, Input},
         merge::{fits, invalid},
@@ -29,12 +31,13 @@ use crate::{
 };
 
 /// The known mapper types, including those of other protocols, which imports may contain.
-pub static TYPES: LazyLock<BTreeSet<&str>> =
-    LazyLock::new(|| MAPPERS.iter().map(|mapper| mapper.id).collect());
+pub fn types(scripts: Catalog) -> BTreeSet<&'static str> {
+    available(scripts).map(|mapper| mapper.id).collect()
+}
 
 /// Whether tokens that this mapper applies to must be refused, because it cannot run and could have narrowed them.
 ///
-/// Only pairwise subjects and role renaming take something away. A mapper of unknown type, such as a script, is skipped,
+/// Only pairwise subjects and role renaming take something away. A mapper of unknown type is skipped,
 /// as Keycloak skips one whose provider is not deployed.
 pub fn blocks_tokens(mapper: &ProtocolMapper) -> bool {
     mapper.protocol == "openid-connect"
@@ -86,7 +89,7 @@ pub struct MapperInput {
     pub name: Option<String>,
     /// `openid-connect` or `saml`.
     pub protocol: Option<String>,
-    /// The provider id, one of [`TYPES`].
+    /// The provider id, one of [`types`].
     pub protocol_mapper: Option<String>,
     /// The whole configuration. Empty values are dropped.
     pub config: Option<AttributesInput>,
@@ -114,9 +117,12 @@ impl From<&ProtocolMapper> for MapperInput {
 }
 
 impl MapperInput {
-    /// The provider id, if it is one of [`TYPES`].
-    fn known_type(&self) -> Result<&str, Error> {
-        let known = self.protocol_mapper.as_deref().filter(|kind| TYPES.contains(kind));
+    /// The provider id, if it is one of [`types`].
+    fn known_type(&self, realm: &RealmView) -> Result<&str, Error> {
+        let known = self
+            .protocol_mapper
+            .as_deref()
+            .filter(|kind| available(realm.scripts).any(|known| known.id == *kind));
         known.ok_or(Error::NotFound(EntityKind::ProtocolMapperProvider))
     }
 
@@ -221,7 +227,7 @@ impl Administration<'_> {
         input: &MapperInput,
     ) -> Result<String, Error> {
         actor.require(realm, Permission::ManageClients, owner.resource())?;
-        input.known_type()?;
+        input.known_type(realm)?;
         let mapper = input.to_mapper()?;
         let audit = owner.audit(actor, realm, Operation::Create, "models").created(&mapper.id).input(input);
         self.insert_mappers(actor, realm, owner, std::slice::from_ref(&mapper), &audit).await?;
@@ -241,7 +247,7 @@ impl Administration<'_> {
         inputs: &[MapperInput],
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageClients, owner.resource())?;
-        let added = inputs.iter().map(|input| input.known_type().and_then(|_| input.to_mapper()));
+        let added = inputs.iter().map(|input| input.known_type(realm).and_then(|_| input.to_mapper()));
         let added = added.collect::<Result<Vec<_>, _>>()?;
         let audit = owner
             .audit(actor, realm, Operation::Create, "add-models")
@@ -298,7 +304,7 @@ impl Administration<'_> {
             .find(|mapper| mapper.id == id)
             .ok_or(Error::NotFound(EntityKind::ProtocolMapper))?;
         if input.protocol_mapper.as_ref() != Some(&mapper.protocol_mapper) {
-            input.known_type()?.clone_into(&mut mapper.protocol_mapper);
+            input.known_type(realm)?.clone_into(&mut mapper.protocol_mapper);
         }
         if input.id.as_deref() != Some(id) {
             return Err(invalid(Field::Id, "The mapper's id does not match the path"));
@@ -394,7 +400,7 @@ impl Administration<'_> {
         }
     }
 
-    /// Rejects a mapper that puts a role into tokens that the caller may not grant, or that is too large to run.
+    /// Rejects a mapper that puts a role into tokens that the caller may not grant, or that cannot run.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::Invalid`].
@@ -404,8 +410,11 @@ impl Administration<'_> {
         mapper: &ProtocolMapper,
         actor: &Actor,
     ) -> Result<(), Error> {
-        if let Some(excess) = bounds::excess(mapper) {
-            return Err(invalid("config", format!("Protocol mapper {:?}: {excess}", mapper.name)));
+        let has_hook = |name: &str| realm.hook(name, HookKind::Claims).is_some();
+        if let Some(defect) =
+            bounds::excess(mapper).or_else(|| external::defect(realm.scripts, mapper, has_hook))
+        {
+            return Err(invalid("config", format!("Protocol mapper {:?}: {defect}", mapper.name)));
         }
         for name in roles_named(mapper) {
             if let Some(role) = self.role_by_qualified_name(realm, name).await?

@@ -179,7 +179,7 @@ async fn read_rest(tx: &Tx, parts: RealmParts, scope: UserScope) -> Result<Realm
             crate::storage::images::find(tx, realm, id).await?.map(|image| (image, UnixMs::default())),
         );
     }
-    Ok(RealmData { parts, clients: images, users: people, images: used })
+    Ok(RealmData { parts, clients: images, users: people, images: used, ..RealmData::default() })
 }
 
 async fn all_users(tx: &Tx, realm: &RealmId) -> Result<Vec<UserData>, StoreError> {

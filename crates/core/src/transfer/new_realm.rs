@@ -75,6 +75,7 @@ impl Transfer<'_> {
         let now = self.sessions.view().await?.now();
         let mut source = Source::from(representation);
         source.masked_secrets = self.masked_secrets();
+        source.scripts = self.features().deployed_scripts;
         source.vault = Some(self.vault.clone());
         source.keystores_folder = self.operator_settings().keystores_folder;
         let created = import::create_realm_with(&self.store, &self.hasher, source, now).await;

@@ -1,7 +1,9 @@
 //! A whole realm in memory, as an import or realm creation builds it and an export reads it.
 
 use keyraft_crypto::Secret;
-use keyraft_model::{Client, Consent, Credential, GroupId, JsonObject, Realm, RoleId, UnixMs, User};
+use keyraft_model::{
+    Client, Consent, Credential, GroupId, JsonObject, Realm, RoleId, UnixMs, User, script::Catalog,
+};
 use keyraft_store::{Error, RealmParts, Tx, clients, realm_parts, users, users::NewUser};
 
 use crate::{
@@ -25,6 +27,8 @@ pub struct RealmData {
     pub users: Vec<UserData>,
     /// Branding images, each with the time from which it counts as used.
     pub images: Vec<(Image, UnixMs)>,
+    /// The scripts of the server that imports it.
+    pub scripts: Catalog,
 }
 
 /// A user with their credentials, roles, groups and consents.

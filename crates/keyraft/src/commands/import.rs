@@ -41,6 +41,7 @@ pub(super) fn run(options: Import) -> anyhow::Result<()> {
         let mut sources = files::open(&path, placeholders(&config).as_ref(), progress)?;
         ensure!(!sources.is_empty(), "there is no realm in {}", path.display());
         for source in &mut sources {
+            source.scripts = config.features.deployed_scripts;
             source.vault = Some(vault.clone());
             source.keystores_folder = config.general.keystores_folder();
         }
@@ -84,6 +85,7 @@ pub(crate) async fn first_start(
     let mut sources = if import { sources_to_import(config)? } else { Vec::new() };
     for source in &mut sources {
         source.masked_secrets = core.transfer().masked_secrets();
+        source.scripts = core.features().deployed_scripts;
         source.vault = Some(core.vault.clone());
         source.keystores_folder = config.general.keystores_folder();
     }

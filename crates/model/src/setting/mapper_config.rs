@@ -1,6 +1,7 @@
 //! The configuration of protocol mappers.
 
 use super::{Effect, Kind, Setting, Target, declare};
+use crate::HookKind;
 
 declare!(
     pub const USER_ATTRIBUTE: Setting = Setting::text("user.attribute", "User attribute")
@@ -87,6 +88,7 @@ declare!(
     pub const PAIRWISE_SALT: Setting = Setting::text("pairwiseSubAlgorithmSalt", "Secret salt")
         .help("A new mapper gets a random one. Changing it changes every user's sub.")
         .kind(Kind::Password);
+    pub const CLAIMS_HOOK: Setting = Setting::hook("keyraft.claims.hook", "Hook", HookKind::Claims);
     pub const SINGLE: Setting<bool> = Setting::flag("single", "Single attribute")
         .help("Writes all values into one Attribute element, as most clients expect.")
         .initial("true");

@@ -226,7 +226,10 @@ impl Protocol for OpenIdConnect {
                         details.extend([("token_id", tokens.id.clone()), ("scope", tokens.scope.clone())]);
                         answer = with_tokens(answer, continuation.kind(), &tokens);
                     }
-                    Err(error) => return (failure(browser, &error), details),
+                    Err(error) => {
+                        browser.emit_mapper_failure(&self.core, &error);
+                        return (failure(browser, &error), details);
+                    }
                 }
             }
             (self.respond_sealed(browser, request, answer).await, details)

@@ -1,15 +1,15 @@
 //! Attributes each claim of an example to the mappers that wrote it.
 //!
 //! The real token builder runs once with all mappers, once with none, and once with each mapper alone. A mapper is an
-//! origin of a claim if something that it writes alone is still in the whole token.
+//! origin of a claim if something that it writes alone is still in the whole token. Scripts and hooks run only once.
 
 use keyraft_core::{Error, auth::eligibility};
 use keyraft_model::{ProtocolMapper, ScopeId};
 use serde_json::Value;
 
-use super::{Build, Example, ExampleRequest, with_builder};
-use crate::mappers::{Mapper, Target, catalog};
-use crate::tokens::{GrantedScopes, TokenBuilder, TokenContext};
+use super::{Example, ExampleRequest, Recipe, with_builder};
+use crate::mappers::{External, Mapper, Target, catalog};
+use crate::tokens::{GrantedScopes, TokenBuilder};
 use crate::{Oidc, protection};
 
 /// An example with the origins of its claims.
@@ -79,10 +79,10 @@ pub enum Effect {
 /// # Errors
 /// As [`super::example`].
 pub async fn explain(oidc: &Oidc, case: ExampleRequest<'_>, kind: Example) -> Result<Explanation, Error> {
-    let explained = with_builder(oidc, case, kind, |context, build| attribute(context, build, kind)).await?;
+    let explained = with_builder(oidc, case, kind, attribute).await?;
     let access = oidc.core.check_client_access(case.realm, &case.client.client, case.user).await?;
     let refusal = refusal(case).or_else(|| access.err().map(|cause| cause.to_string()));
-    Ok(Explanation { refusal, ..explained })
+    Ok(Explanation { refusal: refusal.or(explained.refusal), ..explained })
 }
 
 fn refusal(case: ExampleRequest<'_>) -> Option<String> {
@@ -93,8 +93,16 @@ fn refusal(case: ExampleRequest<'_>) -> Option<String> {
         .or_else(|| protection::check(realm, client, scope).err().map(|cause| cause.to_string()))
 }
 
-fn attribute(context: &TokenContext<'_>, build: Build<'_>, kind: Example) -> Result<Explanation, Error> {
-    let target = match kind {
+fn attribute(
+    recipe: &Recipe<'_>,
+    external: &External<'_>,
+    token: Result<Value, Error>,
+) -> Result<Explanation, Error> {
+    let context = &recipe.context;
+    let build = |mappers: &[Mapper]| Value::Object(recipe.build(mappers).preview());
+    let refusal = token.as_ref().err().and_then(Error::mapper_failure).map(ToString::to_string);
+    let token = if refusal.is_some() { build(context.mappers) } else { token? };
+    let target = match recipe.kind {
         Example::AccessToken if TokenBuilder::new(*context).is_lightweight => Target::LightweightAccessToken,
         Example::AccessToken => Target::AccessToken,
         Example::IdToken => Target::IdToken,
@@ -105,7 +113,7 @@ fn attribute(context: &TokenContext<'_>, build: Build<'_>, kind: Example) -> Res
     let stored: Vec<(Option<&ScopeId>, &ProtocolMapper)> =
         owners.flat_map(|(scope, mappers)| mappers.iter().map(move |mapper| (scope, mapper))).collect();
     let compiled = Mapper::compile_paired(stored.iter().map(|(_, mapper)| *mapper));
-    let (token, bare) = (build(context.mappers)?, build(&[])?);
+    let bare = build(&[]);
     let explained = |(path, value): (Vec<String>, &Value)| ExplainedClaim {
         is_built_in: at(&bare, &path).is_some_and(|own| overlaps(own, value)),
         path,
@@ -115,13 +123,22 @@ fn attribute(context: &TokenContext<'_>, build: Build<'_>, kind: Example) -> Res
     let mut claims: Vec<_> = leaves(&token).into_iter().map(explained).collect();
     let mut mappers = Vec::new();
     for (index, (scope, mapper)) in stored.into_iter().enumerate() {
-        let effect = match compiled.iter().find(|(own, _)| std::ptr::eq(*own, mapper)) {
-            None => Effect::Idle(catalog::idle_reason(mapper).unwrap_or_else(|| {
+        let idle = catalog::idle_reason(context.realm, mapper);
+        let effect = match compiled.iter().find(|(own, _)| idle.is_none() && std::ptr::eq(*own, mapper)) {
+            None => Effect::Idle(idle.unwrap_or_else(|| {
                 "It needs an organization membership mapper in the same token.".to_owned()
             })),
             Some((_, one)) if one.changes_roles() => Effect::ChangesRoles,
+            Some((_, one)) if one.writes_to(target) && one.source(context.realm).is_some() => {
+                let mut effect = Effect::NoValue;
+                for claim in claims.iter_mut().filter(|claim| external.wrote(&mapper.id, &claim.path)) {
+                    claim.mappers.push(index);
+                    effect = Effect::Wrote;
+                }
+                effect
+            }
             Some((_, one)) if one.writes_to(target) => {
-                let alone = build(std::slice::from_ref(one))?;
+                let alone = build(std::slice::from_ref(one));
                 if alone == bare { without_value(one) } else { credit(&mut claims, index, &alone, &bare) }
             }
             Some(_) if target == Target::LightweightAccessToken => Effect::NotLightweight,
@@ -130,7 +147,7 @@ fn attribute(context: &TokenContext<'_>, build: Build<'_>, kind: Example) -> Res
         let (id, name) = (mapper.id.clone(), mapper.name.clone());
         mappers.push(ExplainedMapper { id, name, scope: scope.cloned(), effect });
     }
-    Ok(Explanation { token, claims, mappers, refusal: None })
+    Ok(Explanation { token, claims, mappers, refusal })
 }
 
 fn without_value(mapper: &Mapper) -> Effect {

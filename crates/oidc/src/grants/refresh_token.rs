@@ -11,6 +11,7 @@ use keyraft_core::{
     ClientView,
     auth::admission::{Evidence, Path},
     realm::{client_policies::Event, limits},
+    services::external_mappers::Source,
 };
 use keyraft_crypto::{jose, random};
 use keyraft_model::{Attributes, DurationMs, EventType, UnixMs};
@@ -124,15 +125,17 @@ async fn redeem(cx: GrantContext<'_>) -> Result<Authorization, GrantError> {
     if !realm.revoke_refresh_token || !limits::are_current(&realm.settings, client, &session) {
         cx.oidc.core.sessions.touch(realm, &session, client, now).await?;
     }
-    let (session, rotation, now) = if realm.revoke_refresh_token {
-        rotate(&cx, &token, &session, epoch_began).await?
+    let pending_rotation = PendingRotation::of(&cx, &token, &session, epoch_began);
+    let (session, rotation, now) = if realm.revoke_refresh_token && pending_rotation.is_none() {
+        rotate(&cx, &token, &session, epoch_began, None).await?
     } else {
-        (Arc::unwrap_or_clone(session), None, now)
+        (Arc::unwrap_or_clone(session), pending_rotation.as_ref().map(|pending| pending.next.clone()), now)
     };
     // The scope of an offline token is not narrowed, as in Keycloak.
     restrictions.scope = narrowed.filter(|_| kind == Kind::Online).map(str::to_owned);
     Ok(Authorization {
         rotation,
+        pending_rotation,
         restrictions,
         ..Authorization::new(GrantType::RefreshToken, user, scope.to_owned(), Some(session), now)
     })
@@ -181,16 +184,62 @@ fn check_client_session(
     if is_alive && token.is_issued_since(held.started) { Ok(()) } else { Err(GrantError::NoClientSession) }
 }
 
+/// A rotation that waits until the tokens are built, so that a failing script or hook does not spend the refresh token.
+pub(crate) struct PendingRotation {
+    token: Arc<Token>,
+    session: Arc<UserSession>,
+    epoch_began: Option<UnixMs>,
+    next: Rotated,
+}
+
+keyraft_model::redacted_debug!(PendingRotation);
+
+impl PendingRotation {
+    /// Returns `None` if there is nothing to wait for. The replay of a spent token ends its client session at once.
+    fn of(
+        cx: &GrantContext<'_>,
+        token: &Arc<Token>,
+        session: &Arc<UserSession>,
+        epoch_began: Option<UnixMs>,
+    ) -> Option<Box<Self>> {
+        let (realm, client) = (&cx.req.realm, &cx.client.client);
+        if !realm.revoke_refresh_token {
+            return None;
+        }
+        let scopes = realm
+            .scopes_of(&client.default_client_scopes)
+            .chain(realm.scopes_of(&client.optional_client_scopes));
+        let mut mappers = scopes.flat_map(|scope| &scope.protocol_mappers).chain(&client.protocol_mappers);
+        mappers.find(|mapper| Source::of(realm, mapper).is_some())?;
+        let chained = live::chained(token, session.clients.get(&client.id)?, epoch_began)?;
+        (!chained.is_spent(max_reuse(&realm.settings))).then(|| {
+            let next = Rotated { jti: chained.next_jti(), reuse_id: chained.reuse_id.to_owned() };
+            Box::new(Self { token: Arc::clone(token), session: Arc::clone(session), epoch_began, next })
+        })
+    }
+
+    /// Spends the refresh token. Of two requests that race with it, the log still admits only one.
+    pub(crate) async fn record(self, cx: &GrantContext<'_>) -> Result<(), GrantError> {
+        rotate(cx, &self.token, &self.session, self.epoch_began, Some(self.next.jti)).await.map(drop)
+    }
+}
+
+fn max_reuse(realm: &keyraft_model::Realm) -> u32 {
+    u32::try_from(realm.refresh_token_max_reuse).unwrap_or(0)
+}
+
 async fn rotate(
     cx: &GrantContext<'_>,
     token: &Token,
     session: &UserSession,
     epoch_began: Option<UnixMs>,
+    next: Option<String>,
 ) -> Result<(UserSession, Option<Rotated>, UnixMs), GrantError> {
     let (realm, client) = (&cx.req.realm.settings, &cx.client.client);
     let held = session.clients.get(&client.id).ok_or(GrantError::NoClientSession)?;
     let token = live::chained(token, held, epoch_began).ok_or(GrantError::RefreshTokenInvalid)?;
-    let (chain, presented, jti) = (token.reuse_id, token.id_in_chain(), token.next_jti());
+    let (chain, presented, jti) =
+        (token.reuse_id, token.id_in_chain(), next.unwrap_or_else(|| token.next_jti()));
     let command = RotateRefresh {
         sid: session.sid.clone(),
         kind: session.kind,
@@ -199,7 +248,7 @@ async fn rotate(
         presented: presented.to_owned(),
         next: jti.clone(),
         new_reuse_id: random::uuid(),
-        max_reuse: u32::try_from(realm.refresh_token_max_reuse).unwrap_or(0),
+        max_reuse: max_reuse(realm),
         lifespan: lifespan(session, realm),
     };
     match cx.oidc.core.sessions.rotate_from(token, command).await? {

@@ -1,18 +1,26 @@
 //! Tells the console what a stored mapper does.
 
 use keyraft_core::{
-    admin::mappers::{blocks_tokens, bounds, saml},
-    realm::settings::mappers::{MAPPERS, MapperType},
+    RealmView,
+    admin::mappers::{blocks_tokens, bounds, external, saml},
+    realm::settings::mappers::{MapperType, type_of},
 };
-use keyraft_model::{ProtocolMapper, ProviderDescriptor, Support, setting::mapper_config};
+use keyraft_model::{HookKind, ProtocolMapper, Support, script, setting::mapper_config};
 
 use super::{Mapper, Targets, compile};
 
 /// Explains in a sentence why a stored mapper does not have the effect that it has in Keycloak; `None` if it runs.
-pub fn idle_reason(mapper: &ProtocolMapper) -> Option<String> {
-    let support = ProviderDescriptor::find(MAPPERS, &mapper.protocol_mapper).map(|provider| provider.support);
-    let reason = match support {
-        None => "Keyraft has no mapper of this type".to_owned(),
+pub fn idle_reason(realm: &RealmView, mapper: &ProtocolMapper) -> Option<String> {
+    let has_hook = |name: &str| realm.hook(name, HookKind::Claims).is_some();
+    if let Some(defect) = external::defect(realm.scripts, mapper, has_hook) {
+        return Some(format!("The requests that it applies to are refused: {defect}."));
+    }
+    let kind = type_of(realm.scripts, mapper);
+    let reason = match kind.map(|kind| kind.support) {
+        None => match script::deployment_advice(&mapper.protocol_mapper) {
+            Some(advice) => format!("Keyraft has no mapper of this type. To run it, {advice}"),
+            None => "Keyraft has no mapper of this type".to_owned(),
+        },
         Some(Support::Harmless(reason)) => format!("Keyraft does not run this type: {reason}"),
         Some(Support::Run) if mapper.protocol == "openid-connect" => {
             if Mapper::compile(mapper).is_some() {
@@ -25,7 +33,7 @@ pub fn idle_reason(mapper: &ProtocolMapper) -> Option<String> {
             }
             bounds::excess(mapper).unwrap_or_else(|| "A required setting is empty".to_owned())
         }
-        Some(Support::Run) if mapper.protocol == "saml" && mapper.protocol_mapper.starts_with("saml-") => {
+        Some(Support::Run) if mapper.protocol == "saml" && kind?.detail.id() == "saml" => {
             let defect = saml::defect(mapper)?;
             let effect =
                 if saml::blocks_assertions(mapper) { ", so its clients get no assertions" } else { "" };

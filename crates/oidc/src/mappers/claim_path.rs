@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use keyraft_core::realm::protected_claims::SERVER_ONLY;
 use keyraft_wire::oidc::claims::{Claim, Claims, Text};
 
 /// The placeholder for the client that owns a role.
@@ -78,10 +79,7 @@ impl Reserved {
             "realm_access" | "resource_access" if path.len() > 1 => return None,
             "realm_access" => Self::Roles("realm_access"),
             "resource_access" => Self::Roles("resource_access"),
-            // These include the claims that bind a token to a key, a session or another token.
-            "jti" | "typ" | "iat" | "exp" | "iss" | "scope" | "nonce" | "session_state" | "at_hash"
-            | "c_hash" | "s_hash" | "allowed-origins" | "cnf" | "events" | "aud_x" | "prov" | "reuse_id"
-            | "sid" => Self::ServerOnly,
+            name if SERVER_ONLY.contains(&name) => Self::ServerOnly,
             _ => return None,
         };
         // A reserved claim has no nested fields.

@@ -2,13 +2,13 @@
 
 use keyraft_core::{
     admin::mappers::bounds::{self, MAX_DEPTH},
-    realm::settings::mappers::{MAPPERS, MapperType, OidcMapper, Protocol},
+    realm::settings::mappers::{OidcMapper, Protocol, descriptor},
 };
 use keyraft_model::{HasSettings as _, ProtocolMapper, Setting, setting::mapper_config as config};
 
 use super::{
-    ClaimPath, JsonType, Mapper, Reserved, Rule, Targets, audience, hardcoded::Hardcoded, organizations,
-    parameters::ScopeValues, requested, roles, session, subject, user,
+    ClaimPath, JsonType, Mapper, Phase, Reserved, Rule, Targets, audience, external::Remote,
+    hardcoded::Hardcoded, organizations, parameters::ScopeValues, requested, roles, session, subject, user,
 };
 
 /// Returns the implementation of a mapper; `None` if its type is unknown or a required setting is empty.
@@ -35,6 +35,7 @@ pub(super) fn rule(stored: &ProtocolMapper) -> Option<Box<dyn Rule>> {
         M::Groups => Box::new(user::Groups { full_path: stored.setting(config::FULL_PATH) }),
         M::HardcodedClaim => Box::new(Hardcoded(text(config::CLAIM_VALUE)?)),
         M::HardcodedRole => Box::new(roles::Hardcoded(role(config::ROLE)?)),
+        M::Hook | M::Script => Box::new(Remote(stored.clone())),
         M::Nonce => Box::new(session::Nonce),
         M::OrganizationGroups => {
             Box::new(organizations::Groups { with_roles: stored.setting(config::ADD_GROUP_ROLE_MAPPINGS) })
@@ -70,7 +71,10 @@ impl Mapper {
         }
         let rule = rule(mapper)?;
         let claim = ClaimPath::parse(mapper.config(config::CLAIM_NAME.key).unwrap_or_default());
-        let needs_claim = MapperType::find(MAPPERS, &mapper.protocol_mapper)?.has(config::CLAIM_NAME.key);
+        let needs_claim = descriptor(mapper)?
+            .settings
+            .iter()
+            .any(|setting| setting.key == config::CLAIM_NAME.key && setting.is_required);
         if needs_claim && !(1..=MAX_DEPTH).contains(&claim.segments().len()) {
             return None;
         }
@@ -82,6 +86,7 @@ impl Mapper {
             claim,
             json_type: JsonType::parse(mapper.config(config::JSON_TYPE_LABEL.key)),
             multivalued: mapper.setting(config::MULTIVALUED),
+            is_external: rule.phase() >= Phase::CallHooks,
             targets: rule.targets(mapper),
             rule,
         })
@@ -137,6 +142,8 @@ impl Targets {
 
 #[cfg(test)]
 mod tests {
+    use keyraft_core::realm::settings::mappers::MAPPERS;
+
     use super::{
         bounds::{MAX_FILLED, MAX_REPEATED},
         *,
@@ -149,7 +156,7 @@ mod tests {
             let config = kind.settings.iter().map(|setting| (setting.key, "x")).collect();
             let compiled = Mapper::compile(&crate::fixture::mapper(kind.id, config));
 
-            assert_eq!(compiled.is_some(), kind.id.starts_with("oidc-"), "{}", kind.id);
+            assert_eq!(compiled.is_some(), kind.detail.id() == "openid-connect", "{}", kind.id);
         }
     }
 

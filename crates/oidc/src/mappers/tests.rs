@@ -48,17 +48,21 @@ fn tokens(mappers: Vec<ProtocolMapper>, change: impl Fn(&mut keyraft_model::Clie
         now: NOON,
     });
     let kind = AccessTokenType { session: "on", grant: "ac" };
-    let claims = builder.access_token(kind, "ID", &visible, UnixMs(NOON.0 + 300_000));
+    let claims = builder.access_token(kind, "ID", &visible, UnixMs(NOON.0 + 300_000)).claims;
     let refresh = RefreshClaims { jti: "R".into(), scope: &all, is_offline: false, reuse_id: None };
     let text = |claims: &Claims<'_>| serde_json::to_string(claims).unwrap();
     Tokens {
         refresh: text(&builder.refresh_token(&client, &claims, refresh, Some(UnixMs(NOON.0 + 1_800_000)))),
-        id: text(&builder.id_token(
-            "I".into(),
-            Hashes { access_token: Some("AH".into()), ..Hashes::default() },
-            UnixMs(NOON.0 + 300_000),
-        )),
-        userinfo: serde_json::to_string(&builder.userinfo()).unwrap(),
+        id: text(
+            &builder
+                .id_token(
+                    "I".into(),
+                    Hashes { access_token: Some("AH".into()), ..Hashes::default() },
+                    UnixMs(NOON.0 + 300_000),
+                )
+                .claims,
+        ),
+        userinfo: serde_json::to_string(&userinfo_fields(builder.userinfo().claims)).unwrap(),
         access: text(&claims),
     }
 }
@@ -333,7 +337,7 @@ fn organizations(of: &[&str], config: &Value, requested: &str) -> Result<(String
         requested_claims: None,
         now: NOON,
     });
-    let claims = builder.access_token(AccessTokenType { session: "on", grant: "ac" }, "ID", "", NOON);
+    let claims = builder.access_token(AccessTokenType { session: "on", grant: "ac" }, "ID", "", NOON).claims;
     let token: Value = serde_json::from_str(&serde_json::to_string(&claims).unwrap()).unwrap();
     Ok((scopes.visible().replace("profile email", "").trim().to_owned(), token.get("organization").cloned()))
 }

@@ -107,9 +107,12 @@ impl GrantEvents<'_> {
         if let TokenError::Policy(_, violation) = error {
             details.extend(violation.details());
         }
-        let error = Some(event_error(error, self.about.get().is_some()));
+        let name = Some(event_error(error, self.about.get().is_some()));
         let event = self.event(self.kind().error(), client);
-        let event = Event { session_id, error, details, ..event };
+        let mut event = Event { session_id, error: name, details, ..event };
+        if let TokenError::Failure(cause) | TokenError::Grant(GrantError::Failure(cause)) = error {
+            event = cause.with_mapper_failure(event);
+        }
         let event = self.oidc.core.with_directory_reason(&self.req.realm, event);
         self.oidc.core.events.emit(&event);
     }

@@ -5,7 +5,7 @@ use keyraft_model::{HasSettings as _, UnixMs, client_attribute};
 use keyraft_wire::oidc::claims::{Claim, Claims, Object, Text};
 
 use super::TokenContext;
-use crate::mappers::{self, Target};
+use crate::mappers::{self, Mapped, Target};
 
 /// The prefix of an access token's `jti`, before its random part.
 #[derive(Clone, Copy, Debug)]
@@ -82,7 +82,7 @@ impl<'a> TokenBuilder<'a> {
     }
 
     /// Builds an access token.
-    pub fn access_token(&self, kind: AccessTokenType, id: &str, scope: &'a str, end: UnixMs) -> Claims<'a> {
+    pub fn access_token(&self, kind: AccessTokenType, id: &str, scope: &'a str, end: UnixMs) -> Mapped<'a> {
         let weight = if self.is_lightweight { "lt" } else { "rt" };
         let jti = [kind.session, weight, kind.grant, ":", id].concat();
         let typ = if self.key.is_some() { "DPoP" } else { bearer_type(self.context.client) };
@@ -94,25 +94,18 @@ impl<'a> TokenBuilder<'a> {
             claims.sub = Some(self.context.user.user.id.as_str().into());
         }
         let target = if self.is_lightweight { Target::LightweightAccessToken } else { Target::AccessToken };
-        mappers::apply(self.context.mappers, &self.context, target, &mut claims);
         // These claims determine the token's permissions, so mappers must not set them.
-        claims.azp = Some(self.context.client.client.client_id.as_str().into());
-        if claims.sid.is_none() && crate::grants::is_exchange(kind.grant) {
-            claims.sub = Some(self.context.user.user.id.as_str().into());
-        }
-        claims
-    }
-
-    /// Returns the fields that mappers add to the token response.
-    pub fn response_fields(&self) -> Object<'a> {
-        mappers::response_fields(self.context.mappers, &self.context)
+        mappers::apply(&self.context, target, claims).adjust(|claims| {
+            claims.azp = Some(self.context.client.client.client_id.as_str().into());
+            if claims.sid.is_none() && crate::grants::is_exchange(kind.grant) {
+                claims.sub = Some(self.context.user.user.id.as_str().into());
+            }
+        })
     }
 
     /// Builds an ID token that is bound to the accompanying values.
-    pub fn id_token(&self, id: String, hashes: Hashes, end: UnixMs) -> Claims<'a> {
-        let mut claims = self.detached_signature(id, hashes, end);
-        mappers::apply(self.context.mappers, &self.context, Target::IdToken, &mut claims);
-        claims
+    pub fn id_token(&self, id: String, hashes: Hashes, end: UnixMs) -> Mapped<'a> {
+        mappers::apply(&self.context, Target::IdToken, self.detached_signature(id, hashes, end))
     }
 
     /// Builds an ID token as a detached signature, with no user claims except `sub` (Financial-grade API part 2 section
@@ -168,19 +161,22 @@ impl<'a> TokenBuilder<'a> {
         }
     }
 
-    /// Builds the userinfo response: `sub` and the mapped claims, in no fixed order.
-    pub fn userinfo(&self) -> Object<'a> {
-        let mut claims = Claims::default();
-        mappers::apply(self.context.mappers, &self.context, Target::UserInfo, &mut claims);
-        let sub = claims.sub.unwrap_or_else(|| self.context.user.user.id.as_str().into());
-        let mut object = Object::default();
-        object.put("sub", Claim::Text(sub));
-        if !claims.aud.is_empty() {
-            object.put("aud", Claim::List(claims.aud.into_iter().map(Claim::Text).collect()));
-        }
-        object.append(claims.other);
-        object
+    /// Builds the claims for [`userinfo_fields`].
+    pub fn userinfo(&self) -> Mapped<'a> {
+        let sub = Some(self.context.user.user.id.as_str().into());
+        mappers::apply(&self.context, Target::UserInfo, Claims { sub, ..Claims::default() })
     }
+}
+
+/// Returns the userinfo response: `sub` and the mapped claims, in no fixed order.
+pub fn userinfo_fields(claims: Claims<'_>) -> Object<'_> {
+    let mut object = Object::default();
+    object.put("sub", Claim::Text(claims.sub.unwrap_or_default()));
+    if !claims.aud.is_empty() {
+        object.put("aud", Claim::List(claims.aud.into_iter().map(Claim::Text).collect()));
+    }
+    object.append(claims.other);
+    object
 }
 
 /// The claims of a refresh token that its access token lacks.

@@ -10,6 +10,7 @@ use keyraft_core::{
     ClientView, Error, RealmView,
     auth::{admission::Admitted, migrated::public_sid},
     realm::limits,
+    services::external_mappers::Purpose,
 };
 use keyraft_crypto::{jose, random};
 use keyraft_model::{HasSettings as _, UnixMs, client_attribute};
@@ -19,7 +20,11 @@ use super::{
     AccessTokenType, GrantedScopes, Hashes, RequestValues, Sources, Subject, TokenBuilder, Use, bearer_type,
     issue::signing_realm, sign,
 };
-use crate::{mappers::subject::at_client, notes, resource::Resource};
+use crate::{
+    mappers::{External, Occasion, subject::at_client},
+    notes,
+    resource::Resource,
+};
 
 /// A request for front-channel tokens.
 #[derive(Clone, Copy)]
@@ -107,13 +112,20 @@ pub async fn issue(
     let scope = subject.scopes().visible();
     // Always online, whatever the scope: no offline session starts without a refresh token.
     let named = AccessTokenType { session: "on", grant: "na" };
-    let mut claims = builder.access_token(named, &random::uuid(), &scope, end);
-    if let Some(resource) = resource {
-        resource.restrict(&mut claims);
-    }
-    let id = claims.jti.as_deref().unwrap_or_default().to_owned();
-    let access_token =
-        kind.token.then(|| sign(Use::AccessToken, realm, &client.client, &claims)).transpose()?;
+    let mut id = String::new();
+    let mapped = builder.access_token(named, &random::uuid(), &scope, end).adjust(|claims| {
+        id.push_str(claims.jti.as_deref().unwrap_or_default());
+        if let Some(resource) = resource {
+            resource.restrict(claims);
+        }
+    });
+    let occasion = Occasion { purpose: Purpose::Token, session: Some(session), req: None, form: None };
+    let mut external = External::new(sources.core, &context, occasion);
+    let access_token = if kind.token {
+        Some(sign(Use::AccessToken, realm, &client.client, &external.complete(mapped).await?)?)
+    } else {
+        None
+    };
     let id_token = if kind.id_token {
         let algorithm = Use::IdToken.key(realm, &client.client)?.algorithm();
         let half = |text: &str| jose::half_hash(algorithm, text);
@@ -128,7 +140,7 @@ pub async fn issue(
             claims.sub = Some(at_client(realm, request.issuer, client, &user.user.id).into());
             claims
         } else {
-            builder.id_token(random::uuid(), hashes, end)
+            external.complete(builder.id_token(random::uuid(), hashes, end)).await?
         };
         Some(sign(Use::IdToken, realm, &client.client, &claims)?)
     } else {

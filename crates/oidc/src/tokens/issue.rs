@@ -11,18 +11,28 @@ use keyraft_core::{
         migrated::public_sid,
     },
     realm::{client_policies::Effects, limits},
+    services::external_mappers::Purpose,
 };
 use keyraft_crypto::{jose, random};
-use keyraft_model::{HasSettings as _, UnixMs, client_attribute};
-use keyraft_wire::{oauth::token_request::GrantType, oidc::claims::Claims};
+use keyraft_model::{HasSettings as _, JsonObject, UnixMs, client_attribute};
+use keyraft_wire::{
+    oauth::{Params, token_request::GrantType},
+    oidc::claims::Claims,
+};
 use serde::Serialize;
-use serde_json::Value;
 
 use super::{
     AccessTokenType, GrantedScopes, Hashes, RefreshClaims, RequestValues, Restrictions, Subject,
     TokenBuilder, Use, bearer_type, sign,
 };
-use crate::{Oidc, notes, realm_request::RealmRequest, resource::Resource};
+use crate::{
+    Oidc,
+    grants::refresh_token::PendingRotation,
+    mappers::{External, Occasion, to_object},
+    notes,
+    realm_request::RealmRequest,
+    resource::Resource,
+};
 
 /// The result of redeeming a grant.
 #[derive(Debug)]
@@ -44,6 +54,8 @@ pub struct Authorization {
     pub acr: Option<String>,
     /// Id and chain of the refresh token that must be issued, where the realm revokes them.
     pub rotation: Option<Rotated>,
+    /// The rotation, if it must still be recorded before the tokens are sent.
+    pub(crate) pending_rotation: Option<Box<PendingRotation>>,
     /// The limits of the tokens.
     pub restrictions: Restrictions,
     /// The options of a token exchange.
@@ -70,6 +82,7 @@ impl Authorization {
             nonce: None,
             acr: None,
             rotation: None,
+            pending_rotation: None,
             restrictions: Restrictions::default(),
             exchange: None,
             now,
@@ -163,7 +176,7 @@ pub struct TokenSet {
     issued_token_type: Option<&'static str>,
     /// The fields that mappers add.
     #[serde(flatten)]
-    beside: serde_json::Map<String, Value>,
+    beside: JsonObject,
     #[serde(skip)]
     pub(crate) made: IssuedDetails,
 }
@@ -194,6 +207,13 @@ impl TokenSet {
         self.id_token.as_mut()
     }
 
+    /// Returns the fields that scripts may read.
+    fn without_tokens(&self) -> JsonObject {
+        let mut fields = to_object(self);
+        fields.retain(|name, _| !name.ends_with("_token"));
+        fields
+    }
+
     /// Estimates the JSON size in bytes, not counting large mapper fields.
     pub(crate) fn usual_size(&self) -> usize {
         let tokens = [Some(&self.access_token), self.refresh_token.as_ref(), self.id_token.as_ref()];
@@ -222,6 +242,7 @@ pub(crate) struct IssuedDetails {
 pub async fn issue(
     oidc: &Oidc,
     req: &RealmRequest,
+    form: &Params,
     client: &Arc<ClientView>,
     authorization: Authorization,
     effects: &Effects,
@@ -282,13 +303,12 @@ pub async fn issue(
         omits_refresh_token: effects.omit_refresh_token,
         builder,
     };
-    let beside = match serde_json::to_value(tokens.builder.response_fields()) {
-        Ok(Value::Object(beside)) => beside,
-        _ => serde_json::Map::new(),
-    };
-    let Tokens { access_token, id_token, refresh_token, made } = tokens.make(&visible, &all, &expiries)?;
+    let occasion = Occasion { purpose: Purpose::Token, session, req: Some(req), form: Some(form) };
+    let mut external = External::new(&oidc.core, &context, occasion);
+    let Tokens { access_token, id_token, refresh_token, made } =
+        tokens.make(&mut external, &visible, &all, &expiries).await?;
     let now = authorization.now;
-    Ok(TokenSet {
+    let mut response = TokenSet {
         access_token,
         expires_in: expiries.access.secs() - now.secs(),
         refresh_expires_in: match (&refresh_token, expiries.refresh) {
@@ -307,9 +327,11 @@ pub async fn issue(
         session_state: session.map(|session| public_sid(session).to_owned()),
         scope: visible,
         issued_token_type: exchange.map(|exchange| exchange.issued.as_str()),
-        beside,
+        beside: JsonObject::new(),
         made,
-    })
+    };
+    response.beside = external.response_fields(&context, || response.without_tokens()).await?;
+    Ok(response)
 }
 
 /// Returns the realm with the keys for the client's tokens, generating them if they are missing.
@@ -370,7 +392,13 @@ struct TokenFactory<'a> {
 
 impl<'a> TokenFactory<'a> {
     /// Builds the access token and, if they apply, the ID token and refresh token.
-    fn make(&self, visible: &'a str, all: &'a str, expiries: &Expiries) -> Result<Tokens, IssueError> {
+    async fn make(
+        &self,
+        external: &mut External<'_>,
+        visible: &'a str,
+        all: &'a str,
+        expiries: &Expiries,
+    ) -> Result<Tokens, IssueError> {
         let (session, restrictions) = (self.authorization.session.as_ref(), &self.authorization.restrictions);
         let kind = AccessTokenType {
             session: match session.map(|session| (session.kind, self.is_guest())) {
@@ -382,7 +410,8 @@ impl<'a> TokenFactory<'a> {
             },
             grant: self.authorization.grant.short_code(),
         };
-        let mut claims = self.builder.access_token(kind, &restrictions.token_id(), visible, expiries.access);
+        let mapped = self.builder.access_token(kind, &restrictions.token_id(), visible, expiries.access);
+        let mut claims = external.complete(mapped).await?;
 
         if self.authorization.target().is_some() {
             let target = self.client.client.client_id.as_str();
@@ -401,11 +430,14 @@ impl<'a> TokenFactory<'a> {
             username: self.authorization.user.user.username.clone(),
         };
         if self.issued() == Some(Issued::IdToken) {
-            let id_token = self.id_token(None, expiries.access)?;
+            let id_token = self.id_token(external, None, expiries.access).await?;
             return Ok(Tokens { access_token: id_token, id_token: None, refresh_token: None, made });
         }
-        let id_token =
-            if self.is_openid { Some(self.id_token(Some(&access_token), expiries.access)?) } else { None };
+        let id_token = if self.is_openid {
+            Some(self.id_token(external, Some(&access_token), expiries.access).await?)
+        } else {
+            None
+        };
         let refresh_token = match session {
             Some(session) if self.issues_refresh_tokens() && !self.omits_refresh_token => {
                 let (jti, reuse_id) = self.refresh_ids();
@@ -431,11 +463,17 @@ impl<'a> TokenFactory<'a> {
     }
 
     /// Builds an ID token that is bound to the accompanying access token.
-    fn id_token(&self, access_token: Option<&str>, end: UnixMs) -> Result<String, Error> {
+    async fn id_token(
+        &self,
+        external: &mut External<'_>,
+        access_token: Option<&str>,
+        end: UnixMs,
+    ) -> Result<String, Error> {
         let key = Use::IdToken.key(self.realm, &self.client.client)?;
         let at_hash = access_token.map(|token| jose::half_hash(key.algorithm(), token));
         let hashes = Hashes { access_token: at_hash, ..Hashes::default() };
-        let mut claims = self.builder.id_token(self.authorization.restrictions.id_token_id(), hashes, end);
+        let mapped = self.builder.id_token(self.authorization.restrictions.id_token_id(), hashes, end);
+        let mut claims = external.complete(mapped).await?;
         if self.authorization.target().is_some() {
             // Otherwise the requester could pass it off as the result of a login at the target.
             claims.azp = Some(self.requester.client.client_id.as_str().into());

@@ -10,11 +10,12 @@ use keyraft_core::{
     ClientView, Error, RealmView,
     auth::{admission::not_before, migrated::public_sid},
     realm::limits,
+    services::external_mappers::Purpose,
 };
 use keyraft_crypto::random;
 use keyraft_model::{Attributes, HasSettings as _, RoleId, UnixMs, client_attribute};
 use keyraft_wire::{
-    oauth::{scope, token_request::GrantType},
+    oauth::{Params, scope, token_request::GrantType},
     oidc::claims::Claims,
 };
 use serde::Serialize;
@@ -26,7 +27,14 @@ use super::{
     sign,
     verify::Token,
 };
-use crate::{Oidc, events::details, live::ActiveToken, notes, realm_request::RealmRequest};
+use crate::{
+    Oidc,
+    events::details,
+    live::ActiveToken,
+    mappers::{External, Occasion},
+    notes,
+    realm_request::RealmRequest,
+};
 
 /// The inputs of an RPT.
 pub(crate) struct Rpt<'a> {
@@ -75,7 +83,12 @@ impl Rpt<'_> {
     }
 
     /// Builds and signs the RPT and, if its client can refresh it, a refresh token.
-    pub(crate) async fn issue(&self, oidc: &Oidc, req: &RealmRequest) -> Result<RptResponse, Error> {
+    pub(crate) async fn issue(
+        &self,
+        oidc: &Oidc,
+        req: &RealmRequest,
+        form: &Params,
+    ) -> Result<RptResponse, Error> {
         let ActiveToken { client, user, session } = self.party;
         let realm = &signing_realm(&oidc.core, &req.realm, client).await?;
         let scopes = self.scopes(realm).permitted(realm, user);
@@ -107,7 +120,14 @@ impl Rpt<'_> {
         let latest = self.token.number("exp").filter(|_| self.refreshable(realm).is_none());
         let end = latest.map_or(end, |latest| end.min(UnixMs::from_secs(latest)));
         let visible = subject.scopes().visible();
-        let mut claims = builder.access_token(self.kind(), &self.restrictions.token_id(), &visible, end);
+        let mapped = builder.access_token(self.kind(), &self.restrictions.token_id(), &visible, end);
+        let occasion = Occasion {
+            purpose: Purpose::Token,
+            session: session.as_deref(),
+            req: Some(req),
+            form: Some(form),
+        };
+        let mut claims = External::new(&oidc.core, &context, occasion).complete(mapped).await?;
         claims.azp = Some(client.client.client_id.as_str().into());
 
         let audience = self.server.client.client_id.as_str();

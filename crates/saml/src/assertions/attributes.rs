@@ -135,7 +135,7 @@ impl Rule for OrganizationGroups {
 }
 
 /// Returns one attribute for each value or, if the mapper is set to `single`, one for all.
-fn listed(mapper: &ProtocolMapper, values: Vec<String>) -> Vec<Attribute> {
+pub(super) fn listed(mapper: &ProtocolMapper, values: Vec<String>) -> Vec<Attribute> {
     if mapper.setting(config::SINGLE) && !values.is_empty() {
         return vec![configured(mapper, values)];
     }
@@ -143,7 +143,7 @@ fn listed(mapper: &ProtocolMapper, values: Vec<String>) -> Vec<Attribute> {
 }
 
 /// Returns an attribute with the names and the name format of a mapper's configuration.
-fn configured(mapper: &ProtocolMapper, values: Vec<String>) -> Attribute {
+pub(super) fn configured(mapper: &ProtocolMapper, values: Vec<String>) -> Attribute {
     let name_format = match mapper.config(config::ATTRIBUTE_NAMEFORMAT.key) {
         Some("URI Reference") => uri::ATTRIBUTE_URI,
         Some("Unspecified") => uri::ATTRIBUTE_UNSPECIFIED,

@@ -1,13 +1,15 @@
 //! Issues an assertion for version 1 of token exchange, as if the realm had started a login to the client.
 
 use keyraft_cluster::{command::NewClientSession, session::Kind};
-use keyraft_core::{Core, Error, realm::limits};
+use keyraft_core::{
+    Core, Error,
+    realm::limits,
+    services::external_mappers::{Purpose, transient_session},
+};
 use keyraft_crypto::keys::Algorithm;
 use keyraft_login::protocol::{AssertionRequest, Exchanged};
 
-use super::{
-    Authentication, lifespan, name_id, name_id_notes, protected, requested_scopes, transient_session,
-};
+use super::{Authentication, lifespan, name_id, name_id_notes, protected, requested_scopes};
 use crate::{consumer::Consumer, protocol::BINDING_NOTE};
 
 /// Returns the assertion, or the reason why there is none.
@@ -41,6 +43,7 @@ async fn issue(core: &Core, request: AssertionRequest<'_>) -> Result<Exchanged, 
         in_response_to: None,
         class_ref: None,
         level: None,
+        purpose: Purpose::Assertion,
         now,
     };
     let mut notes = name_id_notes(&name_id);

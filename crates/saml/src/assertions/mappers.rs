@@ -1,6 +1,6 @@
 //! Registers, selects and runs the protocol mappers of an assertion.
 //!
-//! A mapper of an unknown type, such as a script, is skipped, as Keycloak skips one whose provider is not deployed.
+//! A mapper of an unknown type is skipped, as Keycloak skips one whose provider is not deployed.
 
 use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord,
@@ -10,6 +10,7 @@ use keyraft_core::{
         settings::mappers::{Protocol, SamlMapper},
         user_values,
     },
+    services::external_mappers::Source,
     storage::role_owners::RoleOwners,
 };
 use keyraft_model::{
@@ -17,7 +18,7 @@ use keyraft_model::{
 };
 use keyraft_wire::{oidc::claim_order, saml::assertion::Attribute};
 
-use super::{Authentication, attributes, names, refusal};
+use super::{Authentication, attributes, external, names, refusal};
 use crate::levels::Levels;
 
 /// The implementation of a mapper type. One that only writes to the assertion is a function.
@@ -55,6 +56,7 @@ fn rule(mapper: &ProtocolMapper) -> Option<&'static dyn Rule> {
         SamlMapper::Groups => &attributes::groups,
         SamlMapper::HardcodedAttribute => &attributes::hardcoded,
         SamlMapper::HardcodedRole => &attributes::hardcoded_role,
+        SamlMapper::Hook | SamlMapper::Script => &external::write,
         SamlMapper::NameId => &names::FromAttribute,
         SamlMapper::OrganizationGroups => &attributes::OrganizationGroups,
         SamlMapper::Organizations => &attributes::organizations,
@@ -92,7 +94,7 @@ fn is_saml(scope: &ClientScope) -> bool {
 
 /// The client scopes that a user may have at a client, and the mappers of these and of the client.
 pub(super) struct Mappers<'a> {
-    scopes: Vec<&'a ClientScope>,
+    pub(super) scopes: Vec<&'a ClientScope>,
     /// The mappers that can run, in the order in which they do.
     running: Vec<(&'static dyn Rule, &'a ProtocolMapper)>,
     /// A mapper without which no assertion may be issued.
@@ -123,6 +125,11 @@ impl<'a> Mappers<'a> {
             all.into_iter().filter_map(|mapper| Some((rule(mapper)?, mapper))).collect();
         running.sort_by_key(|(rule, _)| rule.priority());
         Self { scopes, running, blocking }
+    }
+
+    /// The mappers that can run.
+    pub(super) fn running(&self) -> impl Iterator<Item = &'a ProtocolMapper> {
+        self.running.iter().map(|(_, mapper)| *mapper)
     }
 
     /// Returns the user's name from the first mapper for this format.
@@ -178,12 +185,14 @@ fn is_uri(text: &str) -> bool {
     })
 }
 
-/// The roles and organizations that mappers read.
+/// The roles, organizations and external results that mappers read.
 pub(super) struct Subject<'a> {
     /// The user's roles that are in the client's scope.
     pub(super) roles: Vec<&'a Role>,
     /// The user's enabled organizations, each with the roles of their groups there if a mapper includes them.
     pub(super) organizations: Vec<(&'a Organization, Vec<&'a Role>)>,
+    /// The attributes of each script mapper and hook mapper.
+    pub(super) external: external::Results<'a>,
     owners: RoleOwners,
 }
 
@@ -213,7 +222,12 @@ impl<'a> Subject<'a> {
         let owners = core.role_owners(realm, &all).await?;
         // A deleted client's roles remain until they are cleaned up, and must not pass as realm roles.
         roles.retain(|role| role.client.as_ref().is_none_or(|id| owners.find(id).is_some()));
-        Ok(Self { roles, organizations, owners })
+        let external = if mappers.running().any(|mapper| Source::of(realm, mapper).is_some()) {
+            Box::pin(external::gather(core, authentication, mappers)).await?
+        } else {
+            Vec::new()
+        };
+        Ok(Self { roles, organizations, external, owners })
     }
 
     /// The client that owns a role; `None` for a realm role.

@@ -77,6 +77,14 @@ pub enum Claim<'a> {
 pub struct Object<'a>(Vec<(Text<'a>, Claim<'a>)>);
 
 impl<'a> Object<'a> {
+    /// Converts each field of a JSON object.
+    pub fn from_json(
+        fields: serde_json::Map<String, serde_json::Value>,
+        convert: fn(serde_json::Value) -> Claim<'a>,
+    ) -> Self {
+        Self(fields.into_iter().map(|(name, value)| (name.into(), convert(value))).collect())
+    }
+
     /// Sets a field, replacing one of the same name.
     pub fn put(&mut self, name: impl Into<Text<'a>>, claim: Claim<'a>) {
         let name = name.into();
@@ -130,6 +138,11 @@ impl<'a> Object<'a> {
                 _ => None,
             },
         }
+    }
+
+    /// Removes the field with this name.
+    pub fn remove(&mut self, name: &str) {
+        self.0.retain(|(known, _)| known != name);
     }
 
     /// Sets all fields of another object.

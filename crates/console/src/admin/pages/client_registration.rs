@@ -2,7 +2,7 @@
 
 mod tokens;
 
-use keyraft_core::{admin::mappers::TYPES, realm::settings::registration_policies::PROVIDER_TYPE};
+use keyraft_core::{admin::mappers, realm::settings::registration_policies::PROVIDER_TYPE};
 use keyraft_model::{Component, EntityKind, Setting, setting::registration_config};
 
 use super::{
@@ -38,7 +38,7 @@ fn refine(cx: &Context, _: Option<&Component>, setting: &Setting) -> Option<Fiel
     Some(if setting.key == registration_config::ALLOWED_CLIENT_SCOPES.key {
         field.choices(cx.realm.scopes.values().map(|scope| scope.name.as_str()).chain(["openid"]))
     } else if setting.key == registration_config::ALLOWED_PROTOCOL_MAPPER_TYPES.key {
-        field.choices(TYPES.iter().copied())
+        field.choices(mappers::types(cx.realm.scripts))
     } else {
         field
     })

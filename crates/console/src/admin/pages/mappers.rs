@@ -2,7 +2,7 @@
 
 use keyraft_core::{
     admin::mappers::{self, MapperInput, MapperOwner},
-    realm::settings::mappers::{MAPPERS, MapperType, Protocol},
+    realm::settings::mappers::{self as registry, MapperType},
 };
 use keyraft_model::{EntityKind, ProtocolMapper, Setting, setting::mapper_config, text};
 use keyraft_oidc::mappers::catalog;
@@ -71,13 +71,10 @@ impl Owner {
     }
 
     /// The types of mapper that run for its protocol.
-    fn types(&self) -> Vec<&'static MapperType> {
-        let fits = |kind: &&MapperType| match kind.detail {
-            Protocol::OpenIdConnect { .. } => self.protocol == OPENID_CONNECT,
-            Protocol::Saml { .. } => self.protocol == SAML,
-            Protocol::Docker => false,
-        };
-        MAPPERS.iter().filter(fits).collect()
+    fn types(&self, cx: &Context) -> Vec<MapperType> {
+        registry::available(cx.realm.scripts)
+            .filter(|kind| kind.runs() && kind.detail.id() == self.protocol)
+            .collect()
     }
 
     /// The mapper in the path.
@@ -111,8 +108,8 @@ pub(super) fn display_name(name: &str) -> &str {
     if name.trim().is_empty() { "Unnamed mapper" } else { name }
 }
 
-fn type_of(mapper: &ProtocolMapper) -> Option<&'static MapperType> {
-    MapperType::find(MAPPERS, &mapper.protocol_mapper).filter(|kind| kind.runs())
+fn type_of(cx: &Context, mapper: &ProtocolMapper) -> Option<MapperType> {
+    registry::type_of(cx.realm.scripts, mapper).filter(MapperType::runs)
 }
 
 /// The name of the claim or SAML attribute that a mapper writes.
@@ -122,8 +119,8 @@ fn target(mapper: &ProtocolMapper) -> Option<&str> {
         .or_else(|| keyraft_core::admin::mappers::saml::attribute_name(mapper))
 }
 
-fn type_name(mapper: &ProtocolMapper) -> &str {
-    type_of(mapper).map_or(&mapper.protocol_mapper, |kind| kind.name)
+fn type_name<'a>(cx: &Context, mapper: &'a ProtocolMapper) -> &'a str {
+    type_of(cx, mapper).map_or(&mapper.protocol_mapper, |kind| kind.name)
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {
@@ -133,7 +130,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
         MapperOwner::Scope(_) => client_scopes::frame(&cx, client_scopes::scope(&cx)?),
     };
     let is_saml = owner.protocol == SAML;
-    let may_add = !owner.types().is_empty() && !owner.is_read_only;
+    let may_add = !owner.types(&cx).is_empty() && !owner.is_read_only;
     let add = cx.link("Add mapper", &format!("{}/new", owner.list_path())).only_if(may_add);
     if owner.mappers.is_empty() && !may_add {
         return Ok(page.with(Paragraph::new("It has no mappers, and none can be added.")));
@@ -159,19 +156,19 @@ async fn list(cx: Context) -> Result<Page, Error> {
         return Ok(page.with(Empty::new(purpose, add, call.command(&cx))));
     }
     let is_match = |mapper: &&ProtocolMapper| {
-        let texts = [mapper.name.as_str(), type_name(mapper), target(mapper).unwrap_or_default()];
+        let texts = [mapper.name.as_str(), type_name(&cx, mapper), target(mapper).unwrap_or_default()];
         cx.search().is_none_or(|search| texts.iter().any(|own| text::holds(own, search)))
     };
     let mut mappers: Vec<_> = owner.mappers.iter().filter(is_match).collect();
     mappers.sort_by_key(|mapper| text::lower(&mapper.name));
     let (mappers, pager) = Paging::of(&cx).slice(&cx, mappers);
     let row = |mapper: &ProtocolMapper| {
-        let state = match catalog::idle_reason(mapper) {
+        let state = match catalog::idle_reason(&cx.realm, mapper) {
             Some(reason) => Text::state(State::Care, "Does not run") + Text::meta(reason),
             None => Text::state(State::On, "Runs"),
         };
         Row::new(cx.link(display_name(&mapper.name), &owner.mapper_path(&mapper.id)))
-            .cell(type_name(mapper))
+            .cell(type_name(&cx, mapper))
             .cell(target(mapper).map(Text::code))
             .cell(state)
     };
@@ -188,7 +185,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
 }
 
 /// Adds the fields of a type.
-fn with_config<'a>(form: Form<'a>, kind: &'static MapperType, is_stored: bool) -> Form<'a> {
+fn with_config<'a>(form: Form<'a>, kind: MapperType, is_stored: bool) -> Form<'a> {
     let field = |setting: &Setting| {
         let is_name_id = setting.key == mapper_config::MAPPER_NAMEID_FORMAT.key;
         let field = provider::field("config", *setting);
@@ -220,12 +217,12 @@ fn choose_type(cx: &Context, owner: &Owner) -> Page {
     owner
         .page(cx, "Add mapper", format!("Choose what the mapper puts into {product}."))
         .named()
-        .with(table.rows(owner.types().into_iter().map(row)))
+        .with(table.rows(owner.types(cx).iter().map(row)))
 }
 
 async fn create(cx: Context) -> Result<Reply, Error> {
     let owner = Owner::of(&cx).await?;
-    if owner.types().is_empty() {
+    if owner.types(&cx).is_empty() {
         return Err(invalid(
             "",
             "Keyraft runs only OpenID Connect and SAML mappers, and this uses another protocol.",
@@ -233,7 +230,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
     }
     let Some(id) = cx.query.filled("type") else { return Ok(choose_type(&cx, &owner).into()) };
     let kind = owner
-        .types()
+        .types(&cx)
         .into_iter()
         .find(|kind| kind.id == id)
         .ok_or(Error::NotFound(EntityKind::MapperType))?;
@@ -258,8 +255,8 @@ async fn create(cx: Context) -> Result<Reply, Error> {
 
 /// The head and tabs of a mapper's pages.
 fn frame(cx: &Context, owner: &Owner, mapper: &ProtocolMapper) -> Page {
-    let (base, idle) = (owner.mapper_path(&mapper.id), catalog::idle_reason(mapper));
-    let running = type_of(mapper).filter(|_| idle.is_none());
+    let (base, idle) = (owner.mapper_path(&mapper.id), catalog::idle_reason(&cx.realm, mapper));
+    let running = type_of(cx, mapper).filter(|_| idle.is_none());
     owner
         .page(
             cx,
@@ -275,15 +272,14 @@ fn frame(cx: &Context, owner: &Owner, mapper: &ProtocolMapper) -> Page {
 async fn settings(cx: Context) -> Result<Reply, Error> {
     let owner = Owner::of(&cx).await?;
     let mut mapper = owner.mapper(&cx)?.clone();
-    let form = if let Some(kind) = type_of(&mapper) {
-        catalog::pin_targets(kind, &mut mapper);
+    let form = if let Some(kind) = type_of(&cx, &mapper) {
+        catalog::pin_targets(&kind, &mut mapper);
         with_config(Form::edit(json!(mapper)), kind, true)
     } else {
         Form::edit(json!(mapper)).field(Field::pairs("config", "Configuration"))
     };
     // `core` refuses to change a mapper of an unknown type.
-    let form =
-        form.read_only(owner.is_read_only || !mappers::TYPES.contains(mapper.protocol_mapper.as_str()));
+    let form = form.read_only(owner.is_read_only || registry::type_of(cx.realm.scripts, &mapper).is_none());
     form.serve(&cx, frame(&cx, &owner, &mapper), async |submission| {
         cx.core
             .admin()

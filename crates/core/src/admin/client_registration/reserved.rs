@@ -9,7 +9,7 @@ use crate::{
         mappers::MapperInput,
     },
     identity::actor::Actor,
-    realm::admin_roles::Permission,
+    realm::{admin_roles::Permission, protected_claims::AUTHORITY, settings::mappers::is_hook},
 };
 
 /// The attributes that only an administrator may set or change.
@@ -39,28 +39,8 @@ const ATTRIBUTES: [&str; 15] = [
     client_attribute::FORWARD_AUTH_PREFLIGHTS.key,
 ];
 
-/// The claims that carry an identity, an audience, a level or a grant.
-const CLAIMS: [&str; 19] = [
-    "sub",
-    "azp",
-    "client_id",
-    "clientId",
-    "act",
-    "may_act",
-    "impersonator",
-    "identity_provider",
-    "aud",
-    "resource",
-    "req-aud",
-    "acr",
-    "amr",
-    "auth_time",
-    "nbf",
-    "active",
-    "authorization",
-    "authorization_details",
-    "permissions",
-];
+/// The claims that are reserved in addition to [`AUTHORITY`].
+const CLAIMS: [&str; 3] = ["clientId", "identity_provider", "permissions"];
 /// The claims that only a mapper of roles, groups or organizations may write.
 const MEMBERSHIP_CLAIMS: [&str; 6] =
     ["realm_access", "resource_access", "roles", "groups", "entitlements", "organization"];
@@ -91,7 +71,8 @@ fn forged_claim(mapper: &MapperInput) -> Option<String> {
             || (kind == "oidc-usermodel-attribute-mapper" && property != "emailVerified");
         is_reader && setting(mapper_config::USER_ATTRIBUTE.key) == Some(property)
     };
-    let is_forged = CLAIMS.contains(&&*claim)
+    let is_forged = AUTHORITY.contains(&&*claim)
+        || CLAIMS.contains(&&*claim)
         || (MEMBERSHIP_CLAIMS.contains(&&*claim) && !MEMBERSHIP_MAPPERS.contains(&kind))
         || USER_CLAIMS.iter().any(|(name, property)| *name == claim && !reads(property));
     is_forged.then_some(claim)
@@ -114,6 +95,13 @@ pub(super) fn check(
         forged_claim(mapper).filter(|_| super::policies::unchanged(mapper, stored).is_err())
     }) {
         return Err(RegistrationError::Forbidden(format!("Only an administrator can map the claim {claim}")));
+    }
+    // The client would learn whatever a hook of the realm knows about its users.
+    if input.protocol_mappers.as_deref().unwrap_or_default().iter().any(|mapper| {
+        mapper.protocol_mapper.as_deref().is_some_and(is_hook)
+            && super::policies::unchanged(mapper, stored).is_err()
+    }) {
+        return Err(RegistrationError::Forbidden("Only an administrator can map a claims hook".to_owned()));
     }
     let is_changed = |name: &&'static str| {
         let setting = Setting::find(client_attribute::ALL, name).unwrap_or(Setting::text(name, ""));

@@ -113,7 +113,7 @@ impl Switch {
             role_lists::add(tx, of, RolesOf::User(&account.value.id), &[role]).await?;
         }
         match initial {
-            Some(json) => settings::install(tx, of, &client.id, json).await,
+            Some(json) => settings::install(tx, realm, &client.id, json).await,
             None => Ok(settings::install_empty(tx, of, &client.id).await?),
         }
     }

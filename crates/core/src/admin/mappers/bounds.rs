@@ -1,6 +1,6 @@
 //! Size limits of protocol mappers, which run for every token in memory that all realms share.
 
-use keyraft_model::{ProtocolMapper, setting::mapper_config};
+use keyraft_model::{ProtocolMapper, script, setting::mapper_config};
 
 /// The maximum size in bytes of a value that is parsed as JSON.
 pub const MAX_JSON: usize = 256 * 1024;
@@ -39,6 +39,7 @@ fn repeated(kind: &str) -> &'static [&'static str] {
         "oidc-hardcoded-role-mapper" => &["role"],
         "oidc-role-name-mapper" | "saml-role-name-mapper" => &["new.role.name"],
         "saml-role-list-mapper" | "saml-group-membership-mapper" => &["attribute.name", "friendly.name"],
+        _ if kind.starts_with(script::ID_PREFIX) => &["attribute.name", "friendly.name"],
         _ => &[],
     }
 }

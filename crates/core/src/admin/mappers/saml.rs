@@ -3,7 +3,7 @@
 use keyraft_model::{ProtocolMapper, setting::mapper_config};
 
 use super::bounds;
-use crate::realm::settings::mappers::{MAPPERS, MapperType, Protocol, SamlMapper};
+use crate::realm::settings::mappers::{Protocol, SamlMapper, descriptor};
 
 /// Explains why a mapper does not run: it exceeds a limit or lacks a required setting.
 pub fn defect(mapper: &ProtocolMapper) -> Option<String> {
@@ -11,10 +11,11 @@ pub fn defect(mapper: &ProtocolMapper) -> Option<String> {
 }
 
 fn missing_key(mapper: &ProtocolMapper) -> Option<&'static str> {
-    let descriptor = MapperType::find(MAPPERS, &mapper.protocol_mapper)?;
+    let descriptor = descriptor(mapper)?;
     let Protocol::Saml { kind, .. } = descriptor.detail else { return None };
     // Prevents impersonation: if this mapper were skipped, the user would get a name from another source.
-    if matches!(kind, SamlMapper::NameId) {
+    // A hook mapper without a hook refuses.
+    if matches!(kind, SamlMapper::NameId | SamlMapper::Hook) {
         return None;
     }
     let value = |key: &str| {

@@ -5,7 +5,10 @@
 //! renamed a role or hidden a user's identity; see [`crate::admin::mappers::blocks_tokens`].
 
 use keyraft_model::{
-    ProtocolMapper, ProviderDescriptor, Setting, setting::mapper_config as config, settings,
+    ProtocolMapper, ProviderDescriptor, Setting,
+    script::{self, Catalog, Script},
+    setting::mapper_config as config,
+    settings,
 };
 
 use self::{
@@ -32,6 +35,7 @@ pub enum OidcMapper {
     Groups,
     HardcodedClaim,
     HardcodedRole,
+    Hook,
     Nonce,
     OrganizationGroups,
     Organizations,
@@ -42,6 +46,7 @@ pub enum OidcMapper {
     RoleName,
     ScopeUserProperty,
     ScopeValues,
+    Script,
     SessionNote,
     SessionState,
     Sub,
@@ -59,11 +64,13 @@ pub enum SamlMapper {
     Groups,
     HardcodedAttribute,
     HardcodedRole,
+    Hook,
     NameId,
     OrganizationGroups,
     Organizations,
     RoleList,
     RoleName,
+    Script,
     SessionNote,
     UserAttribute,
     UserProperty,
@@ -95,12 +102,60 @@ pub enum Protocol {
 impl Protocol {
     /// Looks up the type of a stored mapper.
     pub fn of(mapper: &ProtocolMapper) -> Option<Self> {
-        MapperType::find(MAPPERS, &mapper.protocol_mapper).map(|kind| kind.detail)
+        descriptor(mapper).map(|kind| kind.detail)
+    }
+
+    /// The protocol's id.
+    pub const fn id(self) -> &'static str {
+        match self {
+            OpenIdConnect { .. } => "openid-connect",
+            Saml { .. } => "saml",
+            Self::Docker => "docker-v2",
+        }
     }
 
     /// The settings that choose the tokens.
     pub fn targets(self) -> &'static [Setting] {
         if let OpenIdConnect { targets, .. } = self { targets } else { &[] }
+    }
+}
+
+/// Returns the row that declares a mapper's settings. That of a script is found even if the script is not deployed.
+pub fn descriptor(mapper: &ProtocolMapper) -> Option<&'static MapperType> {
+    MapperType::find(MAPPERS, &mapper.protocol_mapper).or_else(|| Some(script_type(mapper)?.1))
+}
+
+/// Returns the built-in types and those of the deployed scripts.
+pub fn available(scripts: Catalog) -> impl Iterator<Item = MapperType> {
+    let of_tokens = scripts.of(script::Kind::OidcMapper).map(|script| script.provider(&OIDC_SCRIPT));
+    let of_assertions = scripts.of(script::Kind::SamlMapper).map(|script| script.provider(&SAML_SCRIPT));
+    MAPPERS.iter().copied().chain(of_tokens).chain(of_assertions)
+}
+
+/// Returns a mapper's type, if it is one of those that are [`available`].
+pub fn type_of(scripts: Catalog, mapper: &ProtocolMapper) -> Option<MapperType> {
+    match script_type(mapper) {
+        Some((_, template)) => Some(script_of(scripts, mapper)?.provider(template)),
+        None => descriptor(mapper).copied(),
+    }
+}
+
+/// Returns the deployed script that a mapper runs.
+pub fn script_of(scripts: Catalog, mapper: &ProtocolMapper) -> Option<&'static Script> {
+    scripts.find(script_type(mapper)?.0, &mapper.protocol_mapper)
+}
+
+/// Whether mappers with this provider id call a claims hook.
+pub fn is_hook(id: &str) -> bool {
+    [OIDC_HOOK, SAML_HOOK].contains(&id)
+}
+
+fn script_type(mapper: &ProtocolMapper) -> Option<(script::Kind, &'static MapperType)> {
+    match mapper.protocol.as_str() {
+        _ if !mapper.protocol_mapper.starts_with(script::ID_PREFIX) => None,
+        "openid-connect" => Some((script::Kind::OidcMapper, &OIDC_SCRIPT)),
+        "saml" => Some((script::Kind::SamlMapper, &SAML_SCRIPT)),
+        _ => None,
     }
 }
 
@@ -136,6 +191,26 @@ const ALL_BUT_USERINFO: &[Setting] = settings![
 ];
 const ACCESS_TOKENS: &[Setting] =
     settings![config::ACCESS_TOKEN_CLAIM, config::INTROSPECTION_TOKEN_CLAIM, config::LIGHTWEIGHT_CLAIM];
+
+const OIDC_HOOK: &str = "keyraft-oidc-claims-hook-mapper";
+const SAML_HOOK: &str = "keyraft-saml-claims-hook-mapper";
+
+const OIDC_SCRIPT: MapperType = oidc(script::ID_PREFIX, O::Script, TOKENS_AND_RESPONSE)
+    .help("Writes the result of a deployed script.")
+    .settings(settings![
+        Setting::text(config::CLAIM_NAME.key, config::CLAIM_NAME.label)
+            .help("The claim for the script's result. Leave it empty if the script sets its claims itself."),
+        config::JSON_TYPE_LABEL,
+        config::MULTIVALUED
+    ]);
+const SAML_SCRIPT: MapperType = saml(script::ID_PREFIX, S::Script, "Javascript Mapper", STATEMENT)
+    .help(OIDC_SCRIPT.help)
+    .settings(settings![
+        config::ATTRIBUTE_NAME,
+        config::FRIENDLY_NAME,
+        config::ATTRIBUTE_NAMEFORMAT,
+        config::SINGLE
+    ]);
 
 /// The mappers of each protocol, the most used first.
 pub const MAPPERS: &[MapperType] = &[
@@ -286,6 +361,10 @@ pub const MAPPERS: &[MapperType] = &[
     oidc("oidc-nonce-backwards-compatible-mapper", O::Nonce, &[])
         .name("Nonce backwards compatible")
         .help("Writes the nonce claim into access tokens too, for older adapters."),
+    oidc(OIDC_HOOK, O::Hook, ALL_TOKENS)
+        .name("Claims hook")
+        .help("Writes the claims that your HTTP service returns.")
+        .settings(settings![config::CLAIMS_HOOK]),
     saml("saml-user-attribute-mapper", S::UserAttribute, "User Attribute", STATEMENT)
         .name("User attribute")
         .help("Writes an attribute of the user, or of their groups.")
@@ -388,5 +467,9 @@ pub const MAPPERS: &[MapperType] = &[
     )
     .name("Authentication context class reference")
     .help("Names the level of authentication in AuthnContextClassRef."),
+    saml(SAML_HOOK, S::Hook, "Claims Hook", STATEMENT)
+        .name("Claims hook")
+        .help("Writes the claims that your HTTP service returns, each as an attribute.")
+        .settings(settings![config::CLAIMS_HOOK, config::ATTRIBUTE_NAMEFORMAT]),
     ProviderDescriptor::with("docker-v2-allow-all-mapper", Protocol::Docker).not_built(),
 ];

@@ -127,8 +127,10 @@ impl<'a> Batch<'a> {
                                     stream.write(&tx, &prepared.data, self.hasher, progress).await?;
                                 report.add_streamed(&prepared.data, findings);
                             }
-                            let RealmData { parts, clients, .. } = &prepared.data;
-                            report.add_unbuilt(install_imported(&tx, &parts.realm.id, clients).await?);
+                            let RealmData { parts, clients, scripts, .. } = &prepared.data;
+                            report.add_unbuilt(
+                                install_imported(&tx, &parts.realm.id, clients, *scripts).await?,
+                            );
                             report
                         }
                     });

@@ -72,6 +72,7 @@ pub(super) async fn prepare(
     }
     let completion = complete::realm(&mut representation)?;
     let (mut data, mut names, members) = build::realm(representation, now)?;
+    data.scripts = source.scripts;
     check_own_attributes(&data.parts.realm)?;
     data.images =
         branding::take_images(&mut data.parts.realm)?.into_iter().map(|image| (image, now)).collect();

@@ -48,7 +48,8 @@ impl Preview {
         if let Some(stream) = stream {
             report.add_streamed(&data, stream.findings().await?);
         }
-        let view = RealmView::of(data.parts);
+        let mut view = RealmView::of(data.parts);
+        view.scripts = data.scripts;
         report.add_unbuilt(preview_imported(&view, &data.clients)?);
         report.advise(remedy::AUTHORIZATION);
         Ok(Self { report, view })

@@ -64,9 +64,12 @@ async fn keep_registration_tokens(cx: &Context<'_>, data: &mut RealmData) -> Res
 /// Writes the export's resource servers. Their policies and resources name users, who must be there.
 pub(super) async fn install_resource_servers(cx: &Context<'_>, staged: &mut Staged) -> Result<(), Error> {
     let (realm, clients) = (&cx.realm.id, staged.data().clients.as_slice());
+    let scripts = staged.data().scripts;
     let problems = cx
         .db
-        .write_long(Isolation::ReadCommitted, |tx| async move { install_imported(&tx, realm, clients).await })
+        .write_long(Isolation::ReadCommitted, |tx| async move {
+            install_imported(&tx, realm, clients, scripts).await
+        })
         .await?;
     staged.report().unbuilt.extend(problems);
     Ok(())

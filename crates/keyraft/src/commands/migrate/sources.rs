@@ -35,6 +35,7 @@ pub(super) fn with_server_files(config: &Config) -> impl Fn(Source) -> Source {
         print_error(&format!("warning: {error}"));
     }
     move |mut source| {
+        source.scripts = config.features.deployed_scripts;
         source.vault = Some(vault.clone());
         source.keystores_folder = config.general.keystores_folder();
         source

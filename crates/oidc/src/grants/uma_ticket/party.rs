@@ -8,10 +8,9 @@ use std::sync::Arc;
 use http::Method;
 use keyraft_authz::evaluation::Requested;
 use keyraft_cluster::session::Notes;
-use keyraft_core::{ClientView, Error};
+use keyraft_core::{ClientView, Error, services::external_mappers::Purpose};
 use keyraft_model::JsonObject;
 use keyraft_wire::oauth::{Params, token_request::GrantType};
-use serde_json::Value;
 
 use super::{refusal::Refusal, request};
 use crate::{
@@ -20,6 +19,7 @@ use crate::{
     dpop,
     grants::{GrantContext, client_credentials},
     live::{self, ActiveToken, Inactive},
+    mappers::{External, Occasion, to_object},
     notes, protection,
     realm_request::RealmRequest,
     token::{TokenError, policies},
@@ -247,8 +247,8 @@ async fn access_claims<'a>(
     });
     let kind = AccessTokenType { session: "tr", grant: GrantType::UmaTicket.short_code() };
     let visible = subject.scopes().visible();
-    match serde_json::to_value(TokenBuilder::new(context).access_token(kind, "", &visible, now)) {
-        Ok(Value::Object(claims)) => Ok(claims),
-        _ => Err(Error::Internal("failed to serialize the claims of an access token".to_owned()).into()),
-    }
+    let mapped = TokenBuilder::new(context).access_token(kind, "", &visible, now);
+    let (session, form) = (live.session.as_deref(), Some(cx.params));
+    let occasion = Occasion { purpose: Purpose::Token, session, req: Some(req), form };
+    Ok(to_object(&External::new(&oidc.core, &context, occasion).complete(mapped).await?))
 }

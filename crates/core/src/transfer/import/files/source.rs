@@ -2,7 +2,7 @@
 
 use std::{cell::LazyCell, sync::Arc};
 
-use keyraft_model::{JsonObject, Realm};
+use keyraft_model::{JsonObject, Realm, script::Catalog};
 use serde_json::{Value, json};
 
 use super::{
@@ -45,6 +45,8 @@ pub struct Source {
     pub vault: Option<crate::realm::vault::Vault>,
     /// The folder that holds each realm's folder of keystores. It is read only with a `vault`.
     pub keystores_folder: Option<std::path::PathBuf>,
+    /// The deployed scripts, which the report does not name as missing.
+    pub scripts: Catalog,
 }
 
 impl From<Representation> for Source {

@@ -158,5 +158,5 @@ pub(super) async fn all(tx: &Tx, view: &RealmView, plan: &Plan, built: &Built) -
         identity_providers::put(&mut found.value, &built.identity_providers, &built.idp_mappers);
         realms::update(tx, &found.value, found.ver).await?;
     }
-    install_imported(tx, of, &built.clients).await
+    install_imported(tx, of, &built.clients, view.scripts).await
 }

@@ -1,0 +1,187 @@
+//! Runs the scripts and calls the hooks of protocol mappers, for OpenID Connect and SAML alike.
+
+mod failure;
+
+use keyraft_cluster::{
+    handle,
+    session::{Kind, Notes, UserSession},
+};
+use keyraft_model::{
+    Client, HookKind, JsonObject, ProtocolMapper, UnixMs,
+    script::{Call, Output, Request, Script, Snapshot},
+    setting::mapper_config,
+};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+pub use self::failure::MapperFailure;
+use super::{
+    hooks::{HookCall, payload},
+    scripts,
+};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    realm::{
+        limits,
+        settings::mappers::{is_hook, script_of},
+    },
+};
+
+/// The most claims that one script or hook may write.
+const MAX_CLAIMS: usize = 256;
+
+/// The origin of a mapper's values.
+#[derive(Clone, Copy, Debug)]
+pub enum Source<'a> {
+    /// A deployed script.
+    Script(&'static Script),
+    /// The claims hook with this name.
+    Hook(&'a str),
+}
+
+impl<'a> Source<'a> {
+    /// Returns the source of a mapper; `None` if it is built in, or its script is not deployed.
+    pub fn of(realm: &RealmView, mapper: &'a ProtocolMapper) -> Option<Self> {
+        if is_hook(&mapper.protocol_mapper) {
+            return Some(Self::Hook(mapper.config(mapper_config::CLAIMS_HOOK).unwrap_or_default()));
+        }
+        script_of(realm.scripts, mapper).map(Self::Script)
+    }
+}
+
+/// The kind of response that claims are gathered for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Purpose {
+    /// Tokens.
+    Token,
+    /// The userinfo response.
+    UserInfo,
+    /// The introspection response.
+    Introspection,
+    /// A SAML assertion.
+    Assertion,
+    /// An administrator's preview, which is not signed.
+    Example,
+}
+
+/// The facts of one response that scripts and hooks receive.
+pub struct MapperRequest<'a> {
+    /// The realm.
+    pub realm: &'a RealmView,
+    /// The client whose mappers run.
+    pub client: &'a Client,
+    /// The user.
+    pub user: &'a UserRecord,
+    /// The session, which may be a [`transient_session`].
+    pub session: UserSession,
+    /// The kind of response.
+    pub purpose: Purpose,
+    /// The names of the granted scopes, separated by spaces.
+    pub scope: String,
+    /// The HTTP request.
+    pub http: Request,
+}
+
+/// The external calls of one response. It calls each hook once, however many tokens and mappers name it.
+pub struct ExternalCalls<'a> {
+    core: &'a Core,
+    request: MapperRequest<'a>,
+    snapshot: Option<Snapshot>,
+    answers: Vec<(String, JsonObject)>,
+}
+
+/// The answer of a claims hook. Other fields are refused, because they are usually claims without their envelope.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Answer {
+    claims: Option<JsonObject>,
+}
+
+impl<'a> ExternalCalls<'a> {
+    /// Prepares the calls.
+    pub fn new(core: &'a Core, request: MapperRequest<'a>) -> Self {
+        Self { core, request, snapshot: None, answers: Vec::new() }
+    }
+
+    /// Runs the script of the mapper with this name.
+    ///
+    /// # Errors
+    /// A [`MapperFailure`].
+    pub async fn script(
+        &mut self,
+        mapper: &str,
+        script: &'static Script,
+        call: &Call,
+    ) -> Result<Output, Error> {
+        let MapperRequest { realm, client, user, ref session, ref http, .. } = self.request;
+        let snapshot = self.snapshot.get_or_insert_with(|| {
+            let (session, request) = (Some(session), Some(http.clone()));
+            scripts::snapshot(
+                realm,
+                scripts::Subject { user: Some(user), client: Some(client), session, request },
+            )
+        });
+        let output = self.core.run_script(realm, script, snapshot, call).await;
+        let output = output.map_err(|failure| MapperFailure::of_script(&self.request, mapper, failure))?;
+        self.check_count(mapper, Source::Script(script), output.effects.len())?;
+        Ok(output)
+    }
+
+    /// Returns the claims of a hook for the mapper with this name. Those that are `null` are left out.
+    ///
+    /// # Errors
+    /// A [`MapperFailure`].
+    pub async fn hook(&mut self, mapper: &str, hook: &str) -> Result<JsonObject, Error> {
+        if let Some((_, claims)) = self.answers.iter().find(|(called, _)| called == hook) {
+            return Ok(claims.clone());
+        }
+        let MapperRequest { realm, client, user, purpose, ref scope, ref http, .. } = self.request;
+        let user_agent = http.headers.as_ref().and_then(|headers| headers.get("user-agent")?.first());
+        let data = json!({
+            "purpose": purpose,
+            "user": payload::user(realm, user),
+            "client": payload::client(client),
+            "scopes": scope.split_whitespace().collect::<Vec<_>>(),
+            "request": payload::request(http.ip_address.as_deref(), user_agent.map(String::as_str)),
+        });
+        let call = HookCall { hook, kind: HookKind::Claims, operation: "claims.add", data };
+        let answer = self.core.call_hook::<Answer>(realm, call).await;
+        let answer = answer.map_err(|error| self.refusal(mapper, Source::Hook(hook), error.to_string()))?;
+        let mut claims = answer.claims.unwrap_or_default();
+        claims.retain(|_, value| !value.is_null());
+        self.check_count(mapper, Source::Hook(hook), claims.len())?;
+        self.answers.push((hook.to_owned(), claims.clone()));
+        Ok(claims)
+    }
+
+    /// Returns the error for a result that cannot be used.
+    pub fn refusal(&self, mapper: &str, source: Source<'_>, reason: String) -> Error {
+        MapperFailure::of_source(&self.request, mapper, source, reason).into()
+    }
+
+    fn check_count(&self, mapper: &str, source: Source<'_>, count: usize) -> Result<(), Error> {
+        if count > MAX_CLAIMS {
+            return Err(self.refusal(mapper, source, format!("it writes more than {MAX_CLAIMS} claims")));
+        }
+        Ok(())
+    }
+}
+
+/// Returns a session that is never stored, for a token or assertion that belongs to no login.
+pub fn transient_session(realm: &RealmView, user: &UserRecord, now: UnixMs) -> UserSession {
+    UserSession {
+        sid: handle::new_sid(&realm.id, &user.user.id),
+        kind: Kind::Online,
+        realm: realm.id.clone(),
+        user: user.user.id.clone(),
+        started: now,
+        last_use: now,
+        expires: now,
+        limits: limits::of_session(&realm.settings, Kind::Online, false),
+        remember_me: false,
+        ip_address: String::new(),
+        notes: Notes::new(),
+        clients: std::iter::empty().collect(),
+    }
+}

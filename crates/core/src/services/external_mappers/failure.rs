@@ -1,0 +1,89 @@
+//! The failure of a script mapper or a hook mapper, and its event.
+
+use keyraft_model::{
+    Event, UserId,
+    script::{self, Failure},
+};
+
+use super::{MapperRequest, Source};
+use crate::{
+    Error,
+    services::{hooks, scripts},
+};
+
+/// The cause of an [`Error::Unavailable`] for a mapper. Its text is for administrators, not for clients.
+#[derive(Debug, thiserror::Error)]
+#[error("the mapper {mapper:?} failed: {cause}")]
+pub struct MapperFailure {
+    mapper: String,
+    client_id: String,
+    user: UserId,
+    cause: Cause,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Cause {
+    #[error("{0}")]
+    Script(Failure),
+    #[error("hook {name:?}: {reason}")]
+    Hook { name: String, reason: String },
+}
+
+impl MapperFailure {
+    fn new(request: &MapperRequest<'_>, mapper: &str, cause: Cause) -> Self {
+        let (client_id, user) = (request.client.client_id.clone(), request.user.user.id.clone());
+        Self { mapper: mapper.to_owned(), client_id, user, cause }
+    }
+
+    pub(super) fn of_script(request: &MapperRequest<'_>, mapper: &str, failure: Failure) -> Self {
+        Self::new(request, mapper, Cause::Script(failure))
+    }
+
+    pub(super) fn of_source(
+        request: &MapperRequest<'_>,
+        mapper: &str,
+        source: Source<'_>,
+        reason: String,
+    ) -> Self {
+        let cause = match source {
+            Source::Script(script) => Cause::Script(Failure::new(script, script::Cause::Exception, reason)),
+            Source::Hook(name) => Cause::Hook { name: name.to_owned(), reason },
+        };
+        Self::new(request, mapper, cause)
+    }
+}
+
+impl From<MapperFailure> for Error {
+    fn from(failure: MapperFailure) -> Self {
+        Self::Unavailable(Box::new(failure))
+    }
+}
+
+impl Error {
+    /// Returns the cause, if it is a script mapper or a hook mapper.
+    pub fn mapper_failure(&self) -> Option<&MapperFailure> {
+        if let Self::Unavailable(cause) = self { cause.downcast_ref() } else { None }
+    }
+
+    /// Names the mapper and its script's line or its hook in an error event, if a mapper is the cause.
+    pub fn with_mapper_failure(&self, mut event: Event) -> Event {
+        let Some(failure) = self.mapper_failure() else { return event };
+        let mut detail = |key: &str, value: String| event.details.insert(key.to_owned(), value);
+        detail("mapper", failure.mapper.clone());
+        let error = match &failure.cause {
+            Cause::Script(failure) => {
+                detail(Failure::DETAIL, failure.to_string());
+                scripts::FAILED
+            }
+            Cause::Hook { name, reason } => {
+                detail("hook", name.clone());
+                detail("reason", reason.clone());
+                hooks::FAILED
+            }
+        };
+        event.error = Some(error.to_owned());
+        event.client_id.get_or_insert_with(|| failure.client_id.clone());
+        event.user_id.get_or_insert_with(|| failure.user.to_string());
+        event
+    }
+}

@@ -1,0 +1,171 @@
+//! Adds the claims of scripts and hooks to those of the built-in mappers. It is the only part of mapping with I/O.
+
+mod change;
+
+use futures::future::BoxFuture;
+use keyraft_cluster::session::UserSession;
+use keyraft_core::{
+    Core, Error, RealmView,
+    realm::{protected_claims::is_protected, settings::mappers::is_hook},
+    services::{
+        external_mappers::{ExternalCalls, MapperRequest, Purpose, Source, transient_session},
+        scripts,
+    },
+};
+use keyraft_model::{
+    JsonObject, MultiAttributes, ProtocolMapper,
+    script::{Call, Request},
+};
+use keyraft_wire::{oauth::Params, oidc::claims::Claims};
+
+use self::change::Change;
+use super::{Mapped, Mapper, Phase, Rule, STANDARD_FIELDS, response_fields, to_object};
+use crate::{realm_request::RealmRequest, tokens::TokenContext};
+
+/// The rule of a script mapper or a hook mapper, which writes nothing by itself.
+pub(super) struct Remote(pub(super) ProtocolMapper);
+
+impl Rule for Remote {
+    fn phase(&self) -> Phase {
+        if is_hook(&self.0.protocol_mapper) { Phase::CallHooks } else { Phase::RunScripts }
+    }
+}
+
+impl Mapper {
+    /// Returns its stored form with its hook or script; `None` if it is built in, or its script is not deployed.
+    pub(crate) fn source(&self, realm: &RealmView) -> Option<(&ProtocolMapper, Source<'_>)> {
+        if !self.is_external {
+            return None;
+        }
+        let Remote(stored) = self.rule::<Remote>()?;
+        Some((stored, Source::of(realm, stored)?))
+    }
+}
+
+/// The facts of a response that only scripts and hooks read.
+#[derive(Clone, Copy)]
+pub(crate) struct Occasion<'a> {
+    pub(crate) purpose: Purpose,
+    pub(crate) session: Option<&'a UserSession>,
+    pub(crate) req: Option<&'a RealmRequest>,
+    /// The parameters of a token request.
+    pub(crate) form: Option<&'a Params>,
+}
+
+impl Occasion<'_> {
+    fn request<'a>(self, context: &TokenContext<'a>) -> MapperRequest<'a> {
+        let TokenContext { realm, client, user, now, .. } = *context;
+        let ip_address = self.req.map(RealmRequest::ip).or_else(|| Some(self.session?.ip_address.clone()));
+        let session = self.session.cloned().unwrap_or_else(|| UserSession {
+            notes: context.session_notes.clone(),
+            ip_address: ip_address.clone().unwrap_or_default(),
+            ..transient_session(realm, user, now)
+        });
+        let mut form = MultiAttributes::default();
+        for (name, value) in self.form.into_iter().flat_map(Params::iter) {
+            form.entry(name.to_owned()).or_default().push(value.to_owned());
+        }
+        let http = Request {
+            ip_address,
+            method: self.form.map(|_| "POST".to_owned()),
+            base_url: Some(context.base_url.to_owned()),
+            headers: Some(self.req.map(|req| scripts::headers(&req.headers)).unwrap_or_default()),
+            query: None,
+            form: Some(form),
+        };
+        let (purpose, scope) = (self.purpose, context.scopes.all());
+        MapperRequest { realm, client: &client.client, user, session, purpose, scope, http }
+    }
+}
+
+/// The scripts and hooks of one response. It is empty for a client without any.
+pub(crate) struct External<'a>(Option<Box<Active<'a>>>);
+
+struct Active<'a> {
+    realm: &'a RealmView,
+    mappers: &'a [Mapper],
+    calls: ExternalCalls<'a>,
+    /// The claims that were written, each with the id of its mapper.
+    written: Vec<(&'a str, Vec<String>)>,
+}
+
+impl<'a> External<'a> {
+    pub(crate) fn new(core: &'a Core, context: &TokenContext<'a>, occasion: Occasion<'_>) -> Self {
+        let TokenContext { realm, mappers, .. } = *context;
+        Self(mappers.iter().any(|mapper| mapper.source(realm).is_some()).then(|| {
+            let calls = ExternalCalls::new(core, occasion.request(context));
+            Box::new(Active { realm, mappers, calls, written: Vec::new() })
+        }))
+    }
+
+    /// Adds the claims of hooks, and then of scripts. Each script sees what was written before it.
+    pub(crate) async fn complete<'c>(&mut self, mut mapped: Mapped<'c>) -> Result<Claims<'c>, Error> {
+        if let Some(active) = &mut self.0 {
+            active.write_token(&mut mapped).await?;
+        }
+        Ok(mapped.claims)
+    }
+
+    /// Returns the fields that mappers add to the token response. Scripts can read the `standard` ones.
+    pub(crate) async fn response_fields(
+        &mut self,
+        context: &TokenContext<'_>,
+        standard: impl Fn() -> JsonObject,
+    ) -> Result<JsonObject, Error> {
+        let mut fields = response_fields(context);
+        if let Some(active) = &mut self.0 {
+            for mapper in context.mappers {
+                if !(mapper.is_external && mapper.targets.response) {
+                    continue;
+                }
+                let shown = standard().into_iter().chain(to_object(&fields)).collect();
+                for change in Box::pin(active.changes(mapper, Call::TokenResponse(shown))).await? {
+                    change.write(&mut fields);
+                }
+            }
+        }
+        Ok(to_object(&fields))
+    }
+
+    /// Whether the mapper with this id wrote the claim at `path`, or an object around it.
+    pub(crate) fn wrote(&self, id: &str, path: &[String]) -> bool {
+        let mut written = self.0.iter().flat_map(|active| &active.written);
+        written.any(|(mapper, claim)| *mapper == id && path.starts_with(claim))
+    }
+}
+
+impl Active<'_> {
+    fn write_token<'f>(&'f mut self, mapped: &'f mut Mapped<'_>) -> BoxFuture<'f, Result<(), Error>> {
+        Box::pin(async move {
+            for mapper in self.mappers {
+                let found = mapper.source(self.realm).filter(|_| mapper.writes_to(mapped.target));
+                let Some((stored, _)) = found else { continue };
+                for change in self.changes(mapper, Call::Token(mapped.preview())).await? {
+                    self.written.push((&stored.id, change.path.clone()));
+                    change.write(&mut mapped.claims.other);
+                }
+            }
+            Ok(())
+        })
+    }
+
+    /// Asks a mapper's script or hook, and returns its changes if all of them are allowed.
+    async fn changes(&mut self, mapper: &Mapper, call: Call) -> Result<Vec<Change>, Error> {
+        let Some((stored, source)) = mapper.source(self.realm) else { return Ok(Vec::new()) };
+        let changes = match source {
+            Source::Hook(hook) => Ok(change::of_hook(self.calls.hook(&stored.name, hook).await?)),
+            Source::Script(script) => {
+                change::of_script(mapper, stored, self.calls.script(&stored.name, script, &call).await?)
+            }
+        };
+        let is_closed = |name: &str| match call {
+            Call::TokenResponse(_) => STANDARD_FIELDS.contains(&name) || name == "issued_token_type",
+            _ => is_protected(name),
+        };
+        let checked = changes.and_then(|changes| {
+            changes.iter().try_for_each(|change| change.check(is_closed))?;
+            Ok(changes)
+        });
+        checked.map_err(|reason| self.calls.refusal(&stored.name, source, reason))
+    }
+}

@@ -1,0 +1,157 @@
+//! Converts the result of a script or a hook to changes of claims, and checks and writes them.
+
+use keyraft_core::admin::mappers::bounds::MAX_DEPTH;
+use keyraft_model::{
+    JsonObject, ProtocolMapper,
+    script::{Effect, Output},
+    setting::mapper_config,
+};
+use keyraft_wire::oidc::claims::{Claim, Object};
+use serde_json::Value;
+
+use crate::mappers::{JsonType, Mapper, added};
+
+/// A change of one claim.
+pub(super) struct Change {
+    pub(super) path: Vec<String>,
+    /// `null` removes a top-level claim.
+    value: Value,
+    /// Whether the value joins those that the claim has.
+    appends: bool,
+}
+
+impl Change {
+    fn top_level(name: String, value: Value) -> Self {
+        Self { path: vec![name], value, appends: false }
+    }
+
+    /// Refuses a change that is not allowed. Ignoring it could keep what a script meant to take away, such as a role.
+    pub(super) fn check(&self, is_protected: impl Fn(&str) -> bool) -> Result<(), String> {
+        match self.path.first() {
+            Some(name) if is_protected(name) => Err(format!("it changes the protected claim {name}")),
+            _ if self.path.len() + depth(&self.value) > MAX_DEPTH => {
+                Err(format!("it writes a claim with more than {MAX_DEPTH} levels"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn write(self, claims: &mut Object<'_>) {
+        if let (Value::Null, [name]) = (&self.value, self.path.as_slice()) {
+            return claims.remove(name);
+        }
+        let claim = match claims.get_at(&self.path).filter(|_| self.appends) {
+            Some(known) => added(Some(&as_list(known.clone())), as_list(to_claim(self.value))),
+            None => to_claim(self.value),
+        };
+        claims.put_at(self.path, claim);
+    }
+}
+
+/// Returns the changes for a hook's claims. Their names are literal, so a URL can be one.
+pub(super) fn of_hook(claims: JsonObject) -> Vec<Change> {
+    claims.into_iter().map(|(name, value)| Change::top_level(name, value)).collect()
+}
+
+/// Returns the changes that a script made to the token, followed by the one for its result.
+pub(super) fn of_script(
+    mapper: &Mapper,
+    stored: &ProtocolMapper,
+    output: Output,
+) -> Result<Vec<Change>, String> {
+    let mut changes = Vec::new();
+    for effect in output.effects {
+        let Effect::Claim(name, value) = effect else {
+            return Err("a mapper can change only claims".to_owned());
+        };
+        changes.push(Change::top_level(name, value));
+    }
+    let json_type = stored.config(mapper_config::JSON_TYPE_LABEL).map(|_| mapper.json_type);
+    let (path, value) =
+        (mapper.claim.segments().to_vec(), shaped(output.value, json_type, mapper.multivalued));
+    if !path.is_empty() && !value.is_null() {
+        changes.push(Change { path, value, appends: mapper.multivalued });
+    }
+    Ok(changes)
+}
+
+/// Applies a mapper's options to a script's result. A value that does not fit becomes `null`.
+fn shaped(value: Value, json_type: Option<JsonType>, multivalued: bool) -> Value {
+    match value {
+        Value::Array(items) if multivalued && !items.is_empty() => {
+            items.into_iter().map(|item| shaped(item, json_type, true)).collect()
+        }
+        Value::Array(items) => typed(items.into_iter().next().unwrap_or_default(), json_type),
+        value => typed(value, json_type),
+    }
+}
+
+fn typed(value: Value, json_type: Option<JsonType>) -> Value {
+    let Some(kind) = json_type else { return value };
+    let parsed = |text: &str| serde_json::to_value(kind.convert(text)).unwrap_or_default();
+    match (kind, value) {
+        (_, Value::String(text)) => parsed(&text),
+        (_, Value::Array(items)) => items.into_iter().map(|item| typed(item, json_type)).collect(),
+        (JsonType::Boolean, value @ Value::Bool(_)) | (JsonType::Json, value @ Value::Object(_)) => value,
+        (JsonType::Text | JsonType::Int | JsonType::Long, value) if !value.is_null() => {
+            parsed(&value.to_string())
+        }
+        _ => Value::Null,
+    }
+}
+
+fn depth(value: &Value) -> usize {
+    match value {
+        Value::Array(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
+        Value::Object(fields) => 1 + fields.values().map(depth).max().unwrap_or(0),
+        _ => 0,
+    }
+}
+
+/// Gives a value the form that built-in mappers give it, so that lists and objects can be extended.
+fn to_claim<'a>(value: Value) -> Claim<'a> {
+    match value {
+        Value::String(text) => Claim::Text(text.into()),
+        Value::Bool(flag) => Claim::Bool(flag),
+        Value::Array(items) => Claim::List(items.into_iter().map(to_claim).collect()),
+        Value::Object(fields) => Claim::Object(Object::from_json(fields, to_claim)),
+        other => other.as_i64().map_or(Claim::Json(other), Claim::Number),
+    }
+}
+
+fn as_list(claim: Claim<'_>) -> Claim<'_> {
+    match claim {
+        Claim::List(_) => claim,
+        Claim::Json(list @ Value::Array(_)) => to_claim(list),
+        single => Claim::List(vec![single]),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn script_result_follows_the_json_type_and_multivalued() {
+        for (result, label, multivalued, expected) in [
+            (json!(7), None, false, json!(7)),
+            (json!(7), Some("String"), false, json!("7")),
+            (json!("7"), Some("long"), false, json!(7)),
+            (json!(7.5), Some("int"), false, json!(null)),
+            (json!(1), Some("boolean"), false, json!(null)),
+            (json!(null), Some("String"), false, json!(null)),
+            (json!("[1]"), Some("JSON"), false, json!([1])),
+            (json!({"a": 1}), Some("JSON"), false, json!({"a": 1})),
+            (json!(["a", "b"]), Some("String"), false, json!("a")),
+            (json!(["1", "x"]), Some("int"), true, json!([1, null])),
+            (json!("a"), None, true, json!("a")),
+            (json!([]), None, true, json!(null)),
+        ] {
+            let json_type = label.map(|label| JsonType::parse(Some(label)));
+
+            assert_eq!(shaped(result.clone(), json_type, multivalued), expected, "{result} as {label:?}");
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Gathers the attributes of script mappers and hook mappers, before the mappers run.
+
+use keyraft_core::{
+    Core, Error,
+    admin::mappers::saml::attribute_name,
+    realm::settings::mappers::{Protocol, SamlMapper},
+    services::external_mappers::{ExternalCalls, MapperRequest, Source},
+};
+use keyraft_model::{
+    MultiAttributes, ProtocolMapper,
+    script::{Call, Output, Request},
+};
+use keyraft_wire::saml::{assertion::Attribute, xml};
+use serde_json::Value;
+
+use super::{
+    Authentication,
+    attributes::{configured, listed},
+    mappers::{Draft, Mappers},
+};
+
+/// Mappers with their attributes.
+pub(super) type Results<'a> = Vec<(&'a ProtocolMapper, Vec<Attribute>)>;
+
+/// Runs the scripts and calls the hooks.
+pub(super) async fn gather<'a>(
+    core: &Core,
+    login: &Authentication<'a>,
+    mappers: &Mappers<'a>,
+) -> Result<Results<'a>, Error> {
+    let mut calls = ExternalCalls::new(core, request(login, mappers));
+    let running: Vec<_> = mappers.running().collect();
+    let mut results = Vec::new();
+    for &mapper in &running {
+        let Some(source) = Source::of(login.realm, mapper) else { continue };
+        let attributes = match source {
+            Source::Script(script) => {
+                of_script(mapper, calls.script(&mapper.name, script, &Call::Saml).await?)
+            }
+            Source::Hook(hook) => {
+                let claims = calls.hook(&mapper.name, hook).await?.into_iter();
+                Ok(claims
+                    .map(|(name, value)| Attribute { name, ..configured(mapper, texts(value)) })
+                    .collect())
+            }
+        };
+        let checked = attributes.and_then(|attributes| {
+            attributes.iter().try_for_each(|attribute| check(attribute, &running))?;
+            Ok(attributes)
+        });
+        results.push((mapper, checked.map_err(|reason| calls.refusal(&mapper.name, source, reason))?));
+    }
+    Ok(results)
+}
+
+/// Writes what [`gather`] found for a mapper, which is nothing if its script is not deployed.
+pub(super) fn write(mapper: &ProtocolMapper, draft: &mut Draft<'_>) {
+    if let Some((_, attributes)) = draft.subject.external.iter().find(|(own, _)| std::ptr::eq(*own, mapper)) {
+        draft.attributes.extend_from_slice(attributes);
+    }
+}
+
+fn request<'a>(login: &Authentication<'a>, mappers: &Mappers<'_>) -> MapperRequest<'a> {
+    let Authentication { realm, client, user, session, purpose, .. } = *login;
+    let scope = mappers.scopes.iter().map(|scope| scope.name.as_str()).collect::<Vec<_>>().join(" ");
+    let ip_address = Some(session.ip_address.clone()).filter(|address| !address.is_empty());
+    let http = Request { ip_address, headers: Some(MultiAttributes::default()), ..Request::default() };
+    MapperRequest { realm, client: &client.client, user, session: session.clone(), purpose, scope, http }
+}
+
+fn of_script(mapper: &ProtocolMapper, output: Output) -> Result<Vec<Attribute>, String> {
+    if !output.effects.is_empty() {
+        return Err("a SAML mapper can only return values".to_owned());
+    }
+    Ok(listed(mapper, texts(output.value)))
+}
+
+/// Returns one text for each item of a list, or for a single value. An object becomes its JSON.
+fn texts(value: Value) -> Vec<String> {
+    match value {
+        Value::Null => Vec::new(),
+        Value::String(text) => vec![text],
+        Value::Array(items) => items.into_iter().flat_map(texts).collect(),
+        other => vec![other.to_string()],
+    }
+}
+
+fn check(attribute: &Attribute, running: &[&ProtocolMapper]) -> Result<(), String> {
+    let name = &attribute.name;
+    if name.is_empty() || !attribute.values.iter().chain([name]).all(|text| xml::can_hold(text)) {
+        return Err("an attribute has no name, or a character that XML cannot hold".to_owned());
+    }
+    // Prevents privilege escalation: service providers take these values for roles that the realm has granted.
+    let is_role_list = running.iter().any(|mapper| {
+        matches!(Protocol::of(mapper), Some(Protocol::Saml { kind: SamlMapper::RoleList, .. }))
+            && attribute_name(mapper).is_some_and(|own| own.eq_ignore_ascii_case(name.trim()))
+    });
+    if is_role_list { Err(format!("it writes {name}, the attribute of the role list")) } else { Ok(()) }
+}
