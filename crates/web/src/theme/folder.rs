@@ -119,7 +119,7 @@ fn is_wanted_in_theme(path: &str) -> bool {
     let is_known = match rest.split_once('/') {
         Some(("messages" | "resources", _)) => !is_npm,
         Some(("templates", _)) => kind != ThemeKind::Account.name(),
-        Some(_) => false,
+        Some((_, name)) => !is_npm && (name.is_empty() || extension(name) == "ftl"),
         None => rest.is_empty() || is_used(rest) || extension(rest) == "ftl",
     };
     is_known && (kind == "common" || ThemeKind::ALL.iter().any(|known| known.name() == kind))

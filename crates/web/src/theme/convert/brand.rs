@@ -67,9 +67,15 @@ impl Paint {
 impl Brand {
     pub(super) fn find(styles: &Cascade<'_>) -> Self {
         let page = styles.page;
+        let is_in_form = |element: &Element| page.lineage(element).any(|outer| outer.tag == "form");
         let button = page
             .find(|element| element.attribute("id") == "kc-login" || element.attribute("name") == "login")
-            .or_else(|| page.find(|element| element.attribute("type") == "submit"));
+            .or_else(|| page.find(|element| element.attribute("type") == "submit"))
+            .or_else(|| {
+                page.find(|element| {
+                    element.tag == "button" && element.attribute("type").is_empty() && is_in_form(element)
+                })
+            });
         let form = button.and_then(|button| page.lineage(button).nth(1));
         let Some(form) = form.or_else(|| page.find(|element| element.tag == "body")) else {
             return Self::default();

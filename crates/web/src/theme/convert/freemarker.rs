@@ -5,8 +5,42 @@
 
 use std::collections::HashMap;
 
+use super::value;
+use crate::{messages::properties, theme::folder::Files};
+
 /// The length after which the result is cut. Templates could otherwise repeat a long property without limit.
 const MAX_BYTES: usize = 16 << 20;
+/// The number of files that one template may include, directly or not.
+const MAX_INCLUDES: usize = 32;
+
+/// Returns a template with the files that it includes in place, and without comments.
+pub(super) fn read(files: &Files, path: &str) -> Option<String> {
+    let source = |path: &str| {
+        let text = properties::text(files.get(&value::resolve(path, ""))?);
+        let mut parts = text.split("<#--");
+        let first = parts.next().into_iter();
+        Some(first.chain(parts.map(|part| part.split_once("-->").unwrap_or_default().1)).collect::<String>())
+    };
+    let mut text = source(path)?;
+    for _ in 0..MAX_INCLUDES {
+        let Some((before, rest)) = text.split_once("<#include").filter(|_| text.len() < MAX_BYTES) else {
+            break;
+        };
+        let (directive, after) = split_expression(rest, '>');
+        text = [before, &source(quoted(directive)).unwrap_or_default(), after].concat();
+    }
+    Some(text)
+}
+
+/// Returns the path of the template that a page imports as `layout`.
+pub(super) fn layout_of(page: &str) -> &str {
+    let mut imports = page.split("<#import").skip(1).map(|rest| split_expression(rest, '>').0);
+    imports.find(|directive| directive.contains(" layout")).map_or("template.ftl", quoted)
+}
+
+fn quoted(directive: &str) -> &str {
+    directive.split(['"', '\'']).nth(1).unwrap_or_default()
+}
 
 /// Returns the HTML of `page` inside `layout`. `header` is the text of the key `loginTitleHtml`.
 pub(super) fn outline(
@@ -22,7 +56,7 @@ pub(super) fn outline(
     };
     let (mut html, mut rest) = (String::new(), whole.as_str());
     while let Some(letter) = rest.chars().next().filter(|_| html.len() < MAX_BYTES) {
-        if rest.starts_with("<#--") || rest.starts_with("<!--") {
+        if rest.starts_with("<!--") {
             rest = rest.split_once("-->").unwrap_or_default().1;
         } else if ["<#", "</#", "<@", "</@"].iter().any(|start| rest.starts_with(start)) {
             rest = split_expression(rest, '>').1;

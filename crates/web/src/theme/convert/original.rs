@@ -11,10 +11,7 @@ use super::{
     stock::{self, Stock},
     value,
 };
-use crate::{
-    messages::properties,
-    theme::{chain::Chain, folder, texts::Texts},
-};
+use crate::theme::{chain::Chain, folder, texts::Texts};
 
 pub(super) fn assemble(chain: &Chain<'_>, texts: &Texts) -> (Page, Sheets) {
     let (stock, mut files) = (Stock::named(chain.base.as_deref()), chain.files());
@@ -25,14 +22,17 @@ pub(super) fn assemble(chain: &Chain<'_>, texts: &Texts) -> (Page, Sheets) {
         files.entry(format!("resources/{path}")).or_insert(Bytes::from_static(css.as_bytes()));
     }
 
-    let template = |path: &str, default: &str| {
-        files.get(path).map_or_else(|| default.to_owned(), |bytes| properties::text(bytes).into_owned())
-    };
+    let template =
+        |path: &str, default: &str| freemarker::read(&files, path).unwrap_or_else(|| default.to_owned());
     let button = format!("<{0} {1}></{0}><@", stock.button_tag, stock::BUTTON);
     let form = template("login.ftl", stock::FORM).replacen(stock::BUTTON_MACRO, &button, 1);
     let header = texts.get("en", "loginTitleHtml").unwrap_or("{0}").replacen("{0}", stock::DISPLAY_NAME, 1);
-    let page =
-        Page::parse(&freemarker::outline(&template("template.ftl", stock.layout), &form, &settings, &header));
+    let page = Page::parse(&freemarker::outline(
+        &template(freemarker::layout_of(&form), stock.layout),
+        &form,
+        &settings,
+        &header,
+    ));
 
     let mut sheets = Sheets::default();
     sheets.add(&files, stock::PATTERNFLY, "");

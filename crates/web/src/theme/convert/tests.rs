@@ -41,7 +41,7 @@ fn logo_and_background_are_found_in_styles_and_templates() {
     let layout = r#"<#macro a b=(1 > 0)><html><body><#-- <img src="./img/sky.jpg" id="logo"> -->
         <div style="background: url(&quot;${url.resourcesPath}/img/sky.jpg&quot;)">
         <img alt="${msg("a")}" class="brand" src="${url.resourcesPath}/img/a b.png"><#nested "form">"#;
-    let cases: [(_, &[_]); 3] = [
+    let cases: [(_, &[_]); 4] = [
         (
             ":root { --keycloak-logo-url: url('../img/a b.png'); --keycloak-bg-logo-url: url(../img/sky.jpg) }",
             &[],
@@ -51,6 +51,14 @@ fn logo_and_background_are_found_in_styles_and_templates() {
             &[],
         ),
         ("", &[("template.ftl", layout)]),
+        (
+            "",
+            &[
+                ("login.ftl", "<#import 'own.ftl' as layout>"),
+                ("own.ftl", "<#include 'a/b.ftl'>"),
+                ("a/b.ftl", layout),
+            ],
+        ),
     ];
     for (css, more) in cases {
         let (report, _) = converted(css, more);
@@ -97,7 +105,7 @@ fn circular_nested_and_truncated_input_ends() {
     for css in [circular.to_owned(), "@media {".repeat(10_000), ":is(".repeat(10_000)] {
         assert!(converted(&css, &[]).0.contains("No colour of buttons"));
     }
-    let layout = "<body é='é' =a b= c><#if (é)>${é}<style>é{}</style></é><!-- é -->";
+    let layout = "<body é='é' =a b= c><#if (é)>${é}<style>é{}</style></é><!-- é --><#include 'login.ftl'>";
     for (at, _) in layout.char_indices() {
         assert!(converted("", &[("login.ftl", &layout[..at])]).0.contains("No logo was found"));
     }
