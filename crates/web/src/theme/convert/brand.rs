@@ -177,6 +177,7 @@ fn logos(styles: &Cascade<'_>, background: &Paint) -> Vec<(String, Paint)> {
             possible.push((url, ground(element)));
         }
     }
+    likely.sort_by_key(|(url, _)| ["small", "icon", "mobile"].iter().any(|word| is_named(url, word)));
     // The element may come from the realm's HTML display name or from a script.
     let header = page.find(|element| element.attribute("id") == "kc-header-wrapper");
     let behind = header.map_or_else(|| background.clone(), ground);

@@ -49,7 +49,9 @@ pub(super) fn outline(
     properties: &HashMap<String, String>,
     header: &str,
 ) -> String {
-    let slot = ["<#nested \"form\"", "<#nested", "</body"].into_iter().find_map(|slot| layout.rfind(slot));
+    let slot = ["<#nested \"form\"", "<#nested \"content\"", "<#nested", "</body"]
+        .into_iter()
+        .find_map(|slot| layout.rfind(slot));
     let whole = match slot.filter(|_| !page.contains("<body")) {
         Some(at) => [&layout[..at], page, &layout[at..]].concat(),
         None => page.to_owned(),
