@@ -44,8 +44,8 @@ pub(super) fn describe(error: &Error, id: RequestId) -> (StatusCode, Vec<Problem
         Error::RateLimited => {
             (StatusCode::TOO_MANY_REQUESTS, "", "Too many requests. Try again in a minute.".to_owned())
         }
-        Error::Unavailable(cause) if error.mapper_failure().is_some() => {
-            (StatusCode::SERVICE_UNAVAILABLE, "", format!("No token can be built, because {cause}."))
+        Error::Unavailable(_) if error.mapper_failure().is_some() => {
+            (StatusCode::SERVICE_UNAVAILABLE, "", "A script or hook that adds claims failed.".to_owned())
         }
         Error::Busy | Error::Unavailable(_) => {
             tracing::error!(?error, "failed to serve a console request");

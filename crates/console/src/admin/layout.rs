@@ -19,7 +19,7 @@ use super::{
     navigation::Navigation,
     session::CLIENT,
     sign_in,
-    ui::{Link, Page},
+    ui::{Link, Page, Paragraph},
 };
 
 #[derive(Template)]
@@ -68,7 +68,8 @@ pub(super) fn sign_out_url(origin: &RequestOrigin, home: &Realm) -> String {
 
 /// The page for an error of a handler.
 pub(super) fn error_page(cx: &Context, error: &Error) -> Page {
-    describe(error, cx.id).action(cx.link("Go to the home page", "home").button())
+    let cause = error.mapper_failure().map(|cause| Paragraph::new(format!("Cause: {cause}")));
+    describe(error, cx.id).with_all(cause).action(cx.link("Go to the home page", "home").button())
 }
 
 fn describe(error: &Error, id: RequestId) -> Page {
