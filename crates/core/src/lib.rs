@@ -103,6 +103,8 @@ pub struct Parts {
     pub(crate) recent_failures: auth::abuse_limits::RecentFailures,
     /// The features that the operator has switched on or off.
     pub(crate) features: std::sync::OnceLock<features::Features>,
+    /// Runs the deployed scripts, if there are any.
+    pub(crate) script_runner: std::sync::OnceLock<Arc<dyn keyraft_model::script::Runner>>,
     /// The operator's settings that bind every realm.
     pub(crate) operator: std::sync::OnceLock<operator::OperatorSettings>,
     /// The addresses from which clients have presented their secrets to this node.
@@ -167,6 +169,7 @@ impl Core {
             abuse_counters: auth::abuse_limits::Counters::default(),
             recent_failures: auth::abuse_limits::RecentFailures::default(),
             features: std::sync::OnceLock::new(),
+            script_runner: std::sync::OnceLock::new(),
             operator: std::sync::OnceLock::new(),
             client_addresses: auth::abuse_limits::ClientAddresses::default(),
             keeps_masked_secrets: false.into(),

@@ -23,6 +23,7 @@ pub mod required_actions;
 pub mod role_index;
 pub mod saml_encryption;
 pub mod scope_parameters;
+pub(crate) mod session_ids;
 pub mod settings;
 pub mod sms;
 

@@ -12,4 +12,5 @@ pub mod keystores;
 pub mod mail;
 pub mod outbound;
 mod signed_requests;
+pub mod scripts;
 pub(crate) mod webhooks;

@@ -66,6 +66,8 @@ pub enum Query {
     UserByUsername(String),
     /// A user by email address.
     UserByEmail(String),
+    /// A client's service account.
+    ServiceAccount(ClientUuid),
     /// A user's links to identity providers, without their tokens.
     FederatedIdentities(UserId),
 }

@@ -1,17 +1,12 @@
-//! Derives a migrated session's internal id, and returns the id that applications know.
+//! Derives a migrated session's internal id.
 
-use std::ops::Range;
-
-use keyraft_cluster::{handle, session::UserSession};
+use keyraft_cluster::handle;
 use keyraft_crypto::{digest, encoding};
 use keyraft_model::{RealmId, UserId};
 
-/// The user session note that holds Keycloak's id of the session.
-pub const SID_NOTE: &str = "keycloak-sid";
-
-/// The position and the text that mark a derived id. A random id has them with a chance of 2^-36. The first and the
-/// last characters stay hashed, because indexes and buckets rely on their spread.
-const MARK: (Range<usize>, &str) = (17..23, "-moved");
+use crate::realm::session_ids::MARK;
+pub(super) use crate::realm::session_ids::is_internal;
+pub use crate::realm::session_ids::{SID_NOTE, public_sid};
 
 /// The length of a UUID, and of Keycloak's column.
 const KEYCLOAK_SID_MAX: usize = 36;
@@ -27,17 +22,6 @@ pub fn is_keycloak_sid(sid: &str) -> bool {
 /// It holds the user's slot, 98 bits of a hash and a fixed mark. Stored data depends on it, so it must never change.
 pub fn internal_sid(realm: &RealmId, user: &UserId, keycloak_sid: &str) -> String {
     in_slot(realm, handle::slot_of_user(realm, user), keycloak_sid)
-}
-
-/// Returns the id that tokens, logouts, events and APIs show for a session: Keycloak's if it was migrated.
-pub fn public_sid(session: &UserSession) -> &str {
-    let noted = if is_internal(&session.sid) { session.notes.get(SID_NOTE) } else { None };
-    noted.unwrap_or(&session.sid)
-}
-
-/// Whether this is the internal id of a migrated session.
-pub(super) fn is_internal(sid: &str) -> bool {
-    sid.get(MARK.0) == Some(MARK.1)
 }
 
 /// Only the slot depends on the user, so that a session in memory is found without knowing them.

@@ -1,0 +1,140 @@
+//! Runs deployed scripts, and decides which data they can read.
+//!
+//! Each entity is described field by field, so a new field reaches no script by accident. A secret among attributes,
+//! notes or parameters keeps its name and loses its value: a script that reads it fails rather than taking it as unset.
+
+mod entities;
+mod lookup;
+
+use std::sync::Arc;
+
+use http::HeaderMap;
+use keyraft_cluster::session::UserSession;
+use keyraft_model::{
+    Client, MultiAttributes,
+    script::{Call, Cause, Failure, Output, Request, Runner, Script, Snapshot},
+};
+
+use self::lookup::RealmLookup;
+use crate::{Core, RealmView, UserRecord};
+
+/// The names of headers, parameters and notes that hold a credential, in lower case.
+const CREDENTIALS: [&str; 18] = [
+    "auth_req_id",
+    "authorization",
+    "ciba_ping",
+    "code",
+    "code_verifier",
+    "cookie",
+    "device_code",
+    "dpop",
+    "id_token_hint",
+    "key",
+    "otp",
+    "proxy-authorization",
+    "recoverycodeinput",
+    "rpt",
+    "samlresponse",
+    "session_code",
+    "signature",
+    "totp",
+];
+
+/// The entities that a call is about.
+#[derive(Default)]
+pub struct Subject<'a> {
+    /// The user.
+    pub user: Option<&'a UserRecord>,
+    /// The client.
+    pub client: Option<&'a Client>,
+    /// The user session.
+    pub session: Option<&'a UserSession>,
+    /// The HTTP request, which may still hold credentials.
+    pub request: Option<Request>,
+}
+
+/// Describes the entities for a script, without their secrets.
+pub fn snapshot(realm: &RealmView, subject: Subject<'_>) -> Snapshot {
+    Snapshot {
+        realm: entities::realm(realm),
+        user: subject.user.map(entities::user).into(),
+        client: subject.client.map(entities::client).into(),
+        session: subject.session.map(entities::session).into(),
+        request: subject.request.map(without_credentials),
+    }
+}
+
+/// Converts headers for [`Request::headers`].
+pub fn headers(headers: &HeaderMap) -> MultiAttributes {
+    let mut all = MultiAttributes::default();
+    for (name, value) in headers {
+        all.entry(name.to_string()).or_default().push(String::from_utf8_lossy(value.as_bytes()).into_owned());
+    }
+    all
+}
+
+fn is_credential(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    CREDENTIALS.contains(&name.as_str())
+        || ["password", "secret"].iter().any(|part| name.contains(part))
+        || ["token", "assertion"].iter().any(|end| name.ends_with(end))
+}
+
+fn without_credentials(mut request: Request) -> Request {
+    let parts = [&mut request.headers, &mut request.query, &mut request.form];
+    for (name, values) in parts.into_iter().flatten().flatten() {
+        if is_credential(name) {
+            values.clear();
+        }
+    }
+    request
+}
+
+impl Core {
+    /// Sets the runner at startup. Later calls have no effect.
+    pub fn set_script_runner(&self, runner: Arc<dyn Runner>) {
+        self.script_runner.get_or_init(|| runner);
+    }
+
+    /// Runs a script, which can read further entities of `realm` and of no other.
+    ///
+    /// # Errors
+    /// The failure, which is already logged. The caller must refuse its request.
+    #[tracing::instrument(name = "script", skip_all, fields(script = %script.file))]
+    pub async fn run_script(
+        &self,
+        realm: &RealmView,
+        script: &Script,
+        snapshot: &Snapshot,
+        call: &Call,
+    ) -> Result<Output, Failure> {
+        let lookup = RealmLookup { core: self, realm };
+        let result = match self.script_runner.get() {
+            Some(runner) => runner.run(script, snapshot, call, &lookup).await,
+            None => Err(Failure::new(script, Cause::Unavailable, "this process runs no scripts")),
+        };
+        result.inspect_err(|error| tracing::warn!(realm = %realm.name, %error, "script failed"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn request_keeps_the_names_of_credentials_and_loses_their_values() {
+        let secret = ["Cookie", "password-new", "client_secret", "refresh_token", "client_assertion", "otp"];
+        let plain = ["username", "x-country-code"];
+        let fields = secret.iter().chain(&plain).map(|name| ((*name).to_owned(), vec!["v".to_owned()]));
+        let part: Option<MultiAttributes> = Some(fields.collect());
+        let request =
+            Request { headers: part.clone(), query: part.clone(), form: part, ..Request::default() };
+
+        let request = without_credentials(request);
+
+        for part in [request.headers, request.query, request.form].map(Option::unwrap) {
+            assert!(secret.iter().all(|name| part[*name].is_empty()), "{part:?}");
+            assert!(plain.iter().all(|name| part[*name] == ["v"]), "{part:?}");
+        }
+    }
+}

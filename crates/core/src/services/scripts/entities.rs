@@ -1,0 +1,135 @@
+//! Describes entities in the shapes of `crates/script/bindings/types.d.ts`. Each of the `properties` becomes a getter.
+
+use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_model::{Client, Group, Role};
+use serde_json::{Value, json};
+
+use super::is_credential;
+use crate::{RealmView, UserRecord, realm::session_ids::public_sid};
+
+/// An object of strings, in which a secret is `null`.
+fn strings<'a>(
+    all: impl IntoIterator<Item = (&'a String, &'a String)>,
+    is_secret: fn(&str) -> bool,
+) -> Value {
+    all.into_iter()
+        .map(|(name, value)| (name.as_str(), (!is_secret(name)).then_some(value.as_str())))
+        .collect()
+}
+
+pub(super) fn realm(realm: &RealmView) -> Value {
+    // Extensions keep whole configurations, with their secrets, under this prefix.
+    let is_secret = |name: &str| is_credential(name) || name.starts_with("_providerConfig");
+    json!({
+        "properties": {
+            "id": realm.id,
+            "name": realm.name,
+            "displayName": realm.display_name,
+            "displayNameHtml": realm.display_name_html,
+            "enabled": realm.enabled,
+            "defaultLocale": realm.default_locale,
+            "verifyEmail": realm.verify_email,
+            "accessTokenLifespan": realm.access_token_lifespan,
+            "ssoSessionIdleTimeout": realm.sso_session_idle_timeout,
+            "ssoSessionMaxLifespan": realm.sso_session_max_lifespan,
+        },
+        "attributes": strings(&realm.attributes, is_secret),
+        "defaultRole": realm.default_role,
+    })
+}
+
+pub(super) fn user(record: &UserRecord) -> Value {
+    let user = &record.user;
+    let credential_types: Option<Vec<_>> =
+        record.credentials.as_ref().map(|all| all.iter().map(|credential| &credential.kind).collect());
+    json!({
+        "properties": {
+            "id": user.id,
+            "username": user.username,
+            "firstName": user.first_name,
+            "lastName": user.last_name,
+            "email": user.email,
+            "emailVerified": user.email_verified,
+            "enabled": user.enabled,
+            "createdTimestamp": user.created_timestamp,
+            "federationLink": user.federation_link,
+            "serviceAccountClientLink": user.service_account_client,
+        },
+        "attributes": user.attributes,
+        "requiredActions": user.required_actions,
+        "roles": record.roles,
+        "groups": record.groups,
+        "credentialTypes": credential_types,
+    })
+}
+
+pub(super) fn federated_identities(record: &UserRecord) -> Value {
+    let links = record.user.federated_identities().map(|link| {
+        json!({"identityProvider": link.identity_provider, "userId": link.user_id, "userName": link.user_name})
+    });
+    links.collect()
+}
+
+pub(super) fn client(client: &Client) -> Value {
+    json!({
+        "properties": {
+            "id": client.id,
+            "clientId": client.client_id,
+            "name": client.name,
+            "description": client.description,
+            "protocol": client.protocol,
+            "rootUrl": client.root_url,
+            "baseUrl": client.base_url,
+            "enabled": client.enabled,
+            "publicClient": client.public_client,
+            "serviceAccountsEnabled": client.service_accounts_enabled,
+        },
+        "attributes": strings(&client.attributes, Client::is_secret_attribute),
+        "redirectUris": client.redirect_uris,
+    })
+}
+
+pub(super) fn session(session: &UserSession) -> Value {
+    let clients = session.clients.iter().map(|(id, of_client)| {
+        let mut notes = strings(&of_client.notes, is_credential);
+        notes["scope"] = of_client.scope.as_str().into();
+        let properties =
+            json!({"redirectUri": of_client.redirect_uri, "timestamp": of_client.last_use.secs()});
+        (id.as_str(), json!({"properties": properties, "notes": notes}))
+    });
+    json!({
+        "properties": {
+            "id": public_sid(session),
+            "ipAddress": session.ip_address,
+            "started": session.started.secs(),
+            "lastSessionRefresh": session.last_use.secs(),
+            "rememberMe": session.remember_me,
+            "offline": session.kind == Kind::Offline,
+        },
+        "notes": strings(&session.notes, is_credential),
+        "clients": clients.collect::<Value>(),
+    })
+}
+
+pub(super) fn role(role: &Role) -> Value {
+    json!({
+        "properties": {"id": role.id, "name": role.name, "description": role.description},
+        "attributes": role.attributes,
+        "client": role.client,
+        "composites": role.composites,
+    })
+}
+
+pub(super) fn group(realm: &RealmView, group: &Group) -> Value {
+    json!({
+        "properties": {
+            "id": group.id,
+            "name": group.name,
+            "description": group.description,
+            "parentId": group.parent,
+        },
+        "attributes": group.attributes,
+        "roles": group.roles,
+        "path": realm.groups.path(&group.id),
+    })
+}
