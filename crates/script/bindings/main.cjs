@@ -1,0 +1,91 @@
+// Defines the globals of a call, runs the script and collects its result.
+/* global host */
+/** @import { Dynamic, Input } from "./types" */
+
+const { itemsOf, plain, state, traitsOf, unsupported } = require("./object.cjs");
+const { user } = require("./user.cjs");
+
+/** @type {Dynamic} */
+const globals = globalThis;
+const { stringify } = JSON;
+
+/** The methods of `java.lang.String` that JavaScript's strings lack, or lacked in Nashorn. */
+const STRING_METHODS = `chars codePoints compareTo compareToIgnoreCase contains contentEquals equals equalsIgnoreCase
+  formatted getBytes getClass hashCode intern isBlank isEmpty lines matches regionMatches replaceAll replaceFirst strip
+  stripLeading stripTrailing subSequence toCharArray`;
+
+/** Defines properties that are made at their first use. @type {(on: object, all: Record<string, () => unknown>) => void} */
+function defineLazily(on, all) {
+  for (const [name, make] of Object.entries(all)) {
+    /** @type {unknown[] | undefined} */
+    let made;
+    Object.defineProperty(on, name, {
+      configurable: true,
+      get: () => (made ??= [make()])[0],
+      set(value) {
+        made = [value];
+      },
+    });
+  }
+}
+
+for (const name of STRING_METHODS.split(/\s+/)) {
+  defineLazily(String.prototype, { [name]: () => require("./string.cjs").method(name) });
+}
+for (const name of ["java", "javax", "org", "com"]) {
+  defineLazily(globals, { [name]: () => require("./classes.cjs").javaPackage(name) });
+}
+for (const name of ["load", "loadWithNewGlobal", "JavaImporter", "JSAdapter", "exit", "quit"]) {
+  defineLazily(globals, { [name]: () => unsupported(name) });
+}
+defineLazily(globals, {
+  Java: () => require("./classes.cjs").Java,
+  Packages: () => require("./classes.cjs").javaPackage(""),
+  print: () => require("./log.cjs").print,
+});
+// `src/syntax.rs` rewrites `for each` to call this.
+globals.__each = (/** @type {object?} */ all) => (traitsOf.has(all) ? itemsOf(all) : Object.values(all ?? []));
+// The script's own frame must stay in the trace, below those of the bindings.
+Error.stackTraceLimit = 50;
+
+/** @type {(input: Input) => Record<string, () => unknown>} */
+function bindings(input) {
+  const { call } = input;
+  if (call.kind === "policy") return { $evaluation: () => require("./policy.cjs").evaluation(call.input) };
+  const sessions = () => require("./session.cjs");
+  const common = { user: () => user(input.user), realm: () => require("./realm.cjs").realm };
+  if (call.kind === "authenticate") return { ...common, ...require("./authenticator.cjs").bindings };
+  return {
+    ...common,
+    userSession: () => sessions().userSession(),
+    keycloakSession: () => sessions().keycloakSession,
+    ...(call.kind === "saml"
+      ? { clientSession: () => sessions().clientSession(input.client?.properties.id ?? "") }
+      : { [call.kind]: () => require("./token.cjs")[call.kind](call.input) }),
+  };
+}
+
+/** @type {(source: string, input: Input) => unknown} */
+function execute(source, input) {
+  defineLazily(globals, bindings(input));
+  const value = host.evaluate(source);
+  if (input.call.kind === "policy") return null;
+  if (input.call.kind !== "authenticate") return plain(value);
+  if (typeof globals.authenticate !== "function") throw new TypeError("the function authenticate is not defined");
+  globals.authenticate(require("./authenticator.cjs").context);
+  return null;
+}
+
+/** Returns `Output` of `model/script/call.rs` as JSON. @type {(source: string, input: Input) => string} */
+module.exports = (source, input) => {
+  state.input = input;
+  let value;
+  try {
+    value = execute(source, input);
+    state.finish?.();
+  } catch (error) {
+    throw state.fatal ?? error;
+  }
+  if (state.fatal) throw state.fatal;
+  return stringify({ value, verdict: state.verdict, effects: state.effects });
+};

@@ -1,0 +1,132 @@
+//! Shares a bounded number of worker processes among the scripts.
+
+use std::{
+    collections::HashMap,
+    path::PathBuf,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use keyraft_model::script::{Call, Catalog, Cause, Failure, Lookup, Output, Pending, Runner, Script, Snapshot};
+use serde::Serialize;
+use tokio::{
+    sync::{Semaphore, SemaphorePermit},
+    time::timeout,
+};
+
+use crate::{
+    process::Process,
+    protocol::{Fault, Job, Limits, one_line},
+};
+
+/// One script gets at most this fraction of the workers, so that an endless one leaves the rest to the others.
+const SHARES: usize = 4;
+/// The time that a call may take beyond its processor time: for lookups, and for waiting on a busy machine.
+const GRACE: Duration = Duration::from_secs(4);
+const MAX_FAILURE_CHARS: usize = 200;
+
+/// The settings of a [`Pool`].
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// The binary that understands [`crate::WORKER_COMMAND`].
+    pub program: PathBuf,
+    /// The most workers.
+    pub workers: usize,
+    /// The resources of one call.
+    pub limits: Limits,
+}
+
+/// The workers of a server. One is started when a call finds none idle.
+pub struct Pool {
+    settings: Settings,
+    workers: Semaphore,
+    /// Each script's share of the workers, by provider id.
+    shares: HashMap<&'static str, Semaphore>,
+    idle: Mutex<Vec<Process>>,
+}
+
+/// `Input` in `bindings/types.d.ts`.
+#[derive(Serialize)]
+struct Input<'a> {
+    name: &'a str,
+    description: &'a str,
+    #[serde(flatten)]
+    snapshot: &'a Snapshot,
+    call: &'a Call,
+}
+
+impl Pool {
+    /// Creates a pool for the scripts of a catalog, without starting a process.
+    pub fn new(catalog: Catalog, settings: Settings) -> Self {
+        let share = (settings.workers / SHARES).max(1);
+        Self {
+            workers: Semaphore::new(settings.workers),
+            shares: catalog.all().iter().map(|script| (script.id.as_str(), Semaphore::new(share))).collect(),
+            idle: Mutex::default(),
+            settings,
+        }
+    }
+
+    async fn call(&self, script: &Script, input: Input<'_>, lookup: &dyn Lookup) -> Result<Output, Fault> {
+        let limits = self.settings.limits;
+        let deadline = limits.time + GRACE;
+        let admitted = timeout(deadline, self.admit(script)).await.ok().flatten();
+        let _permits = admitted.ok_or_else(|| Fault::new(Cause::Busy, "no worker became free in time"))?;
+        let mut process = self.take_idle().map_or_else(|| Process::start(&self.settings.program), Ok)?;
+        let job = Job { source: script.source.as_str().into(), limits, input };
+        let result = timeout(deadline, process.call(&script.file, &job, lookup))
+            .await
+            .map_err(|_| Fault::new(Cause::Timeout, format!("killed after {} ms", deadline.as_millis())))??;
+        // An engine that was stopped at a limit is not trusted with another call.
+        if matches!(result, Ok(_) | Err(Fault { cause: Cause::Exception, .. })) {
+            self.idle().push(process);
+        }
+        result
+    }
+
+    /// Waits for the script's share first, so that its backlog stays out of the common queue.
+    async fn admit(&self, script: &Script) -> Option<[SemaphorePermit<'_>; 2]> {
+        let share = self.shares.get(script.id.as_str())?.acquire().await.ok()?;
+        Some([share, self.workers.acquire().await.ok()?])
+    }
+
+    fn take_idle(&self) -> Option<Process> {
+        std::iter::from_fn(|| self.idle().pop()).find_map(|mut process| process.is_running().then_some(process))
+    }
+
+    fn idle(&self) -> MutexGuard<'_, Vec<Process>> {
+        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Runner for Pool {
+    fn run<'a>(
+        &'a self,
+        script: &'a Script,
+        snapshot: &'a Snapshot,
+        call: &'a Call,
+        lookup: &'a dyn Lookup,
+    ) -> Pending<'a, Result<Output, Failure>> {
+        Box::pin(async move {
+            let input = Input { name: &script.name, description: &script.description, snapshot, call };
+            let result = self.call(script, input, lookup).await;
+            let outcome = result.as_ref().map_or_else(|fault| label(fault.cause), |_| "ok");
+            metrics::counter!("keyraft_script_calls_total", "script" => script.file.clone(), "outcome" => outcome)
+                .increment(1);
+            result.map_err(|Fault { cause, line, message }| Failure {
+                line,
+                ..Failure::new(script, cause, one_line(&message, MAX_FAILURE_CHARS))
+            })
+        })
+    }
+}
+
+fn label(cause: Cause) -> &'static str {
+    match cause {
+        Cause::Exception => "exception",
+        Cause::Timeout => "timeout",
+        Cause::Memory => "memory",
+        Cause::Busy => "busy",
+        Cause::Unavailable => "unavailable",
+    }
+}
