@@ -53,14 +53,14 @@ pub(crate) async fn with_hasher(options: &[&str]) -> Result<(Keyraft, Hasher)> {
         Some(url) => options.push(url),
         None => copy_first_start(&folder.0, &options).await?,
     }
-    let server = Server::start(&folder.0, &options).await?;
+    let server = Server::start(BINARY, &folder.0, &options).await?;
     let hasher = server.hasher();
     Ok((Keyraft::in_process(Running { server, folder, _database: database })?, hasher))
 }
 
 /// A server in this process on SQLite in `data`, which outlives it.
 pub(crate) async fn in_process_on(data: &Path, options: &[&str]) -> Result<Keyraft> {
-    let server = Server::start(data, &[&["--bootstrap-admin-password=admin"], options].concat()).await?;
+    let server = Server::start(BINARY, data, &[&["--bootstrap-admin-password=admin"], options].concat()).await?;
     Keyraft::in_process(Running { server, folder: Folder::new()?, _database: None })
 }
 
@@ -71,7 +71,7 @@ async fn copy_first_start(to: &Path, options: &[&str]) -> Result<()> {
     let files = known.entry(options.join(" ")).or_default();
     if files.is_empty() {
         let first = Folder::new()?;
-        drop(Server::start(&first.0, options).await?);
+        drop(Server::start(BINARY, &first.0, options).await?);
         *files = read_files(&first.0, Path::new(""))?;
     }
     for (path, contents) in files {

@@ -307,6 +307,10 @@ pub(crate) fn build_core(
     let core = Core::with_disk_cache(store, cluster, hasher, keys, outbound, copies);
     config.vault.open(&core.vault)?;
     core.set_features(config.features);
+    if let Some(pool) = config.script_pool().context("failed to find the binary for script workers")? {
+        tracing::info!(count = config.features.deployed_scripts.all().len(), "loaded script providers");
+        core.set_script_runner(std::sync::Arc::new(pool));
+    }
     core.set_operator_settings(config.operator_settings());
     core.admin().set_document_limits(config.cimd.limits());
     Ok(core)

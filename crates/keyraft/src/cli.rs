@@ -42,6 +42,9 @@ pub(crate) enum Command {
         #[command(flatten)]
         settings: Settings,
     },
+    /// Run scripts for the server that started this process.
+    #[command(name = keyraft_script::WORKER_COMMAND, hide = true)]
+    ScriptWorker,
     /// Do nothing, for scripts that run `kc.sh build`: Keyraft has no build step.
     Build {
         /// The settings.

@@ -45,12 +45,12 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts a server on the data folder `data`, with further options of `start-dev`.
+    /// Starts a server on the data folder `data`, with further options of `start-dev`. Scripts run in `binary`.
     ///
     /// # Errors
     /// Fails where `start-dev` would.
-    pub async fn start(data: &Path, options: &[&str]) -> anyhow::Result<Self> {
-        let config = config(data, options)?;
+    pub async fn start(binary: &str, data: &Path, options: &[&str]) -> anyhow::Result<Self> {
+        let config = Config { binary: Some(binary.into()), ..config(data, options)? };
         let (log, stop) = (LogBuffer::default(), Stop::new());
         let (ready, started) = oneshot::channel();
         let thread = thread::spawn({

@@ -41,6 +41,7 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
         Command::StartDev(options) => start::run(Mode::Dev, options),
         Command::Start(options) => start::run(Mode::Production, options),
         Command::Health { settings } => health::run(settings),
+        Command::ScriptWorker => Ok(keyraft_script::serve()?),
         Command::Build { settings } => build::run(settings),
         Command::ShowConfig { look, .. } => config::run(ConfigCommand::Show(look)),
         Command::Config { verb } => config::run(verb),

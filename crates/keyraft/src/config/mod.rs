@@ -26,6 +26,7 @@ mod problem;
 mod production;
 mod providers;
 mod proxy;
+mod scripts;
 pub(crate) mod reference;
 pub(crate) mod section;
 pub(crate) mod setting;
@@ -61,6 +62,7 @@ pub(crate) use self::{
     problem::{Problem, Problems},
     production::weakness,
     providers::Providers,
+    scripts::Scripts,
     proxy::Proxy,
     sources::Sources,
     themes::Themes,
@@ -115,6 +117,10 @@ pub(crate) struct Config {
     pub themes: Themes,
     /// The folder of theme and script JARs.
     pub providers: Providers,
+    /// Limits for script providers.
+    pub scripts: Scripts,
+    /// The Keyraft binary, if this process is another program.
+    pub binary: Option<std::path::PathBuf>,
     /// The port for probes and metrics.
     pub management: Management,
     /// The database.
@@ -157,7 +163,7 @@ pub(crate) struct Loaded {
 }
 
 /// Returns the table of settings, in the order of the reference.
-pub(crate) fn sections() -> [&'static Section; 21] {
+pub(crate) fn sections() -> [&'static Section; 22] {
     [
         General::SECTION,
         Hostname::SECTION,
@@ -174,6 +180,7 @@ pub(crate) fn sections() -> [&'static Section; 21] {
         Events::SECTION,
         Themes::SECTION,
         Providers::SECTION,
+        Scripts::SECTION,
         Management::SECTION,
         Database::SECTION,
         Cluster::SECTION,
@@ -232,6 +239,8 @@ impl Config {
             events: Events::read(v, mode, p),
             themes: Themes::read(v, mode, p),
             providers: Providers::read(v, mode, p),
+            scripts: Scripts::read(v, mode, p),
+            binary: None,
             management: Management::read(v, mode, p),
             database: Database::read(v, mode, p),
             cluster: Cluster::read(v, mode, p),
@@ -274,6 +283,7 @@ impl Config {
         warnings.extend(values.ambiguous.iter().map(|label| {
             format!("{label} is taken literally, whereas Keycloak reads $$ and ${{…}} in it; a KCRAW_ variable is literal in both")
         }));
+        config.load_scripts(&mut problems);
         check::check(&config, &mut problems, &mut warnings);
         Loaded { config, problems, warnings, values }
     }

@@ -1,6 +1,7 @@
 //! Reads `--features`, `--features-disabled` and `--feature-<name>`.
 
 use keyraft_core::features::{AdminPermissions, Features};
+use keyraft_model::script::Catalog;
 
 use super::{
     ignored::{Ignored, effective},
@@ -9,7 +10,7 @@ use super::{
 use crate::features::Feature;
 
 /// The advice for feature options that have no effect.
-pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, ciba, cimd, client-auth-federated, device-flow, impersonation, jwt-authorization-grant, kubernetes-service-accounts, parameterized-scopes, resource-indicators, spiffe, token-exchange and token-exchange-standard can be switched";
+pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, ciba, cimd, client-auth-federated, device-flow, impersonation, jwt-authorization-grant, kubernetes-service-accounts, parameterized-scopes, resource-indicators, scripts, spiffe, token-exchange and token-exchange-standard can be switched";
 
 const ENABLED: &str = "KC_FEATURES";
 const DISABLED: &str = "KC_FEATURES_DISABLED";
@@ -25,9 +26,11 @@ const JWT_GRANT: &str = "jwt-authorization-grant";
 const CIBA: &str = "ciba";
 const FEDERATED_CLIENTS: &str = "client-auth-federated";
 const KUBERNETES: &str = "kubernetes-service-accounts";
+const SCRIPTS: &str = "scripts";
 const SPIFFE: &str = "spiffe";
 /// The features that change what operations do, as opposed to those that only have endpoints.
-const OF_CORE: [&str; 12] = [
+const OF_CORE: [&str; 13] = [
+    SCRIPTS,
     JWT_GRANT,
     CIBA,
     FEDERATED_CLIENTS,
@@ -92,6 +95,8 @@ pub(crate) fn of_core(options: &[Ignored]) -> Features {
         admin: serves(Feature::Admin),
         device_flow: serves(Feature::DeviceFlow),
         impersonation: serves(Feature::Impersonation),
+        scripts: state(SCRIPTS).unwrap_or(is_preview),
+        deployed_scripts: Catalog::default(),
     }
 }
 
@@ -112,6 +117,7 @@ pub(crate) fn options_of(features: Features) -> Vec<String> {
         (FEDERATED_CLIENTS, "disabled", !features.federated_client_authentication),
         (KUBERNETES, "disabled", !features.kubernetes_service_accounts),
         (SPIFFE, "enabled", features.spiffe),
+        (SCRIPTS, "enabled", features.scripts),
     ];
     let set = values.into_iter().filter(|(_, _, is_set)| *is_set);
     set.map(|(name, value, _)| format!("--feature-{name}={value}")).collect()

@@ -1,0 +1,71 @@
+//! The limits of script providers, and their loading at startup.
+
+use std::{io, path::PathBuf, time::Duration};
+
+use keyraft_model::script::Catalog;
+use keyraft_script::{Limits, Pool, Settings};
+
+use super::{Config, problem::Problem, section::section};
+
+section! {
+    /// Limits for the script providers that `--features=scripts` runs.
+    pub Scripts in "scripts" {
+        /// Most worker processes, from 4 to 256. One script can occupy a quarter of them.
+        ///
+        /// Default: `16`. Env `KEYRAFT_SCRIPTS_WORKERS`.
+        workers: u16 = "SCRIPTS_WORKERS", "16";
+        /// Processor time of one call, from 50ms to 5m.
+        ///
+        /// Default: `1s`. Env `KEYRAFT_SCRIPTS_TIME_LIMIT`.
+        time_limit: Duration = "SCRIPTS_TIME_LIMIT", "1s";
+        /// JavaScript heap of one call in MiB, from 4 to 1024.
+        ///
+        /// Default: `16`. Env `KEYRAFT_SCRIPTS_MEMORY_MIB`.
+        memory_mib: u16 = "SCRIPTS_MEMORY_MIB", "16";
+    }
+}
+
+impl Scripts {
+    fn problems(&self) -> impl Iterator<Item = Problem> {
+        let ranges = [
+            ("scripts.workers", (4..=256).contains(&self.workers), "4 to 256"),
+            ("scripts.time_limit", (50..=300_000).contains(&self.time_limit.as_millis()), "50ms to 5m"),
+            ("scripts.memory_mib", (4..=1024).contains(&self.memory_mib), "4 to 1024"),
+        ];
+        let invalid = ranges.into_iter().filter(|(_, is_valid, _)| !is_valid);
+        invalid.map(|(key, _, range)| Problem::new(key, "is out of range", format!("Set a value from {range}.")))
+    }
+}
+
+impl Config {
+    /// Reads the scripts of the providers folder into the features, if `scripts` is on.
+    pub(super) fn load_scripts(&mut self, problems: &mut Vec<Problem>) {
+        problems.extend(self.scripts.problems());
+        let Some(folder) = self.providers.folder(&self.general).filter(|_| self.features.scripts) else { return };
+        match keyraft_script::load(&folder) {
+            Ok(scripts) => self.features.deployed_scripts = Catalog::leak(scripts),
+            Err(error) => problems.push(Problem::new(
+                "providers.dir",
+                format!("the scripts cannot be loaded: {error}"),
+                "Correct that file, or remove it from the folder.",
+            )),
+        }
+    }
+
+    /// Returns the pool that runs the deployed scripts, if there are any.
+    pub(crate) fn script_pool(&self) -> io::Result<Option<Pool>> {
+        let catalog = self.features.deployed_scripts;
+        if catalog.all().is_empty() {
+            return Ok(None);
+        }
+        let program = self.binary.clone().map_or_else(own_binary, Ok)?;
+        let limits = Limits { time: self.scripts.time_limit, memory_bytes: usize::from(self.scripts.memory_mib) << 20 };
+        Ok(Some(Pool::new(catalog, Settings { program, workers: self.scripts.workers.into(), limits })))
+    }
+}
+
+/// Prefers Linux's link, which leads to the running version even after an upgrade has replaced the file.
+fn own_binary() -> io::Result<PathBuf> {
+    let link = PathBuf::from("/proc/self/exe");
+    if link.exists() { Ok(link) } else { std::env::current_exe() }
+}
