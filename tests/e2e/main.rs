@@ -114,6 +114,7 @@ mod reset_links;
 mod restore;
 mod restrictions;
 mod saml;
+mod scripts;
 mod second_factor;
 mod self_registered;
 mod server;

@@ -77,7 +77,8 @@ async fn sign_in(keyraft: &Keyraft) -> Result<Vec<Chain>> {
 
 /// Writes the changes that only the Raft log has to the database. A shutdown does not wait for that.
 async fn flush(data: &Path) -> Result<()> {
-    let server = Server::start(env!("CARGO_BIN_EXE_keyraft"), data, &["--bootstrap-admin-password=admin"]).await?;
+    let server =
+        Server::start(env!("CARGO_BIN_EXE_keyraft"), data, &["--bootstrap-admin-password=admin"]).await?;
     let flushed = async {
         while server.dirty_count() > 0 {
             tokio::time::sleep(Duration::from_millis(20)).await;

@@ -60,7 +60,8 @@ pub(crate) async fn with_hasher(options: &[&str]) -> Result<(Keyraft, Hasher)> {
 
 /// A server in this process on SQLite in `data`, which outlives it.
 pub(crate) async fn in_process_on(data: &Path, options: &[&str]) -> Result<Keyraft> {
-    let server = Server::start(BINARY, data, &[&["--bootstrap-admin-password=admin"], options].concat()).await?;
+    let server =
+        Server::start(BINARY, data, &[&["--bootstrap-admin-password=admin"], options].concat()).await?;
     Keyraft::in_process(Running { server, folder: Folder::new()?, _database: None })
 }
 

@@ -11,6 +11,6 @@ pub(crate) mod key_rotation;
 pub mod keystores;
 pub mod mail;
 pub mod outbound;
-mod signed_requests;
 pub mod scripts;
+mod signed_requests;
 pub(crate) mod webhooks;

@@ -21,7 +21,7 @@ use keyraft_crypto::{
     jose::jwe::{ContentEncryption, KeyManagement},
     keys::Algorithm,
 };
-use keyraft_model::{ProviderDescriptor, component::USER_PROFILE_PROVIDER};
+use keyraft_model::{ProviderDescriptor, component::USER_PROFILE_PROVIDER, script};
 
 use crate::grants::GrantType;
 
@@ -164,6 +164,23 @@ pub fn providers() -> Vec<Spi> {
     ]
 }
 
+/// Lists the providers by SPI, with the deployed scripts.
+pub fn providers_with(scripts: script::Catalog) -> Vec<Spi> {
+    let mut all = providers();
+    for script in scripts.all() {
+        let name = match script.kind {
+            script::Kind::Authenticator => "authenticator",
+            script::Kind::OidcMapper | script::Kind::SamlMapper => "protocol-mapper",
+            script::Kind::Policy => "policy",
+        };
+        match all.iter_mut().find(|spi| spi.name == name) {
+            Some(spi) => spi.providers.push((script.id.as_str(), true)),
+            None => all.push(Spi::running(name, [script.id.as_str()])),
+        }
+    }
+    all
+}
+
 /// Lists the social identity providers, or the others. As in a stock Keycloak, the preview type `spiffe` is left out.
 pub fn identity_providers(is_social: bool) -> impl Iterator<Item = &'static identity_providers::Provider> {
     identity_providers::providers()
@@ -201,12 +218,7 @@ mod tests {
 
         assert_eq!(
             unbuilt,
-            [
-                "DOCKER",
-                "INSTAGRAM_BROKER",
-                "PASSKEYS_CONDITIONAL_UI_AUTHENTICATOR",
-                "TWITTER_BROKER"
-            ]
+            ["DOCKER", "INSTAGRAM_BROKER", "PASSKEYS_CONDITIONAL_UI_AUTHENTICATOR", "TWITTER_BROKER"]
         );
         let mut switched = features(Features { device_flow: false, ..switches });
         assert!(switched.any(|feature| feature.name == "DEVICE_FLOW" && !feature.is_enabled));

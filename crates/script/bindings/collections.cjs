@@ -24,10 +24,7 @@ const indexed = (items) => ({
   items: () => items,
   plain: () => items,
   keys: () => Object.keys(items),
-  read(key) {
-    if (key === "length") return items.length;
-    return /^-?\d+$/.test(key) ? (items[checked(key, items.length)] ?? null) : undefined;
-  },
+  read: (key) => (Object.hasOwn(items, key) ? (Reflect.get(items, key) ?? null) : undefined),
   write: (key, value) => (items[checked(key, items.length)] = value),
 });
 

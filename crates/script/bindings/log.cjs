@@ -23,4 +23,6 @@ for (const [name, level] of Object.entries(LEVELS)) {
   methods[`${accessor("is", name)}Enabled`] = () => level !== "debug";
 }
 
-module.exports = { logger: javaObject("Logger", methods), print: methods.info };
+const logger = javaObject("Logger", methods);
+
+module.exports = { logger, print: variadic(logger.info) };

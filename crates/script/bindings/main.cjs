@@ -8,6 +8,8 @@ const { user } = require("./user.cjs");
 /** @type {Dynamic} */
 const globals = globalThis;
 const { stringify } = JSON;
+/** The last string that was thrown, with the stack that a string lacks. @type {Error | undefined} */
+let tracedText;
 
 /** The methods of `java.lang.String` that JavaScript's strings lack, or lacked in Nashorn. */
 const STRING_METHODS = `chars codePoints compareTo compareToIgnoreCase contains contentEquals equals equalsIgnoreCase
@@ -32,7 +34,7 @@ function defineLazily(on, all) {
 for (const name of STRING_METHODS.split(/\s+/)) {
   defineLazily(String.prototype, { [name]: () => require("./string.cjs").method(name) });
 }
-for (const name of ["java", "javax", "org", "com"]) {
+for (const name of ["java", "javax", "jakarta", "org", "com"]) {
   defineLazily(globals, { [name]: () => require("./classes.cjs").javaPackage(name) });
 }
 for (const name of ["load", "loadWithNewGlobal", "JavaImporter", "JSAdapter", "exit", "quit"]) {
@@ -43,7 +45,12 @@ defineLazily(globals, {
   Packages: () => require("./classes.cjs").javaPackage(""),
   print: () => require("./log.cjs").print,
 });
-// `src/syntax.rs` rewrites `for each` to call this.
+// `src/syntax.rs` rewrites `throw` and `for each` to call these.
+Object.defineProperty(globals, "__thrown", {
+  set(value) {
+    if (typeof value === "string") tracedText = new Error(value);
+  },
+});
 globals.__each = (/** @type {object?} */ all) => (traitsOf.has(all) ? itemsOf(all) : Object.values(all ?? []));
 // The script's own frame must stay in the trace, below those of the bindings.
 Error.stackTraceLimit = 50;
@@ -65,12 +72,15 @@ function bindings(input) {
   };
 }
 
+/** In Nashorn, `exports = 1; if (false) {}` has the value 1, and `var exports = 1` has none. */
+const assignedExports = () => (Object.getOwnPropertyDescriptor(globals, "exports")?.configurable ? globals.exports : null);
+
 /** @type {(source: string, input: Input) => unknown} */
 function execute(source, input) {
   defineLazily(globals, bindings(input));
   const value = host.evaluate(source);
   if (input.call.kind === "policy") return null;
-  if (input.call.kind !== "authenticate") return plain(value);
+  if (input.call.kind !== "authenticate") return plain(value === undefined ? assignedExports() : value);
   if (typeof globals.authenticate !== "function") throw new TypeError("the function authenticate is not defined");
   globals.authenticate(require("./authenticator.cjs").context);
   return null;
@@ -84,7 +94,7 @@ module.exports = (source, input) => {
     value = execute(source, input);
     state.finish?.();
   } catch (error) {
-    throw state.fatal ?? error;
+    throw state.fatal ?? (tracedText?.message === error ? tracedText : error);
   }
   if (state.fatal) throw state.fatal;
   return stringify({ value, verdict: state.verdict, effects: state.effects });

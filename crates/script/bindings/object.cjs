@@ -51,8 +51,9 @@ function javaObject(type, methods, traits = {}, target = {}) {
     const getter = own(methods, accessor("get", key)) ?? own(methods, accessor("is", key));
     if (getter?.length === 0) return getter() ?? null;
     if (key === "toJSON") return () => undefined;
-    if (traits.removed?.includes(key)) return undefined;
-    return traits.types?.includes("Map") ? null : unsupported(`${type}.${key}`);
+    // As in Nashorn, a missing element is undefined.
+    const isElement = traits.types?.includes("Map") || (traits.items && /^-?\d+$/.test(key));
+    return isElement || traits.removed?.includes(key) ? undefined : unsupported(`${type}.${key}`);
   }
 
   /** @param {symbol} key */

@@ -10,7 +10,7 @@ const PROPERTIES = {
   id: "jti", issuer: "iss", subject: "sub", type: "typ", issuedFor: "azp", sessionId: "sid", nonce: "nonce",
   acr: "acr", scope: "scope", exp: "exp", iat: "iat", nbf: "nbf", auth_time: "auth_time",
 };
-/** Properties too, but Keycloak's mappers write these among the other claims, so only their setters are imitated. */
+/** Properties too, but Keycloak's mappers write these among the other claims, so each is null until a script sets it. */
 const PROFILE = {
   name: "name", givenName: "given_name", familyName: "family_name", preferredUsername: "preferred_username",
   email: "email", emailVerified: "email_verified", picture: "picture", locale: "locale",
@@ -54,7 +54,10 @@ function token(claims) {
     methods[accessor("set", property)] = (value) => void (fields[claim] = value);
   }
   for (const [property, claim] of Object.entries(PROFILE)) {
-    methods[accessor("set", property)] = (value) => methods.setOtherClaims(claim, value);
+    /** @type {unknown} */
+    let assigned;
+    methods[accessor("get", property)] = () => assigned;
+    methods[accessor("set", property)] = (value) => methods.setOtherClaims(claim, (assigned = value));
   }
   if (fields.realm_access) fields.realm_access = roleAccess(fields.realm_access);
   const clients = map(Object.entries(fields.resource_access ?? {}).map(([id, of]) => [id, roleAccess(of)]));

@@ -64,7 +64,10 @@ impl Descriptor {
             (Kind::SamlMapper, self.saml_mappers),
             (Kind::Policy, self.policies),
         ];
-        lists.into_iter().flat_map(|(kind, list)| list.into_iter().flatten().map(move |one| (kind, one))).collect()
+        lists
+            .into_iter()
+            .flat_map(|(kind, list)| list.into_iter().flatten().map(move |one| (kind, one)))
+            .collect()
     }
 }
 
@@ -77,7 +80,8 @@ pub fn load(folder: &Path) -> Result<Vec<Script>, LoadError> {
         .map_err(|error| LoadError { origin: folder.display().to_string(), fault: Fault::Folder(error) })?;
     let mut scripts = Vec::new();
     for source in sources {
-        add_scripts(&source, &mut scripts).map_err(|fault| LoadError { origin: source.name().to_owned(), fault })?;
+        add_scripts(&source, &mut scripts)
+            .map_err(|fault| LoadError { origin: source.name().to_owned(), fault })?;
     }
     Ok(scripts)
 }
@@ -110,8 +114,9 @@ fn add_scripts(source: &Source, scripts: &mut Vec<Script>) -> Result<(), Fault> 
 }
 
 fn read(source: &Source, files: &[&str]) -> Result<Contents, Fault> {
-    let is_wanted =
-        |path: &str| files.iter().any(|file| *file == path || (path.ends_with('/') && file.starts_with(path)));
+    let is_wanted = |path: &str| {
+        files.iter().any(|file| *file == path || (path.ends_with('/') && file.starts_with(path)))
+    };
     let mut contents = source.read(LIMITS, is_wanted)?;
     let mut refused = std::mem::take(&mut contents.refused).into_iter();
     match refused.find(|(path, _)| files.iter().any(|file| Path::new(file).starts_with(path))) {

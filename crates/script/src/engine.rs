@@ -17,9 +17,25 @@ macro_rules! modules {
 
 /// The bindings. Each call compiles only those that it uses.
 const MODULES: &[(&str, &str)] = modules![
-    "authenticator.cjs", "classes.cjs", "client.cjs", "collections.cjs", "group.cjs", "keycloak-classes.cjs",
-    "log.cjs", "main.cjs", "map.cjs", "object.cjs", "policy.cjs", "realm.cjs", "request.cjs", "role.cjs",
-    "session.cjs", "stream.cjs", "string.cjs", "token.cjs", "user.cjs"
+    "authenticator.cjs",
+    "classes.cjs",
+    "client.cjs",
+    "collections.cjs",
+    "group.cjs",
+    "keycloak-classes.cjs",
+    "log.cjs",
+    "main.cjs",
+    "map.cjs",
+    "object.cjs",
+    "policy.cjs",
+    "realm.cjs",
+    "request.cjs",
+    "role.cjs",
+    "session.cjs",
+    "stream.cjs",
+    "string.cjs",
+    "token.cjs",
+    "user.cjs"
 ];
 
 /// Defines `require`, and returns the exports of `main.cjs`.
@@ -78,7 +94,11 @@ impl Engine {
         let result = self.0.with(|ctx| call(&ctx, source, input).map_err(|error| fault(&ctx, error)));
         if is_late.get() {
             let message = format!("used more than {} ms of processor time", limits.time.as_millis());
-            return Err(Fault { cause: Cause::Timeout, line: result.err().and_then(|fault| fault.line), message });
+            return Err(Fault {
+                cause: Cause::Timeout,
+                line: result.err().and_then(|fault| fault.line),
+                message,
+            });
         }
         serde_json::from_str(&result?)
             .map_err(|error| Fault::new(Cause::Exception, format!("the result is not valid: {error}")))
@@ -144,7 +164,9 @@ fn call(ctx: &Ctx<'_>, source: &str, input: &str) -> rquickjs::Result<String> {
 fn fault(ctx: &Ctx<'_>, error: rquickjs::Error) -> Fault {
     let text = |value: &Value<'_>| value.get::<Coerced<String>>().ok().map(|text| text.0);
     let (message, line) = match CaughtError::from_error(ctx, error) {
-        CaughtError::Exception(thrown) => (text(thrown.as_value()), thrown.stack().as_deref().and_then(line_in)),
+        CaughtError::Exception(thrown) => {
+            (text(thrown.as_value()), thrown.stack().as_deref().and_then(line_in))
+        }
         // QuickJS throws `null` when it has no memory left for an error.
         CaughtError::Value(thrown) => (text(&thrown).filter(|_| !thrown.is_null()), None),
         CaughtError::Error(error) => (Some(error.to_string()), None),

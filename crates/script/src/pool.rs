@@ -7,7 +7,9 @@ use std::{
     time::Duration,
 };
 
-use keyraft_model::script::{Call, Catalog, Cause, Failure, Lookup, Output, Pending, Runner, Script, Snapshot};
+use keyraft_model::script::{
+    Call, Catalog, Cause, Failure, Lookup, Output, Pending, Runner, Script, Snapshot,
+};
 use serde::Serialize;
 use tokio::{
     sync::{Semaphore, SemaphorePermit},
@@ -91,7 +93,8 @@ impl Pool {
     }
 
     fn take_idle(&self) -> Option<Process> {
-        std::iter::from_fn(|| self.idle().pop()).find_map(|mut process| process.is_running().then_some(process))
+        std::iter::from_fn(|| self.idle().pop())
+            .find_map(|mut process| process.is_running().then_some(process))
     }
 
     fn idle(&self) -> MutexGuard<'_, Vec<Process>> {

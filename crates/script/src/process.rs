@@ -69,7 +69,8 @@ impl Process {
                 Message::Log(level, text) => log(file, level, &one_line(&text, MAX_LOG_CHARS)),
                 Message::Query(query) => {
                     // The script never sees this failure, so it cannot take an outage for "not found".
-                    let answer = lookup.answer(query).await.map_err(|why| Fault::new(Cause::Unavailable, why))?;
+                    let answer =
+                        lookup.answer(query).await.map_err(|why| Fault::new(Cause::Unavailable, why))?;
                     self.send(&answer).await?;
                 }
             }
@@ -80,7 +81,10 @@ impl Process {
     async fn send(&mut self, message: &(impl Serialize + Sync)) -> Result<(), Fault> {
         let line = encode(message).map_err(io::Error::from)?;
         if line.len() > MAX_INPUT_BYTES {
-            return Err(Fault::new(Cause::Memory, format!("its input is larger than {MAX_INPUT_BYTES} bytes")));
+            return Err(Fault::new(
+                Cause::Memory,
+                format!("its input is larger than {MAX_INPUT_BYTES} bytes"),
+            ));
         }
         Ok(self.input.write_all(&line).await?)
     }
@@ -90,7 +94,9 @@ impl Process {
         match (&mut self.output).take(MAX_OUTPUT_BYTES as u64 + 1).read_until(b'\n', &mut line).await? {
             0 => Err(io::Error::other(self.child.wait().await?.to_string()).into()),
             1..=MAX_OUTPUT_BYTES => Ok(serde_json::from_slice(&line).map_err(io::Error::from)?),
-            _ => Err(Fault::new(Cause::Memory, format!("its result is larger than {MAX_OUTPUT_BYTES} bytes"))),
+            _ => {
+                Err(Fault::new(Cause::Memory, format!("its result is larger than {MAX_OUTPUT_BYTES} bytes")))
+            }
         }
     }
 }

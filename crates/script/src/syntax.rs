@@ -5,6 +5,7 @@
 //! | `for each (x in all)` | `for (x of __each(all))` |
 //! | `function (x) x.name` | `function (x) {return (x.name)}` |
 //! | `text.length()` | `text.length` |
+//! | `throw text` | `throw __thrown = text`, which records the line |
 //!
 //! Anything else stays as it is, for the engine to accept or to report.
 
@@ -32,6 +33,9 @@ pub(crate) fn to_standard(source: &str) -> String {
                 output[2].remove(0);
             }
             _ if is_member => {}
+            ["throw", next, ..] if next.starts_with(['"', '\'']) || next.starts_with(is_word) => {
+                output[0].push_str(" __thrown =");
+            }
             ["for", "each", "(", ..] => rewrite_for_each(texts, output),
             ["function", "(", ..] => rewrite_closure(texts, output, 2),
             ["function", name, "(", ..] if name.starts_with(is_word) => rewrite_closure(texts, output, 3),
@@ -94,7 +98,8 @@ fn skip_gap(mut text: &str) -> &str {
         text = text.trim_start();
         if text.starts_with("//") {
             text = text.trim_start_matches(|c| !matches!(c, '\n' | '\r'));
-        } else if let Some((_, after)) = text.strip_prefix("/*").and_then(|comment| comment.split_once("*/")) {
+        } else if let Some((_, after)) = text.strip_prefix("/*").and_then(|comment| comment.split_once("*/"))
+        {
             text = after;
         } else {
             return text;

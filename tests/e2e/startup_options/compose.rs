@@ -21,7 +21,7 @@ async fn keycloaks_folders_and_command_line_start_with_one_warning() -> Result<(
         std::fs::write(home.path().join(path), text)?;
     }
     Certificate::new()?.write_authority(&home.path().join("conf/truststores"))?;
-    let line = "--verbose start-dev --import-realm --features token-exchange,scripts --spi-theme-static-max-age -1 -Dx=y";
+    let line = "--verbose start-dev --import-realm --features token-exchange,docker --spi-theme-static-max-age -1 -Dx=y";
     let folder = home.path().to_str().context("a path")?;
     let settings = [
         ("KEYRAFT_KEYCLOAK_HOME", folder),

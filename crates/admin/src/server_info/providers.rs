@@ -17,7 +17,7 @@ use crate::components::{described, property};
 /// The `providers` field: provider ids by the name of Keycloak's SPI.
 pub(super) fn by_spi(features: Features) -> Value {
     let mut all = Map::new();
-    for server_info::Spi { name, providers } in server_info::providers() {
+    for server_info::Spi { name, providers } in server_info::providers_with(features.deployed_scripts) {
         let shown =
             spi(providers.iter().map(|(id, _)| *id).filter(|id| server_info::is_listed(features, id)));
         all.insert(name.to_owned(), shown.clone());

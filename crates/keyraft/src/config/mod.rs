@@ -26,8 +26,8 @@ mod problem;
 mod production;
 mod providers;
 mod proxy;
-mod scripts;
 pub(crate) mod reference;
+mod scripts;
 pub(crate) mod section;
 pub(crate) mod setting;
 pub(crate) mod sources;
@@ -62,8 +62,8 @@ pub(crate) use self::{
     problem::{Problem, Problems},
     production::weakness,
     providers::Providers,
-    scripts::Scripts,
     proxy::Proxy,
+    scripts::Scripts,
     sources::Sources,
     themes::Themes,
     traces::{Telemetry, Tracing},

@@ -33,7 +33,8 @@ impl Scripts {
             ("scripts.memory_mib", (4..=1024).contains(&self.memory_mib), "4 to 1024"),
         ];
         let invalid = ranges.into_iter().filter(|(_, is_valid, _)| !is_valid);
-        invalid.map(|(key, _, range)| Problem::new(key, "is out of range", format!("Set a value from {range}.")))
+        invalid
+            .map(|(key, _, range)| Problem::new(key, "is out of range", format!("Set a value from {range}.")))
     }
 }
 
@@ -41,7 +42,9 @@ impl Config {
     /// Reads the scripts of the providers folder into the features, if `scripts` is on.
     pub(super) fn load_scripts(&mut self, problems: &mut Vec<Problem>) {
         problems.extend(self.scripts.problems());
-        let Some(folder) = self.providers.folder(&self.general).filter(|_| self.features.scripts) else { return };
+        let Some(folder) = self.providers.folder(&self.general).filter(|_| self.features.scripts) else {
+            return;
+        };
         match keyraft_script::load(&folder) {
             Ok(scripts) => self.features.deployed_scripts = Catalog::leak(scripts),
             Err(error) => problems.push(Problem::new(
@@ -59,7 +62,10 @@ impl Config {
             return Ok(None);
         }
         let program = self.binary.clone().map_or_else(own_binary, Ok)?;
-        let limits = Limits { time: self.scripts.time_limit, memory_bytes: usize::from(self.scripts.memory_mib) << 20 };
+        let limits = Limits {
+            time: self.scripts.time_limit,
+            memory_bytes: usize::from(self.scripts.memory_mib) << 20,
+        };
         Ok(Some(Pool::new(catalog, Settings { program, workers: self.scripts.workers.into(), limits })))
     }
 }

@@ -25,7 +25,8 @@ async fn show(cx: Context) -> Result<Page, Error> {
     let names = |features: &[Feature]| codes(features.iter().map(|feature| feature.name));
     let features = Facts::new().with("Enabled", names(&enabled)).with("Not available", names(&absent));
     let columns = [Column::new("Kind"), Column::new("Runs"), Column::secondary("Stored, but not run")];
-    let providers = Table::new("Providers", columns).rows(server_info::providers().iter().map(row));
+    let providers = Table::new("Providers", columns)
+        .rows(server_info::providers_with(cx.core.features().deployed_scripts).iter().map(row));
     Ok(page.with(Section::new("Features").with(features)).with(Section::new("Providers").with(providers)))
 }
 

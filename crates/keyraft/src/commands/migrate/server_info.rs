@@ -213,7 +213,8 @@ mod tests {
             ("TOKEN_EXCHANGE", "PREVIEW", false, (0, 0)),
             ("IMPERSONATION", "DEFAULT", false, (1, 0)),
             ("FIPS", "DISABLED_BY_DEFAULT", true, (0, 1)),
-            ("SCRIPTS", "PREVIEW", true, (1, 0)),
+            ("SCRIPTS", "PREVIEW", true, (0, 1)),
+            ("DOCKER", "DISABLED_BY_DEFAULT", true, (1, 0)),
             ("WORKFLOWS", "DEFAULT", true, (0, 0)),
         ] {
             let features =

@@ -17,6 +17,12 @@ pub(super) const CAUSES: &[Cause] = &[
         fix: fixes::HOOKS,
     },
     Cause {
+        signs: &[Code("script_failed")],
+        summary: "A script failed, so the request was refused.",
+        remedy: "The details name its file and line. Correct it in the providers folder, and restart the server.",
+        fix: fixes::NONE,
+    },
+    Cause {
         signs: &[Code("hook_denied")],
         summary: "A hook denied the login or the registration.",
         remedy: "The details name the hook. Its service made the decision.",
