@@ -1,7 +1,7 @@
 //! Handles the HTML that messages written for Keycloak may contain.
 //!
 //! No input is passed through. It is split into text and known tags, and the output is written from those: text is
-//! escaped, and a tag has no attribute except the checked `href` of a link. Anything else stays visible as text.
+//! escaped, and a tag has no attribute except a checked `href` or `class`. Anything else stays visible as text.
 
 use crate::Html;
 
@@ -105,14 +105,27 @@ fn entity(name: &str) -> Option<char> {
     })
 }
 
-/// Returns the target of a link if it is a web page or an email address.
-fn href(attributes: &str) -> Option<String> {
-    let value = attributes.split_once("href=")?.1;
+/// Returns the value of an attribute. `start` is its name with the equals sign.
+fn attribute(attributes: &str, start: &str) -> Option<String> {
+    let value = attributes.split_once(start)?.1;
     let (value, end) = match value.chars().next()? {
         quote @ ('"' | '\'') => (&value[1..], quote),
         _ => (value, ' '),
     };
-    let url = url::Url::parse(&to_text(value.split(end).next()?)).ok()?;
+    value.split(end).next().map(to_text)
+}
+
+/// Returns the `class` attribute with a leading space, if it has only plain names.
+fn class(attributes: &str) -> Option<String> {
+    let names = attribute(attributes, "class=")?;
+    let is_plain =
+        names.chars().all(|letter| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_' | ' '));
+    is_plain.then(|| format!(r#" class="{names}""#))
+}
+
+/// Returns the target of a link if it is a web page or an email address.
+fn href(attributes: &str) -> Option<String> {
+    let url = url::Url::parse(&attribute(attributes, "href=")?).ok()?;
     matches!(url.scheme(), "http" | "https" | "mailto").then(|| url.into())
 }
 
@@ -128,6 +141,15 @@ pub(crate) fn to_text(html: &str) -> String {
 
 /// Keeps paragraphs, lists, headings, emphasis and links, with balanced tags.
 pub(crate) fn sanitize(html: &str) -> Html {
+    rewrite(html, |_| None)
+}
+
+/// Like [`sanitize`], and keeps the classes that a theme's stylesheet selects, such as that of its logo.
+pub(crate) fn sanitize_with_classes(html: &str) -> Html {
+    rewrite(html, class)
+}
+
+fn rewrite(html: &str, kept_attributes: fn(&str) -> Option<String>) -> Html {
     // A page has one main heading, its own.
     let demoted = |name: &'static str| if name == "h1" { "h2" } else { name };
     let (mut out, mut open) = (String::with_capacity(html.len()), Vec::<&str>::new());
@@ -148,8 +170,8 @@ pub(crate) fn sanitize(html: &str) -> Html {
                     open.push("a");
                 }
             }
-            Token::Open(name, _) => {
-                out.extend(["<", demoted(name), ">"]);
+            Token::Open(name, attributes) => {
+                out.extend(["<", demoted(name), &kept_attributes(attributes).unwrap_or_default(), ">"]);
                 open.push(demoted(name));
             }
             Token::Close(name) => {

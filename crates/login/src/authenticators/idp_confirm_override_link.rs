@@ -77,7 +77,6 @@ fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
         restart: form.restart,
         has_other_way: form.has_other_way,
         provider: &provider,
-        alias: cx.brokered_alias(),
     };
     Page::new(&page, form.t).into_response()
 }

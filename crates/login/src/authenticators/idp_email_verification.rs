@@ -161,7 +161,6 @@ fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> Response {
             sent: is_sent(cx).then_some(&*sent),
             next: &cx.url(cx.endpoint(), None, false),
             has_other_way: form.has_other_way,
-            alias: cx.brokered_alias(),
             username: &username,
         };
         Page::new(&page, form.t).status(status).into_response()

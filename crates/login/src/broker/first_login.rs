@@ -110,11 +110,6 @@ impl AuthContext {
         let username = login.identity.username.chars().filter(|c| !c.is_control()).take(MAX_SHOWN_USERNAME);
         (provider_title(self, &login.alias, t), username.collect())
     }
-
-    /// Returns the alias of the identity provider that this login rests on.
-    pub(crate) fn brokered_alias(&self) -> &str {
-        self.brokered.as_ref().map_or("", |login| &login.alias)
-    }
 }
 
 /// The display name of an identity provider, or else its alias.

@@ -62,9 +62,16 @@ impl LoginPage for ConsentPage<'_> {
         let mut scopes = Vec::new();
         for scope in self.scopes {
             context.translate(self.t, scope.configured_text);
-            scopes.push(json!({ "consentScreenText": scope.configured_text, "dynamicScopeParameter": scope.parameter }));
+            scopes.push(json!({
+                "consentScreenText": scope.configured_text,
+                "dynamicScopeParameter": scope.parameter,
+                "parameterizedScopeParameter": scope.parameter,
+            }));
         }
+        // Prevents phishing: anyone can publish a client's metadata under any name, and themes show only the name.
+        let host = self.client_host.filter(|_| self.client_id.starts_with("https://"));
         context.add(json!({
+            "client": { "name": host.map(|host| format!("{} ({host})", self.frame.goal())) },
             "url": { "oauthAction": self.action },
             "oauth": { "code": self.code, "client": self.client_id, "clientScopesRequested": scopes },
             "keyraft": { "username": self.username, "clientHost": self.client_host },

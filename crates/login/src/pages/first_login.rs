@@ -80,8 +80,6 @@ pub struct IdpConfirmPage<'a> {
     pub has_other_way: bool,
     /// The identity provider's display name.
     pub provider: &'a str,
-    /// The identity provider's alias.
-    pub alias: &'a str,
 }
 
 impl LoginPage for IdpConfirmPage<'_> {
@@ -102,7 +100,7 @@ impl LoginPage for IdpConfirmPage<'_> {
         context.form(self.action, Some(&Notice::new(Tone::Error, self.detail)));
         context.other_way(self.has_other_way);
         context.add(json!({
-            "idpAlias": self.alias,
+            "idpAlias": self.provider,
             "idpDisplayName": self.provider,
             "hideReviewButton": self.other.is_none().then_some(true),
         }));
@@ -129,8 +127,6 @@ pub struct IdpLinkEmailPage<'a> {
     pub next: &'a str,
     /// Whether the flow offers an alternative to this step.
     pub has_other_way: bool,
-    /// The identity provider's alias.
-    pub alias: &'a str,
     /// The username at the identity provider.
     pub username: &'a str,
 }
@@ -154,7 +150,7 @@ impl LoginPage for IdpLinkEmailPage<'_> {
         context.form(self.action, self.notice.as_ref());
         context.other_way(self.has_other_way);
         context.add(json!({
-            "idpAlias": self.alias,
+            "idpAlias": self.provider,
             "idpDisplayName": self.provider,
             "brokerContext": { "username": self.username },
         }));

@@ -49,7 +49,9 @@ impl LoginPage for SelectAuthenticatorPage<'_> {
             let (name, help) = (format!("{label}-display-name"), format!("{label}-help-text"));
             context.translate(self.t, &name);
             context.translate(self.t, &help);
-            selections.push(json!({ "authExecId": id, "displayName": name, "helpText": help, "iconCssClass": icon(label) }));
+            selections.push(json!({
+                "authExecId": id, "displayName": name, "helpText": help, "iconCssClass": icon(label),
+            }));
         }
         context.add(json!({ "auth": { "authenticationSelections": selections } }));
     }

@@ -45,7 +45,7 @@ pub(super) fn neutralize(value: &mut Value, path: &[&str]) {
             Usage::FormValue => {}
             // A placeholder inside a link would let its argument end the attribute.
             Usage::Markup if text.contains('<') => {
-                *text = markup::sanitize(text).into_string().replace('{', "&#123;")
+                *text = markup::sanitize_with_classes(text).into_string().replace('{', "&#123;");
             }
             Usage::Url if runs_script(text) => text.clear(),
             Usage::Url => *text = text.replace('<', "%3C").replace('"', "%22"),
@@ -97,6 +97,7 @@ mod tests {
     fn strings_are_neutralized_according_to_their_usage() {
         for (path, text, expected) in [
             ("client.name", "<a>&lt;&#60;$`<", "<|a>&|lt;&|#60;$|`<|"),
+            ("realm.displayNameHtml", "<p class=logo><b class='\"'>", r#"<p class="logo"><b></b></p>"#),
             ("anything.new", "<img>", "<|img>"),
             ("profile.attributesByName.age.validators.options.options", "<18 R&D ${a}", "<18 R&D ${a}"),
             ("profile.attributesByName.bio.value", "<b>", "<b>"),
