@@ -19,6 +19,7 @@ mod enrolment;
 mod every_page;
 mod first_broker_login;
 mod kerberos;
+mod keycloakify;
 mod linked_accounts;
 mod no_dead_ends;
 mod page;

@@ -14,13 +14,13 @@ const BUTTON: &str = "#authenticateWebAuthnButton:not([hidden])";
 const REGISTER: &str = "#registerWebAuthn:not([hidden])";
 
 /// A virtual authenticator that verifies its user without a prompt.
-struct Authenticator<'a> {
+pub(crate) struct Authenticator<'a> {
     browser: &'a Browser,
     id: Value,
 }
 
 impl<'a> Authenticator<'a> {
-    async fn add(browser: &'a Browser) -> Result<Self> {
+    pub(crate) async fn add(browser: &'a Browser) -> Result<Self> {
         let cdp = browser.driver().cdp();
         cdp.send_raw("WebAuthn.enable", json!({})).await?;
         let options = json!({
@@ -37,12 +37,12 @@ impl<'a> Authenticator<'a> {
     }
 }
 
-async fn sign_out(realm: &Realm<'_>) -> Result<()> {
+pub(crate) async fn sign_out(realm: &Realm<'_>) -> Result<()> {
     realm.keyraft().admin(Method::POST, &realm.path("/logout-all"), None).await.map(drop)
 }
 
 /// The passwordless policy, which an update replaces as a whole.
-fn policy(algorithm: &str, mediation: &str) -> Value {
+pub(crate) fn policy(algorithm: &str, mediation: &str) -> Value {
     json!({
         "webAuthnPolicyPasswordlessRpEntityName": "Example", "webAuthnPolicyPasswordlessPasskeysEnabled": true,
         "webAuthnPolicyPasswordlessSignatureAlgorithms": [algorithm],

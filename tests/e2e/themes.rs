@@ -1,6 +1,7 @@
 //! Branding from the console and the admin API, and themes from a folder.
 
 pub(crate) mod branding;
+mod context;
 mod folders;
 mod keycloak;
 mod languages;

@@ -19,11 +19,11 @@ const STRICT: &str = "default-src 'none'; style-src 'self'; script-src 'self';";
 const LAYOUT: &str = "{{ keyraft.head() }}{{ keyraft.content() }}";
 
 /// The outline of a page that Keycloakify generates. The browser suite builds a real theme.
-const GENERATED: &str = r#"<html><head><script>
+pub(super) const GENERATED: &str = r#"<html><head><script>
 <#assign xKeycloakify={ "themeVersion": "1.2.3" }>
 </script><script type="module" src="${xKeycloakify.resourcesPath}/dist/index.js"></script></head></html>"#;
 
-async fn start(folder: &Path) -> Result<Keyraft> {
+pub(super) async fn start(folder: &Path) -> Result<Keyraft> {
     let settings =
         [("KEYRAFT_THEMES_DIR", folder.to_str().context("no path")?), ("ACME_SUPPORT_URL", SUPPORT)];
     Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &settings).await
@@ -57,7 +57,7 @@ async fn until(what: &str, is_done: impl AsyncFn() -> Result<bool>) -> Result<()
     anyhow::bail!("timed out waiting for {what}")
 }
 
-fn context_of(page: &str) -> Result<Value> {
+pub(super) fn context_of(page: &str) -> Result<Value> {
     let (_, rest) = page.split_once(r#"id="kc-context">"#).with_context(|| format!("no context: {page}"))?;
     Ok(serde_json::from_str(rest.split('<').next().unwrap_or_default())?)
 }
