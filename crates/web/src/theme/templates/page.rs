@@ -11,6 +11,18 @@ use crate::{Frame, Messages};
 
 const LAYOUT: &str = "layout.html";
 
+/// The page ids without `.ftl`. An override with another name would silently never be used.
+pub(super) const PAGES: &str = "\
+    code delete-account-confirm delete-credential error frontchannel-logout idp-review-user-profile info \
+    keyraft-configure-sms keyraft-email-code keyraft-email-link keyraft-negotiate keyraft-not-admitted \
+    keyraft-passkey-offer keyraft-sms-code keyraft-trust-device link-idp-action login login-config-totp \
+    login-idp-link-confirm login-idp-link-confirm-override login-idp-link-email login-oauth-grant \
+    login-oauth2-device-verify-user-code login-otp login-page-expired login-password \
+    login-recovery-authn-code-config login-recovery-authn-code-input login-reset-password \
+    login-update-password login-update-profile login-username login-verify-email login-x509-info \
+    logout-confirm register select-authenticator select-organization terms update-email \
+    webauthn-authenticate webauthn-error webauthn-register";
+
 /// The parts of a page that extends `layout/signin.html`.
 struct Parts<'a> {
     head: &'a str,
@@ -76,7 +88,8 @@ pub(super) fn check(engine: &Engine, name: &str) -> Result<(), Fault> {
     if name == LAYOUT {
         SAMPLE.layout(engine, &scope("login"), SAMPLE.content)?;
     } else if let Some(file) = name.strip_prefix("pages/") {
-        let stem = file.strip_suffix(".html").ok_or_else(|| Fault::new(name, "no page has this name"))?;
+        let stem = file.strip_suffix(".html").filter(|stem| PAGES.split(' ').any(|page| page == *stem));
+        let stem = stem.ok_or_else(|| Fault::new(name, "no page has this name"))?;
         SAMPLE.page(engine, name, &scope(stem))?;
     }
     Ok(())

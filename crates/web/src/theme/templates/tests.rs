@@ -68,6 +68,7 @@ fn faults_are_found_at_start_with_file_and_line() {
         ("layout.html", "{{ keyraft.content() }}", "layout.html: it must print keyraft.head()"),
         ("layout.html", "{{ 'x' * 50000000 }}", "layout.html:1: engine ran out of fuel"),
         ("layout.html", "{{ 'x' * 1100000 }}", "layout.html: the result is larger than 1 MiB"),
+        ("pages/logn.html", "", "pages/logn.html: no page has this name"),
         ("pages/login.html", "<form></form>", "pages/login.html: it must print keyraft.form()"),
     ] {
         let files =
@@ -77,6 +78,13 @@ fn faults_are_found_at_start_with_file_and_line() {
     }
     let error = read(ThemeKind::Email, &[("emails/reset.html", "")]).unwrap_err();
     assert!(error.contains("no email has this name") && error.contains("password-reset"), "{error}");
+}
+
+#[test]
+fn every_documented_page_can_be_overridden() {
+    let reference = include_str!("../../../../../docs/theme-context.md");
+    let documented: BTreeSet<_> = reference.split('`').filter_map(|code| code.strip_suffix(".ftl")).collect();
+    assert_eq!(documented, page::PAGES.split(' ').collect::<BTreeSet<_>>());
 }
 
 #[test]
