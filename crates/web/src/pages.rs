@@ -99,7 +99,7 @@ impl LoginPage for ErrorPage<'_> {
         context.message(Some(Tone::Error), self.sentence);
         context.add(json!({
             "client": { "baseUrl": self.back },
-            "keyraft": { "advice": self.advice, "requestId": self.id.to_string(), "restartUrl": self.restart },
+            "details": { "advice": self.advice, "requestId": self.id.to_string(), "restartUrl": self.restart },
         }));
     }
 }

@@ -74,7 +74,7 @@ impl LoginPage for ConsentPage<'_> {
             "client": { "name": host.map(|host| format!("{} ({host})", self.frame.goal())) },
             "url": { "oauthAction": self.action },
             "oauth": { "code": self.code, "client": self.client_id, "clientScopesRequested": scopes },
-            "keyraft": { "username": self.username, "clientHost": self.client_host },
+            "details": { "username": self.username, "clientHost": self.client_host },
         }));
     }
 }

@@ -39,7 +39,7 @@ impl LoginPage for SignOutPage<'_> {
             "url": { "logoutConfirmAction": self.action },
             "logoutConfirm": { "code": self.session_code, "skipLink": self.stay.is_none() },
             "client": { "baseUrl": self.stay },
-            "keyraft": { "username": self.username },
+            "details": { "username": self.username },
         }));
     }
 }

@@ -49,6 +49,6 @@ impl LoginPage for UpdateEmailPage<'_> {
         profile_context::form(context, self.action, self.notice.as_ref(), &profile_context::errors(fields));
         profile_context::attributes(context, self.t, self.profile, fields);
         context.cancellable(self.may_cancel);
-        context.add(json!({ "keyraft": { "mayDiscard": self.may_discard } }));
+        context.add(json!({ "details": { "mayDiscard": self.may_discard } }));
     }
 }

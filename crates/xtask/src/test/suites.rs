@@ -139,7 +139,7 @@ impl Part {
             }
             (Suite::Parity, None) => [&[&OPENLDAP], &[], &[]],
             (Suite::Parity, Some(_)) => [&[&POSTGRES, &OPENLDAP], &[], &[]],
-            (Suite::Browser, _) => [&[&CHROMIUM, &NODE, &OPENLDAP], &[], &[]],
+            (Suite::Browser, _) => [&[&CHROMIUM, &NODE, &OPENLDAP], &[], &[&JAVA]],
             (Suite::Clients, _) => [
                 &[&NODE, &CHROMIUM, &APACHE, &NGINX, &PYTHON, &XMLSEC, &GO, &CURL],
                 &[],
