@@ -52,6 +52,7 @@ mod shop;
 mod sms;
 mod upgrade;
 mod user_jobs;
+mod user_store;
 mod vault;
 mod versions;
 mod webhooks;

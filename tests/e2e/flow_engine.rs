@@ -5,6 +5,7 @@ mod conditional_otp;
 mod email_code;
 mod email_link;
 mod email_step_up;
+mod extensions;
 mod limits;
 mod mailpit;
 #[path = "../fixtures/flow_notation.rs"]
@@ -15,6 +16,7 @@ mod registration;
 mod reset;
 mod sms;
 mod trusted_devices;
+mod user_store;
 
 use anyhow::{Result, ensure};
 use keyraft_harness::{Agent, Answer, Keyraft, Person, Realm, code_now};

@@ -37,6 +37,7 @@ pub mod provider;
 mod proxied;
 mod realm;
 mod realm_keys;
+pub mod recorder;
 mod replication;
 pub mod saml;
 mod saml_program;

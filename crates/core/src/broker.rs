@@ -4,6 +4,7 @@ pub mod assertions;
 mod defects;
 pub mod exchange;
 pub mod existing;
+pub mod home_discovery;
 pub mod links;
 pub(crate) mod logins;
 pub mod mappers;

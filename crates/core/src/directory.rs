@@ -1,4 +1,4 @@
-//! User federation: users who live in an LDAP directory or a Kerberos realm.
+//! User federation: users who live in an LDAP directory, a Kerberos realm or a legacy user store.
 
 mod connection_test;
 mod copy;
@@ -16,6 +16,7 @@ mod revalidate;
 mod search;
 pub(crate) mod sync;
 mod user_handle;
+pub(crate) mod user_store;
 pub(crate) mod writes;
 
 pub(crate) use self::{connection_test::testable, defects::log_defects, providers::Directories};

@@ -7,6 +7,7 @@ pub mod ciba;
 pub mod client_policies;
 pub mod client_secrets;
 pub mod endpoints;
+pub(crate) mod event_senders;
 pub mod federation;
 pub mod flows;
 pub mod group_index;

@@ -118,7 +118,7 @@ impl Core {
     async fn auditor(&self, caller: &Caller) -> Result<Actor, Error> {
         let realm = &caller.realm;
         if !AuditSettings::of(&realm.settings).enabled
-            && !realm.webhooks.iter().any(Webhook::wants_admin_events)
+            && !realm.event_receivers().any(Webhook::wants_admin_events)
         {
             return Ok(Actor::user(&realm.id, &caller.user.user.id));
         }

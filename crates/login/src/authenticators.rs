@@ -2,12 +2,14 @@
 
 mod allow_access;
 mod choose_user;
+mod conditional_email_code;
 pub(crate) mod conditional_otp_form;
 mod cookie;
 mod deny_access;
 mod email_code;
 pub(crate) mod email_link;
 pub(crate) mod email_step;
+mod home_idp_discovery;
 mod idp_add_organization_member;
 mod idp_auto_link;
 mod idp_confirm_link;
@@ -18,6 +20,7 @@ pub(crate) mod idp_email_verification;
 mod idp_review_profile;
 mod idp_username_password_form;
 mod login_hook;
+mod magic_link;
 pub mod organization;
 mod otp_form;
 mod password_form;
@@ -27,6 +30,7 @@ pub(crate) mod registration_form;
 mod reset_email;
 mod reset_otp;
 mod reset_password;
+mod restrict_client;
 mod script;
 pub mod session_limits;
 mod sms_code;
@@ -158,12 +162,14 @@ fn registered(authenticator: Authenticator) -> Registered {
     match authenticator {
         A::AllowAccess => Silent(&allow_access::AllowAccess),
         A::ChooseUser => Interactive(&choose_user::ChooseUser),
+        A::ConditionalEmailCode => Interactive(&conditional_email_code::ConditionalEmailCode),
         A::ConditionalOtpForm => Interactive(&conditional_otp_form::ConditionalOtpForm),
         A::Cookie => Silent(&cookie::Cookie),
         A::DenyAccess => Silent(&deny_access::DenyAccess),
         A::Direct(_) => Silent(&DirectGrant),
         A::EmailCode => Interactive(&email_code::EmailCode),
         A::EmailLink => Interactive(&email_link::EmailLink),
+        A::HomeIdpDiscovery => Interactive(&home_idp_discovery::HomeIdpDiscovery),
         A::IdentityProviderRedirector => Silent(&redirector::Redirector),
         A::IdpAddOrganizationMember => Silent(&idp_add_organization_member::IdpAddOrganizationMember),
         A::IdpAutoLink => Silent(&idp_auto_link::IdpAutoLink),
@@ -175,6 +181,7 @@ fn registered(authenticator: Authenticator) -> Registered {
         A::IdpReviewProfile => Interactive(&idp_review_profile::IdpReviewProfile),
         A::IdpUsernamePasswordForm => Interactive(&idp_username_password_form::IdpUsernamePasswordForm),
         A::LoginHook => Silent(&login_hook::LoginHook),
+        A::MagicLink => Interactive(&magic_link::MagicLink),
         A::Organization => Interactive(&organization::OrganizationForm),
         A::OtpForm => Interactive(&otp_form::OtpForm),
         A::PasswordForm => Interactive(&password_form::PasswordForm),
@@ -183,6 +190,7 @@ fn registered(authenticator: Authenticator) -> Registered {
         A::ResetEmail => Interactive(&reset_email::ResetEmail),
         A::ResetOtp => Silent(&reset_otp::ResetOtp),
         A::ResetPassword => Silent(&reset_password::ResetPassword),
+        A::RestrictClient => Silent(&restrict_client::RestrictClient),
         A::Script => Silent(&script::Script),
         A::SessionLimits => Silent(&session_limits::UserSessionLimits),
         A::SmsCode => Interactive(&sms_code::SmsCode),
@@ -260,7 +268,10 @@ mod tests {
         );
         assert_eq!(ids(|step| begins(step, FlowBinding::Registration)), ["registration-page-form"]);
         assert_eq!(ids(|step| Property::TrustsProvider.of(step)), ["idp-auto-link"]);
-        assert_eq!(ids(|step| Property::TrustsDevice.of(step)), ["keyraft-trust-device"]);
+        assert_eq!(
+            ids(|step| Property::TrustsDevice.of(step)),
+            ["keyraft-trust-device", "trusted-device-authenticator"]
+        );
         assert_eq!(
             ids(|step| Property::FindsAccount.of(step)),
             ["idp-detect-existing-broker-user", "idp-create-user-if-unique"]

@@ -2,6 +2,7 @@
 
 mod client_scope;
 mod credential;
+mod credential_configured;
 pub(crate) mod level;
 mod sub_flow_executed;
 mod trusted_device;
@@ -23,6 +24,7 @@ pub(crate) fn holds(
     Ok(match condition {
         Condition::ClientScope => client_scope::holds(config, context),
         Condition::Credential => credential::holds(config, context),
+        Condition::CredentialConfigured => credential_configured::holds(config, context)?,
         Condition::Level => level::holds(config, context),
         Condition::SubFlowExecuted => sub_flow_executed::holds(config, context),
         Condition::TrustedDevice => trusted_device::holds(node, context),

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ComponentId, JsonObject, MultiAttributes, Secrets};
+use crate::{ComponentId, JsonObject, MultiAttributes, Secrets, setting::user_store_config};
 
 /// A component, as Keycloak's `ComponentRepresentation`.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -51,7 +51,7 @@ impl Component {
 
     /// Whether that configuration key holds a secret.
     pub fn is_secret_key(name: &str) -> bool {
-        SECRET_KEYS.contains(&name)
+        SECRET_KEYS.contains(&name) || user_store_config::SECRETS.contains(&name)
     }
 }
 
@@ -64,5 +64,9 @@ impl Secrets for Component {
                 }
             }
         }
+    }
+
+    fn was_written_in_clear(name: &str) -> bool {
+        user_store_config::SECRETS.contains(&name)
     }
 }

@@ -89,7 +89,7 @@ crate::redacted_debug!(AuthenticatorConfig: id, alias);
 impl AuthenticatorConfig {
     /// Whether that configuration key holds a secret, as the reCAPTCHA keys do.
     pub fn is_secret_key(name: &str) -> bool {
-        matches!(name, "secret" | "secret.key" | "api.key")
+        matches!(name, "secret" | "secret.key" | "api.key" | "sendgridApiKey" | "awsSecretAccessKey")
     }
 }
 

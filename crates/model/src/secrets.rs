@@ -32,7 +32,7 @@ pub fn names_vault(text: &str) -> bool {
 
 /// Whether a field or setting of this name may hold a vault expression.
 pub fn takes_vault(name: &str) -> bool {
-    VAULT_FIELDS.contains(&name)
+    VAULT_FIELDS.contains(&name) || crate::setting::user_store_config::SECRETS.contains(&name)
 }
 
 /// Replaces a secret with [`MASKED`]. As in Keycloak, a vault expression stays.

@@ -4,6 +4,7 @@ pub mod action_config;
 pub mod broker_config;
 pub mod broker_mapper_config;
 pub mod directory_config;
+pub mod extension_config;
 pub mod flow_config;
 pub mod key_config;
 pub mod ldap_mapper_config;
@@ -12,6 +13,7 @@ mod parse;
 pub mod registration_config;
 pub mod smtp_config;
 mod source;
+pub mod user_store_config;
 pub mod validator_config;
 pub mod x509_config;
 

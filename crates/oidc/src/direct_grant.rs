@@ -228,6 +228,7 @@ impl FlowRun<'_> {
         let realm = &**self.identified.realm.as_ref().unwrap_or(&self.cx.req.realm);
         let user = self.identified.user.as_deref();
         let facts = Facts {
+            client: Some(&self.cx.client.client.id),
             user,
             credentials: &credentials,
             roles: &self.roles.held_by(realm, user),
@@ -266,7 +267,11 @@ impl FlowRun<'_> {
             oidc.core.check_hashing_capacity(&req.ip())?;
         }
         // Unlike on a login page, whitespace is not trimmed: from a program it means another username.
-        let user = if name.trim() == name { oidc.core.find_user(&req.realm, name).await? } else { None };
+        let user = if name.trim() == name {
+            oidc.core.find_user_for(&req.realm, name, req.origin.client_ip).await?
+        } else {
+            None
+        };
         // Prevents impersonation: a username must not replace the user of a certificate.
         if self.identified.user.as_ref().is_some_and(|known| !is_same(user.as_deref(), known)) {
             return Err(GrantError::Credentials);

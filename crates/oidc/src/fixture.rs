@@ -153,6 +153,7 @@ pub(crate) fn realm() -> Arc<RealmView> {
         required_actions: Vec::new(),
         components: Vec::new(),
         webhooks: Vec::new(),
+        event_senders: Vec::new(),
         hooks: Vec::new(),
         scopes: scopes().into_iter().map(|scope| (scope.id.clone(), scope)).collect(),
         default_scopes: Vec::new(),

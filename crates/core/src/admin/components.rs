@@ -10,7 +10,7 @@ use keyraft_model::{
     Component, ComponentId, Conflict, EntityKind, JsonObject, MultiAttributes, Operation, ResourceType,
     component::KEY_PROVIDER,
     secrets::{MASKED, mask},
-    setting::registration_config,
+    setting::{registration_config, user_store_config},
 };
 use keyraft_store::components;
 pub use providers::{AdaptedProvider, AdaptedSetting, of_type, provider, takes, types};
@@ -257,6 +257,7 @@ impl Administration<'_> {
             USER_PROFILE => check_profile(realm, component)?,
             LDAP_MAPPER => self.check_ldap_mapper(realm, component).await?,
             _ if is_ldap(component) => ldap::prepare_provider(component, was.is_none())?,
+            _ if federation::is_store(component) => crate::directory::user_store::check(component)?,
             _ => policy(component)?,
         }
         Ok(None)
@@ -304,6 +305,8 @@ fn changed(was: &Component, input: &ComponentInput) -> Result<Component, Error> 
     }
     let mut keeps_secret = true;
     let config = input.config();
+    let kept = user_store_config::SECRETS
+        .map(|name| (name, config.get(name).is_none_or(|values| values.iter().any(|value| value == MASKED))));
     // An entry that is `null` or an empty list removes the stored one.
     component.config.retain(|name, _| {
         config.contains_key(name) || input.config.as_ref().is_none_or(|named| !named.0.contains_key(name))
@@ -318,6 +321,13 @@ fn changed(was: &Component, input: &ComponentInput) -> Result<Component, Error> 
     }
     if keeps_secret && component.config(BIND_SECRET).is_some() {
         check_secret_destination(&component, was)?;
+    }
+    // Prevents the same exfiltration for a legacy user store.
+    if component.config(user_store_config::URL) != was.config(user_store_config::URL)
+        && let Some((name, _)) =
+            kept.into_iter().find(|(name, is_kept)| *is_kept && component.config(name).is_some())
+    {
+        return Err(invalid(name, "The secret must be given again when the URL changes"));
     }
     Ok(component)
 }

@@ -20,9 +20,6 @@ use super::{
 };
 use crate::{Core, Error, RealmView, UserRecord, realm::flows::code_options::CodeOptions};
 
-/// The number of guesses at one code.
-pub const MAX_GUESSES: u8 = 5;
-
 /// The lifespan of a marker. It exceeds the longest lifespan of a code, which an administrator may raise at any time.
 const MARKER_LIFESPAN: DurationMs = DurationMs::from_secs(1_860);
 
@@ -220,7 +217,7 @@ impl Core {
     /// Takes one of the guesses at a code. Returns `false` if none is left.
     async fn take_guess(&self, challenge: &Challenge<'_>, user: &UserId) -> Result<bool, Error> {
         let view = self.sessions.view().await?;
-        for number in 0..MAX_GUESSES {
+        for number in 0..challenge.options.guesses {
             let key = challenge.marker(user, &format!("guess-{number}"));
             if view.is_taken(&key) {
                 continue;

@@ -101,6 +101,20 @@ impl Core {
             };
             let stored = stored.iter().find(|credential| credential.kind == credential_type::PASSWORD);
             match (user.map(|user| &user.user).filter(|_| is_possible), stored) {
+                (Some(user), _) if federation::store_of(realm, user, stored.is_some()).is_some() => {
+                    match stored {
+                        Some(held) if self.compare(realm, user, held, password.clone(), ip).await? => {
+                            return Ok(Bind::Valid);
+                        }
+                        Some(_) => {}
+                        None => self.compare_decoy(realm, id, name, password.clone(), ip).await?,
+                    }
+                    // Prevents free guesses, as for a directory below.
+                    if let Some(reservation) = &mut reservation {
+                        reservation.count_if_abandoned();
+                    }
+                    self.check_store_password(realm, user, stored, password, ip).await
+                }
                 (Some(user), Some(credential)) => {
                     let is_valid = self.compare(realm, user, credential, password, ip).await?;
                     Ok(if is_valid { Bind::Valid } else { Bind::Invalid })

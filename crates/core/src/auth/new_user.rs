@@ -27,7 +27,7 @@ pub(crate) enum Origin<'a> {
     Registration(Option<&'a Invitation>),
     /// A first login or a token exchange with an identity provider.
     Broker(&'a IdentityProvider, &'a BrokeredIdentity),
-    /// An LDAP entry or a Kerberos principal.
+    /// An LDAP entry, a Kerberos principal or an account of a legacy user store.
     Directory,
 }
 

@@ -193,6 +193,7 @@ impl Core {
         self.write_audited(audit, async |tx| {
             let Some(mut found) = users::find(&tx, id, user).await? else { return Ok(()) };
             replace(&tx, id, user, &credential, &policy, now).await?;
+            federation::leave_store(realm, &mut found.value);
             found.value.required_actions.retain(|action| action != UPDATE_PASSWORD);
             if temporary {
                 found.value.required_actions.push(UPDATE_PASSWORD.to_owned());

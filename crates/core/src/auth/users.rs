@@ -1,6 +1,6 @@
 //! Finds and changes users for a login, together with their directory entries.
 
-use std::sync::Arc;
+use std::{net::IpAddr, sync::Arc};
 
 use futures::future::BoxFuture;
 use keyraft_model::{Credential, CredentialSummary, RealmId, User, UserId, credential_type, user_attribute};
@@ -23,6 +23,23 @@ impl Core {
             return Ok(named);
         }
         Box::pin(self.find_federated_user(realm, name, named)).await
+    }
+
+    /// As [`Core::find_user`], for a name that an unauthenticated caller at `ip` has entered.
+    ///
+    /// # Errors
+    /// [`Error::RateLimited`] if the realm has a legacy user store, which a blocked address must not keep busy;
+    /// [`Error::Unavailable`].
+    pub async fn find_user_for(
+        &self,
+        realm: &RealmView,
+        name: &str,
+        ip: IpAddr,
+    ) -> Result<Option<Arc<UserRecord>>, Error> {
+        if federation::has_stores(realm) {
+            Box::pin(self.begin_limited_login(realm, &ip.to_string(), None)).await?;
+        }
+        self.find_user(realm, name).await
     }
 
     /// As [`Core::credentials_with_federated`], without secrets. Unlike those, summaries are in the disk cache.

@@ -37,6 +37,9 @@ pub fn defects(provider: &Component, components: &[Component], groups: &Groups) 
         let lists_none = expects_referrals(provider) && referral_urls(provider).is_none();
         found.extend(lists_none.then(|| REFERRALS.to_owned()));
     }
+    if let Some(why) = super::user_store::defect(provider) {
+        found.push(format!("cannot sign its users in: {why}"));
+    }
     if takes_tickets(provider)
         && let Err(KerberosError::Misconfigured(why)) = Service::settings(provider)
     {

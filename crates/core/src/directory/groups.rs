@@ -30,7 +30,11 @@ use self::{
 use super::LdapProvider;
 use crate::{
     Core, Error, RealmView, UserRecord,
-    realm::{federation::link, group_index::Groups, role_index::Roles},
+    realm::{
+        federation::{has_stores, link},
+        group_index::Groups,
+        role_index::Roles,
+    },
 };
 
 /// The groups and roles that a directory decides for one user.
@@ -89,7 +93,8 @@ impl Core {
         realm: &RealmView,
         user: &UserRecord,
     ) -> Result<Option<Arc<RealmView>>, Error> {
-        let is_complete = link(&user.user).is_none()
+        // The user of a legacy store loses their link during the login that may have created their roles.
+        let is_complete = (link(&user.user).is_none() && !has_stores(realm))
             || (user.groups.iter().all(|id| realm.groups.find(id).is_some())
                 && user.roles.iter().all(|id| realm.roles.find(id).is_some()));
         if is_complete { Ok(None) } else { Box::pin(self.realm_by_id(&realm.id)).await }

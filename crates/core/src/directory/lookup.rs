@@ -22,8 +22,8 @@ const MAX_NAME: usize = 255;
 impl Core {
     /// Revalidates the stored user of a name, or asks the providers by priority if there is none.
     ///
-    /// As in Keycloak, a provider that fails is skipped. An error for unknown names alone would reveal which names are
-    /// local users.
+    /// As in Keycloak, a directory that fails is skipped. An error for unknown names alone would reveal which names are
+    /// local users. A legacy user store that fails is an error nonetheless, because its users are all unknown at first.
     pub(crate) async fn find_federated_user(
         &self,
         realm: &RealmView,
@@ -64,6 +64,17 @@ impl Core {
                     }
                     Err(error) => return Err(error),
                 }
+            }
+        }
+        // Asked last, so that the copy of a legacy account hides no directory's user.
+        for store in providers.iter().filter(|provider| failed.is_empty() && federation::is_store(provider)) {
+            match self.import_from_store(realm, store, &name, may_be_email).await? {
+                Lookup::Found(found) => {
+                    self.directories.misses.set(realm, typed, None);
+                    return Ok(Some(found));
+                }
+                Lookup::Absent => {}
+                Lookup::Unusable(reason) => miss = Some((&store.id, reason)),
             }
         }
         self.directories.misses.set(realm, typed, miss);

@@ -82,7 +82,7 @@ impl From<LdapError> for Error {
 impl Error {
     /// Whether the cause is a directory, rather than the database or the cluster.
     pub fn is_of_directory(&self) -> bool {
-        matches!(self, Self::Unavailable(source) if source.is::<LdapError>())
+        matches!(self, Self::Unavailable(source) if source.is::<LdapError>() || source.is::<super::user_store::StoreFailure>())
     }
 }
 

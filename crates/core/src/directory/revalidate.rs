@@ -71,6 +71,10 @@ impl Core {
         record: Arc<UserRecord>,
         purpose: Purpose,
     ) -> Result<Option<Arc<UserRecord>>, Error> {
+        if purpose == Purpose::SignIn && federation::store_of(realm, &record.user, false).is_some() {
+            self.refresh_from_store(realm, &record).await?;
+            return self.user(realm, &record.user.id).await;
+        }
         match self.check_entry(realm, &record, purpose).await {
             Ok(true) => self.checked_user(realm, &record.user.id).await,
             Ok(false) => Ok(Some(record)),

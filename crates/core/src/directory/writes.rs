@@ -68,6 +68,7 @@ impl Core {
         password: Option<&Secret>,
     ) -> Result<Option<NewEntry>, Error> {
         self.require_free_in_directories(realm, &User::default(), user).await?;
+        self.require_free_in_stores(realm, &User::default(), user).await?;
         let registers = federation::enabled_providers(realm).into_iter().find(|provider| {
             Provider::of(provider).edit_mode == EditMode::Writable
                 && provider.setting(directory_config::SYNC_REGISTRATIONS)
@@ -117,6 +118,7 @@ impl Core {
         after: &User,
     ) -> Result<(), Error> {
         self.require_free_in_directories(realm, before, after).await?;
+        self.require_free_in_stores(realm, before, after).await?;
         // A user who is being unlinked is local already.
         let Some(mode) = federation::edit_mode(realm, after) else { return Ok(()) };
         let [old, new] = [before, after].map(|user| {
@@ -190,7 +192,7 @@ impl Core {
 
     /// Refuses a new username or email address that an entry has, because the user would hide it. As in Keycloak, a
     /// provider that fails is skipped.
-    async fn require_free_in_directories(
+    pub(super) async fn require_free_in_directories(
         &self,
         realm: &RealmView,
         before: &User,

@@ -170,7 +170,11 @@ impl Audit {
         if let Some(event) = self.events.first_mut().filter(|_| self.with_representation) {
             let mut value = value();
             if let Some(map) = value.get_mut("attributes").and_then(Value::as_object_mut) {
-                let omitted = [keyraft_model::branding::IMAGE_DATA_PREFIX, attributes::PREFIX];
+                let omitted = [
+                    crate::realm::event_senders::ATTRIBUTE_PREFIX,
+                    keyraft_model::branding::IMAGE_DATA_PREFIX,
+                    attributes::PREFIX,
+                ];
                 map.retain(|name, _| !omitted.iter().any(|prefix| name.starts_with(prefix)));
             }
             event.representation = Some(value.to_string());

@@ -206,7 +206,7 @@ impl Core {
     }
 
     /// Returns the resource server that holds the permissions in force in a realm, with their version.
-    async fn admin_policies(
+    pub(super) async fn admin_policies(
         &self,
         realm: &RealmView,
     ) -> Result<Option<(AdminPermissions, Arc<PolicySet>)>, Error> {

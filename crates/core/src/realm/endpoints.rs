@@ -132,7 +132,7 @@ pub(super) fn check_id(field: &str, id: &str, max: usize) -> Result<(), Error> {
 }
 
 /// Checks the form of a URL. The outbound guard checks its address at every attempt.
-pub(super) fn check_url(text: &str) -> Result<(), Error> {
+pub(crate) fn check_url(text: &str) -> Result<(), Error> {
     fits("url", text, MAX_URL)?;
     let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
     let url = url.filter(|_| text.parse::<http::Uri>().is_ok_and(|uri| uri.host().is_some()));

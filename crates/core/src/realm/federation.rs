@@ -7,14 +7,24 @@ mod legacy;
 use std::borrow::Cow;
 
 use keyraft_model::{
-    Component, Credential, HasSettings as _, Realm, User, credential_type::PASSWORD,
-    setting::directory_config,
+    Component, Credential, HasSettings as _, Realm, User,
+    credential_type::PASSWORD,
+    setting::{directory_config, user_store_config},
 };
 
 use crate::RealmView;
 
 /// `providerType` of user federation providers.
 pub const USER_STORAGE: &str = "org.keycloak.storage.UserStorageProvider";
+
+/// The provider id of a legacy user store behind a hook.
+pub const HOOK_STORE: &str = "keyraft-user-store";
+
+/// The provider id of a legacy user store with the REST contract of the extension `keycloak-user-migration`.
+pub const REST_STORE: &str = "User migration using a REST client";
+
+/// The internal field that records what was last copied to a user from a legacy user store.
+pub(crate) const LAST_COPY: &str = "_lastCopy";
 
 /// The user attribute with the id of the user's entry.
 pub(crate) const LDAP_ID: &str = "LDAP_ID";
@@ -39,6 +49,8 @@ pub(crate) const MAX_MAPPED: usize = 1_000_000;
 pub(crate) enum Kind {
     Ldap,
     Kerberos,
+    /// A legacy user store, whose users move here as they sign in.
+    Store,
     /// A Java extension of Keycloak, which does not run here.
     Other,
 }
@@ -70,10 +82,13 @@ impl Provider {
         let kind = match component.provider_id.as_str() {
             "ldap" => Kind::Ldap,
             "kerberos" => Kind::Kerberos,
+            HOOK_STORE | REST_STORE => Kind::Store,
             _ => Kind::Other,
         };
         let edit_mode = match (component.config(directory_config::EDIT_MODE.key), kind) {
-            (Some("UNSYNCED"), _) | (None | Some("WRITABLE"), Kind::Kerberos) => EditMode::Unsynced,
+            (_, Kind::Store) | (Some("UNSYNCED"), _) | (None | Some("WRITABLE"), Kind::Kerberos) => {
+                EditMode::Unsynced
+            }
             (Some("WRITABLE"), _) => EditMode::Writable,
             _ => EditMode::ReadOnly,
         };
@@ -92,6 +107,7 @@ pub fn link(user: &User) -> Option<&str> {
 pub(crate) fn unlink(user: &mut User) {
     if user.federation_link.take().is_some() {
         user.attributes.retain(|name, _| name != LDAP_ID && name != LDAP_ENTRY_DN);
+        user.extra.shift_remove(LAST_COPY);
     }
 }
 
@@ -145,7 +161,7 @@ pub(crate) fn provider_in(realm: &Realm, components: &[Component], id: &str) -> 
 pub(crate) fn owner(realm: &RealmView, user: &User) -> Option<Provider> {
     provider(realm, link(user)?).filter(|provider| match provider.kind {
         Kind::Ldap => user.attribute(LDAP_ID).or_else(|| user.external_name()).is_some(),
-        Kind::Kerberos => true,
+        Kind::Kerberos | Kind::Store => true,
         Kind::Other => false,
     })
 }
@@ -189,6 +205,33 @@ pub const LDAP_MAPPER: &str = "org.keycloak.storage.ldap.mappers.LDAPStorageMapp
 /// Whether a component is an LDAP provider.
 pub fn is_ldap(component: &Component) -> bool {
     component.provider_type == USER_STORAGE && component.provider_id == "ldap"
+}
+
+/// Whether a component is a legacy user store.
+pub fn is_store(component: &Component) -> bool {
+    component.provider_type == USER_STORAGE && Provider::of(component).kind == Kind::Store
+}
+
+/// Whether the realm has a legacy user store.
+pub(crate) fn has_stores(realm: &RealmView) -> bool {
+    realm.components.iter().any(is_store)
+}
+
+/// The enabled legacy user store that still answers for a user, given whether a password is stored here.
+pub(crate) fn store_of<'a>(
+    realm: &'a RealmView,
+    user: &User,
+    has_password: bool,
+) -> Option<Cow<'a, Component>> {
+    let store = component(realm, link(user)?).filter(|of| is_store(of) && Provider::of(of).enabled)?;
+    (!has_password || !store.setting(user_store_config::UNLINKS)).then_some(store)
+}
+
+/// Completes the move of a legacy store's user whose password is now stored here, unless the store keeps its links.
+pub(crate) fn leave_store(realm: &RealmView, user: &mut User) {
+    if store_of(realm, user, false).is_some_and(|store| store.setting(user_store_config::UNLINKS)) {
+        unlink(user);
+    }
 }
 
 /// A setting without surrounding white space; `None` if it is blank.

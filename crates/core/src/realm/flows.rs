@@ -2,4 +2,5 @@
 
 pub mod catalog;
 pub mod code_options;
+pub mod extensions;
 pub mod providers;

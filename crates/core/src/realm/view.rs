@@ -53,6 +53,8 @@ pub struct RealmView {
     pub webhooks: Vec<Webhook>,
     /// Its hooks, which are stored in the same way.
     pub hooks: Vec<Hook>,
+    /// The receivers of its listener `ext-event-http`, which its attributes configure.
+    pub event_senders: Vec<Webhook>,
     /// Its client scopes.
     pub scopes: IndexMap<ScopeId, ClientScope, Hashing>,
     /// The default client scopes for new clients, in order.
@@ -105,6 +107,7 @@ impl RealmView {
         let organization_scopes = of_organizations.map(|scope| scope.id.clone()).collect();
         Self {
             keys: KeyRing::new(parts.components.iter().filter(|of| of.parent_id == parts.realm.id.as_str())),
+            event_senders: super::event_senders::of(&parts.realm).flatten().collect(),
             settings: Arc::new(parts.realm),
             ver: parts.ver,
             position: parts.position,
@@ -132,6 +135,11 @@ impl RealmView {
         }
     }
 
+    /// Every endpoint that events are sent to.
+    pub(crate) fn event_receivers(&self) -> impl Iterator<Item = &Webhook> {
+        self.webhooks.iter().chain(&self.event_senders)
+    }
+
     /// Returns what [`Self::of`] would build after the changes of a delta. Unchanged entities are shared.
     pub(crate) fn updated(&self, delta: &Delta) -> Self {
         let (groups, organization_groups) = Groups::updated(&self.groups, &self.organization_groups, delta);
@@ -151,6 +159,7 @@ impl RealmView {
             components: self.components.clone(),
             webhooks: self.webhooks.clone(),
             hooks: self.hooks.clone(),
+            event_senders: self.event_senders.clone(),
             scopes: self.scopes.clone(),
             default_scopes: self.default_scopes.clone(),
             optional_scopes: self.optional_scopes.clone(),

@@ -33,6 +33,18 @@ pub struct Webhook {
     pub include_representation: bool,
     /// The signing secrets.
     pub secrets: SigningSecrets,
+    /// The form of its requests.
+    pub format: Format,
+}
+
+/// The form of an endpoint's requests.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub enum Format {
+    /// Standard Webhooks, as for every stored endpoint.
+    #[default]
+    Standard,
+    /// The event alone, as `ext-event-http` sends it. The secret, if any, signs it in `X-Keycloak-Signature`.
+    Bare(Option<String>),
 }
 
 keyraft_model::redacted_debug!(Webhook: id);
@@ -195,6 +207,7 @@ impl Endpoint for Webhook {
             client_ids: list("clientIds"),
             include_representation: text("includeRepresentation") == "true",
             secrets: SigningSecrets::from_settings(settings),
+            format: Format::Standard,
         })
     }
 }

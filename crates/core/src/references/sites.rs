@@ -4,7 +4,7 @@ use keyraft_model::{
     Attributes, AuthenticatorConfig, Client, ClientScope, Component, JsonObject, ProtocolMapper,
     ProviderDescriptor, Realm, RequiredAction, Setting,
     component::USER_PROFILE_PROVIDER,
-    setting::{action_config, broker_mapper_config, directory_config, flow_config, mapper_config},
+    setting::{action_config, broker_mapper_config, flow_config, mapper_config, user_store_config},
 };
 use serde_json::Value;
 
@@ -102,7 +102,7 @@ impl Document for Component {
         } else if let Some(mapper) = ProviderDescriptor::find(LDAP_MAPPERS, id) {
             (mapper.settings, Owner::DirectoryMapper(self.parent_id.clone(), name))
         } else {
-            (directory_config::ALL, Owner::Directory(self.id.to_string(), name))
+            (user_store_config::ALL, Owner::Directory(self.id.to_string(), name))
         };
         for (key, site) in declared(&owner, settings) {
             for name in self.config.get_mut(key).into_iter().flatten() {

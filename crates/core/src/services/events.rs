@@ -116,7 +116,7 @@ impl Events {
     fn may_be_sent(&self, realm: &Realm, kind: &str) -> bool {
         let Some(caches) = self.caches.get() else { return false };
         let known = caches.realm_by_id(&realm.id);
-        known.is_none_or(|view| view.webhooks.iter().any(|webhook| webhook.wants_user_type(kind)))
+        known.is_none_or(|view| view.event_receivers().any(|webhook| webhook.wants_user_type(kind)))
     }
 
     /// Queues an event for writing and for email, unless its realm is known neither to store nor to send it.

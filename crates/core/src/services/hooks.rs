@@ -109,7 +109,7 @@ impl Default for RunningCalls {
 
 impl RunningCalls {
     /// Counts a call until its permit is dropped; `None` if the hook has too many.
-    fn start(&self, realm: &RealmId, hook: &str) -> Option<OwnedSemaphorePermit> {
+    pub(crate) fn start(&self, realm: &RealmId, hook: &str) -> Option<OwnedSemaphorePermit> {
         let key = (realm.clone(), hook.to_owned());
         let permits = self.0.get_or_insert_with(&key, || Ok::<_, ()>(Arc::new(Semaphore::new(MAX_RUNNING))));
         permits.ok()?.try_acquire_owned().ok()
@@ -161,7 +161,7 @@ impl Core {
 }
 
 /// The parser's messages are dropped because they quote the answer, which may repeat a password or a code.
-fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, HookError> {
+pub(crate) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, HookError> {
     if body.len() > MAX_ANSWER {
         return Err(HookError::TooLong);
     }

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use crate::{
     RealmView,
-    realm::webhooks::{Webhook, admin_type, user_type},
+    realm::webhooks::{Format, Webhook, admin_type, user_type},
     services::{events::represent, signed_requests::envelope},
 };
 
@@ -40,7 +40,10 @@ pub(crate) fn message(
         time,
         due: Some(time),
         progress: Progress::default(),
-        payload: envelope(kind, time, realm.1, data),
+        payload: match webhook.format {
+            Format::Standard => envelope(kind, time, realm.1, data),
+            Format::Bare(_) => data.to_string(),
+        },
     }
 }
 
@@ -53,7 +56,7 @@ pub(crate) fn count_queued(messages: &[Message]) {
 
 /// Whether any endpoint of a realm receives a user event.
 pub(crate) fn is_wanted(realm: &RealmView, event: &Event) -> bool {
-    realm.webhooks.iter().any(|webhook| webhook.wants_user_event(event))
+    realm.event_receivers().any(|webhook| webhook.wants_user_event(event))
 }
 
 /// Returns the messages of a user event.
@@ -64,7 +67,7 @@ pub(crate) fn of_user_event(realm: &RealmView, stored: &Stored) -> Vec<Message> 
     let (kind, mut data) = (user_type(&stored.event.kind), represent(stored));
     cut_texts(&mut data);
     let (of, event) = ((&realm.id, realm.name.as_str()), (stored.id.as_str(), stored.event.time));
-    let receivers = realm.webhooks.iter().filter(|webhook| webhook.wants_user_event(&stored.event));
+    let receivers = realm.event_receivers().filter(|webhook| webhook.wants_user_event(&stored.event));
     receivers.map(|webhook| message(of, webhook, event, &kind, &data)).collect()
 }
 
@@ -86,7 +89,7 @@ pub(crate) struct AdminReceivers {
 impl AdminReceivers {
     pub(crate) fn of(realm: &RealmView) -> Self {
         let webhooks =
-            realm.webhooks.iter().filter(|webhook| webhook.wants_admin_events()).cloned().collect();
+            realm.event_receivers().filter(|webhook| webhook.wants_admin_events()).cloned().collect();
         Self { realm_name: realm.name.clone(), webhooks }
     }
 

@@ -236,6 +236,36 @@ async fn settings_of_stock_realms_are_not_reported() {
 }
 
 #[tokio::test]
+async fn extension_report_names_refused_options_differences_and_replacements() {
+    let step = |id: &str, config: Option<&str>| json!({"authenticator": id, "requirement": "REQUIRED", "authenticatorConfig": config});
+    let restrict = "restrict-client-auth-authenticator";
+    let steps = [
+        step("ext-magic-form", None),
+        step(restrict, Some("policy")),
+        step(restrict, None),
+        step("acme-check", None),
+        step("mobile-number-authenticator", None),
+    ];
+    let realm = json!({
+        "realm": "r", "browserFlow": "own", "eventsListeners": ["ext-event-http", "ext-event-webhook"],
+        "attributes": {"_providerConfig.ext-event-http.0": r#"{"sharedSecret": "hunter2"}"#},
+        "authenticatorConfig": [{"alias": "policy", "config": {"accessProviderId": "policy"}}],
+        "authenticationFlows": [{"alias": "own", "providerId": "basic-flow", "topLevel": true, "authenticationExecutions": steps}],
+        "components": {"org.keycloak.storage.UserStorageProvider": [{"name": "old", "providerId": "acme-users"}]},
+    });
+
+    let report = Fixture::open().await.import(realm).await;
+
+    let refused = ["accessProviderId", "keyraft.clientRoleName", "login hook", "SMS hook", "user store hook"];
+    let ignored = ["add each as a webhook", "no valid targetUri", "it creates no users"];
+    for (lines, parts) in [(&report.unbuilt, &refused[..]), (&report.ignored, &ignored[..])] {
+        assert_eq!(lines.len(), parts.len(), "{report}");
+        assert!(parts.iter().all(|part| lines.iter().any(|line| line.contains(part))), "{report}");
+    }
+    assert!(!report.to_string().contains("hunter2"), "{report}");
+}
+
+#[tokio::test]
 async fn settings_that_do_not_run_are_reported_with_their_effect() {
     let profile =
         json!({"attributes": [{"name": "username"}, {"name": "iban", "validations": {"acme-iban": null}}]});

@@ -31,6 +31,7 @@ impl AuthContext {
             });
         let facts = Facts {
             realm,
+            client: Some(&self.browser.client.client.id),
             user,
             credentials,
             roles: &self.roles.held_by(realm, user),

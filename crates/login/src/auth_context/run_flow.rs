@@ -215,7 +215,7 @@ impl AuthContext {
         if name.is_empty() {
             return Ok(None);
         }
-        self.core().find_user(&self.browser.realm, name).await
+        self.core().find_user_for(&self.browser.realm, name, self.browser.origin.client_ip).await
     }
 
     /// Records that an execution was passed with a credential of type `kind`, by `user` or by an unknown username.

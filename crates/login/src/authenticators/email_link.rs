@@ -74,8 +74,8 @@ async fn waiting_step(cx: &mut AuthContext) -> Result<Option<Prompt>, Error> {
         return Ok(None);
     }
     let Ok(Step::Ask(prompt)) = cx.step().await? else { return Ok(None) };
-    let is_waiting =
-        prompt.authenticator == Authenticator::EmailLink && email_step::sent_at(cx, &prompt).is_some();
+    let is_waiting = matches!(prompt.authenticator, Authenticator::EmailLink | Authenticator::MagicLink)
+        && email_step::sent_at(cx, &prompt).is_some();
     Ok(is_waiting.then_some(prompt))
 }
 

@@ -14,6 +14,7 @@ use keyraft_core::{
     },
     realm::flows::{
         code_options::CodeOptions,
+        extensions::email_options,
         providers,
         providers::{Authenticator, EMAIL_FACTOR},
     },
@@ -44,8 +45,9 @@ impl<'a> EmailStep<'a> {
         let realm = &cx.browser.realm;
         let mut executions = realm.flows.iter().flat_map(|flow| &flow.executions);
         let execution = executions.find(|execution| execution.id == prompt.execution);
-        let config = Flows::of(realm).config(execution.ok_or(Error::NotFound(EntityKind::Execution))?);
-        let options = CodeOptions::of_email(config).map_err(Error::Internal)?;
+        let execution = execution.ok_or(Error::NotFound(EntityKind::Execution))?;
+        let provider = execution.authenticator.as_deref().unwrap_or_default();
+        let options = email_options(provider, Flows::of(realm).config(execution)).map_err(Error::Internal)?;
         Ok(Self { prompt, login: cx.login_id(), options, sent_at: sent_at(cx, prompt) })
     }
 
@@ -67,7 +69,7 @@ impl<'a> EmailStep<'a> {
     }
 
     fn has_code(&self) -> bool {
-        self.prompt.authenticator == Authenticator::EmailCode
+        matches!(self.prompt.authenticator, Authenticator::EmailCode | Authenticator::ConditionalEmailCode)
     }
 }
 

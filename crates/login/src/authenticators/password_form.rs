@@ -122,6 +122,10 @@ pub(super) async fn check(
         return cx.page(prompt, Notice::Disabled).await.map(Some);
     }
     let must_change = cx.attempt.must_change_password;
+    if user.user.federation_link.is_some() {
+        // The check may have stored the password of a legacy store, which must not count as a change during this login.
+        cx.credentials = None;
+    }
     cx.record_success(&prompt.execution, Some(user), credential_type::PASSWORD).await?;
     if must_change {
         cx.auth_session.pending_actions.push(action_id::UPDATE_PASSWORD.to_owned());

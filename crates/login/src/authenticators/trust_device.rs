@@ -5,12 +5,9 @@
 use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
 use keyraft_cluster::command::{OnceKey, OnceKind};
-use keyraft_core::{Error, auth::trusted_devices::NewDevice, realm::flows::providers::Config};
+use keyraft_core::{Error, auth::trusted_devices::NewDevice, realm::flows::extensions::trust_days};
 use keyraft_crypto::{digest, encoding};
-use keyraft_model::{
-    DurationMs, EntityKind, EventType, HasSettings as _, User, credential_type::TRUSTED_DEVICE,
-    setting::flow_config,
-};
+use keyraft_model::{DurationMs, EntityKind, EventType, User, credential_type::TRUSTED_DEVICE};
 use keyraft_web::{
     Fields, Page,
     cookies::{Cookie, Lifetime, SameSite},
@@ -36,17 +33,10 @@ const DAY_SECS: i64 = 86_400;
 /// The time for which a login is remembered, so that replaying its form cannot restore a revoked device.
 const REPLAY_WINDOW: DurationMs = DurationMs::from_secs(43_200);
 
-/// The configured number of days; `None` if it is out of range.
-fn days(config: Config<'_>) -> Option<i64> {
-    config.checked(flow_config::DAYS).ok()
-}
-
 fn days_of(cx: &AuthContext, prompt: &Prompt) -> i64 {
-    let realm = &cx.browser.realm;
-    let execution =
-        realm.flows.iter().flat_map(|flow| &flow.executions).find(|one| one.id == prompt.execution);
+    let flows = Flows::of(&cx.browser.realm);
     // The interpreter has refused a value that is out of range.
-    execution.and_then(|execution| days(Flows::of(realm).config(execution))).unwrap_or(1)
+    trust_days(flows.provider_of(&prompt.execution), flows.config_of(&prompt.execution)).unwrap_or(1)
 }
 
 fn cookie_part(user: &User) -> String {
@@ -77,12 +67,14 @@ pub(super) struct TrustDevice;
 impl Authenticate for TrustDevice {
     fn authenticate(&self, node: NodeId, context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
         let step = &context.tree.nodes[node];
-        days(step.config).ok_or_else(|| FlowFailure::Broken(step.name.to_owned()))?;
+        let days =
+            trust_days(step.name, step.config).ok_or_else(|| FlowFailure::Broken(step.name.to_owned()))?;
         // The step checks nothing, so it must not stand in for a sibling that does.
         if context.would_pass_alternative_alone(node) {
             return Ok(Outcome::Attempted);
         }
-        let asks = context.facts.device == Device::Untrusted && context.has_verified_second_factor();
+        let asks =
+            days > 0 && context.facts.device == Device::Untrusted && context.has_verified_second_factor();
         Ok(if asks { Outcome::Challenge } else { Outcome::Success })
     }
 

@@ -3,6 +3,7 @@
 use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
 use keyraft_core::Error;
+use keyraft_model::FlowId;
 use keyraft_web::{Fields, Page};
 
 use super::{Authenticate, Form, Property, webauthn::passkey};
@@ -14,6 +15,25 @@ use crate::{
 };
 
 pub(super) struct UsernameForm;
+
+impl UsernameForm {
+    /// Records the posted username as the answer to `answered`.
+    pub(super) async fn identify(
+        cx: &mut AuthContext,
+        prompt: &Prompt,
+        form: &Fields,
+        answered: &FlowId,
+    ) -> Result<Option<Response>, Error> {
+        let typed = take_username(cx, form);
+        if typed.is_empty() {
+            return cx.page(prompt, Notice::WrongUser).await.map(Some);
+        }
+        // An unknown username goes on to the next step like any other (CVE-2026-4633).
+        let user = cx.find_user(&typed).await?;
+        cx.record_success(answered, user.as_ref(), "").await?;
+        Ok(None)
+    }
+}
 
 impl Authenticate for UsernameForm {
     fn authenticate(&self, _: NodeId, context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
@@ -38,18 +58,20 @@ impl Form for UsernameForm {
         prompt: &Prompt,
         form: &Fields,
     ) -> Result<Option<Response>, Error> {
-        let typed = take_username(cx, form);
-        if typed.is_empty() {
-            return cx.page(prompt, Notice::WrongUser).await.map(Some);
-        }
-        // An unknown username goes on to the next step like any other (CVE-2026-4633).
-        let user = cx.find_user(&typed).await?;
-        cx.record_success(&prompt.execution, user.as_ref(), "").await?;
-        Ok(None)
+        Self::identify(cx, prompt, form, &prompt.execution).await
     }
 }
 
 pub(super) fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
+    render(cx, form, true)
+}
+
+/// The page for a step that a passkey must not replace.
+pub(super) fn challenge_without_passkey(cx: &AuthContext, form: StepForm<'_>) -> Response {
+    render(cx, form, false)
+}
+
+fn render(cx: &AuthContext, form: StepForm<'_>, takes_passkey: bool) -> Response {
     let page = UsernamePage {
         t: form.t,
         frame: form.frame,
@@ -59,7 +81,7 @@ pub(super) fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
         remember: view::remember(cx),
         register: form.register,
         has_other_way: form.has_other_way,
-        passkey: super::webauthn::passkey::ceremony(cx),
+        passkey: if takes_passkey { passkey::ceremony(cx) } else { None },
         providers: &crate::broker::providers::buttons(cx, form.t),
     };
     Page::new(&page, form.t).into_response()

@@ -72,6 +72,6 @@ pub(super) fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
 }
 
 /// Whether the browser's session or an earlier step has already named the user.
-fn is_user_fixed(cx: &AuthContext) -> bool {
+pub(super) fn is_user_fixed(cx: &AuthContext) -> bool {
     cx.continued().is_some() || !cx.auth_session.passed.is_empty()
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use keyraft_core::{RealmView, UserRecord, auth::conditional_otp::HeaderLines};
+use keyraft_model::ClientUuid;
 
 use super::first_login::FirstLoginFacts;
 use crate::custom_steps::script::ScriptState;
@@ -12,6 +13,8 @@ use crate::custom_steps::script::ScriptState;
 pub struct Facts<'a> {
     /// The realm.
     pub realm: &'a RealmView,
+    /// The client; `None` when a flow is only examined.
+    pub client: Option<&'a ClientUuid>,
     /// The user who signs in. Steps see the user only after one of them has identified the user. `None` for an
     /// unknown username too, which is led on like a real one.
     pub user: Option<&'a UserRecord>,
@@ -46,6 +49,7 @@ impl<'a> Facts<'a> {
     pub fn anonymous(realm: &'a RealmView) -> Self {
         Self {
             realm,
+            client: None,
             user: None,
             credentials: &[],
             roles: &[],

@@ -237,7 +237,10 @@ fn traits<'a>(tree: &Tree<'a>) -> (Vec<Trait<'a>>, bool) {
                 pair.map(|(name, value)| Trait::Attribute(name, value))
             }
             Condition::TrustedDevice => Some(Trait::TrustedDevice),
-            Condition::Credential | Condition::SubFlowExecuted | Condition::UserConfigured => None,
+            Condition::Credential
+            | Condition::CredentialConfigured
+            | Condition::SubFlowExecuted
+            | Condition::UserConfigured => None,
         };
         if let Some(found) = found.filter(|found| !traits.contains(found)) {
             traits.push(found);

@@ -3,7 +3,7 @@
 use keyraft_core::{
     RealmView,
     realm::flows::{
-        providers,
+        extensions, providers,
         providers::{Authenticator, Condition, Config, Kind, Provider},
     },
 };
@@ -52,6 +52,12 @@ impl<'a> Flows<'a> {
         found.map(|found| self.config(found)).unwrap_or_default()
     }
 
+    /// The provider id of the execution with this id.
+    pub(crate) fn provider_of(&self, execution: &FlowId) -> &'a str {
+        let found = self.flows.iter().flat_map(|flow| &flow.executions).find(|one| one.id == *execution);
+        found.and_then(|found| found.authenticator.as_deref()).unwrap_or_default()
+    }
+
     /// The enabled parts of the form that the execution with this id shows, in order.
     pub(crate) fn form_parts(&self, execution: &FlowId) -> Vec<&'a Execution> {
         let mut executions = self.flows.iter().flat_map(|flow| &flow.executions);
@@ -77,7 +83,7 @@ pub(crate) struct Node<'a> {
     pub(crate) name: &'a str,
     pub(crate) requirement: Requirement,
     pub(crate) config: Config<'a>,
-    /// `None` for a sub-flow and for a third-party provider.
+    /// `None` for a sub-flow and for a third-party provider that does not run.
     pub(crate) provider: Option<&'static Provider>,
     /// Whether it has steps of its own. A form is one step.
     pub(crate) is_flow: bool,
@@ -158,7 +164,9 @@ impl<'a> Tree<'a> {
             let name = sub_flow.map_or_else(|| step_name(flows, execution), |below| &below.alias);
             // A script cannot be a part of a form, and must not stand in for it.
             let scripts = if execution.flow.is_none() { flows.scripts } else { Catalog::default() };
-            let provider = providers::find_with(scripts, name).filter(|_| sub_flow.is_none());
+            let provider = providers::find_with(scripts, name).filter(|_| {
+                sub_flow.is_none() && extensions::refusal(name, flows.config(execution)).is_none()
+            });
             let id = self.nodes.len();
             match provider.map(|provider| provider.kind) {
                 Some(Kind::Condition(condition)) => self.nodes[parent].conditions.push((id, condition)),

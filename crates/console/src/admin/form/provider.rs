@@ -163,6 +163,8 @@ mod tests {
             broker_mapper_config::ALL,
             directory_config::ALL,
             flow_config::ALL,
+            keyraft_model::setting::extension_config::ALL,
+            keyraft_model::setting::user_store_config::ALL,
             key_config::ALL,
             ldap_mapper_config::ALL,
             mapper_config::ALL,

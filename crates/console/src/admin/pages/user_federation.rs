@@ -1,4 +1,4 @@
-//! User federation providers: LDAP directories and Kerberos realms.
+//! User federation providers: LDAP directories, Kerberos realms and legacy user stores.
 
 mod fields;
 mod mappers;
@@ -56,8 +56,15 @@ fn type_name(provider_id: &str) -> &str {
     match provider_id {
         "ldap" => "LDAP",
         "kerberos" => "Kerberos",
+        federation::HOOK_STORE => "Legacy user store",
+        federation::REST_STORE => "Legacy user store (REST)",
         other => components::provider(federation::LDAP_MAPPER, other).map_or(other, |kind| kind.name),
     }
+}
+
+/// Whether a type of provider has a connection test. A hook has a test of its own.
+fn is_testable(provider_id: &str) -> bool {
+    matches!(provider_id, "ldap" | "kerberos")
 }
 
 fn all(cx: &Context) -> impl Iterator<Item = &Component> {
@@ -86,7 +93,7 @@ fn frame(cx: &Context, storage: &Component) -> Page {
             cx.link("Test", &format!("{base}/test"))
                 .button()
                 .post()
-                .only_if(is_ldap || storage.provider_id == "kerberos"),
+                .only_if(is_testable(&storage.provider_id)),
         )
         .action(button("Unlink users…", "unlink-users"))
         .action(button("Delete linked users…", "remove-imported-users"))
@@ -107,16 +114,17 @@ fn frame(cx: &Context, storage: &Component) -> Page {
 async fn list(cx: Context) -> Result<Page, Error> {
     let ldap = cx.link("Add an LDAP provider", &format!("{PATH}/new/ldap"));
     let kerberos = cx.link("Add a Kerberos provider", &format!("{PATH}/new/kerberos")).button();
+    let store =
+        cx.link("Add a legacy user store", &format!("{PATH}/new/{}", federation::HOOK_STORE)).button();
     let mut providers: Vec<_> = all(&cx).collect();
     if providers.is_empty() {
         let config = json!({"editMode": ["READ_ONLY"], "connectionUrl": ["ldaps://ldap.example.com"]});
         let body =
             json!({"name": "staff", "providerId": "ldap", "providerType": USER_STORAGE, "config": config});
-        let purpose =
-            "A user federation provider signs in the users of an LDAP directory or a Kerberos realm.";
+        let purpose = "A user federation provider signs in the users of an LDAP directory, a Kerberos realm or a legacy user store.";
         let empty = Empty::new(purpose, ldap, ApiCall::new("POST", "components").json(&body).command(&cx));
         let page = Page::new("User federation", "This realm has no user federation provider.");
-        return Ok(page.action(kerberos).with(empty));
+        return Ok(page.action(store).action(kerberos).with(empty));
     }
     let lede = count(providers.len(), "provider supplies users.", "providers supply users.");
     providers.sort_by_key(|storage| name(storage));
@@ -134,7 +142,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
         Column::new("State"),
     ];
     let table = Table::new("User federation providers", columns).rows(providers.into_iter().map(row));
-    let page = Page::new("User federation", lede).action(kerberos).action(ldap.primary());
+    let page = Page::new("User federation", lede).action(store).action(kerberos).action(ldap.primary());
     Ok(page.with(table.pager(pager)))
 }
 
@@ -144,8 +152,11 @@ async fn create(cx: Context) -> Result<Reply, Error> {
     let page = subpage(&cx, "Add a user federation provider", format!("Its type is {}.", type_name(kind.id)));
     let config = settings::initial(kind.id, cx.query.get("vendor"));
     let form = fields::new(&kind.into(), USER_STORAGE, cx.realm.id.as_str(), "Add provider", &config);
-    test::with_button(&cx, form.map_body(|body| Ok(settings::unpooled_with_start_tls(body))), None)
-        .cancel(cx.link("Cancel", PATH))
+    let mut form = form.map_body(|body| Ok(settings::unpooled_with_start_tls(body)));
+    if is_testable(kind.id) {
+        form = test::with_button(&cx, form, None);
+    }
+    form.cancel(cx.link("Cancel", PATH))
         .serve(&cx, page, async |submission| {
             let storage =
                 cx.core.admin().create_component(&cx.actor, &cx.realm, &submission.input()?).await?;
@@ -162,7 +173,7 @@ async fn edit(
     page: Page,
 ) -> Result<Reply, Error> {
     let mut form = fields::edit(component, kind);
-    if component.provider_type == USER_STORAGE && kind.is_some() {
+    if component.provider_type == USER_STORAGE && is_testable(&component.provider_id) {
         form = test::with_button(cx, form, Some(&component.id));
     }
     form.serve(cx, page, async |submission| {

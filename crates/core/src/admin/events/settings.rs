@@ -10,7 +10,7 @@ use crate::{
         actor::{Actor, Resource},
         audit::AuditSettings,
     },
-    realm::admin_roles::Permission,
+    realm::{admin_roles::Permission, event_senders},
     representation::{
         input::{Input, List},
         merge::invalid,
@@ -28,7 +28,7 @@ pub struct EventSettingsInput {
     pub events_enabled: Option<bool>,
     /// The retention of user events, in seconds. As in Keycloak, `None` keeps them forever.
     pub events_expiration: Option<i64>,
-    /// The ids of the listeners, from [`LISTENERS`] or those that the realm has. A `null` element is refused.
+    /// The ids of the listeners, from [`LISTENERS`], `ext-event-http` or those that the realm has. A `null` element is refused.
     pub events_listeners: Option<Vec<Option<String>>>,
     /// The types of user events to store. An empty list selects the default ones.
     pub enabled_event_types: Option<List<String>>,
@@ -56,7 +56,9 @@ impl Administration<'_> {
         actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
         let known = |id: &Option<String>| {
             let id = id.clone().filter(|id| {
-                LISTENERS.contains(&id.as_str()) || realm.settings.events_listeners.contains(id)
+                LISTENERS.contains(&id.as_str())
+                    || id == event_senders::LISTENER
+                    || realm.settings.events_listeners.contains(id)
             });
             id.ok_or_else(|| invalid(Field::EventsListeners, "Unknown event listener"))
         };

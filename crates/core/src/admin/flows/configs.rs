@@ -88,7 +88,11 @@ impl RealmView {
     /// A configuration for display. Keys that no provider describes may be secrets and are masked, as in Keycloak.
     pub fn masked_config(&self, id: &str) -> Option<AuthenticatorConfig> {
         let mut config = self.configs.iter().find(|config| config.id.as_str() == id)?.clone();
-        for (_, value) in config.config.iter_mut().filter(|(name, _)| !catalog::is_public(name)) {
+        let mut executions = self.flows.iter().flat_map(|flow| &flow.executions);
+        let owner = executions
+            .find(|step| step.config.as_ref() == Some(&config.id))
+            .and_then(|step| step.authenticator.as_deref());
+        for (_, value) in config.config.iter_mut().filter(|(name, _)| !catalog::is_public(name, owner)) {
             mask(value);
         }
         Some(config)

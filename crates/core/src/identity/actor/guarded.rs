@@ -16,7 +16,7 @@ use keyraft_model::{
 
 use super::Actor;
 use crate::{
-    Error, RealmView, UserRecord,
+    Core, Error, RealmView, UserRecord,
     authorization::requester::{CLIENT_ATTRIBUTE, CLIENT_CLAIM, NAME_CLAIMS},
     identity::fine_grained::{
         Check, ClientAction, GroupAction, OrganizationAction, RoleAction, UserAction, applied_policies,
@@ -97,6 +97,25 @@ impl Guarded {
     fn tests(&self, claim: &str) -> bool {
         self.admitted.claims.contains(claim)
             || (claim != CLIENT_CLAIM && self.excluded.claims.contains(claim))
+    }
+}
+
+impl Core {
+    /// Whether a user's roles and groups include an admin role, or an admin permission names one of them or the user.
+    pub(crate) async fn carries_admin_access(
+        &self,
+        realm: &RealmView,
+        record: &UserRecord,
+    ) -> Result<bool, Error> {
+        let policies = self.admin_policies(realm).await?;
+        let guarded = policies
+            .map(|(_, set)| Guarded::of(&set, set.policies().filter(|policy| policy.rule.is_permission())));
+        let named = guarded.unwrap_or_default().admitted;
+        let admin_roles = &self.management(realm).await?.admin_roles;
+        let is_privileged = |role: &&Role| admin_roles.of(role).is_some() || named.roles.contains(&role.id);
+        Ok(named.users.contains(&record.user.id)
+            || record.groups.iter().any(|id| named.has_group(realm, id))
+            || authz::held_roles(realm, record).iter().any(is_privileged))
     }
 }
 

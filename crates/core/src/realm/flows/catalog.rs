@@ -5,12 +5,12 @@ use keyraft_model::{
     script::{self, Catalog},
 };
 
-use super::providers::{AUTHENTICATORS, CLIENT_AUTHENTICATORS, FORM_ACTIONS, Provider, SCRIPT};
+use super::providers::{AUTHENTICATORS, CLIENT_AUTHENTICATORS, EXTENSIONS, FORM_ACTIONS, Provider, SCRIPT};
 use crate::realm::settings::required_actions::ACTIONS;
 
 /// The provider with that id.
 pub fn find(id: &str) -> Option<&'static Provider> {
-    by_kind().into_iter().flatten().find(|provider| provider.id == id)
+    by_kind().into_iter().flatten().chain(EXTENSIONS).find(|provider| provider.id == id)
 }
 
 /// Like [`find`], with the deployed scripts.
@@ -29,8 +29,13 @@ pub fn authenticators(scripts: Catalog) -> Vec<Provider> {
 }
 
 /// Whether a configuration key may be shown: some provider describes it, and none marks it as secret.
-pub fn is_public(key: &str) -> bool {
-    let settings = super::providers::all().flat_map(|provider| provider.settings);
+///
+/// An extension's keys are as common as `auth`, so they count only if its provider is the configuration's `owner`.
+pub fn is_public(key: &str, owner: Option<&str>) -> bool {
+    let counts = |provider: &&Provider| {
+        owner == Some(provider.id) || Provider::find(EXTENSIONS, provider.id).is_none()
+    };
+    let settings = super::providers::all().filter(counts).flat_map(|provider| provider.settings);
     let mut described = settings.filter(|setting| setting.key == key).peekable();
     described.peek().is_some() && described.all(|setting| !setting.is_secret)
 }
@@ -61,7 +66,11 @@ pub fn for_flow(scripts: Catalog, flow: &Flow) -> Vec<Provider> {
 
 /// The provider with that id, if it fits the type of the flow.
 pub(crate) fn fitting(scripts: Catalog, flow: &Flow, id: &str) -> Option<Provider> {
-    for_flow(scripts, flow).into_iter().find(|provider| provider.id == id)
+    let takes_steps = !matches!(flow.provider_id.as_str(), "client-flow" | "form-flow");
+    for_flow(scripts, flow)
+        .into_iter()
+        .chain(EXTENSIONS.iter().copied().filter(|_| takes_steps))
+        .find(|provider| provider.id == id)
 }
 
 /// The configuration keys of a required action; `None` if it is not configurable.

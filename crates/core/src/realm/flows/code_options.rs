@@ -7,6 +7,8 @@ use keyraft_model::{
 
 use crate::realm::flows::providers::Config;
 
+const MAX_GUESSES: u8 = 5;
+
 /// The properties of a code or link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CodeOptions {
@@ -16,6 +18,8 @@ pub struct CodeOptions {
     pub code_length: u8,
     /// The time before another one can be requested.
     pub resend_cooldown: DurationMs,
+    /// The number of guesses at one code.
+    pub guesses: u8,
 }
 
 impl CodeOptions {
@@ -37,6 +41,7 @@ impl CodeOptions {
             lifespan: DurationMs::from_secs(config.checked(lifespan)?),
             code_length: u8::try_from(config.checked(code_length)?).expect("the setting's range fits a byte"),
             resend_cooldown: DurationMs::from_secs(config.checked(resend_cooldown)?),
+            guesses: MAX_GUESSES,
         })
     }
 }

@@ -3,6 +3,7 @@
 //! The flow interpreter and the import report both read these rows. Providers that are not built have a row too,
 //! because the interpreter must know which credential they check: a user who holds it must not skip the step.
 
+mod of_extensions;
 mod registry;
 
 use keyraft_model::{
@@ -10,6 +11,7 @@ use keyraft_model::{
     script::{self, Catalog},
 };
 
+pub use self::of_extensions::EXTENSIONS;
 pub use self::registry::{AUTHENTICATORS, CLIENT_AUTHENTICATORS, FORM_ACTIONS, FORMS, SCRIPT};
 
 /// An authenticator that is built. The `login` crate has one file for each.
@@ -18,12 +20,14 @@ pub use self::registry::{AUTHENTICATORS, CLIENT_AUTHENTICATORS, FORM_ACTIONS, FO
 pub enum Authenticator {
     AllowAccess,
     ChooseUser,
+    ConditionalEmailCode,
     ConditionalOtpForm,
     Cookie,
     DenyAccess,
     Direct(DirectStep),
     EmailCode,
     EmailLink,
+    HomeIdpDiscovery,
     IdentityProviderRedirector,
     IdpAddOrganizationMember,
     IdpAutoLink,
@@ -35,6 +39,7 @@ pub enum Authenticator {
     IdpReviewProfile,
     IdpUsernamePasswordForm,
     LoginHook,
+    MagicLink,
     Organization,
     OtpForm,
     PasswordForm,
@@ -43,6 +48,7 @@ pub enum Authenticator {
     ResetEmail,
     ResetOtp,
     ResetPassword,
+    RestrictClient,
     Script,
     SessionLimits,
     SmsCode,
@@ -95,6 +101,7 @@ impl DirectStep {
 pub enum Condition {
     ClientScope,
     Credential,
+    CredentialConfigured,
     Level,
     SubFlowExecuted,
     TrustedDevice,
@@ -256,15 +263,17 @@ const fn not_built() -> Behavior {
     Behavior::new(Kind::NotBuilt)
 }
 
-/// Every provider that Keycloak has, and Keyraft's own.
+/// Every provider that Keycloak has, Keyraft's own, and those of the extensions that run.
 pub fn all() -> impl Iterator<Item = &'static Provider> {
-    [AUTHENTICATORS, CLIENT_AUTHENTICATORS, FORM_ACTIONS, FORMS, registry::UNLISTED].into_iter().flatten()
+    [AUTHENTICATORS, CLIENT_AUTHENTICATORS, FORM_ACTIONS, FORMS, registry::UNLISTED, EXTENSIONS]
+        .into_iter()
+        .flatten()
 }
 
 /// The prefix of the session notes that hold the time at which an execution with a reference was completed.
 pub const COMPLETED_NOTE: &str = "authenticator-completed:";
 
-/// The row of a provider id; `None` for a third-party provider.
+/// The row of a provider id; `None` for an unknown one.
 pub fn find(id: &str) -> Option<&'static Provider> {
     all().find(|provider| provider.id == id)
 }

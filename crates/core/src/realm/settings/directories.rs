@@ -2,9 +2,11 @@
 
 use keyraft_model::{
     ProviderDescriptor,
-    setting::{Kind, directory_config as config, ldap_mapper_config as mapper},
+    setting::{Kind, directory_config as config, ldap_mapper_config as mapper, user_store_config as store},
     settings,
 };
+
+use crate::realm::federation::{HOOK_STORE, REST_STORE};
 
 /// The providers.
 pub const DIRECTORIES: &[ProviderDescriptor] = &[
@@ -53,6 +55,38 @@ pub const DIRECTORIES: &[ProviderDescriptor] = &[
         config::USE_KERBEROS_FOR_PASSWORD_AUTHENTICATION,
         config::CONNECTION_TRACE,
         config::ENABLE_LDAP_PASSWORD_POLICY
+    ]),
+    ProviderDescriptor::new(HOOK_STORE).settings(settings![
+        store::HOOK,
+        store::ROLE_MAP,
+        store::UNMAPPED_ROLES,
+        store::IGNORED_ROLES,
+        store::GROUP_MAP,
+        store::UNMAPPED_GROUPS,
+        store::IGNORED_GROUPS,
+        store::UNLINKS,
+        store::OVERWRITES_PROFILE,
+        store::ROLE_SYNC,
+        store::GROUP_SYNC
+    ]),
+    ProviderDescriptor::new(REST_STORE).settings(settings![
+        store::URL,
+        store::USES_TOKEN,
+        store::TOKEN,
+        store::USES_BASIC,
+        store::BASIC_USERNAME,
+        store::BASIC_PASSWORD,
+        store::VERIFIES_BY_ID,
+        store::ROLE_MAP,
+        store::UNMAPPED_ROLES,
+        store::IGNORED_ROLES,
+        store::GROUP_MAP,
+        store::UNMAPPED_GROUPS,
+        store::IGNORED_GROUPS,
+        store::UNLINKS,
+        store::OVERWRITES_PROFILE,
+        store::ROLE_SYNC,
+        store::GROUP_SYNC
     ]),
 ];
 

@@ -34,12 +34,12 @@ pub(super) fn is_persistent_name(name: &str) -> bool {
 }
 
 /// Whether a user's change to this attribute is an error, even if the profile permits it.
-pub(super) fn is_reserved(name: &str) -> bool {
+pub(crate) fn is_reserved(name: &str) -> bool {
     is_read_only(name) || fold(name) == user_attribute::PENDING_EMAIL
 }
 
 /// Whether a user's change to this unmanaged attribute is dropped: it is server state or imitates a field of the user.
-pub(super) fn is_internal(name: &str) -> bool {
+pub(crate) fn is_internal(name: &str) -> bool {
     let name = fold(name);
     matches!(
         name.as_str(),

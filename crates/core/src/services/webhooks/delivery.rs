@@ -150,7 +150,7 @@ async fn drain(round: Arc<Round>, queue: Queue, mut cursor: Cursor) -> Result<()
     while core.job_lease.is_held() {
         // Read for each batch, so that a new URL or secret applies at once.
         let Some(realm) = core.realm_unless_closed(&queue.realm).await? else { break };
-        let found = realm.webhooks.iter().find(|webhook| webhook.id == queue.endpoint && webhook.enabled);
+        let found = realm.event_receivers().find(|webhook| webhook.id == queue.endpoint && webhook.enabled);
         let Some(webhook) = found else { break };
         if round.memory().pauses.get(&queue).is_some_and(|(url, _)| *url == webhook.url) {
             break;

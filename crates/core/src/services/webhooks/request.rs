@@ -2,17 +2,17 @@
 
 use std::time::{Duration, Instant};
 
-use http::header;
+use http::{Request, header};
 use jiff::fmt::rfc2822::DateTimeParser;
-use keyraft_crypto::random;
+use keyraft_crypto::{digest, encoding, random};
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_store::webhook_messages::{Attempt, Message, State};
 
 use crate::{
     Core, RealmView,
-    realm::webhooks::Webhook,
+    realm::webhooks::{Format, Webhook},
     services::{
-        outbound::UrlSource,
+        outbound::{OutboundError, UrlSource},
         signed_requests::{Signer, describe},
     },
 };
@@ -64,6 +64,28 @@ fn seconds_asked(value: &str, now: UnixMs) -> Option<i64> {
     value.parse().ok().or_else(until_date)
 }
 
+/// Builds the request for a message in its endpoint's format.
+fn signed(
+    core: &Core,
+    realm: &RealmView,
+    webhook: &Webhook,
+    message: &Message,
+    now: UnixMs,
+) -> Result<Request<Vec<u8>>, String> {
+    let payload = message.payload.clone();
+    let Format::Bare(secret) = &webhook.format else {
+        let signer = Signer::new(core, realm, &webhook.secrets, now)?;
+        return signer.post(&webhook.url, &message.id, payload).map_err(|error| describe(&error));
+    };
+    let mut request = Request::post(webhook.url.as_str()).header(header::CONTENT_TYPE, "application/json");
+    if let Some(secret) = secret {
+        let secret = core.vault.resolve(&realm.name, secret).map_err(|error| error.to_string())?;
+        let signature = digest::hmac_sha256(secret.expose().as_bytes(), payload.as_bytes());
+        request = request.header("x-keycloak-signature", encoding::hex(&signature));
+    }
+    request.body(payload.into_bytes()).map_err(|_| describe(&OutboundError::NotHttp))
+}
+
 /// Posts a message through the outbound guard. The response's body is never kept.
 pub(crate) async fn send(
     core: &Core,
@@ -72,18 +94,15 @@ pub(crate) async fn send(
     message: &Message,
     now: UnixMs,
 ) -> Outcome {
-    let signer = match Signer::new(core, realm, &webhook.secrets, now) {
-        Ok(signer) => signer,
+    let request = match signed(core, realm, webhook, message, now) {
+        Ok(request) => request,
         Err(cause) => {
             let attempt = Attempt { time: now, duration_ms: 0, status: None, error: Some(cause) };
             return Outcome { attempt, retry_after: 0 };
         }
     };
     let start = Instant::now();
-    let response = match signer.post(&webhook.url, &message.id, message.payload.clone()) {
-        Ok(request) => core.outbound.exchange_within(request, UrlSource::Administrator, TIMEOUT).await,
-        Err(error) => Err(error),
-    };
+    let response = core.outbound.exchange_within(request, UrlSource::Administrator, TIMEOUT).await;
     let duration_ms = i64::try_from(start.elapsed().as_millis()).unwrap_or(i64::MAX);
     let attempt = Attempt { time: now, duration_ms, status: None, error: None };
     match response {

@@ -43,10 +43,18 @@ async fn run(core: Core) -> Result<(), Error> {
     outcome
 }
 
+/// Whether a queue belongs to a receiver of `ext-event-http`, which has no component.
+async fn is_of_listener(core: &Core, queue: &Queue) -> Result<bool, Error> {
+    let realm = core.realm_unless_closed(&queue.realm).await?;
+    Ok(realm.is_some_and(|realm| realm.event_senders.iter().any(|sender| sender.id == queue.endpoint)))
+}
+
 async fn trim(core: &Core, queue: &Queue, before: UnixMs) -> Result<(), Error> {
     // Left by a request that was running when the endpoint was deleted, or by a release without webhooks.
     let id = ComponentId::from(queue.endpoint.as_str());
-    if components::find(&core.store, &queue.realm, &id).await?.is_none() {
+    if components::find(&core.store, &queue.realm, &id).await?.is_none()
+        && !is_of_listener(core, queue).await?
+    {
         return Ok(webhook_messages::delete_all(&core.store, queue).await?);
     }
     for state in State::ALL {

@@ -8,6 +8,7 @@ mod mappers;
 mod policies;
 mod profile;
 pub(super) mod remedy;
+mod replacement;
 mod settings;
 mod unread;
 mod users;

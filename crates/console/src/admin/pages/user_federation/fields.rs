@@ -2,22 +2,23 @@
 
 use keyraft_core::{
     admin::components::{self, AdaptedProvider, AdaptedSetting},
-    realm::federation::USER_STORAGE,
+    realm::federation::{HOOK_STORE, REST_STORE, USER_STORAGE},
 };
 use keyraft_model::{
     Component, Setting,
-    setting::{directory_config as directory, ldap_mapper_config as mapper},
+    setting::{directory_config as directory, ldap_mapper_config as mapper, user_store_config as store},
     settings,
 };
 
-use super::settings::{kerberos, ldap};
+use super::settings::{kerberos, ldap, user_store};
 use crate::admin::{form::provider, pages::identity_providers::undescribed, prelude::*};
 
 /// The sections that are open on the page of a stored component.
 const OPEN: [&str; 5] = ["General", "Connection", "Service", "Users", "Configuration"];
 
 /// The settings that the form of a new component shows at once. A type that is not listed shows all.
-const ESSENTIALS: [(&str, &[Setting]); 6] = [
+const ESSENTIALS: [(&str, &[Setting]); 7] = [
+    (HOOK_STORE, settings![store::HOOK, store::UNMAPPED_ROLES, store::UNMAPPED_GROUPS]),
     (
         "ldap",
         settings![
@@ -93,6 +94,7 @@ fn with_fields(
     let mut groups = match kind.filter(|_| provider_type == USER_STORAGE).map(|kind| kind.id) {
         Some("ldap") => ldap(config.is_null()),
         Some("kerberos") => kerberos(config.is_null()),
+        Some(id @ (HOOK_STORE | REST_STORE)) => user_store(id == REST_STORE),
         _ => Vec::new(),
     };
     let mut fields: Vec<Field> = groups.iter().flat_map(|(_, fields)| fields.clone()).collect();

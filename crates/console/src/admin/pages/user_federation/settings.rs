@@ -1,8 +1,8 @@
-//! The settings of LDAP and Kerberos providers, in the order and words of their forms.
+//! The settings of user federation providers, in the order and words of their forms.
 
 use keyraft_model::{
     Setting,
-    setting::{Kind, directory_config},
+    setting::{Kind, directory_config, user_store_config as store},
 };
 
 use crate::admin::{form::provider, prelude::*};
@@ -45,8 +45,10 @@ impl Vendor {
 
 /// The configuration that a new provider's form starts with.
 pub(super) fn initial(provider_id: &str, vendor: Option<&str>) -> Value {
-    if provider_id != "ldap" {
-        return json!({"editMode": ["READ_ONLY"]});
+    match provider_id {
+        "ldap" => {}
+        "kerberos" => return json!({"editMode": ["READ_ONLY"]}),
+        _ => return json!({}),
     }
     let vendor = Vendor::with_id(vendor.unwrap_or_default());
     json!({"editMode": ["READ_ONLY"], "vendor": [vendor.id], "searchScope": ["1"], "pagination": ["true"]})
@@ -83,6 +85,45 @@ fn kerberos_service(is_new: bool) -> [Field; 4] {
         needed(directory_config::SERVER_PRINCIPAL, is_new),
         needed(directory_config::KEY_TAB, is_new),
         field(directory_config::TRUST_TRANSITED_REALMS),
+    ]
+}
+
+pub(super) fn user_store(is_rest: bool) -> Groups {
+    let connection = if is_rest {
+        vec![
+            field(store::URL),
+            field(store::USES_TOKEN),
+            field(store::TOKEN),
+            field(store::USES_BASIC),
+            field(store::BASIC_USERNAME),
+            field(store::BASIC_PASSWORD),
+            field(store::VERIFIES_BY_ID),
+        ]
+    } else {
+        vec![field(store::HOOK)]
+    };
+    vec![
+        ("General", vec![field(directory_config::ENABLED), field(directory_config::PRIORITY)]),
+        ("Connection", connection),
+        ("Users", vec![field(store::UNLINKS), field(store::OVERWRITES_PROFILE)]),
+        (
+            "Roles",
+            vec![
+                field(store::ROLE_MAP),
+                field(store::UNMAPPED_ROLES),
+                field(store::IGNORED_ROLES),
+                field(store::ROLE_SYNC),
+            ],
+        ),
+        (
+            "Groups",
+            vec![
+                field(store::GROUP_MAP),
+                field(store::UNMAPPED_GROUPS),
+                field(store::IGNORED_GROUPS),
+                field(store::GROUP_SYNC),
+            ],
+        ),
     ]
 }
 

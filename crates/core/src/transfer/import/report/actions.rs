@@ -1,6 +1,6 @@
 //! Reports required actions that are not built.
 
-use super::users::Samples;
+use super::{replacement, users::Samples};
 use crate::{
     realm::required_actions::{Action, unknown_providers},
     transfer::realm_data::RealmData,
@@ -9,7 +9,10 @@ use crate::{
 pub(super) fn actions(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut Vec<String>) {
     let all = &data.parts.required_actions;
     for id in unknown_providers(all) {
-        ignored.push(format!("the required action {id:?} is not built; it is never triggered"));
+        ignored.push(format!(
+            "the required action {id:?} is not built; it is never triggered; {}",
+            replacement::ACTION
+        ));
     }
     for action in all.iter().filter(|action| action.enabled) {
         let alias = &action.alias;

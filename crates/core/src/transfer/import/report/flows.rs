@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 
 use keyraft_model::{Execution, Flow, FlowId, Requirement, Support, setting::flow_config};
 
+use super::replacement;
 use crate::{
     realm::{
         client_policies::selected_flows,
-        flows::{providers, providers::Config},
+        flows::{extensions, providers, providers::Config},
     },
     transfer::realm_data::RealmData,
 };
@@ -20,6 +21,11 @@ pub(super) fn flows(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut V
         (realm.identity_providers.iter().filter(|provider| provider.is_enabled()))
             .map(|provider| provider.first_login_flow(realm).to_owned())
             .collect();
+    let post_logins: BTreeSet<_> = (realm.identity_providers.iter().filter(|provider| provider.is_enabled()))
+        .filter_map(|provider| {
+            provider.post_broker_login_flow_alias.as_ref().filter(|alias| !alias.is_empty())
+        })
+        .collect();
     let bindings = [
         ("browserFlow", &realm.browser_flow, true),
         ("directGrantFlow", &realm.direct_grant_flow, true),
@@ -29,6 +35,7 @@ pub(super) fn flows(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut V
     let bindings =
         bindings.into_iter().chain(by_policy.iter().map(|alias| ("auth-flow-enforcer", alias, true)));
     let bindings = bindings.chain(first_logins.iter().map(|alias| ("firstBrokerLoginFlow", alias, true)));
+    let bindings = bindings.chain(post_logins.into_iter().map(|alias| ("postBrokerLoginFlow", alias, true)));
     for (binding, alias, _) in bindings.filter(|(_, _, is_used)| *is_used) {
         match parts.flows.iter().find(|flow| flow.alias == *alias) {
             Some(flow) => report.flow(flow, &format!("{binding} {alias:?}"), &mut Vec::new()),
@@ -73,27 +80,39 @@ impl FlowReport<'_> {
                 }
                 // A client meets only its own alternative, and is reported with it.
                 (None, Requirement::Alternative) if flow.provider_id == "client-flow" => {}
-                (None, _) => self.execution(execution, place),
+                (None, _) => self.execution(execution, flow, place),
             }
         }
     }
 
-    fn execution(&mut self, execution: &Execution, place: &str) {
+    fn execution(&mut self, execution: &Execution, flow: &Flow, place: &str) {
         let name = execution.authenticator.as_deref().unwrap_or_default();
         let subject = format!("{place}: the execution {name:?} ({:?})", execution.requirement);
         let provider = providers::find(name);
+        let advice = replacement::of_step(name, &flow.provider_id).filter(|_| provider.is_none());
+        let advice = advice.map(|advice| format!("; {advice}")).unwrap_or_default();
         match (provider.map_or(Support::Refuses, |provider| provider.support), execution.requirement) {
             (Support::Run, _) => {}
             (Support::Harmless(reason), Requirement::Alternative) => {
                 self.ignored.push(format!("{subject}: {reason}"));
             }
             (_, Requirement::Alternative) => self.unbuilt.push(format!(
-                "{subject} is not built; its users are refused unless another alternative verifies a credential"
+                "{subject} is not built; its users are refused unless another alternative verifies a credential{advice}"
             )),
-            _ => self.unbuilt.push(format!("{subject} is not built")),
+            _ => self.unbuilt.push(format!("{subject} is not built{advice}")),
         }
         let configs = &self.data.parts.configs;
         let config = Config(configs.iter().find(|config| Some(&config.id) == execution.config.as_ref()));
+        let roles = self.data.parts.roles.iter();
+        if let Some(reason) =
+            extensions::refusal(name, config).or_else(|| extensions::unknown_role(name, config, roles))
+        {
+            return self.unbuilt.push(format!("{subject} refuses its users: {reason}"));
+        }
+        let differences = extensions::differences(name, config);
+        if !differences.is_empty() {
+            self.ignored.push(format!("{subject} runs, but {}", differences.join("; ")));
+        }
         if name == "reset-otp" && config.get(flow_config::ACTION_ON_OTP_RESET_FLAG.key) == Some("Remove one")
         {
             self.unbuilt.push(format!("{subject}: \"Remove one\" refuses users with several OTP devices"));

@@ -9,13 +9,16 @@ use keyraft_model::{
     HasSettings as _, IdentityProvider, Realm, Setting, component::KEY_PROVIDER, setting::broker_config,
 };
 
-use super::users::{Sample, Samples};
+use super::{
+    replacement,
+    users::{Sample, Samples},
+};
 use crate::{
     admin::events::settings::LISTENERS,
     broker::defects,
     directory,
     realm::{
-        federation,
+        event_senders, federation,
         federation::{Kind, Provider},
         group_index::Groups,
     },
@@ -51,7 +54,7 @@ pub(super) fn providers(data: &RealmData, unbuilt: &mut Vec<String>) {
         let name = provider.name.as_deref().unwrap_or_default();
         let name = format!("user federation {name:?} ({})", provider.provider_id);
         if Provider::of(provider).kind == Kind::Other {
-            unbuilt.push(format!("{name} is not built; {DIRECTORY}"));
+            unbuilt.push(format!("{name} is not built; {DIRECTORY}; {}", replacement::USER_STORAGE));
         }
         let found = directory::defects(provider, components, &groups);
         unbuilt.extend(found.iter().map(|defect| format!("{name} {defect}")));
@@ -99,7 +102,9 @@ pub(super) fn linked_users(
         let provider = federation::provider_in(&data.parts.realm, &data.parts.components, link);
         if !provider.is_some_and(|provider| provider.enabled) {
             refused.merge(users);
-        } else if let Some(users) = with_password.get(link) {
+        } else if let Some(users) = with_password.get(link)
+            && provider.is_some_and(|provider| provider.kind != Kind::Store)
+        {
             let is_built = provider.is_some_and(|provider| provider.kind == Kind::Ldap);
             if is_built { &mut checked } else { &mut local }.merge(users);
         }
@@ -141,11 +146,20 @@ pub(super) fn keys_and_listeners(data: &RealmData, ignored: &mut Vec<String>) {
              pin this key must be updated"
         ));
     }
-    for listener in
-        data.parts.realm.events_listeners.iter().filter(|name| !LISTENERS.contains(&name.as_str()))
+    for listener in data
+        .parts
+        .realm
+        .events_listeners
+        .iter()
+        .filter(|name| !LISTENERS.contains(&name.as_str()) && *name != event_senders::LISTENER)
     {
-        ignored.push(format!("eventsListeners: {listener:?} is not built; it receives no events"));
+        ignored.push(format!(
+            "eventsListeners: {listener:?} is not built; it receives no events; {}",
+            replacement::of_listener(listener)
+        ));
     }
+    let defects = event_senders::of(&data.parts.realm).filter_map(Result::err);
+    ignored.extend(defects.map(|defect| format!("the attribute {defect}; its receiver gets no events")));
 }
 
 pub(super) fn workflows(data: &RealmData, ignored: &mut Vec<String>) {

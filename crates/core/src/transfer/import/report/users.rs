@@ -6,7 +6,7 @@ use keyraft_model::credential_type;
 
 use super::{FEW, Report, actions, integrations, remedy};
 use crate::{
-    realm::{federation, required_actions::Action},
+    realm::{federation, flows::extensions::spare_credential, required_actions::Action},
     transfer::realm_data::{RealmData, UserData},
 };
 
@@ -107,6 +107,10 @@ impl Tally {
     pub(super) fn report(&self, data: &RealmData, report: &mut Report) {
         report.users += self.total;
         for (kind, owners) in &self.credentials {
+            if let Some(effect) = spare_credential(kind) {
+                report.ignored.push(format!("credentials of kind {kind:?} are not used; {effect}: {owners}"));
+                continue;
+            }
             report.unbuilt.push(format!(
                 "credentials of kind {kind:?} are not built and cannot be used to sign in: {owners}"
             ));

@@ -34,8 +34,14 @@ impl Executions {
     pub(super) fn new(realm: &RealmView, executions: Vec<Execution>) -> Self {
         let entry = |execution: Execution| {
             // Keycloak also notes a conditional OTP form that asked for no OTP.
-            let provider = providers::find(&execution.authenticator)
-                .filter(|provider| provider.kind != Kind::Authenticator(Authenticator::ConditionalOtpForm));
+            let provider = providers::find(&execution.authenticator).filter(|provider| {
+                !matches!(
+                    provider.kind,
+                    Kind::Authenticator(
+                        Authenticator::ConditionalOtpForm | Authenticator::ConditionalEmailCode
+                    )
+                )
+            });
             let step = Step {
                 verifies: provider.and_then(|provider| provider.verifies),
                 referenced: referenced(realm, &execution),

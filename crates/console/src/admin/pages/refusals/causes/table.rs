@@ -176,6 +176,18 @@ pub(super) const CAUSES: &[Cause] = &[
         fix: fixes::DIRECTORIES,
     },
     Cause {
+        signs: &[Reason("the legacy user store failed")],
+        summary: "The legacy user store gave no usable answer.",
+        remedy: "Check its hook or URL. Users who have already moved are not affected.",
+        fix: fixes::DIRECTORIES,
+    },
+    Cause {
+        signs: &[Reason("the legacy user store's account")],
+        summary: "The legacy user store's account cannot be used.",
+        remedy: "Correct the account in the store, or list its admin roles and groups as ignored.",
+        fix: fixes::DIRECTORIES,
+    },
+    Cause {
         signs: &[Reason("the search for the user failed")],
         summary: "The directory could not be searched.",
         remedy: "Test its connection, and check its users DN.",

@@ -1,0 +1,142 @@
+//! Moves the users of a legacy user store here as they sign in.
+//!
+//! The first lookup of a name creates a linked user, so that flows, brute-force detection and password reset treat them like
+//! any other. Anybody can cause that lookup, so the copy follows the store until a password is stored here and ends the link.
+
+mod account;
+mod client;
+mod copy;
+mod memberships;
+mod rest;
+
+use futures::future::BoxFuture;
+use keyraft_crypto::Secret;
+use keyraft_federation::ldap::users::Bind;
+use keyraft_model::{
+    Component, Conflict, Credential, User, action_id::UPDATE_PASSWORD, credential_type::PASSWORD,
+    setting::user_store_config as config, text::lower,
+};
+use keyraft_store::{credentials, users};
+
+use self::client::Client;
+pub(super) use self::client::StoreFailure;
+use crate::{
+    Core, Error, RealmView,
+    auth::passwords,
+    realm::{endpoints::check_url, federation, policies::password::PasswordPolicy, required_actions::Action},
+    representation::merge::invalid,
+};
+
+/// Validates the configuration of a store.
+pub(crate) fn check(store: &Component) -> Result<(), Error> {
+    if store.provider_id == federation::REST_STORE {
+        let url = federation::setting(store, config::URL.key).unwrap_or_default();
+        if check_url(url).is_err() || url.contains(['?', '#']) {
+            return Err(invalid(
+                config::URL.key,
+                "the URL must be http or https, without credentials or a query",
+            ));
+        }
+    } else if federation::setting(store, config::HOOK.key).is_none() {
+        return Err(invalid(config::HOOK.key, "a hook is required"));
+    }
+    for key in [config::ROLE_MAP.key, config::GROUP_MAP.key] {
+        if let Some(line) = memberships::lines(store, key).find(|line| !line.contains(':')) {
+            return Err(invalid(key, format!("the mapping {line:?} must have the form old:new")));
+        }
+    }
+    Ok(())
+}
+
+/// The reason why a provider is a store that cannot be asked.
+pub(super) fn defect(provider: &Component) -> Option<String> {
+    match federation::is_store(provider).then(|| check(provider)) {
+        Some(Err(Error::Invalid { rule, .. })) => Some(rule),
+        _ => None,
+    }
+}
+
+impl Core {
+    /// Has a user's store check a password, and stores a correct one in place of `stored`.
+    pub(crate) fn check_store_password<'a>(
+        &'a self,
+        realm: &'a RealmView,
+        user: &'a User,
+        stored: Option<&'a Credential>,
+        password: Secret,
+        ip: &'a str,
+    ) -> BoxFuture<'a, Result<Bind, Error>> {
+        Box::pin(async move {
+            let Some(store) = federation::store_of(realm, user, stored.is_some()) else {
+                return Ok(Bind::Invalid);
+            };
+            if !Client::new(self, realm, &store).verify(user, &password, ip).await? {
+                return Ok(Bind::Invalid);
+            }
+            let policy = &PasswordPolicy::of(realm.password_policy.as_deref());
+            let must_change = passwords::check_new(policy, user, &password).await.is_err()
+                && Action::UpdatePassword.enabled_in(&realm.required_actions).is_some();
+            let now = self.sessions.view().await?.now();
+            let credential = &self.new_password(realm, password, now, ip).await?;
+            let (of, id) = (&realm.id, &user.id);
+            let written = self.write(async |tx| {
+                let Some(mut found) = users::find(&tx, of, id).await? else { return Ok(false) };
+                let held = credentials::list(&tx, of, id).await?;
+                if held.iter().map(|row| &row.value).find(|held| held.kind == PASSWORD) != stored {
+                    return Ok(false);
+                }
+                passwords::replace(&tx, of, id, credential, policy, now).await?;
+                let actions = &mut found.value.required_actions;
+                if must_change && !actions.iter().any(|action| action == UPDATE_PASSWORD) {
+                    actions.push(UPDATE_PASSWORD.to_owned());
+                }
+                federation::leave_store(realm, &mut found.value);
+                users::update(&tx, of, &found.value, found.ver, !realm.duplicate_emails_allowed).await?;
+                Ok::<_, keyraft_store::Error>(true)
+            });
+            // Prevents undoing a concurrent reset. The caller tries again, against the password that is stored now.
+            if !written.await? {
+                return Err(Error::Busy);
+            }
+            Ok(if must_change { Bind::MustChange } else { Bind::Valid })
+        })
+    }
+
+    /// Prevents name squatting: refuses a new username or email address that another account of a store has.
+    pub(super) fn require_free_in_stores<'a>(
+        &'a self,
+        realm: &'a RealmView,
+        before: &'a User,
+        after: &'a User,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            // The store would no longer find the user, or would find another person.
+            if federation::store_of(realm, after, false).is_some()
+                && lower(&after.username) != before.username
+            {
+                return Err(invalid(
+                    "username",
+                    "The username cannot change while the user is linked to a legacy user store",
+                ));
+            }
+            let mut stores = federation::enabled_providers(realm);
+            stores.retain(|provider| federation::is_store(provider));
+            let email = after.email.as_deref().filter(|_| !realm.duplicate_emails_allowed);
+            for (what, name, old) in [
+                (Conflict::Email, lower(email.unwrap_or_default()), before.email.as_deref()),
+                (Conflict::Username, lower(&after.username), Some(before.username.as_str())),
+            ] {
+                if name.is_empty() || Some(name.as_str()) == old {
+                    continue;
+                }
+                for store in &stores {
+                    let found = Client::new(self, realm, store).find(&name, true).await?;
+                    if found.is_some_and(|account| account.username() != before.username) {
+                        return Err(Error::Conflict { what, name });
+                    }
+                }
+            }
+            Ok(())
+        })
+    }
+}

@@ -1,0 +1,240 @@
+//! Creates the local copy of a legacy store's account, and keeps it current while it is linked.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use keyraft_model::{
+    Component, CredentialSummary, EntityKind, GroupId, HasSettings as _, RoleId, User, UserId,
+    credential_type::{OTP, PASSWORD},
+    setting::user_store_config::OVERWRITES_PROFILE,
+};
+use keyraft_store::{credentials, role_lists, users};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::{
+    account::{Account, unusable},
+    client::Client,
+    memberships::{Memberships, Rules},
+};
+use crate::{
+    Core, Error, RealmView, RolesOf, UserRecord,
+    auth::new_user::Origin,
+    directory::misses::Lookup,
+    realm::{
+        federation::{self, ENTRY_MISSING, LAST_COPY},
+        user_profile,
+    },
+};
+
+/// The record of an answer, by which changes in the store are told from those that were made here.
+#[derive(Clone, Serialize, Deserialize)]
+struct Copied {
+    profile: String,
+    roles: Vec<RoleId>,
+    groups: Vec<GroupId>,
+    actions: Vec<String>,
+    has_otp: bool,
+}
+
+impl Copied {
+    fn of(account: &Account, given: &Memberships, has_otp: bool) -> Self {
+        let (roles, groups) = (given.roles.clone(), given.groups.clone());
+        Self {
+            profile: account.profile_digest(),
+            roles,
+            groups,
+            actions: account.required_actions(),
+            has_otp,
+        }
+    }
+}
+
+/// Returns the reason for an event if the error is about the account, and any other error unchanged.
+fn reason(error: Error) -> Result<String, Error> {
+    let why = match error {
+        Error::Invalid { rule, .. } => rule,
+        Error::Conflict { .. } => "another user has its id, username or email address".to_owned(),
+        other => return Err(other),
+    };
+    Ok(format!("the legacy user store's account cannot be used: {why}"))
+}
+
+impl Core {
+    /// Asks a store for a name that no user has, and creates the user.
+    pub(in crate::directory) fn import_from_store<'a>(
+        &'a self,
+        realm: &'a RealmView,
+        store: &'a Component,
+        name: &'a str,
+        may_be_email: bool,
+    ) -> BoxFuture<'a, Result<Lookup<Arc<UserRecord>>, Error>> {
+        Box::pin(async move {
+            let Some(account) = Client::new(self, realm, store).find(name, may_be_email).await? else {
+                return Ok(Lookup::Absent);
+            };
+            let refusal = self.create_copy(realm, store, &account).await.err().map(reason).transpose()?;
+            // Looked up by the entered name, never by the answer. A concurrent request may have created the user.
+            Ok(match (self.find_stored_user(realm, name).await?, refusal) {
+                (None, Some(reason)) => Lookup::Unusable(reason),
+                (found, _) => found.into(),
+            })
+        })
+    }
+
+    async fn create_copy(
+        &self,
+        realm: &RealmView,
+        store: &Component,
+        account: &Account,
+    ) -> Result<(), Error> {
+        account.check()?;
+        let (realm, now) = (&*self.newest(realm).await?, self.sessions.view().await?.now());
+        let (given, otps) = (Memberships::of(realm, store, account), account.otps(now)?);
+        let mut user = User {
+            id: account.id().unwrap_or_else(UserId::random),
+            username: account.username(),
+            enabled: true,
+            created_timestamp: now.0,
+            required_actions: account.required_actions(),
+            organizations: account.memberships(realm)?,
+            federation_link: Some(store.id.to_string()),
+            ..User::default()
+        };
+        account.copy_profile(&mut user);
+        user.extra.insert(LAST_COPY.into(), json!(Copied::of(account, &given, !otps.is_empty())));
+        self.require_own_names(realm, None, &user).await?;
+        let record = UserRecord {
+            user,
+            roles: given.roles.clone(),
+            groups: given.groups.clone(),
+            ..UserRecord::default()
+        };
+        self.require_no_admin_access(realm, &record).await?;
+        given.create_missing(self, realm).await?;
+        Box::pin(self.add_user(realm, Origin::Directory, record, otps, None)).await.map(drop)
+    }
+
+    /// Updates a linked user from their store. One whom it no longer vouches for is kept, and refused until it does.
+    pub(in crate::directory) fn refresh_from_store<'a>(
+        &'a self,
+        realm: &'a RealmView,
+        record: &'a UserRecord,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let user = &record.user;
+            let held = self.credential_summaries_stored(&realm.id, &user.id).await?;
+            let has_password = held.iter().any(|held| held.kind == PASSWORD);
+            let Some(store) = federation::store_of(realm, user, has_password) else {
+                return self.change_user(realm, &user.id, |user| federation::leave_store(realm, user)).await;
+            };
+            let found = Client::new(self, realm, &store).find(&user.username, false).await?;
+            // Prevents account takeover by a person to whom the store has given the username since.
+            let updated = match found.filter(|account| account.id().is_none_or(|id| id == user.id)) {
+                Some(account) => self.update_copy(realm, &store, &account, record, &held).await,
+                None => Err(unusable("it no longer exists")),
+            };
+            if let Some(reason) = updated.err().map(reason).transpose()?
+                && !federation::is_entry_missing(user)
+            {
+                tracing::warn!(realm = realm.name, user = %user.id, reason, "a linked user can no longer sign in");
+                self.change_user(realm, &user.id, |user| {
+                    drop(user.extra.insert(ENTRY_MISSING.into(), true.into()))
+                })
+                .await?;
+            }
+            Ok(())
+        })
+    }
+
+    async fn update_copy(
+        &self,
+        realm: &RealmView,
+        store: &Component,
+        account: &Account,
+        record: &UserRecord,
+        held: &[CredentialSummary],
+    ) -> Result<(), Error> {
+        account.check()?;
+        let (realm, now) = (&*self.newest(realm).await?, self.sessions.view().await?.now());
+        let (given, mut otps) = (Memberships::of(realm, store, account), account.otps(now)?);
+        let copied = Copied::of(account, &given, !otps.is_empty());
+        // A user from an import has no record, and stays as imported.
+        let before = record.user.extra.get(LAST_COPY).and_then(|last| Copied::deserialize(last).ok());
+        let before = before.unwrap_or_else(|| copied.clone());
+
+        let mut user = record.user.clone();
+        if before.profile != copied.profile || store.setting(OVERWRITES_PROFILE) {
+            account.copy_profile(&mut user);
+        }
+        let is_new = |action: &&String| {
+            !before.actions.contains(action) && !record.user.required_actions.contains(action)
+        };
+        user.required_actions.extend(copied.actions.iter().filter(is_new).cloned());
+        user.extra.shift_remove(ENTRY_MISSING);
+        user.extra.insert(LAST_COPY.into(), json!(copied));
+        if before.has_otp || held.iter().any(|held| held.kind == OTP) {
+            otps.clear();
+        }
+
+        let (for_roles, for_groups) = (Rules::for_roles(store), Rules::for_groups(store));
+        let (roles, mut lost_roles) = for_roles.changes(&record.roles, &before.roles, &given.roles);
+        let (groups, mut lost_groups) = for_groups.changes(&record.groups, &before.groups, &given.groups);
+        lost_roles.retain(|id| realm.roles.find(id).is_some_and(|role| !for_roles.ignores(&role.name)));
+        lost_groups.retain(|id| realm.groups.find(id).is_some_and(|group| !for_groups.ignores(&group.name)));
+        if user == record.user && roles.len() + groups.len() + lost_roles.len() + lost_groups.len() == 0 {
+            return Ok(());
+        }
+
+        let gained = UserRecord { roles, groups, ..UserRecord::default() };
+        self.require_own_names(realm, Some(&record.user), &user).await?;
+        self.require_no_admin_access(realm, &gained).await?;
+        given.create_missing(self, realm).await?;
+        let (of, id) = (&realm.id, &user.id);
+        self.write(async |tx| {
+            let Some(found) = users::find(&tx, of, id).await? else { return Ok(()) };
+            // A concurrent change, such as a lockout, must not be overwritten.
+            if found.value != record.user {
+                return if found.value == user { Ok(()) } else { Err(Error::Busy) };
+            }
+            users::update(&tx, of, &user, found.ver, !realm.duplicate_emails_allowed).await?;
+            role_lists::add(&tx, of, RolesOf::User(id), &gained.roles).await?;
+            role_lists::remove(&tx, of, RolesOf::User(id), &lost_roles).await?;
+            for group in &gained.groups {
+                users::join_group(&tx, of, id, group).await?;
+            }
+            for group in &lost_groups {
+                users::leave_group(&tx, of, id, group).await?;
+            }
+            for otp in &otps {
+                credentials::insert(&tx, of, id, otp).await?;
+            }
+            Ok::<_, Error>(())
+        })
+        .await
+    }
+
+    /// The realm with the roles and groups that were created while the store answered.
+    async fn newest(&self, realm: &RealmView) -> Result<Arc<RealmView>, Error> {
+        self.realm_by_id(&realm.id).await?.ok_or(Error::NotFound(EntityKind::Realm))
+    }
+
+    /// Prevents account takeover: an answer may claim no name of another user, whether stored or still in a directory.
+    async fn require_own_names(
+        &self,
+        realm: &RealmView,
+        before: Option<&User>,
+        after: &User,
+    ) -> Result<(), Error> {
+        self.is_free(realm, &user_profile::values_of(after), before.map(|user| &user.id)).await?;
+        self.require_free_in_directories(realm, before.unwrap_or(&User::default()), after).await
+    }
+
+    /// Prevents privilege escalation. The account is refused rather than trimmed, because a group may also restrict it.
+    async fn require_no_admin_access(&self, realm: &RealmView, given: &UserRecord) -> Result<(), Error> {
+        if Box::pin(self.carries_admin_access(realm, given)).await? {
+            return Err(unusable("its id, roles or groups would give it admin permissions"));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,212 @@
+//! Turns the role and group names of a legacy user store into those of the realm.
+
+use keyraft_model::{
+    Component, Group, GroupId, HasSettings as _, Role, RoleId, Setting, setting::user_store_config as config,
+    text::lower,
+};
+use keyraft_store::{groups, roles};
+
+use super::account::{Account, Scalar};
+use crate::{Core, Error, RealmView, realm::federation};
+
+/// The roles that are ignored unless the store lists others, as in the extension.
+const IGNORED_ROLES: [&str; 4] =
+    ["default-roles-*", "realm-management", "offline_access", "uma_authorization"];
+
+/// The values of a setting with several, other than blank ones.
+pub(super) fn lines<'a>(store: &'a Component, key: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    store.config.get(key).into_iter().flatten().map(|line| line.trim()).filter(|line| !line.is_empty())
+}
+
+/// The extent to which a linked user's roles or groups follow the store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Mode {
+    Never,
+    /// Changes in the store are repeated here.
+    Changes,
+    /// Those that the user lacks are added.
+    Add,
+    /// All others are removed too.
+    Replace,
+}
+
+/// A store's rules for either roles or groups.
+pub(super) struct Rules<'a> {
+    mode: Mode,
+    mapping: Vec<(&'a str, &'a str)>,
+    takes_unmapped: bool,
+    ignored: Vec<&'a str>,
+}
+
+impl<'a> Rules<'a> {
+    pub(super) fn for_roles(store: &'a Component) -> Self {
+        let rules = Self::read(
+            store,
+            [config::ROLE_SYNC.key, config::ROLE_MAP.key, config::IGNORED_ROLES.key],
+            config::UNMAPPED_ROLES,
+        );
+        if rules.ignored.is_empty() { Self { ignored: IGNORED_ROLES.into(), ..rules } } else { rules }
+    }
+
+    pub(super) fn for_groups(store: &'a Component) -> Self {
+        Self::read(
+            store,
+            [config::GROUP_SYNC.key, config::GROUP_MAP.key, config::IGNORED_GROUPS.key],
+            config::UNMAPPED_GROUPS,
+        )
+    }
+
+    fn read(store: &'a Component, [mode, mapping, ignored]: [&str; 3], unmapped: Setting<bool>) -> Self {
+        Self {
+            mode: match federation::setting(store, mode).map(str::to_uppercase).as_deref() {
+                Some("NO_SYNC") => Mode::Never,
+                Some("SYNC_EVERY_LOGIN_ONLY_ADD") => Mode::Add,
+                Some("SYNC_EVERY_LOGIN") => Mode::Replace,
+                _ => Mode::Changes,
+            },
+            mapping: lines(store, mapping).filter_map(|line| line.split_once(':')).collect(),
+            takes_unmapped: store.setting(unmapped),
+            ignored: lines(store, ignored).collect(),
+        }
+    }
+
+    pub(super) fn ignores(&self, name: &str) -> bool {
+        self.ignored.iter().any(|pattern| matches(pattern, name))
+    }
+
+    /// The local names for the store's.
+    fn names(&self, given: Option<&'a [Scalar]>) -> Vec<&'a str> {
+        let local =
+            |Scalar(name): &'a Scalar| match self.mapping.iter().rfind(|(old, _)| *old == name.as_str()) {
+                Some((_, new)) => Some(*new),
+                None => self.takes_unmapped.then_some(name.as_str()),
+            };
+        let names = given.filter(|_| self.mode != Mode::Never).unwrap_or_default().iter().filter_map(local);
+        names.filter(|name| !name.trim().is_empty() && !self.ignores(name)).collect()
+    }
+
+    /// Returns what to add to and remove from `held`. The store gives `wanted` now, and gave `before` last time.
+    pub(super) fn changes<T: Clone + PartialEq>(
+        &self,
+        held: &[T],
+        before: &[T],
+        wanted: &[T],
+    ) -> (Vec<T>, Vec<T>) {
+        let is_added = |id: &&T| !held.contains(id) && (self.mode != Mode::Changes || !before.contains(id));
+        let is_removed = |id: &&T| {
+            !wanted.contains(id)
+                && (self.mode == Mode::Replace || (self.mode == Mode::Changes && before.contains(id)))
+        };
+        (wanted.iter().filter(is_added).cloned().collect(), held.iter().filter(is_removed).cloned().collect())
+    }
+}
+
+/// Whether a whole name matches a pattern in which `*` stands for any text.
+fn matches(pattern: &str, name: &str) -> bool {
+    let mut parts = pattern.split('*');
+    let Some(rest) = parts.next().and_then(|first| name.strip_prefix(first)) else { return false };
+    let Some(last) = parts.next_back() else { return rest.is_empty() };
+    parts.try_fold(rest, |rest, part| Some(rest.split_once(part)?.1)).is_some_and(|rest| rest.ends_with(last))
+}
+
+/// The roles and groups that a store gives an account.
+#[derive(Default)]
+pub(super) struct Memberships {
+    pub(super) roles: Vec<RoleId>,
+    pub(super) groups: Vec<GroupId>,
+    /// Those among them that do not exist yet.
+    new_roles: Vec<Role>,
+    new_groups: Vec<Group>,
+}
+
+impl Memberships {
+    /// As in the extension, a role may be any client's, and a group is found at any depth and in any letter case.
+    pub(super) fn of(realm: &RealmView, store: &Component, account: &Account) -> Self {
+        let mut all = Self::default();
+        for name in Rules::for_roles(store).names(account.roles.as_deref()) {
+            let found = realm.roles.find_by_name(None, name);
+            let found =
+                found.or_else(|| realm.roles.iter().chain(&all.new_roles).find(|role| role.name == name));
+            let id = found.map_or_else(RoleId::random, |role| role.id.clone());
+            if found.is_none() {
+                all.new_roles.push(Role { id: id.clone(), name: name.to_owned(), ..Role::default() });
+            }
+            if !all.roles.contains(&id) {
+                all.roles.push(id);
+            }
+        }
+        let rules = Rules::for_groups(store);
+        for name in rules.names(account.groups.as_deref()) {
+            let (found, folded) = (realm.groups.find_by_name(None, name), lower(name));
+            let found = found.or_else(|| {
+                realm.groups.iter().chain(&all.new_groups).find(|group| lower(&group.name) == folded)
+            });
+            let id = found.map_or_else(GroupId::random, |group| group.id.clone());
+            match found {
+                Some(group) if rules.ignores(&group.name) || all.groups.contains(&id) => continue,
+                Some(_) => {}
+                None => {
+                    all.new_groups.push(Group { id: id.clone(), name: name.to_owned(), ..Group::default() })
+                }
+            }
+            all.groups.push(id);
+        }
+        all
+    }
+
+    /// Stores the roles and groups that do not exist yet.
+    ///
+    /// # Errors
+    /// [`Error::Busy`] if a concurrent login has created one of them.
+    pub(super) async fn create_missing(&self, core: &Core, realm: &RealmView) -> Result<(), Error> {
+        if self.new_roles.is_empty() && self.new_groups.is_empty() {
+            return Ok(());
+        }
+        let written = core.write(async |tx| {
+            for role in &self.new_roles {
+                roles::insert(&tx, &realm.id, role).await?;
+            }
+            for group in &self.new_groups {
+                groups::insert(&tx, &realm.id, group).await?;
+            }
+            Ok::<_, Error>(())
+        });
+        written
+            .await
+            .map_err(|error| if matches!(error, Error::Conflict { .. }) { Error::Busy } else { error })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn user_store_wildcards_match_whole_names() {
+        for (pattern, name, expected) in [
+            ("a", "a", true),
+            ("a", "ab", false),
+            ("a*", "ab", true),
+            ("a*a", "a", false),
+            ("*b*d", "abcd", true),
+            ("*b*d", "abde", false),
+            ("a.", "ab", false),
+        ] {
+            assert_eq!(matches(pattern, name), expected, "{pattern} {name}");
+        }
+    }
+
+    #[test]
+    fn user_store_sync_mode_decides_whether_local_changes_last() {
+        let (held, before, wanted) =
+            (["local", "revoked"], ["revoked", "removed here"], ["removed here", "new"]);
+        for (mode, added, removed) in [
+            (Mode::Changes, vec!["new"], vec!["revoked"]),
+            (Mode::Add, wanted.into(), vec![]),
+            (Mode::Replace, wanted.into(), held.into()),
+        ] {
+            let rules = Rules { mode, mapping: Vec::new(), takes_unmapped: true, ignored: Vec::new() };
+            assert_eq!(rules.changes(&held, &before, &wanted), (added, removed), "{mode:?}");
+        }
+    }
+}

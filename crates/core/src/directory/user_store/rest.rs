@@ -1,0 +1,85 @@
+//! Speaks the REST contract of the extension `keycloak-user-migration`: `GET` and `POST` on `<URL>/<name>`.
+
+use http::{Method, Request, Response, header};
+use keyraft_crypto::{Secret, encoding};
+use keyraft_model::{HasSettings as _, Setting, User, setting::user_store_config as config};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::json;
+
+use super::{account::Account, client::Client};
+use crate::{
+    realm::federation,
+    services::{
+        hooks::{self, HookError},
+        outbound::UrlSource,
+    },
+};
+
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+
+pub(super) async fn find(client: Client<'_>, name: &str) -> Result<Option<Account>, HookError> {
+    let Some(response) = send(client, Method::GET, name, Vec::new()).await? else { return Ok(None) };
+    match response.status().as_u16() {
+        200 if response.body().trim_ascii() != b"null" => hooks::parse(response.body()).map(Some),
+        // These say nothing about the user: the store has moved, refuses this server or is down.
+        status @ (300..400 | 401 | 403 | 408 | 429 | 500..) => Err(HookError::Status(status)),
+        _ => Ok(None),
+    }
+}
+
+pub(super) async fn verify(client: Client<'_>, user: &User, password: &Secret) -> Result<bool, HookError> {
+    let name = if client.store.setting(config::VERIFIES_BY_ID) { user.id.as_str() } else { &user.username };
+    let body = json!({"password": password.expose()}).to_string().into_bytes();
+    let Some(response) = send(client, Method::POST, name, body).await? else { return Ok(false) };
+    match response.status().as_u16() {
+        status @ (408 | 429 | 502..=504) => Err(HookError::Status(status)),
+        // Prevents uncounted guesses: the contract lets a store refuse a password with any status, even 500.
+        status => Ok(status == 200),
+    }
+}
+
+/// Returns `None` for a name that cannot be a path segment.
+async fn send(
+    client: Client<'_>,
+    method: Method,
+    name: &str,
+    body: Vec<u8>,
+) -> Result<Option<Response<Vec<u8>>>, HookError> {
+    // Prevents path traversal: URL parsers resolve these even if they are escaped.
+    if matches!(name, "" | "." | "..") {
+        return Ok(None);
+    }
+    let Client { core, realm, store } = client;
+    let _running = core.hook_calls.start(&realm.id, store.id.as_str()).ok_or(HookError::Busy)?;
+    let base = federation::setting(store, config::URL.key).unwrap_or_default().trim_end_matches('/');
+    let url = format!("{base}/{}", utf8_percent_encode(name, ESCAPED));
+    let mut request = Request::builder().method(method).uri(url).header(header::ACCEPT, "application/json");
+    if !body.is_empty() {
+        request = request.header(header::CONTENT_TYPE, "application/json");
+    }
+    if let Some(value) = authorization(client)? {
+        request = request.header(header::AUTHORIZATION, value);
+    }
+    let request =
+        request.body(body).map_err(|_| HookError::Unreachable("its URL or token is invalid".to_owned()))?;
+    Ok(Some(core.outbound.exchange(request, UrlSource::Administrator).await?))
+}
+
+/// As in the extension, a token takes precedence, and Basic credentials are in ISO 8859-1.
+fn authorization(Client { core, realm, store }: Client<'_>) -> Result<Option<String>, HookError> {
+    let secret = |switch: Setting<bool>, setting: Setting| {
+        let stored = store.config(setting).filter(|text| store.setting(switch) && !text.trim().is_empty());
+        let resolved = stored.map(|stored| core.vault.resolve(&realm.name, stored)).transpose();
+        resolved.map_err(|error| HookError::Secret(error.to_string()))
+    };
+    if let Some(token) = secret(config::USES_TOKEN, config::TOKEN)? {
+        return Ok(Some(format!("Bearer {}", token.expose())));
+    }
+    let credentials =
+        store.config(config::BASIC_USERNAME).zip(secret(config::USES_BASIC, config::BASIC_PASSWORD)?);
+    Ok(credentials.map(|(username, password)| {
+        let pair = format!("{username}:{}", password.expose());
+        let bytes: Vec<_> = pair.chars().map(|letter| u8::try_from(letter).unwrap_or(b'?')).collect();
+        format!("Basic {}", encoding::base64(&bytes))
+    }))
+}

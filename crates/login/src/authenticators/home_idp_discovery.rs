@@ -1,0 +1,94 @@
+//! An extension's `home-idp-discovery`: asks for the username, and redirects to the identity provider of its domain.
+
+use async_trait::async_trait;
+use axum::response::Response;
+use keyraft_core::{Error, UserRecord, broker::home_discovery::home_provider};
+use keyraft_model::{HasSettings as _, setting::extension_config::HOME_BYPASS};
+use keyraft_web::Fields;
+
+use super::{Authenticate, Form, username_form};
+use crate::{
+    auth_context::AuthContext,
+    auth_session::FlowBinding,
+    flow::{Context, FlowFailure, Flows, Outcome, Prompt, Step, tree::NodeId},
+    view::Notice,
+};
+
+pub(super) struct HomeIdpDiscovery;
+
+impl Authenticate for HomeIdpDiscovery {
+    /// An answer is recorded only for a user without a provider, who goes on to the next alternative.
+    fn authenticate(&self, node: NodeId, context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
+        if context.completion.is_single_sign_on {
+            return Ok(Outcome::Success);
+        }
+        if context.take_answer(node) {
+            return Ok(Outcome::Attempted);
+        }
+        let facts = context.facts;
+        let Some(user) = facts.user.filter(|_| context.is_user_known && facts.session.is_some()) else {
+            return Ok(Outcome::Challenge);
+        };
+        Ok(match home_provider(facts.realm, context.config(node), Some(&user.user), "") {
+            // The provider may have answered with an error, which a redirect would repeat forever.
+            Some(_) if facts.idp_hint == Some("") => Outcome::Challenge,
+            Some(alias) => Outcome::Redirect(alias.to_owned()),
+            None => Outcome::Attempted,
+        })
+    }
+}
+
+#[async_trait]
+impl Form for HomeIdpDiscovery {
+    fn binding(&self) -> Option<FlowBinding> {
+        Some(FlowBinding::SignIn)
+    }
+
+    async fn redirect(&self, cx: &mut AuthContext) -> Result<Option<Response>, Error> {
+        let typed = Some(cx.auth_session.attempted.clone()).filter(|name| !name.is_empty());
+        let hint = typed.or_else(|| cx.request.login_hint.clone());
+        let Some(hint) = hint.filter(|_| cx.idp_hint() != Some("") && !cx.request.force_login) else {
+            return Ok(None);
+        };
+        let Ok(Step::Ask(prompt)) = cx.step().await? else { return Ok(None) };
+        if !Flows::of(&cx.browser.realm).config_of(&prompt.execution).setting(HOME_BYPASS) {
+            return Ok(None);
+        }
+        let user = cx.find_user(&hint).await?;
+        Ok(route(cx, &prompt, user.as_deref(), &hint).await)
+    }
+
+    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
+        cx.show_form(prompt, &notice, username_form::challenge_without_passkey).await
+    }
+
+    async fn verify(
+        &self,
+        cx: &mut AuthContext,
+        prompt: &Prompt,
+        form: &Fields,
+    ) -> Result<Option<Response>, Error> {
+        let typed = username_form::take_username(cx, form);
+        if typed.is_empty() {
+            return cx.page(prompt, Notice::WrongUser).await.map(Some);
+        }
+        let user = cx.find_user(&typed).await?;
+        if let Some(redirect) = route(cx, prompt, user.as_deref(), &typed).await {
+            return Ok(Some(redirect));
+        }
+        cx.record_success(&prompt.execution, user.as_ref(), "").await?;
+        Ok(None)
+    }
+}
+
+async fn route(
+    cx: &mut AuthContext,
+    prompt: &Prompt,
+    user: Option<&UserRecord>,
+    typed: &str,
+) -> Option<Response> {
+    let realm = &cx.browser.realm;
+    let config = Flows::of(realm).config_of(&prompt.execution);
+    let alias = home_provider(realm, config, user.map(|user| &user.user), typed)?.to_owned();
+    Some(cx.follow_redirector(&alias).await)
+}

@@ -1,0 +1,54 @@
+//! An extension's `ext-magic-form` and `magic-link-continuation-form`: the username form and the emailed link in one step.
+
+use async_trait::async_trait;
+use axum::response::Response;
+use keyraft_core::Error;
+use keyraft_web::Fields;
+
+use super::{
+    Authenticate, Form,
+    email_link::EmailLink,
+    username_form::{self, UsernameForm},
+    username_password_form::is_user_fixed,
+};
+use crate::{
+    auth_context::AuthContext,
+    auth_session::FlowBinding,
+    flow::{Context, FlowFailure, Outcome, Prompt, tree::NodeId},
+    view::Notice,
+};
+
+pub(super) struct MagicLink;
+
+impl Authenticate for MagicLink {
+    fn authenticate(&self, node: NodeId, context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
+        EmailLink.authenticate(node, context)
+    }
+}
+
+#[async_trait]
+impl Form for MagicLink {
+    fn binding(&self) -> Option<FlowBinding> {
+        Some(FlowBinding::SignIn)
+    }
+
+    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
+        if is_user_fixed(cx) {
+            return EmailLink.page(cx, prompt, notice).await;
+        }
+        cx.show_form(prompt, &notice, username_form::challenge_without_passkey).await
+    }
+
+    async fn verify(
+        &self,
+        cx: &mut AuthContext,
+        prompt: &Prompt,
+        form: &Fields,
+    ) -> Result<Option<Response>, Error> {
+        if is_user_fixed(cx) {
+            return EmailLink.verify(cx, prompt, form).await;
+        }
+        // Recorded under an id that no execution has, because the username alone must not pass this step.
+        UsernameForm::identify(cx, prompt, form, &format!("{}#user", prompt.execution).into()).await
+    }
+}

@@ -1,0 +1,29 @@
+//! An extension's `restrict-client-auth-authenticator`: a client that has a certain role admits only its holders.
+
+use keyraft_core::realm::{authz::held_roles, flows::extensions};
+use keyraft_model::setting::extension_config::ACCESS_MESSAGE;
+
+use super::Authenticate;
+use crate::flow::{Context, FlowFailure, Outcome, tree::NodeId};
+
+pub(super) struct RestrictClient;
+
+impl Authenticate for RestrictClient {
+    fn authenticate(&self, node: NodeId, context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
+        let (step, facts) = (&context.tree.nodes[node], context.facts);
+        let (roles, name) = (&facts.realm.roles, extensions::restricting_role(step.config));
+        let Some(role) = facts.client.and_then(|client| roles.find_by_name(Some(client), name)) else {
+            return match extensions::unknown_role(step.name, step.config, roles.iter()) {
+                Some(_) => Err(FlowFailure::Broken(step.name.to_owned())),
+                None => Ok(Outcome::Success),
+            };
+        };
+        if facts.user.is_some_and(|user| held_roles(facts.realm, user).iter().any(|held| held.id == role.id))
+        {
+            return Ok(Outcome::Success);
+        }
+        // The extension's form stores Keycloak's key of the default message.
+        let message = step.config.filled(ACCESS_MESSAGE.key).filter(|message| *message != "access-denied");
+        Err(FlowFailure::Denied(message.map(str::to_owned)))
+    }
+}

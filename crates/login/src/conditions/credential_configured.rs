@@ -1,0 +1,15 @@
+//! An extension's `configured-credential-condition`: holds if the user has a credential of one of the given types.
+
+use keyraft_core::realm::flows::{extensions, providers::Config};
+use keyraft_model::{HasSettings as _, setting::flow_config};
+
+use crate::flow::{Context, FlowFailure};
+
+/// Every user counts as having an emailed code, as for the step itself.
+pub(super) fn holds(config: Config<'_>, context: &Context<'_>) -> Result<bool, FlowFailure> {
+    if !context.is_user_known {
+        return Err(FlowFailure::NoAlternativeSucceeded);
+    }
+    let is_held = |kind: &str| kind == extensions::EMAIL_CODE || context.facts.credentials.contains(&kind);
+    Ok(extensions::credential_types(config).any(is_held) != config.setting(flow_config::NEGATE))
+}
