@@ -64,9 +64,10 @@ impl<'a> Parts<'a> {
 
     /// Renders the override of one page, which replaces the content.
     fn page(&self, engine: &Engine, name: &str, scope: &Scope) -> Result<String, Fault> {
-        let form = ("form", self.form);
-        let macros = [("content", self.content), ("heading", self.heading), ("notice", self.notice), form];
-        require(name, engine.render(name, scope, &macros)?, &[form])
+        // The notice is required because it carries errors, and the warning against device code phishing.
+        let (form, notice) = (("form", self.form), ("notice", self.notice));
+        let macros = [("content", self.content), ("heading", self.heading), notice, form];
+        require(name, engine.render(name, scope, &macros)?, &[form, notice])
     }
 
     fn layout(&self, engine: &Engine, scope: &Scope, content: &str) -> Result<String, Fault> {
@@ -109,7 +110,13 @@ impl Templates {
             return None;
         }
         let (logo, scope) = (frame.logo().into_string(), Scope::new(&context(), frame.t));
-        let parts = Parts::of(built_in, &logo)?;
+        let Some(parts) = Parts::of(built_in, &logo) else {
+            self.log(&Fault::new(
+                &name,
+                "cannot find the page's parts; header.html must not have a <main> element",
+            ));
+            return None;
+        };
         let own = self.apply(&name, || parts.page(engine, &name, &scope));
         let whole =
             self.apply(LAYOUT, || parts.layout(engine, &scope, own.as_deref().unwrap_or(parts.content)));

@@ -48,8 +48,7 @@ fn page_arranges_the_built_in_parts_inside_either_layout() {
 
 #[test]
 fn values_and_texts_are_escaped_and_never_evaluated() {
-    let source =
-        "{{ keyraft.form() }}|{{ msg('continueTo', typed) }}|{{ a.b }}{{ none }}|{% include 'part.html' %}";
+    let source = "{{ keyraft.content() }}|{{ msg('continueTo', typed) }}|{{ a.b }}{{ none }}|{% include 'part.html' %}";
 
     let html = login_page(&[("pages/login.html", source), ("part.html", "{{ typed }}{{ list }}")]).unwrap();
 
@@ -68,6 +67,7 @@ fn faults_are_found_at_start_with_file_and_line() {
         ("layout.html", "{{ keyraft.content() }}", "layout.html: it must print keyraft.head()"),
         ("layout.html", "{{ 'x' * 50000000 }}", "layout.html:1: engine ran out of fuel"),
         ("layout.html", "{{ 'x' * 1100000 }}", "layout.html: the result is larger than 1 MiB"),
+        ("pages/login.html", "{{ keyraft.form() }}", "pages/login.html: it must print keyraft.notice()"),
         ("pages/logn.html", "", "pages/logn.html: no page has this name"),
         ("pages/login.html", "<form></form>", "pages/login.html: it must print keyraft.form()"),
     ] {
@@ -103,7 +103,7 @@ fn page_that_fails_on_its_data_leaves_the_built_in_content_in_the_layout() {
         "{% include 'pages/login.html' %}",
         "{% macro again() %}{{ again() }}{% endmacro %}{{ again() }}",
     ] {
-        let source = ["{{ keyraft.form() }}{% if typed %}", source, "{% endif %}"].concat();
+        let source = ["({{ keyraft.content() }}){% if typed %}", source, "{% endif %}"].concat();
         assert_eq!(login_page(&[("layout.html", LAYOUT), ("pages/login.html", &source)]).unwrap(), expected);
     }
 }
