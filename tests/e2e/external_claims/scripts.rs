@@ -20,10 +20,11 @@ async fn script_mappers_follow_their_configuration() -> Result<()> {
         .mapper("name.js", "user.getUsername()")
         .mapper("list.js", LIST)
         .mapper("edit.js", edit);
-    let keyraft = scripts.start().await?;
+    let keyraft = scripts.mapper("array.js", "Java.to(['a', 'b'], 'java.lang.String[]')").start().await?;
     let realm = keyraft.realm("scripted", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     for (kind, config) in [
+        ("script-array.js", json!({ "claim.name": "array" })),
         ("script-name.js", json!({ "claim.name": "who.name", "access.tokenResponse.claim": "true" })),
         (
             "script-list.js",
@@ -43,6 +44,7 @@ async fn script_mappers_follow_their_configuration() -> Result<()> {
         assert_eq!(claims["who"]["name"], "alice", "{claims}");
     }
     assert_eq!([&token["all"], &id_token["all"]], [&json!([1, 2]), &Value::Null]);
+    assert_eq!(token["array"], json!(["a", "b"]));
     assert!(token["seen"].is_string() && token.get("email").is_none(), "{token}");
     Ok(())
 }

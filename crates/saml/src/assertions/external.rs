@@ -7,8 +7,9 @@ use keyraft_core::{
     services::external_mappers::{ExternalCalls, MapperRequest, Source},
 };
 use keyraft_model::{
-    MultiAttributes, ProtocolMapper,
+    HasSettings as _, MultiAttributes, ProtocolMapper,
     script::{Call, Output, Request},
+    setting::mapper_config::SINGLE,
 };
 use keyraft_wire::saml::{assertion::Attribute, xml};
 use serde_json::Value;
@@ -72,7 +73,10 @@ fn of_script(mapper: &ProtocolMapper, output: Output) -> Result<Vec<Attribute>, 
     if !output.effects.is_empty() {
         return Err("a SAML mapper can only return values".to_owned());
     }
-    Ok(listed(mapper, texts(output.value)))
+    // As in Keycloak, a result without values still has its attribute, unless each item would have one.
+    let is_one = mapper.setting(SINGLE) || !output.value.is_array();
+    let values = texts(output.value);
+    Ok(if is_one { vec![configured(mapper, values)] } else { listed(mapper, values) })
 }
 
 /// Returns one text for each item of a list, or for a single value. An object becomes its JSON.
