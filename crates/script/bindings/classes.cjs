@@ -77,7 +77,7 @@ const CLASSES = {
   "java.lang.String": () => ({
     has: (value) => typeof value === "string",
     statics: {
-      valueOf: (value) => String(value),
+      valueOf: String,
       format: variadic(strings().format),
       join: variadic((separator, ...parts) =>
         (isA(parts[0], "Collection") ? itemsOf(parts[0]) : spread(parts)).map(String).join(separator)),

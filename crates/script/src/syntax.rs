@@ -155,7 +155,7 @@ mod tests {
             "a.function(b) + function f(c) { return {function: (1) + 2} }",
             "for each (",
             "function (",
-            "'é /* ",
+            "'é /*",
         ] {
             assert_eq!(to_standard(source), source);
         }
