@@ -30,6 +30,7 @@ mod faults;
 mod first_start;
 mod flows;
 mod forward_auth;
+mod hooks;
 mod keystore_keys;
 mod load;
 mod login;

@@ -122,6 +122,25 @@ async fn secret_rotation_in_a_file_settles_in_one_run() -> Result<()> {
 }
 
 #[tokio::test]
+async fn hooks_in_a_file_are_created_changed_and_pruned() -> Result<()> {
+    let keyraft = crate::keyraft().await?;
+    let realm = keyraft.realm("applied-hooks", json!({})).await?;
+    realm.create("/hooks", json!({"name": "stray", "kind": "sms", "url": keyraft.url()})).await?;
+    let attributes = json!({"keyraft.hook.risk.kind": "login", "keyraft.hook.risk.url": keyraft.url()});
+    let mut wanted = json!({"realm": realm.name(), "attributes": attributes});
+
+    let (said, good) = apply(&keyraft, &wanted, &[]).await?;
+    assert!(good && said.contains("+ hook risk") && !said.contains("whsec_"), "{said}");
+    let (said, good) = apply(&keyraft, &wanted, &[]).await?;
+    assert!(good && said.trim() == "Nothing to change.", "{said}");
+    wanted["attributes"]["keyraft.hook.risk.timeoutMs"] = json!(500);
+    let (said, good) = apply(&keyraft, &wanted, &["--prune"]).await?;
+    let stored = keyraft.read(&realm.path("/hooks")).await?;
+    assert!(good && stored[0]["timeoutMs"] == 500 && stored[1].is_null(), "{said}\n{stored}");
+    Ok(())
+}
+
+#[tokio::test]
 async fn webhooks_in_a_file_are_created_changed_and_pruned() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("applied-webhooks", json!({})).await?;

@@ -6,6 +6,7 @@ mod email_code;
 mod email_link;
 mod email_step_up;
 mod extensions;
+mod hooks;
 mod limits;
 mod mailpit;
 #[path = "../fixtures/flow_notation.rs"]
@@ -14,6 +15,7 @@ mod recaptcha;
 mod recovery_codes;
 mod registration;
 mod reset;
+mod scripts;
 mod sms;
 mod trusted_devices;
 mod user_store;

@@ -80,11 +80,13 @@ impl Entities {
         Ok(Self(things))
     }
 
-    /// A disabled webhook with a test message, which the server has sent to itself.
+    /// A hook, and a disabled webhook with a test message, which the server has sent to itself.
     async fn lay_out_webhook(realm: &Realm<'_>, things: &mut BTreeMap<&'static str, String>) -> Result<()> {
         let url = format!("{}/no-receiver", realm.keyraft().url());
         let webhook = json!({ "name": "one", "url": url, "types": ["*"], "enabled": false });
         let id = realm.create("/webhooks", webhook).await?;
+        let hook = json!({ "name": id[..8], "kind": "login", "url": url });
+        things.insert("hook", realm.create("/hooks", hook).await?);
         let sent =
             realm.keyraft().admin(Method::POST, &realm.path(&format!("/webhooks/{id}/test")), None).await?;
         things.extend([("webhook", id), ("message", text(&sent.json().await?, "id")?)]);
@@ -214,6 +216,7 @@ fn named(path: &str, before: &str, variable: &str) -> Result<Result<&'static str
         (_, "org-id") => "organization",
         ("images", "id") => "image",
         ("user-jobs", "id") => "user job",
+        ("hooks", "name") => "hook",
         ("webhooks", "id") => "webhook",
         (_, "message-id") => "message",
         ("invitations", "id") => "invitation",
@@ -318,6 +321,7 @@ async fn all_of(realm: &Realm<'_>, things: &Entities) -> Result<Vec<Value>> {
     let (flow, provider) = (things.get("flow name")?, things.get("provider")?);
     for path in [
         "/authentication/flows".to_owned(),
+        "/hooks".to_owned(),
         "/webhooks".to_owned(),
         format!("/webhooks/{}/messages", things.get("webhook")?),
         format!("/authentication/flows/{flow}/executions"),

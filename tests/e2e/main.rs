@@ -63,6 +63,7 @@ mod forward_auth;
 mod front_channel;
 mod grants;
 mod hashes;
+mod hooks;
 mod hostnames;
 mod ids;
 mod import_migrations;

@@ -30,7 +30,7 @@ fn webhook(realm: &Realm<'_>, id: &str, more: &Value) -> Value {
     webhook
 }
 
-async fn call(realm: &Realm<'_>, method: Method, path: &str, body: &Value) -> Result<Reply> {
+pub(crate) async fn call(realm: &Realm<'_>, method: Method, path: &str, body: &Value) -> Result<Reply> {
     let keyraft = realm.keyraft();
     let request = keyraft.http().request(method, format!("{}{}", keyraft.url(), realm.path(path)));
     reply(request.bearer_auth(keyraft.token().await?).json(body)).await

@@ -51,6 +51,7 @@ impl<'a> Twin<'a> {
         let variables = vec![
             ("$EXECUTION", execution),
             ("$ORG_GROUP", group),
+            ("$HOOK", realm.create("/hooks", cases::hook("probe")).await?),
             ("$WEBHOOK", realm.create("/webhooks", cases::webhook("probe")).await?),
             ("$CLIENT_ROLE", role),
             ("$REALM", name.to_owned()),

@@ -17,6 +17,7 @@ const KINDS: [&str; 31] = [
     "/events/config",
     "/client-policies/policies",
     "/client-policies/profiles",
+    "/hooks/{name}",
     "/webhooks/{id}",
     "/users/profile",
     "/users/{id}",
@@ -96,6 +97,8 @@ async fn every_kind_of_object_is_written_back_without_a_change() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = keyraft
         .realm("my shop", serde_json::from_str(include_str!("../../fixtures/handwritten-realm.json"))?)
+        .await?;
+    write(&realm, Method::POST, "/hooks", json!({"name": "crm", "kind": "login", "url": keyraft.url()}))
         .await?;
     let webhook = json!({"name": "crm", "url": keyraft.url(), "types": ["user.register"]});
     write(&realm, Method::POST, "/webhooks", webhook).await?;

@@ -23,7 +23,7 @@ pub(super) const NEW: [(&str, &str); 6] = [
 const OWNERS: [(&str, &str); 2] =
     [("password-new", "the owner's password"), ("password-confirm", "the owner's password")];
 
-async fn register(agent: &mut Agent, shop: &Shop<'_>) -> Result<Answer> {
+pub(super) async fn register(agent: &mut Agent, shop: &Shop<'_>) -> Result<Answer> {
     let page = agent.open(&shop.authorize(&[("prompt", "create")])?).await?;
     submit(agent, &page, &NEW).await
 }

@@ -15,7 +15,7 @@ async fn realm<'a>(keyraft: &'a Keyraft, mailbox: &Mailbox, tree: &str) -> Resul
 }
 
 /// Asks for a link from the login page at `url`, and returns it.
-async fn link(agent: &mut Agent, url: &str, mailbox: &Mailbox) -> Result<String> {
+pub(super) async fn link(agent: &mut Agent, url: &str, mailbox: &Mailbox) -> Result<String> {
     let sent = mailbox.all().len();
     let login = agent.open(url).await?;
     let page = agent.open(&login.link("reset-credentials")?).await?;

@@ -23,6 +23,8 @@ async fn released_routes_are_still_served() -> Result<()> {
     let url = format!("{}/{UNKNOWN}", keyraft.url());
     let webhook = json!({ "id": NAME, "name": NAME, "url": url, "types": ["*"], "enabled": false });
     keyraft.admin(Method::POST, &format!("/admin/realms/{NAME}/webhooks"), Some(webhook)).await?;
+    let hook = json!({ "name": NAME, "kind": "login", "url": url });
+    keyraft.admin(Method::POST, &format!("/admin/realms/{NAME}/hooks"), Some(hook)).await?;
     let main_port = Prober::new(&keyraft, keyraft.url()).await?;
     let management_port = Prober::new(&keyraft, &format!("http://127.0.0.1:{port}")).await?;
 

@@ -161,10 +161,16 @@ fn representation(class: &str, name: &str) -> Option<Value> {
             "username": name, "email": "u$N@example.com", "enabled": true, "attributes": {"a": ["$N"]},
             "credentials": [password],
         }),
+        "HookRepresentation" => hook(name),
         "WebhookRepresentation" => webhook(name),
         "WebhookRotationRepresentation" => json!({"gracePeriod": 0}),
         _ => return None,
     })
+}
+
+/// A hook that nothing calls.
+pub(super) fn hook(name: &str) -> Value {
+    json!({"name": name, "kind": "login", "url": "https://hooks.example.test/in"})
 }
 
 /// A disabled webhook.
@@ -221,6 +227,7 @@ fn path_of(template: &str) -> String {
         "{attr}" => "jwt.credential",
         "{type}" => "roles",
         "{org-id}" => "org",
+        "{name}" if within("/hooks/") => "$HOOK",
         "{id}" if within("/webhooks/") => "$WEBHOOK",
         "{group-id}" if within("/organizations/") => "$ORG_GROUP",
         "{alias}" if within("/required-actions/") => "UPDATE_PASSWORD",
