@@ -111,13 +111,13 @@ async fn console_creates_suggests_and_tests_a_hook() -> Result<()> {
 
     let form = console.open("hooks/new").await?;
     let typed = [("name", "risk"), ("kind", "login"), ("url", &mock.url()), ("timeoutMs", "10000")];
-    assert!(console.post(&form, &typed).await?.ok()?.body.contains("whsec_"));
-    assert!(console.open("names/login-hook").await?.body.contains("risk"));
-    assert!(!console.open("names/sms-hook").await?.body.contains("risk"));
+    assert!(console.post(&form, &typed).await?.ok()?.0.body.contains("whsec_"));
+    assert!(console.agent.open(&format!("{}names/login-hook", console.base)).await?.body.contains("risk"));
+    assert!(!console.agent.open(&format!("{}names/sms-hook", console.base)).await?.body.contains("risk"));
 
     let form = console.open("hooks/risk/test").await?;
-    assert!(console.post(&form, &[]).await?.body.contains("answered with status 401"));
+    assert!(console.post(&form, &[]).await?.0.body.contains("answered with status 401"));
     call(&realm, Method::PUT, "/hooks/risk", &json!({"secret": SECRET})).await?;
-    assert!(console.post(&form, &[]).await?.body.contains("The hook answered in"));
+    assert!(console.post(&form, &[]).await?.0.body.contains("The hook answered in"));
     Ok(())
 }

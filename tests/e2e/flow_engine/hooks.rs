@@ -26,8 +26,12 @@ const REGISTRATION: (&str, &str) = ("registrationFlow", "R form+registration-hoo
 
 /// A realm with these flows, and its hook, which allows everything.
 async fn hooked<'a>(keyraft: &'a Keyraft, flows: &[(&str, &str)]) -> Result<(Realm<'a>, MockHook)> {
-    let realm =
-        realm_with(keyraft, flows, json!({"eventsEnabled": true, "registrationAllowed": true})).await?;
+    let realm = realm_with(
+        keyraft,
+        flows,
+        json!({"eventsEnabled": true, "registrationAllowed": true, "roles": {"realm": [{"name": "staff"}]}}),
+    )
+    .await?;
     let mock = MockHook::start().await?;
     mock.register(&realm, "risk", "login").await?;
     mock.answer(200, json!({"allow": true}));
@@ -113,14 +117,14 @@ async fn hook_in_use_cannot_be_deleted_and_one_of_another_kind_refuses() -> Resu
 
 #[tokio::test]
 async fn login_hook_is_no_credential_and_hears_only_of_admitted_users() -> Result<()> {
-    let keyraft = keyraft().await?;
-    let restricted = json!({"attributes": {"keyraft.access.restricted": "true"}});
+    let restricted = json!({"attributes": {"keyraft.access.realm-roles": "staff"}});
     for (tree, client) in [
         ("R user, R hook", json!({})),
         ("R user, R hook, R otp", json!({})),
         ("R up, R { A hook, A otp }", json!({})),
         ("R up, R hook", restricted),
     ] {
+        let keyraft = keyraft().await?;
         let (realm, mock) = hooked(&keyraft, &[("browserFlow", tree)]).await?;
         let (shop, alice) = (Shop::open_with(&realm, "shop", client).await?, realm.person("alice").await?);
 
@@ -211,8 +215,8 @@ async fn registration_hook_shows_its_errors_as_text_before_the_user_exists() -> 
 
 #[tokio::test]
 async fn console_warns_exactly_if_single_sign_on_passes_the_login_hook_by() -> Result<()> {
-    let keyraft = keyraft().await?;
     for (tree, is_skipped) in [("A cookie, A { R up, R hook }", true), (BROWSER.1, false)] {
+        let keyraft = keyraft().await?;
         let (realm, mock) = hooked(&keyraft, &[("browserFlow", tree), DIRECT]).await?;
         let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
         let mut agent = Agent::new(&keyraft);
@@ -226,8 +230,8 @@ async fn console_warns_exactly_if_single_sign_on_passes_the_login_hook_by() -> R
         let flow = flows.as_array().into_iter().flatten().find(|flow| flow["alias"] == "browserFlow-top");
         let id = flow.and_then(|flow| flow["id"].as_str()).context("no flow")?;
         let page = Console::of(&realm).await?.open(&format!("authentication/flows/{id}")).await?;
-        assert_eq!(page.body.contains("do not ask the hook risk"), is_skipped, "{tree}");
-        assert!(page.body.contains("each of these: the registration flow."), "{tree}");
+        assert_eq!(page.0.body.contains("do not ask the hook risk"), is_skipped, "{tree}");
+        assert!(page.0.body.contains("each of these: the registration flow."), "{tree}");
     }
     Ok(())
 }

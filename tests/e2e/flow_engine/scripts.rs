@@ -33,6 +33,7 @@ async fn script_authenticator_admits_only_by_success_and_its_event_names_the_fai
         if (user.username == 'denied') return context.failure(Errors.USER_DISABLED);
         if (user.username == 'attempted') return context.attempted();
         if (user.username == 'forger') authenticationSession.setUserSessionNote('otp-given', 'true');
+        if (user.username == 'linker') user.setSingleAttribute('LDAP_ID', 'another');
         if (user.username == 'wordy') authenticationSession.setAuthNote('text', new Array(2000).join('x'));
         if (user.username != 'undecided') context.success();",
     )
@@ -47,6 +48,7 @@ async fn script_authenticator_admits_only_by_success_and_its_event_names_the_fai
         ("denied", "user_disabled"),
         ("attempted", "no alternative"),
         ("forger", "belongs to the server"),
+        ("linker", "belongs to the server"),
         ("wordy", "at most 1024 bytes"),
         ("undecided", "called neither"),
     ] {
@@ -130,6 +132,7 @@ async fn script_authenticator_is_no_credential_and_runs_only_from_a_deployed_fil
         let realm = realm_with(&keyraft, &[("browserFlow", tree)], json!({})).await?;
         let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
         assert_eq!(has_code(&sign_in(&realm, &shop, &alice, &[]).await?), is_admitted, "{tree}");
+        keyraft.admin(http::Method::DELETE, &realm.path(""), None).await?;
     }
     Ok(())
 }

@@ -22,6 +22,7 @@ use keyraft_model::{
     JsonObject, MultiAttributes, User,
     user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, LOCALE, PENDING_EMAIL, TEMPORARY_ADMIN, USERNAME},
 };
+pub use reserved::is_protected;
 use reserved::{is_internal, is_of_directory, is_persistent_name, is_read_only, is_reserved};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};

@@ -171,7 +171,8 @@ pub(crate) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, HookError> {
         [] => JsonObject::new(),
         json => serde_json::from_slice(json).map_err(|_| invalid("it is not a JSON object"))?,
     };
-    serde_json::from_value(object.into()).map_err(|_| invalid("a field is missing or has the wrong type"))
+    serde_json::from_value(object.into())
+        .map_err(|_| invalid("a field is missing, unknown or of the wrong type"))
 }
 
 fn record(realm: &RealmView, call: &HookCall<'_>, duration: Duration, error: Option<&HookError>) {

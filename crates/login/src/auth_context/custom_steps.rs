@@ -109,6 +109,11 @@ impl AuthContext {
             .into_iter()
             .find(|(name, _)| *name == "redirect_uri");
         client_notes.extend(redirect_uri.map(|(name, uri)| (name.to_owned(), uri)));
+        client_notes.extend(
+            self.request
+                .level
+                .map(|level| ("requested-level-of-authentication".to_owned(), level.to_string())),
+        );
         client_notes.insert("iss".to_owned(), self.browser.origin.issuer(&self.browser.realm.settings));
         let login = ScriptLogin {
             realm: &self.browser.realm,

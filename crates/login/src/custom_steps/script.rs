@@ -164,13 +164,14 @@ fn refused(script: &Script, flow_error: &str, message: Option<&str>, status: Opt
     }
 }
 
-/// The event and the page are Keycloak's, and so do not confirm the password.
+/// A fault of the script has Keycloak's page. An overload must not look like a wrong password.
 fn failed(failure: &Failure) -> Rejection {
-    Rejection {
-        error: "invalid_user_credentials",
-        details: vec![("reason", "the script failed".to_owned()), (Failure::DETAIL, failure.to_string())],
-        status: StatusCode::BAD_REQUEST,
-        message: None,
-        default_key: "invalidUserMessage",
-    }
+    let (status, default_key) = match failure.cause {
+        Cause::Exception | Cause::Memory => (StatusCode::BAD_REQUEST, "invalidUserMessage"),
+        Cause::Timeout | Cause::Busy | Cause::Unavailable => {
+            (StatusCode::SERVICE_UNAVAILABLE, "internalServerError")
+        }
+    };
+    let details = vec![(Failure::DETAIL, failure.to_string())];
+    Rejection { error: scripts::FAILED, details, status, message: None, default_key }
 }

@@ -1,7 +1,7 @@
 //! Runs the scripts and asks the login hooks of a direct grant.
 
 use http::StatusCode;
-use keyraft_core::{UserRecord, services::hooks::FAILED};
+use keyraft_core::UserRecord;
 use keyraft_login::custom_steps::{
     Rejection,
     hook::{DENIED, LoginDetails, Question},
@@ -72,12 +72,14 @@ impl FlowRun<'_> {
 
 /// Returns the token endpoint's response to a rejection.
 pub(crate) fn error_response(rejection: &Rejection) -> ErrorResponse {
+    if rejection.status == StatusCode::SERVICE_UNAVAILABLE {
+        let description = "The login could not be checked";
+        return ErrorResponse::new(rejection.status, ErrorCode::TemporarilyUnavailable, description);
+    }
+    // RFC 6749 section 5.2.
+    let is_allowed = |text: &&str| text.is_ascii() && !text.contains(['"', '\\']);
     let description = match rejection.error {
-        FAILED => {
-            let description = "The login could not be checked";
-            return ErrorResponse::new(rejection.status, ErrorCode::TemporarilyUnavailable, description);
-        }
-        DENIED => rejection.message.as_deref().unwrap_or("Access denied").to_owned(),
+        DENIED => rejection.message.as_deref().filter(is_allowed).unwrap_or("Access denied").to_owned(),
         // Prevents user enumeration: a script may run before the password is checked.
         _ => GrantError::Credentials.to_string(),
     };

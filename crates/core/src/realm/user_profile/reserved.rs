@@ -48,6 +48,11 @@ pub(crate) fn is_internal(name: &str) -> bool {
         || ROOT.iter().any(|root| root.eq_ignore_ascii_case(&name))
 }
 
+/// Whether an attribute belongs to the server or names a field of the user, so that no script may write it.
+pub fn is_protected(name: &str) -> bool {
+    is_reserved(name) || (is_internal(name) && name != user_attribute::TERMS_ACCEPTED)
+}
+
 /// Converts to upper case first, which also maps letters such as `ſ` to ASCII.
 fn fold(name: &str) -> String {
     name.to_uppercase().to_lowercase()

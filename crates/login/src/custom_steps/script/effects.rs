@@ -7,7 +7,7 @@ use keyraft_core::{
     identity::actor::Actor,
     realm::user_profile,
 };
-use keyraft_model::{User, script::Effect, user_attribute};
+use keyraft_model::{User, script::Effect};
 use serde_json::json;
 
 use super::ScriptState;
@@ -62,11 +62,8 @@ fn broken_rule(realm: &RealmView, effect: &Effect, has_stored_user: bool) -> Opt
             (name.contains('\0') || value.contains('\0')).then_some("a session note cannot contain NUL")
         }
         _ if !has_stored_user => Some("the user is not stored yet; change them in a post login flow"),
-        // These identify the account, and have checks of their own.
-        Effect::UserAttribute(name, _)
-            if name == user_attribute::USERNAME || name == user_attribute::EMAIL =>
-        {
-            Some("a script cannot change the username or the email address")
+        Effect::UserAttribute(name, _) if user_profile::is_protected(name) => {
+            Some("the attribute belongs to the server")
         }
         Effect::UserAttribute(name, values) => {
             let text = values.join(",") + name;
@@ -99,14 +96,13 @@ fn change_notes(state: &mut ScriptState, effects: &[Effect]) -> Result<(), Error
 }
 
 fn change_user(user: &mut User, effects: &[Effect]) {
-    let mut attributes = user_profile::values_of(user);
     for effect in effects {
         match effect {
             Effect::UserAttribute(name, values) if values.is_empty() => {
-                attributes.shift_remove(name);
+                user.attributes.shift_remove(name);
             }
             Effect::UserAttribute(name, values) => {
-                attributes.insert(name.clone(), values.clone());
+                user.attributes.insert(name.clone(), values.clone());
             }
             Effect::RequiredAction(alias, true) if !user.required_actions.contains(alias) => {
                 user.required_actions.push(alias.clone());
@@ -115,7 +111,6 @@ fn change_user(user: &mut User, effects: &[Effect]) {
             _ => {}
         }
     }
-    user_profile::set_values(user, attributes);
 }
 
 /// Changes a role or a group with the server's own permissions, because only the operator deploys scripts.

@@ -5,7 +5,7 @@ use std::fmt;
 use http::HeaderMap;
 use keyraft_core::{RealmView, services::scripts};
 use keyraft_model::{
-    Attributes, MultiAttributes,
+    Attributes, MultiAttributes, Requirement,
     script::{Kind, Request},
 };
 use keyraft_web::RequestOrigin;
@@ -46,7 +46,7 @@ const OMITTED: [&str; 8] = [
 ];
 /// The maximum number of other parameters, as in Keycloak.
 const MAX_OTHERS: usize = 5;
-/// The maximum length of another parameter, in bytes.
+/// The maximum length of another parameter with its name, in bytes.
 const MAX_OTHER_LENGTH: usize = 2_000;
 
 /// An HTTP request as scripts read it.
@@ -96,7 +96,9 @@ impl ScriptRequest {
 fn has_script_step(realm: &RealmView) -> bool {
     realm.scripts.of(Kind::Authenticator).any(|script| {
         let mut steps = realm.flows.iter().flat_map(|flow| &flow.executions);
-        steps.any(|step| step.authenticator.as_ref() == Some(&script.id))
+        steps.any(|step| {
+            step.requirement != Requirement::Disabled && step.authenticator.as_ref() == Some(&script.id)
+        })
     })
 }
 
@@ -122,7 +124,7 @@ pub fn carried_notes<'a>(
             name.to_owned()
         } else if name == "ui_locales" {
             "locale_client_requested".to_owned()
-        } else if others < MAX_OTHERS && value.len() <= MAX_OTHER_LENGTH {
+        } else if others < MAX_OTHERS && name.len() + value.len() <= MAX_OTHER_LENGTH {
             others += 1;
             format!("client_request_param_{name}")
         } else {

@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use keyraft_model::{Execution, Flow, FlowId, Requirement, Support, setting::flow_config};
+use keyraft_model::{Execution, Flow, FlowId, HookKind, Requirement, Support, script, setting::flow_config};
 
 use super::replacement;
 use crate::{
     realm::{
         client_policies::selected_flows,
+        endpoints::Endpoint as _,
         flows::{extensions, providers, providers::Config},
+        hooks::Hook,
     },
     transfer::realm_data::RealmData,
 };
@@ -88,7 +90,11 @@ impl FlowReport<'_> {
     fn execution(&mut self, execution: &Execution, flow: &Flow, place: &str) {
         let name = execution.authenticator.as_deref().unwrap_or_default();
         let subject = format!("{place}: the execution {name:?} ({:?})", execution.requirement);
-        let provider = providers::find(name);
+        let provider = providers::find_with(self.data.scripts, name);
+        if let Some(advice) = script::deployment_advice(name).filter(|_| provider.is_none()) {
+            self.unbuilt.push(format!("{subject} is not deployed: {advice}"));
+            return;
+        }
         let advice = replacement::of_step(name, &flow.provider_id).filter(|_| provider.is_none());
         let advice = advice.map(|advice| format!("; {advice}")).unwrap_or_default();
         match (provider.map_or(Support::Refuses, |provider| provider.support), execution.requirement) {
@@ -112,6 +118,14 @@ impl FlowReport<'_> {
         let differences = extensions::differences(name, config);
         if !differences.is_empty() {
             self.ignored.push(format!("{subject} runs, but {}", differences.join("; ")));
+        }
+        if provider.is_some_and(|provider| provider.has(flow_config::LOGIN_HOOK.key)) {
+            let named = config.get(flow_config::LOGIN_HOOK.key).unwrap_or_default();
+            let mut hooks = self.data.parts.components.iter().filter_map(Hook::from_component);
+            if !hooks.any(|hook| hook.name == named && hook.kind == HookKind::Login) {
+                self.unbuilt
+                    .push(format!("{subject}: there is no login hook {named:?}; its users are refused"));
+            }
         }
         if name == "reset-otp" && config.get(flow_config::ACTION_ON_OTP_RESET_FLAG.key) == Some("Remove one")
         {

@@ -29,9 +29,9 @@ pub(super) const CAUSES: &[Cause] = &[
         fix: fixes::HOOKS,
     },
     Cause {
-        signs: &[Reason("the script refused"), Reason("the script failed")],
-        summary: "A script in the authentication flow refused the login, or failed.",
-        remedy: "The details name the script and, if it failed, the line.",
+        signs: &[Reason("the script refused")],
+        summary: "A script in the authentication flow refused the login.",
+        remedy: "The details name the script, which made the decision.",
         fix: fixes::FLOWS,
     },
     Cause {
