@@ -2,7 +2,6 @@
 //!
 //! The only state is a sealed note with the time of sending and the number; the code is derived from a [`Challenge`].
 
-use http::header::USER_AGENT;
 use keyraft_core::{
     Error, UserRecord,
     auth::{
@@ -108,8 +107,10 @@ impl SmsCodes {
         };
         let masked = code.to.masked();
         let (number, hook) = (("phone_number", masked.as_str()), ("hook", settings.hook));
+        // Shows which destinations are being pumped, without identifying a subscriber.
+        let prefix = ("phone_prefix", code.to.prefix());
         if !settings.allows(&code.to) {
-            self.emit(cx, Some("sms_number_not_allowed"), &[number]);
+            self.emit(cx, Some("sms_number_not_allowed"), &[number, prefix]);
             return Ok(Err(NOT_ALLOWED));
         }
         // The cooldown is a courtesy, which a replayed cookie evades; the abuse limits bound the number of messages.
@@ -121,10 +122,10 @@ impl SmsCodes {
             return Ok(Err("rateLimitedMessage"));
         }
         if let Err(error) = self.call(cx, settings.hook, user, &code.to, &challenge).await {
-            self.emit(cx, Some(hooks::FAILED), &[number, hook, ("reason", &error.to_string())]);
+            self.emit(cx, Some(hooks::FAILED), &[number, prefix, hook, ("reason", &error.to_string())]);
             return Ok(Err(SEND_FAILED));
         }
-        self.emit(cx, None, &[number, hook]);
+        self.emit(cx, None, &[number, prefix, hook]);
         Ok(Ok(()))
     }
 
@@ -137,7 +138,7 @@ impl SmsCodes {
         challenge: &Challenge<'_>,
     ) -> Result<IgnoredAny, HookError> {
         let (browser, t, code) = (&cx.browser, view::texts(cx), cx.core().code_of(challenge));
-        let user_agent = browser.headers.get(USER_AGENT).and_then(|value| value.to_str().ok());
+        let user_agent = browser.origin.user_agent.as_ref().and_then(|value| value.to_str().ok());
         let data = json!({
             "to": to.as_str(),
             "text": t.with("smsText", &[&code, &t.resolve(browser.realm.title())]),

@@ -7,7 +7,7 @@ use keyraft_core::{
     auth::{abuse_limits::SmsPurpose, credential_check::CredentialCheck},
     realm::sms::{PhoneNumber, SmsSettings},
 };
-use keyraft_model::{EventType, credential_type};
+use keyraft_model::{EventType, HookKind, credential_type};
 use keyraft_web::{Fields, Page, time};
 
 use super::{Authenticate, Form};
@@ -23,7 +23,8 @@ pub(super) struct SmsCode;
 
 impl Authenticate for SmsCode {
     fn is_broken(&self, _: &Prompt, facts: &Facts<'_>) -> bool {
-        SmsSettings::of(&facts.realm.required_actions).is_none()
+        SmsSettings::of(&facts.realm.required_actions)
+            .is_none_or(|settings| facts.realm.hook(settings.hook, HookKind::Sms).is_none())
     }
 }
 

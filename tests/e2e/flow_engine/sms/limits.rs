@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use futures::future::try_join_all;
-use keyraft_harness::sms::NUMBER;
+use keyraft_harness::sms::{self, NUMBER};
 use serde_json::json;
 
 use super::{
@@ -54,10 +54,11 @@ async fn sms_enrolment_of_another_users_number_is_limited_and_locks_nobody_out()
     let shop = Shop::open(&realm, "shop").await?;
     person_with_number(&realm, "alice", NUMBER).await?;
     realm.person("bob").await?;
+    sms::configure(&realm, &[("allowedPrefixes", "+44")]).await?;
     let (mut agent, page) = begin(&shop, "bob").await?;
     post(&mut agent, &page, "phoneNumber", NUMBER).await?;
 
-    assert_page(&post(&mut agent, &page, "phoneNumber", "07700 900123").await?, 200, LIMITED);
+    assert_page(&post(&mut agent.clone(), &page, "phoneNumber", "+44 07700 900123").await?, 200, LIMITED);
     for _ in 0..5 {
         post(&mut agent.clone(), &page, "code", "1").await?;
     }

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result};
 use keyraft_harness::{
-    Agent,
+    Agent, Mailbox,
     sms::{self, ACTION, Gateway, NUMBER},
 };
 use serde_json::json;
@@ -126,5 +126,26 @@ async fn sms_holder_is_refused_the_password_grant_by_a_step_or_a_requirement() -
         let (mut agent, page) = begin(&shop, "alice").await?;
         assert!(has_code(&enter_code(&mut agent, &page, &gateway).await?));
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn sms_code_guards_a_password_reset() -> Result<()> {
+    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let flow =
+        ("resetCredentialsFlow", "R choose, R mail, C { R configured, R keyraft-sms-code }, R reset-pw");
+    let settings = json!({ "resetPasswordAllowed": true, "smtpServer": mailbox.settings() });
+    let realm = realm_with(&keyraft, &[("browserFlow", OPTIONAL), flow], settings).await?;
+    let (shop, gateway) = (Shop::open(&realm, "shop").await?, Gateway::start(&realm).await?);
+    person_with_number(&realm, "alice", NUMBER).await?;
+    let mut agent = Agent::new(&keyraft);
+    let page = agent.open(&shop.authorize(&[])?).await?;
+    let page = agent.open(&page.link("reset-credentials")?).await?;
+    submit(&mut agent, &page, &[("username", "alice")]).await?;
+
+    let page = agent.open(&mailbox.get(0).await?.link()?).await?;
+
+    assert_page(&page, 200, CODE_FORM);
+    assert!(enter_code(&mut agent, &page, &gateway).await?.form()?.has("password-new"));
     Ok(())
 }

@@ -7,6 +7,9 @@ use keyraft_crypto::encoding;
 use super::{Action, Request, counters::Counter, settings::Limit};
 use crate::{Core, Error, RealmView, auth::challenge::Recipient};
 
+/// The final digits that select a number's counter. Gateways accept several spellings of the start, such as `+44 07…`.
+const COUNTED_DIGITS: usize = 8;
+
 /// The reason for sending a code. Each has counters of its own, so that enrolling a victim's number, or many numbers,
 /// keeps nobody from signing in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,9 +45,10 @@ impl Core {
         let request = Request { action: Action::Sms(purpose), realm, ip, user: Some(to.user) };
         let of = |limit| Counter::of(request, limit);
         let of_number = of(Limit::NumberSms).map(|mut counter| {
+            let digits = &to.address.as_bytes()[to.address.len().saturating_sub(COUNTED_DIGITS)..];
             // Keeps phone numbers out of the Raft log.
             let keys = self.keys.derive("sms-counter", realm.id.as_str());
-            counter.name.push_str(&encoding::base64url(&keys.current().keyed_hash(to.address.as_bytes())));
+            counter.name.push_str(&encoding::base64url(&keys.current().keyed_hash(digits)));
             counter
         });
         let counters: Vec<_> = [of(Limit::UserSms), of_number, of(Limit::AddressSms), of(Limit::RealmSms)]

@@ -87,7 +87,7 @@ mod tests {
         let all = by_kind().concat();
         let ids: std::collections::HashSet<_> = all.iter().map(|provider| provider.id).collect();
 
-        assert_eq!(all.len(), ids.len());
+        assert_eq!((all.len(), ids.len(), ACTIONS.len()), (59, 59, 15));
         assert!(all.iter().all(|provider| !provider.choices.is_empty()));
     }
 }

@@ -64,6 +64,11 @@ impl PhoneNumber {
         &self.0
     }
 
+    /// `+` and the first three digits, which include the country code.
+    pub fn prefix(&self) -> &str {
+        &self.0[..4]
+    }
+
     /// The last three digits, by which its owner recognizes it.
     pub fn masked(&self) -> String {
         format!("•••{}", &self.0[self.0.len() - 3..])
