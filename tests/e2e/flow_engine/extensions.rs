@@ -98,6 +98,17 @@ async fn extension_sends_users_to_the_provider_of_their_domain_and_others_to_the
 }
 
 #[tokio::test]
+async fn extension_discovery_identifies_no_user_for_the_steps_after_it() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let tree = "A { R home-idp-discovery }, A { R allow-access-authenticator }";
+    let realm = realm_with(&keyraft, &[("browserFlow", tree)], json!({})).await?;
+    realm.person("alice").await?;
+
+    assert!(!has_code(&begin(&open_shop(&realm).await?, "alice").await?.1));
+    Ok(())
+}
+
+#[tokio::test]
 async fn extension_magic_link_asks_for_the_name_and_is_passed_only_by_its_link() -> Result<()> {
     let keyraft = keyraft().await?;
     for tree in ["A cookie, A { R ext-magic-form }", "R user, R magic-link-continuation-form"] {

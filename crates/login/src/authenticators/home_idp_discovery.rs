@@ -22,7 +22,8 @@ impl Authenticate for HomeIdpDiscovery {
         if context.completion.is_single_sign_on {
             return Ok(Outcome::Success);
         }
-        if context.take_answer(node) {
+        // As in the extension, the name identifies nobody for later steps, or a second factor alone could pass the flow.
+        if context.has_answer(&context.tree.nodes[node]) {
             return Ok(Outcome::Attempted);
         }
         let facts = context.facts;

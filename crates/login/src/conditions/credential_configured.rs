@@ -5,11 +5,11 @@ use keyraft_model::{HasSettings as _, setting::flow_config};
 
 use crate::flow::{Context, FlowFailure};
 
-/// Every user counts as having an emailed code, as for the step itself.
+/// Without a user the login fails, as in the extension.
 pub(super) fn holds(config: Config<'_>, context: &Context<'_>) -> Result<bool, FlowFailure> {
     if !context.is_user_known {
         return Err(FlowFailure::NoAlternativeSucceeded);
     }
-    let is_held = |kind: &str| kind == extensions::EMAIL_CODE || context.facts.credentials.contains(&kind);
+    let is_held = |kind: &str| context.facts.credentials.contains(&kind);
     Ok(extensions::credential_types(config).any(is_held) != config.setting(flow_config::NEGATE))
 }

@@ -19,7 +19,7 @@ pub(super) const CONDITIONAL_EMAIL_CODE: &str = "email-conditional-authenticator
 pub(super) const TRUST_DEVICE: &str = "trusted-device-authenticator";
 pub(super) const CREDENTIAL_CONDITION: &str = "configured-credential-condition";
 /// The id of an emailed code's step, and the type of its credentials.
-pub const EMAIL_CODE: &str = "email-authenticator";
+pub(super) const EMAIL_CODE: &str = "email-authenticator";
 /// The id of the condition about a trusted device.
 pub const TRUST_CONDITION: &str = "trusted-device-condition";
 
@@ -42,10 +42,7 @@ pub fn refusal(id: &str, config: Config<'_>) -> Option<&'static str> {
             Some("its length is above 10")
         }
         TRUST_DEVICE if trust_days(id, config).is_none() => Some("its duration is not in ISO 8601"),
-        CREDENTIAL_CONDITION
-            if !credential_types(config)
-                .all(|kind| kind == EMAIL_CODE || credential_type::is_built(kind)) =>
-        {
+        CREDENTIAL_CONDITION if !credential_types(config).all(credential_type::is_built) => {
             Some("it names a type of credential that is not built")
         }
         _ => None,

@@ -50,10 +50,13 @@ pub const EXTENSIONS: &[Provider] = &[
         .name("Magic link continuation (extension)")
         .help(LINK_HELP)
         .settings(settings![config::LINK_MINUTES, config::CREATES_USER]),
-    ProviderDescriptor::with(extensions::EMAIL_OTP, email_code(A::EmailCode))
-        .name("Email OTP (extension)")
-        .help(CODE_HELP)
-        .settings(settings![config::CREATES_USER]),
+    ProviderDescriptor::with(
+        extensions::EMAIL_OTP,
+        Behavior { requires_user: false, ..email_code(A::EmailCode) },
+    )
+    .name("Email OTP (extension)")
+    .help(CODE_HELP)
+    .settings(settings![config::CREATES_USER]),
     ProviderDescriptor::with(extensions::EMAIL_CODE, email_code(A::EmailCode))
         .name("Email code (extension)")
         .help(CODE_HELP)
