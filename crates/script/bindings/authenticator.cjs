@@ -6,6 +6,8 @@ const { user } = require("./user.cjs");
 
 const { input, effects } = state;
 const login = /** @type {{input: Authentication}} */ (input.call).input;
+// A note may have any name, even `__proto__`.
+for (const notes of [login.authNotes, login.sessionNotes]) Object.setPrototypeOf(notes, null);
 /** @type {() => Dynamic} */
 const getUser = () => user(input.user);
 /** @type {() => Dynamic} */

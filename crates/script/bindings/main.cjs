@@ -2,12 +2,16 @@
 /* global host */
 /** @import { Dynamic, Input } from "./types" */
 
-const { itemsOf, plain, state, traitsOf, unsupported } = require("./object.cjs");
+const { isA, itemsOf, plain, state, traitsOf, unsupported } = require("./object.cjs");
 const { user } = require("./user.cjs");
 
 /** @type {Dynamic} */
 const globals = globalThis;
 const { stringify } = JSON;
+/** The errors of Keyraft's own limits. A script's handler must not take them for one of its expected failures. */
+const EXHAUSTED = ["out of memory", "Maximum call stack size exceeded"];
+/** Made in advance for the case in which QuickJS has no memory for an error, and throws `null`. */
+const OUT_OF_MEMORY = new globals.InternalError(EXHAUSTED[0]);
 /** The last string that was thrown, with the stack that a string lacks. @type {Error | undefined} */
 let tracedText;
 
@@ -45,7 +49,16 @@ defineLazily(globals, {
   Packages: () => require("./classes.cjs").javaPackage(""),
   print: () => require("./log.cjs").print,
 });
-// `src/syntax.rs` rewrites `throw` and `for each` to call these.
+// `src/syntax.rs` rewrites scripts to use these.
+globals.__caught = (/** @type {Dynamic} */ error) => {
+  if (error === null) throw (state.fatal ??= OUT_OF_MEMORY);
+  if (error instanceof Error && EXHAUSTED.includes(error.message)) throw (state.fatal ??= error);
+};
+Object.defineProperty(Object.prototype, "__length", {
+  value() {
+    return typeof this === "string" ? this.length : this.length();
+  },
+});
 Object.defineProperty(globals, "__thrown", {
   set(value) {
     if (typeof value === "string") tracedText = new Error(value);
@@ -80,7 +93,7 @@ function execute(source, input) {
   defineLazily(globals, bindings(input));
   const value = host.evaluate(source);
   if (input.call.kind === "policy") return null;
-  if (input.call.kind !== "authenticate") return plain(value === undefined ? assignedExports() : value);
+  if (input.call.kind !== "authenticate") return value === undefined ? assignedExports() : value;
   if (typeof globals.authenticate !== "function") throw new TypeError("the function authenticate is not defined");
   globals.authenticate(require("./authenticator.cjs").context);
   return null;
@@ -89,13 +102,14 @@ function execute(source, input) {
 /** Returns `Output` of `model/script/call.rs` as JSON. @type {(source: string, input: Input) => string} */
 module.exports = (source, input) => {
   state.input = input;
-  let value;
+  let result;
   try {
-    value = execute(source, input);
+    const value = execute(source, input);
+    result = { value: plain(value), is_array: Array.isArray(value) || isA(value, "Array") };
     state.finish?.();
   } catch (error) {
     throw state.fatal ?? (tracedText?.message === error ? tracedText : error);
   }
   if (state.fatal) throw state.fatal;
-  return stringify({ value, verdict: state.verdict, effects: state.effects });
+  return stringify({ ...result, verdict: state.verdict, effects: state.effects });
 };

@@ -3,7 +3,7 @@
 /** @import { Dynamic, Entity, Lists, Methods, State, Strings, Traits } from "./types" */
 
 /** @type {State} */
-const state = { input: /** @type {Dynamic} */ (null), effects: [] };
+const state = { input: /** @type {Dynamic} */ (null), effects: [], fatal: undefined };
 /** @type {Map<unknown, Traits>} */
 const traitsOf = new Map();
 
@@ -115,7 +115,11 @@ const answers = new Map();
 /** Sends a `Query` of `model/script/snapshot.rs`, unless it was sent before. @type {(query: object) => Dynamic} */
 function ask(query) {
   const message = JSON.stringify({ query });
-  if (!answers.has(message)) answers.set(message, JSON.parse(host.send(message)));
+  try {
+    if (!answers.has(message)) answers.set(message, JSON.parse(host.send(message)));
+  } catch {
+    unsupported(`The lookup ${JSON.stringify(query)}`);
+  }
   return answers.get(message);
 }
 

@@ -60,7 +60,8 @@ const resource = ({ uris, scopes, attributes: lists, ...properties }) =>
 
 /** @type {(data: Evaluation["permission"]) => Dynamic} */
 function permission(data) {
-  const { claims } = data;
+  /** @type {Lists} */
+  const claims = Object.setPrototypeOf(data.claims, null);
   return javaObject("ResourcePermission", {
     getResource: () => data.resource && resource(data.resource),
     // Keycloak's collection is live: ignoring a removal would grant the scope.

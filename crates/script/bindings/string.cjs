@@ -37,14 +37,21 @@ function compareTo(text, other) {
   return text.length - other.length;
 }
 
+/** Java ignores case character by character, through upper case. @type {(text: string) => string} */
+const fold = (text) =>
+  Array.from(text, (one) => {
+    const upper = one.toUpperCase();
+    return (upper.length === one.length ? upper : one).toLowerCase().slice(0, one.length);
+  }).join("");
+
 /** @type {Record<string, (text: string, ...args: Dynamic[]) => unknown>} */
 const METHODS = {
   compareTo,
-  compareToIgnoreCase: (text, other) => compareTo(text.toLowerCase(), other.toLowerCase()),
+  compareToIgnoreCase: (text, other) => compareTo(fold(text), fold(other)),
   contains: (text, part) => text.includes(part.toString()),
   contentEquals: (text, other) => text === other.toString(),
   equals: (text, other) => text === other,
-  equalsIgnoreCase: (text, other) => other != null && text.toLowerCase() === String(other).toLowerCase(),
+  equalsIgnoreCase: (text, other) => other != null && fold(text) === fold(String(other)),
   hashCode: (text) => require("./map.cjs").hashCode(text),
   isBlank: (text) => text.trim() === "",
   isEmpty: (text) => text === "",

@@ -7,10 +7,11 @@ const REMOVED = [
   "getAttribute", "getGroups", "getRoleMappings", "getRealmRoleMappings", "getClientRoleMappings",
   "getRequiredActions", "groups", "roleMappings",
 ];
+const STORED_CREDENTIALS = ["otp", "webauthn", "webauthn-passwordless", "recovery-authn-codes"];
 
 const user = interned((/** @type {User} */ data) => {
   /** @type {Lists} */
-  const attributes = { ...data.attributes };
+  const attributes = Object.assign(Object.create(null), data.attributes);
   for (const name of ["username", "email", "firstName", "lastName"]) {
     const value = data.properties[name];
     if (typeof value === "string") attributes[name] = [value];
@@ -35,7 +36,9 @@ const user = interned((/** @type {User} */ data) => {
       isConfiguredFor(type) {
         const types = data.credentialTypes ?? unsupported("The list of credentials, while the database is unavailable,");
         if (types.includes(type)) return true;
-        return data.properties.federationLink && type === "password" ? unsupported("A directory's password") : false;
+        // A directory or an extension can have a credential that is not stored.
+        const isStored = type === "password" ? !data.properties.federationLink : STORED_CREDENTIALS.includes(type);
+        return isStored ? false : unsupported(`The state of the credential ${type}`);
       },
     }),
   }, { properties: data.properties, data, removed: REMOVED });

@@ -4,7 +4,8 @@
 //! |---|---|
 //! | `for each (x in all)` | `for (x of __each(all))` |
 //! | `function (x) x.name` | `function (x) {return (x.name)}` |
-//! | `text.length()` | `text.length` |
+//! | `text.length()` | `text.__length()` |
+//! | `catch (e) {` | `catch (e) {__caught(e);`, which rethrows at the memory limit |
 //! | `throw text` | `throw __thrown = text`, which records the line |
 //!
 //! Anything else stays as it is, for the engine to accept or to report.
@@ -28,14 +29,13 @@ pub(crate) fn to_standard(source: &str) -> String {
         let is_member = at > 0 && texts[at - 1] == ".";
         let (texts, output) = (&texts[at..], &mut output[at..]);
         match texts {
-            ["length", "(", ")", ..] if is_member => {
-                output[1].clear();
-                output[2].remove(0);
-            }
+            ["length", "(", ")", ..] if is_member => output[0].insert_str(0, "__"),
             _ if is_member => {}
             ["throw", next, ..] if next.starts_with(['"', '\'']) || next.starts_with(is_word) => {
                 output[0].push_str(" __thrown =");
             }
+            ["catch", "(", name, ")", "{", ..] => output[4] = format!("{{__caught({name});"),
+            ["catch", "{", ..] => "(__error) {__caught(__error);".clone_into(&mut output[1]),
             ["for", "each", "(", ..] => rewrite_for_each(texts, output),
             ["function", "(", ..] => rewrite_closure(texts, output, 2),
             ["function", name, "(", ..] if name.starts_with(is_word) => rewrite_closure(texts, output, 3),
@@ -140,8 +140,8 @@ mod tests {
         for (source, expected) in [
             ("for each(var a in\nf(b, ')')) c", "for (var a of __each(\nf(b, ')'))) c"),
             ("f(function(a) g(a, 1), 2)", "f(function(a) {return (g(a, 1))}, 2)"),
-            ("f(function(a) a.length())", "f(function(a) {return (a.length)})"),
-            ("a / 2; /'[/]/; b.length() / 2", "a / 2; /'[/]/; b.length / 2"),
+            ("f(function(a) a.length())", "f(function(a) {return (a.__length())})"),
+            ("a / 2; /'[/]/; b.length() / 2", "a / 2; /'[/]/; b.__length() / 2"),
         ] {
             assert_eq!(to_standard(source), expected);
         }

@@ -22,7 +22,7 @@ use crate::{Core, RealmView, UserRecord};
 pub const FAILED: &str = "script_failed";
 
 /// The names of headers, parameters and notes that hold a credential, in lower case.
-const CREDENTIALS: [&str; 18] = [
+const CREDENTIALS: [&str; 17] = [
     "auth_req_id",
     "authorization",
     "ciba_ping",
@@ -32,7 +32,6 @@ const CREDENTIALS: [&str; 18] = [
     "device_code",
     "dpop",
     "id_token_hint",
-    "key",
     "otp",
     "proxy-authorization",
     "recoverycodeinput",
@@ -79,14 +78,18 @@ pub fn headers(headers: &HeaderMap) -> MultiAttributes {
 fn is_credential(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     CREDENTIALS.contains(&name.as_str())
-        || ["password", "secret"].iter().any(|part| name.contains(part))
-        || ["token", "assertion"].iter().any(|end| name.ends_with(end))
+        || name.contains("password")
+        || ["assertion", "key", "secret", "token"].iter().any(|end| name.ends_with(end))
+}
+
+fn has_credential(url: &str) -> bool {
+    url.split(['?', '&']).skip(1).filter_map(|pair| pair.split_once('=')).any(|(name, _)| is_credential(name))
 }
 
 fn without_credentials(mut request: Request) -> Request {
     let parts = [&mut request.headers, &mut request.query, &mut request.form];
     for (name, values) in parts.into_iter().flatten().flatten() {
-        if is_credential(name) {
+        if is_credential(name) || (name == "referer" && values.iter().any(|url| has_credential(url))) {
             values.clear();
         }
     }
@@ -126,9 +129,18 @@ mod tests {
 
     #[test]
     fn request_keeps_the_names_of_credentials_and_loses_their_values() {
-        let secret = ["Cookie", "password-new", "client_secret", "refresh_token", "client_assertion", "otp"];
+        let secret = [
+            "Cookie",
+            "referer",
+            "x-api-key",
+            "password-new",
+            "client_secret",
+            "refresh_token",
+            "client_assertion",
+            "otp",
+        ];
         let plain = ["username", "x-country-code"];
-        let fields = secret.iter().chain(&plain).map(|name| ((*name).to_owned(), vec!["v".to_owned()]));
+        let fields = secret.iter().chain(&plain).map(|name| ((*name).to_owned(), vec!["/?key=v".to_owned()]));
         let part: Option<MultiAttributes> = Some(fields.collect());
         let request =
             Request { headers: part.clone(), query: part.clone(), form: part, ..Request::default() };
@@ -137,7 +149,7 @@ mod tests {
 
         for part in [request.headers, request.query, request.form].map(Option::unwrap) {
             assert!(secret.iter().all(|name| part[*name].is_empty()), "{part:?}");
-            assert!(plain.iter().all(|name| part[*name] == ["v"]), "{part:?}");
+            assert!(plain.iter().all(|name| part[*name] == ["/?key=v"]), "{part:?}");
         }
     }
 }

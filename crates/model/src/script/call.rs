@@ -102,6 +102,8 @@ pub struct Scope {
 pub struct Output {
     /// A mapper's value. A Java collection is an array, and a map or a JavaScript object is an object.
     pub value: Value,
+    /// Whether the value was an array rather than a collection. Keycloak writes an array whole.
+    pub is_array: bool,
     /// The last decision of an authenticator or a policy, if it made one.
     pub verdict: Option<Verdict>,
     /// The changes that the script asked for, in order. A caller that cannot apply one must refuse.

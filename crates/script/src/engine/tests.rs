@@ -58,6 +58,7 @@ fn language_and_collections_agree_with_keycloak() {
 fn what_is_not_imitated_fails_at_its_line_even_if_it_is_caught() {
     for source in [
         "user.locked",
+        "realm.getClientById(7)",
         "user.enabled = false",
         "user.setSingleAttribute('a', 'b')",
         "user.getGroupsStream('a', 0, 1)",
@@ -104,7 +105,10 @@ fn limits_stop_a_script() {
     }
     for source in ["for (var all = [];;) all.push({})", "'a'.repeat(1e8)"] {
         assert_eq!(mapper(source).unwrap_err().cause, Cause::Memory, "{source}");
+        assert!(mapper(&format!("try {{ {source} }} catch (e) {{ all = null }}")).is_err(), "{source}");
     }
+    assert!(mapper("function f() { f() } try { f() } catch {}").is_err());
+    assert_eq!(mapper("try { throw 'a' } catch (e) { e }").unwrap().value, "a");
 }
 
 #[test]

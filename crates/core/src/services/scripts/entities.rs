@@ -12,8 +12,11 @@ fn strings<'a>(
     all: impl IntoIterator<Item = (&'a String, &'a String)>,
     is_secret: fn(&str) -> bool,
 ) -> Value {
+    let is_switch = |value: &str| matches!(value, "true" | "false");
     all.into_iter()
-        .map(|(name, value)| (name.as_str(), (!is_secret(name)).then_some(value.as_str())))
+        .map(|(name, value)| {
+            (name.as_str(), (is_switch(value) || !is_secret(name)).then_some(value.as_str()))
+        })
         .collect()
 }
 
@@ -84,7 +87,7 @@ pub(super) fn client(client: &Client) -> Value {
             "publicClient": client.public_client,
             "serviceAccountsEnabled": client.service_accounts_enabled,
         },
-        "attributes": strings(&client.attributes, Client::is_secret_attribute),
+        "attributes": strings(&client.attributes, |name| Client::is_secret_attribute(name) || is_credential(name)),
         "redirectUris": client.redirect_uris,
     })
 }

@@ -67,8 +67,10 @@ pub(super) fn of_script(
         changes.push(Change::top_level(name, value));
     }
     let json_type = stored.config(mapper_config::JSON_TYPE_LABEL).map(|_| mapper.json_type);
-    let (path, value) =
-        (mapper.claim.segments().to_vec(), shaped(output.value, json_type, mapper.multivalued));
+    let (path, value) = (
+        mapper.claim.segments().to_vec(),
+        shaped(output.value, json_type, mapper.multivalued || output.is_array),
+    );
     if !path.is_empty() && !value.is_null() {
         changes.push(Change { path, value, appends: mapper.multivalued });
     }
