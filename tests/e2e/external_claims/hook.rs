@@ -169,10 +169,12 @@ async fn claims_hook_is_mapped_by_administrators_and_not_by_registrants() -> Res
         keyraft.admin(Method::DELETE, &path, None).await?;
     }
     let initial = admin(&realm, Method::POST, "/clients-initial-access", json!({})).await?;
-    let request = keyraft.http().post(format!("{}/clients-registrations/default", realm.issuer()));
-    let client = json!({ "protocolMappers": [hook_mapper("billing")] });
-    let refused = reply(request.bearer_auth(initial.text("token")?).json(&client)).await?;
-    assert_eq!(refused.text("error_description")?, "Only an administrator can map a claims hook");
+    for external in [hook_mapper("billing"), mapper(OIDC, "script-any.js", json!({}))] {
+        let request = keyraft.http().post(format!("{}/clients-registrations/default", realm.issuer()));
+        let client = json!({ "protocolMappers": [external] });
+        let refused = reply(request.bearer_auth(initial.text("token")?).json(&client)).await?;
+        assert_eq!(refused.text("error_description")?, "Only an administrator can map a hook or a script");
+    }
     Ok(())
 }
 

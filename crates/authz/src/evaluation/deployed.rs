@@ -17,8 +17,8 @@ use super::{
 /// The most script calls of one request.
 pub const MAX_SCRIPT_CALLS: usize = 1000;
 
-/// A script's provider id, with the resource and the scopes that it decides on.
-type Key = (&'static str, Option<ResourceId>, Vec<AuthzScopeId>);
+/// A script's provider id, with the resource, scopes and claims that it decides on.
+type Key = (&'static str, Option<ResourceId>, Vec<AuthzScopeId>, Vec<(String, Vec<String>)>);
 
 /// A script and the request for it to decide.
 #[derive(Clone, Debug)]
@@ -57,7 +57,8 @@ impl Scripts {
 
     /// Records the result of a call.
     pub fn insert(&mut self, call: ScriptCall, result: Result<ScriptDecision, Failure>) {
-        self.results.insert((&call.script.id, call.resource, call.scopes), result);
+        self.results
+            .insert((&call.script.id, call.resource, call.scopes, call.claims.into_iter().collect()), result);
     }
 
     /// Returns one of the failures.
@@ -149,6 +150,14 @@ impl<'a> Evaluator<'a> {
         let asked = self.scripts.current.as_ref()?;
         let script = self.context.requester.scripts.catalog.find(Kind::Policy, provider)?;
         let scopes = asked.scopes.iter().map(|scope| scope.id.clone()).collect();
-        Some((script, (script.id.as_str(), asked.resource.map(|resource| resource.id.clone()), scopes)))
+        Some((
+            script,
+            (
+                script.id.as_str(),
+                asked.resource.map(|resource| resource.id.clone()),
+                scopes,
+                asked.claims.clone().into_iter().collect(),
+            ),
+        ))
     }
 }

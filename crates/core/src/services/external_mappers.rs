@@ -100,7 +100,12 @@ struct Answer {
 
 impl<'a> ExternalCalls<'a> {
     /// Prepares the calls.
-    pub fn new(core: &'a Core, request: MapperRequest<'a>) -> Self {
+    pub fn new(core: &'a Core, mut request: MapperRequest<'a>) -> Self {
+        // An example has an empty request. Elsewhere, a script that reads an unknown part fails.
+        if request.purpose == Purpose::Example {
+            request.http.headers.get_or_insert_default();
+            request.http.form.get_or_insert_default();
+        }
         Self { core, request, snapshot: None, answers: Vec::new() }
     }
 

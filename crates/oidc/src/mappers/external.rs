@@ -69,9 +69,9 @@ impl Occasion<'_> {
             ip_address,
             method: self.form.map(|_| "POST".to_owned()),
             base_url: Some(context.base_url.to_owned()),
-            headers: Some(self.req.map(|req| scripts::headers(&req.headers)).unwrap_or_default()),
+            headers: self.req.map(|req| scripts::headers(&req.headers)),
             query: None,
-            form: Some(form),
+            form: self.req.map(|_| form),
         };
         let (purpose, scope) = (self.purpose, context.scopes.all());
         MapperRequest { realm, client: &client.client, user, session, purpose, scope, http }

@@ -7,7 +7,7 @@ use keyraft_core::{
     services::external_mappers::{ExternalCalls, MapperRequest, Source},
 };
 use keyraft_model::{
-    HasSettings as _, MultiAttributes, ProtocolMapper,
+    HasSettings as _, ProtocolMapper,
     script::{Call, Output, Request},
     setting::mapper_config::SINGLE,
 };
@@ -65,7 +65,7 @@ fn request<'a>(login: &Authentication<'a>, mappers: &Mappers<'_>) -> MapperReque
     let Authentication { realm, client, user, session, purpose, .. } = *login;
     let scope = mappers.scopes.iter().map(|scope| scope.name.as_str()).collect::<Vec<_>>().join(" ");
     let ip_address = Some(session.ip_address.clone()).filter(|address| !address.is_empty());
-    let http = Request { ip_address, headers: Some(MultiAttributes::default()), ..Request::default() };
+    let http = Request { ip_address, ..Request::default() };
     MapperRequest { realm, client: &client.client, user, session: session.clone(), purpose, scope, http }
 }
 

@@ -1,6 +1,6 @@
 //! The settings of a client that a registrant may not choose.
 
-use keyraft_model::{Client, Setting, claim_path, client_attribute, setting::mapper_config};
+use keyraft_model::{Client, Setting, claim_path, client_attribute, script, setting::mapper_config};
 
 use super::RegistrationError;
 use crate::{
@@ -96,12 +96,14 @@ pub(super) fn check(
     }) {
         return Err(RegistrationError::Forbidden(format!("Only an administrator can map the claim {claim}")));
     }
-    // The client would learn whatever a hook of the realm knows about its users.
+    // The client would learn whatever a hook or script knows, and could not be held to the reserved claims.
     if input.protocol_mappers.as_deref().unwrap_or_default().iter().any(|mapper| {
-        mapper.protocol_mapper.as_deref().is_some_and(is_hook)
+        mapper.protocol_mapper.as_deref().is_some_and(|id| is_hook(id) || id.starts_with(script::ID_PREFIX))
             && super::policies::unchanged(mapper, stored).is_err()
     }) {
-        return Err(RegistrationError::Forbidden("Only an administrator can map a claims hook".to_owned()));
+        return Err(RegistrationError::Forbidden(
+            "Only an administrator can map a hook or a script".to_owned(),
+        ));
     }
     let is_changed = |name: &&'static str| {
         let setting = Setting::find(client_attribute::ALL, name).unwrap_or(Setting::text(name, ""));

@@ -67,10 +67,13 @@ pub(super) fn of_script(
         changes.push(Change::top_level(name, value));
     }
     let json_type = stored.config(mapper_config::JSON_TYPE_LABEL).map(|_| mapper.json_type);
-    let (path, value) = (
-        mapper.claim.segments().to_vec(),
-        shaped(output.value, json_type, mapper.multivalued || output.is_array),
-    );
+    let path = mapper.claim.segments().to_vec();
+    // As in Keycloak, an array is one value, while a collection holds several.
+    let value = if output.is_array {
+        typed(output.value, json_type)
+    } else {
+        shaped(output.value, json_type, mapper.multivalued)
+    };
     if !path.is_empty() && !value.is_null() {
         changes.push(Change { path, value, appends: mapper.multivalued });
     }
