@@ -22,7 +22,7 @@ pub(super) async fn find(client: Client<'_>, name: &str) -> Result<Option<Accoun
     match response.status().as_u16() {
         200 if response.body().trim_ascii() != b"null" => hooks::parse(response.body()).map(Some),
         // These say nothing about the user: the store has moved, refuses this server or is down.
-        status @ (300..400 | 401 | 403 | 408 | 429 | 500..) => Err(HookError::Status(status)),
+        status @ (300..=399 | 401 | 403 | 408 | 429 | 500..) => Err(HookError::Status(status)),
         _ => Ok(None),
     }
 }
