@@ -61,7 +61,7 @@ impl Sheets {
                 match value::trim(rest) {
                     [Value::Url(url), media @ ..] if applies(media) => self.link(files, url),
                     [Value::Text(url), media @ ..] if applies(media) => {
-                        self.link(files, &value::resolve(url, path))
+                        self.link(files, &value::resolve(url, path));
                     }
                     _ => {}
                 }
