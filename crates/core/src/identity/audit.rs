@@ -21,7 +21,7 @@ use self::stage::Stage;
 use crate::{
     Core, Error, RealmView,
     identity::actor::Actor,
-    realm::webhooks::attributes,
+    realm::endpoints::attributes,
     representation::input::Input,
     services::{webhooks, webhooks::AdminReceivers},
 };
@@ -173,9 +173,11 @@ impl Audit {
                 let omitted = [
                     crate::realm::event_senders::ATTRIBUTE_PREFIX,
                     keyraft_model::branding::IMAGE_DATA_PREFIX,
-                    attributes::PREFIX,
                 ];
-                map.retain(|name, _| !omitted.iter().any(|prefix| name.starts_with(prefix)));
+                map.retain(|name, _| {
+                    attributes::prefix_of(name).is_none()
+                        && !omitted.iter().any(|prefix| name.starts_with(prefix))
+                });
             }
             event.representation = Some(value.to_string());
         }

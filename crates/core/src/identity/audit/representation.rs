@@ -62,13 +62,6 @@ fn mask_secrets(class: &str, fields: &mut Map<String, Value>) {
                     mask(server, name);
                 }
             }
-            // An export that is replayed as an update has the secrets of webhooks and hooks.
-            let attributes = fields.get_mut("attributes").and_then(Value::as_object_mut);
-            for (name, value) in attributes.into_iter().flatten() {
-                if crate::realm::endpoints::attributes::is_secret(name) && !is_expression(value) {
-                    *value = MASKED.into();
-                }
-            }
             for name in ["privateKey", "codeSecret"] {
                 mask(fields, name);
             }
