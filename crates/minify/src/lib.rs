@@ -34,6 +34,8 @@ pub fn styles() -> io::Result<()> {
 pub fn templates(folders: &[&str]) -> io::Result<()> {
     let out = out_dir()?;
     println!("cargo::rustc-env=CARGO_MANIFEST_DIR={}", out.display());
+    // Clippy would otherwise look for its configuration there too.
+    println!("cargo::rustc-env=CLIPPY_CONF_DIR={}", env::current_dir()?.display());
     fs::write(out.join("askama.toml"), "[general]\nwhitespace = \"minimize\"\n")?;
     folders.iter().try_for_each(|folder| copy(&format!("templates/{folder}")))
 }
