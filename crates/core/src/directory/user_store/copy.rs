@@ -139,7 +139,7 @@ impl Core {
             {
                 tracing::warn!(realm = realm.name, user = %user.id, reason, "a linked user can no longer sign in");
                 self.change_user(realm, &user.id, |user| {
-                    drop(user.extra.insert(ENTRY_MISSING.into(), true.into()))
+                    user.extra.insert(ENTRY_MISSING.into(), true.into());
                 })
                 .await?;
             }

@@ -146,7 +146,7 @@ impl Memberships {
                 Some(group) if rules.ignores(&group.name) || all.groups.contains(&id) => continue,
                 Some(_) => {}
                 None => {
-                    all.new_groups.push(Group { id: id.clone(), name: name.to_owned(), ..Group::default() })
+                    all.new_groups.push(Group { id: id.clone(), name: name.to_owned(), ..Group::default() });
                 }
             }
             all.groups.push(id);
