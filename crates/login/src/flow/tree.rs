@@ -20,7 +20,7 @@ const MAX_NODES: usize = 512;
 /// The flows and authenticator configurations of one realm.
 #[derive(Clone, Copy, Debug)]
 pub struct Flows<'a> {
-    flows: &'a [Flow],
+    all: &'a [Flow],
     configs: &'a [AuthenticatorConfig],
     scripts: Catalog,
 }
@@ -28,17 +28,17 @@ pub struct Flows<'a> {
 impl<'a> Flows<'a> {
     /// Borrows the realm's flows.
     pub fn of(realm: &'a RealmView) -> Self {
-        Self { flows: &realm.flows, configs: &realm.configs, scripts: realm.scripts }
+        Self { all: &realm.flows, configs: &realm.configs, scripts: realm.scripts }
     }
 
     /// The flow with that alias.
     pub fn find_by_alias(&self, alias: &str) -> Option<&'a Flow> {
-        self.flows.iter().find(|flow| flow.alias == alias)
+        self.all.iter().find(|flow| flow.alias == alias)
     }
 
     /// The flow with that id.
     pub fn find(&self, id: &FlowId) -> Option<&'a Flow> {
-        self.flows.iter().find(|flow| flow.id == *id)
+        self.all.iter().find(|flow| flow.id == *id)
     }
 
     /// The configuration of an execution.
@@ -48,19 +48,19 @@ impl<'a> Flows<'a> {
 
     /// The configuration of the execution with this id.
     pub fn config_of(&self, execution: &FlowId) -> Config<'a> {
-        let found = self.flows.iter().flat_map(|flow| &flow.executions).find(|one| one.id == *execution);
+        let found = self.all.iter().flat_map(|flow| &flow.executions).find(|one| one.id == *execution);
         found.map(|found| self.config(found)).unwrap_or_default()
     }
 
     /// The provider id of the execution with this id.
     pub(crate) fn provider_of(&self, execution: &FlowId) -> &'a str {
-        let found = self.flows.iter().flat_map(|flow| &flow.executions).find(|one| one.id == *execution);
+        let found = self.all.iter().flat_map(|flow| &flow.executions).find(|one| one.id == *execution);
         found.and_then(|found| found.authenticator.as_deref()).unwrap_or_default()
     }
 
     /// The enabled parts of the form that the execution with this id shows, in order.
     pub(crate) fn form_parts(&self, execution: &FlowId) -> Vec<&'a Execution> {
-        let mut executions = self.flows.iter().flat_map(|flow| &flow.executions);
+        let mut executions = self.all.iter().flat_map(|flow| &flow.executions);
         let form = executions.find(|one| one.id == *execution).and_then(|one| self.find(one.flow.as_ref()?));
         let mut parts = form.map(sorted).unwrap_or_default();
         parts.retain(|part| part.requirement != Requirement::Disabled);

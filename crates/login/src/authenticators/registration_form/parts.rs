@@ -51,7 +51,7 @@ impl<'a> Parts<'a> {
             match action {
                 FormAction::UserCreation => parts.creates_user = true,
                 FormAction::Hook => {
-                    parts.hooks.push(config.get(flow_config::LOGIN_HOOK.key).unwrap_or_default().to_owned())
+                    parts.hooks.push(config.get(flow_config::LOGIN_HOOK.key).unwrap_or_default().to_owned());
                 }
                 FormAction::Terms => parts.asks_terms = true,
                 FormAction::Password => {

@@ -86,7 +86,7 @@ async fn configure(cx: Context) -> Result<Reply, Error> {
     let remove = cx.link("Delete configuration…", &format!("{}/config/delete", placed.path()));
     let page = flows::subpage(&cx, placed.flow, placed.name(), format!("{} {state}.", placed.name()))
         .action(remove.button().dialog().only_if(stored.is_some()))
-        .with_all(execution.authenticator.as_deref().and_then(limitation).map(Notice::warning));
+        .with_all(execution.authenticator.as_deref().and_then(|id| limitation(&cx, id)).map(Notice::warning));
     form.serve(&cx, page, async |submission| {
         let (core, input) = (&cx.core, submission.input()?);
         let saved = match &stored {

@@ -188,7 +188,7 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
         .api_calls(|body| vec![ApiCall::new("PUT", &api).json(body)])
         .cancel(cx.link("Back to the flow", &flow_path(placed.flow)));
     let lede = format!("{} is step {} of {}.", placed.name(), placed.step.index + 1, placed.parent.alias);
-    let limitation = execution.authenticator.as_deref().and_then(limitation);
+    let limitation = execution.authenticator.as_deref().and_then(|id| limitation(&cx, id));
     let configure = cx.link("Configure", &format!("{}/config", placed.path()));
     let page = flows::subpage(&cx, placed.flow, placed.name(), lede)
         .detail(placed.provider.map(|provider| provider.help))
