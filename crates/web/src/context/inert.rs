@@ -29,8 +29,15 @@ fn usage(path: &[&str]) -> Usage {
         | ["profile", "attributesByName", _, "annotations", "inputTypePattern"] => Usage::FormValue,
         ["realm", "displayNameHtml"]
         | ["x-keycloakify", "messages", _]
-        | ["profile", .., "displayName" | "displayHeader" | "displayDescription"]
-        | ["profile", .., "inputHelperTextBefore" | "inputHelperTextAfter"]
+        | [
+            "profile",
+            ..,
+            "displayName"
+            | "displayHeader"
+            | "displayDescription"
+            | "inputHelperTextBefore"
+            | "inputHelperTextAfter",
+        ]
         | ["profile", .., "inputOptionLabels", _] => Usage::Markup,
         ["profile" | "messagesPerField", ..] => Usage::Text,
         [.., name] if name.ends_with("Url") || name.ends_with("Uri") => Usage::Url,
