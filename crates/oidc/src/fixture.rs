@@ -164,6 +164,7 @@ pub(crate) fn realm() -> Arc<RealmView> {
         organizations: keyraft_core::realm::organization_index::Organizations::default(),
         organization_scopes: Vec::new(),
         scope_parameters: std::collections::HashMap::new(),
+        scripts: keyraft_model::script::Catalog::default(),
         keys: KeyRing::default(),
         profile: std::sync::OnceLock::new(),
         client_policies: std::sync::OnceLock::new(),
