@@ -185,7 +185,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
 }
 
 /// Adds the fields of a type.
-fn with_config<'a>(form: Form<'a>, kind: MapperType, is_stored: bool) -> Form<'a> {
+fn with_config(form: Form<'_>, kind: MapperType, is_stored: bool) -> Form<'_> {
     let field = |setting: &Setting| {
         let is_name_id = setting.key == mapper_config::MAPPER_NAMEID_FORMAT.key;
         let field = provider::field("config", *setting);

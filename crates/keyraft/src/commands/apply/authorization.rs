@@ -4,9 +4,9 @@ use std::collections::{HashMap, HashSet};
 
 use http::{Method, StatusCode};
 use keyraft_core::{
-    admin::authorization::POLICY_PROVIDERS, identity::fine_grained, realm::admin_roles::REALM_MANAGEMENT,
+    admin::authorization::policy_providers, identity::fine_grained, realm::admin_roles::REALM_MANAGEMENT,
 };
-use keyraft_model::authorization::Rule;
+use keyraft_model::{authorization::Rule, script::Catalog};
 use serde_json::{Value, json};
 
 use super::{
@@ -51,8 +51,9 @@ pub(super) fn defer(client: &Client, body: &mut Value) {
     if let Some(settings) = &client.authorization_settings
         && !holds_admin_permissions(&client.client_id)
     {
+        let built_in = policy_providers(Catalog::default());
         let is_built_in =
-            |kind: &str| POLICY_PROVIDERS.iter().any(|one| one.kind == kind) || kind == Rule::Uma.type_name();
+            |kind: &str| built_in.iter().any(|one| one.kind == kind) || kind == Rule::Uma.type_name();
         let kept = settings.policies.iter().filter(|policy| !is_built_in(&policy.kind));
         body[FIELD] = json!({ "policies": kept.map(|policy| &policy.json).collect::<Vec<_>>() });
     }
