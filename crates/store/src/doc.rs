@@ -131,7 +131,7 @@ fn visit(
 
 #[cfg(test)]
 mod tests {
-    use keyraft_model::{AuthenticatorConfig, Realm};
+    use keyraft_model::{AuthenticatorConfig, Component, Realm};
     use serde_json::{Value, json};
 
     use super::*;
@@ -167,9 +167,13 @@ mod tests {
     #[test]
     fn clear_text_secret_is_accepted_only_in_fields_once_stored_in_clear() {
         assert!(is_read::<AuthenticatorConfig>(json!({"config": {"secret.key": "clear"}})));
+        assert!(is_read::<AuthenticatorConfig>(json!({"config": {"sendgridApiKey": "clear"}})));
+        assert!(is_read::<Component>(json!({"config": {"API_TOKEN": ["clear"]}})));
         assert!(is_read::<Realm>(json!({"federatedUsers": [{"credentials": [{"secretData": "clear"}]}]})));
 
         assert!(!is_read::<AuthenticatorConfig>(json!({"config": {"secret.key": "sealed"}})));
+        assert!(!is_read::<Component>(json!({"config": {"API_TOKEN": ["sealed"]}})));
+        assert!(!is_read::<Component>(json!({"config": {"bindCredential": ["clear"]}})));
         assert!(!is_read::<Realm>(json!({"smtpServer": {"password": "clear"}})));
     }
 }
