@@ -163,7 +163,7 @@ pub(crate) struct Loaded {
 }
 
 /// Returns the table of settings, in the order of the reference.
-pub(crate) fn sections() -> [&'static Section; 22] {
+pub(crate) fn sections() -> [&'static Section; 23] {
     [
         General::SECTION,
         Hostname::SECTION,

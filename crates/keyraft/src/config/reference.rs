@@ -69,7 +69,7 @@ fn row(field: &Field) -> String {
 pub(crate) fn show(loaded: &Loaded) -> String {
     let config = &loaded.config;
     let values = &loaded.values;
-    let sections: [Vec<EffectiveSetting>; 21] = [
+    let sections: [Vec<EffectiveSetting>; 23] = [
         config.general.show(values),
         config.hostname.show(values),
         config.http.show(values),
@@ -85,6 +85,7 @@ pub(crate) fn show(loaded: &Loaded) -> String {
         config.events.show(values),
         config.themes.show(values),
         config.providers.show(values),
+        config.scripts.show(values),
         config.management.show(values),
         config.database.show(values),
         config.cluster.show(values),
