@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// The paths of all kinds of objects. `{field}` stands for that field of each element of the list before it.
-const KINDS: [&str; 31] = [
+const KINDS: [&str; 32] = [
     "",
     "/events/config",
     "/client-policies/policies",
