@@ -205,7 +205,8 @@ async fn user_store_copy_follows_the_store_until_a_reset_sets_its_password() -> 
 }
 
 fn rest_store(request: &Request<String>) -> (StatusCode, Value) {
-    let is_correct = *request.body() == json!({ "password": PASSWORD }).to_string();
+    let is_correct =
+        serde_json::from_str::<Value>(request.body()).is_ok_and(|body| body["password"] == PASSWORD);
     let status = match (request.method().as_str(), request.uri().path()) {
         _ if request.headers().get("authorization").is_none_or(|value| value != "Bearer hunter2") => {
             StatusCode::UNAUTHORIZED
