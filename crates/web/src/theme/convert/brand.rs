@@ -188,5 +188,7 @@ fn logos(styles: &Cascade<'_>, background: &Paint) -> Vec<(String, Paint)> {
         .filter(|rule| rule.selectors.iter().any(|selector| selector.mentions("logo")));
     let urls =
         rules.flat_map(|rule| &rule.declarations).flat_map(|found| &found.value).filter_map(Value::url);
+    // A theme that began as a copy of Keycloak's often still has that logo and its rule.
+    let urls = urls.filter(|url| !stock::has_file(url));
     likely.into_iter().chain(possible).chain(urls.map(|url| (url.to_owned(), behind.clone()))).collect()
 }

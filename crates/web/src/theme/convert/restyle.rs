@@ -204,7 +204,12 @@ impl Restyle<'_> {
                 .report
                 .todo("No colour of buttons or links was found. Set --fill and --accent in keyraft.css.");
         };
-        self.report.kept.extend(button.map(|color| format!("button colour: {color}")));
+        match button {
+            Some(color) => self.report.kept.push(format!("button colour: {color}")),
+            None => self
+                .report
+                .todo("No colour of the main button was found, so it has that of links. See --fill."),
+        }
         let palette = |color, scheme| {
             let (accent, paper) = (Schemes { light: Some(color), dark: None }, Schemes::default());
             Palette::of(&Branding { accent, paper, ..Branding::default() }, scheme)

@@ -71,6 +71,13 @@ fn logo_and_background_are_found_in_styles_and_templates() {
 }
 
 #[test]
+fn leftover_keycloak_logo_that_the_page_does_not_show_is_not_taken() {
+    let (report, _) =
+        converted("", &[("template.ftl", "<body><#nested>"), ("resources/img/keycloak-logo-text.svg", "")]);
+    assert!(report.contains("No logo was found"), "{report}");
+}
+
+#[test]
 fn local_fonts_are_kept_and_other_hosts_are_reported() {
     let old = "@import 'https://fonts.example/far.css'; body { font: 400 1rem/1.5 Own Sans } #kc-page-title { font-family: Far }
         #keycloak-bg { background: url(https://cdn.example/sky.jpg) }
