@@ -15,7 +15,7 @@ use super::{
     user_store::{grant, open_shop},
 };
 use crate::{
-    keyraft,
+    in_process, keyraft,
     shop::{Shop, parameter},
 };
 
@@ -110,9 +110,8 @@ async fn extension_discovery_identifies_no_user_for_the_steps_after_it() -> Resu
 
 #[tokio::test]
 async fn extension_magic_link_asks_for_the_name_and_is_passed_only_by_its_link() -> Result<()> {
-    let keyraft = keyraft().await?;
     for tree in ["A cookie, A { R ext-magic-form }", "R user, R magic-link-continuation-form"] {
-        let mailbox = Mailbox::start().await?;
+        let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
         let realm = realm(&keyraft, &mailbox, tree, json!({})).await?;
         let shop = open_shop(&realm).await?;
         realm.person("user1").await?;
@@ -129,13 +128,12 @@ async fn extension_magic_link_asks_for_the_name_and_is_passed_only_by_its_link()
 
 #[tokio::test]
 async fn extension_email_codes_follow_their_own_configuration() -> Result<()> {
-    let keyraft = keyraft().await?;
     for (step, digits, allows_second_guess) in [
         ("ext-email-otp", 6, true),
         ("email-authenticator(maxAttempts=1)", 6, false),
         ("email-conditional-authenticator(length=8)", 8, true),
     ] {
-        let mailbox = Mailbox::start().await?;
+        let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
         let realm = realm(&keyraft, &mailbox, &format!("R up, R {step}"), json!({})).await?;
         realm.person("alice").await?;
 
@@ -145,6 +143,7 @@ async fn extension_email_codes_follow_their_own_configuration() -> Result<()> {
         let second = submit(&mut agent, &page, &[("code", &code)]).await?;
         assert_eq!((code.len(), has_code(&second)), (digits, allows_second_guess), "{step}");
     }
+    let keyraft = keyraft().await?;
     let skipping = "R up, R email-conditional-authenticator(defaultOtpOutcome=skip)";
     let realm = realm_with(&keyraft, &[("browserFlow", skipping)], json!({})).await?;
     realm.person("alice").await?;
@@ -175,7 +174,8 @@ async fn extension_trusted_device_skips_the_second_factor_in_that_browser() -> R
 
 #[tokio::test]
 async fn extension_event_listener_posts_bare_events_with_its_signature() -> Result<()> {
-    let (keyraft, receiver) = (keyraft().await?, Recorder::start(|_| (StatusCode::OK, json!({}))).await?);
+    let (keyraft, receiver) =
+        (in_process(&[]).await?, Recorder::start(|_| (StatusCode::OK, json!({}))).await?);
     let config = json!({ "targetUri": receiver.url, "sharedSecret": "hunter2" }).to_string();
     let realm = keyraft
         .realm("events", json!({ "attributes": { "_providerConfig.ext-event-http.0": config } }))
@@ -187,6 +187,8 @@ async fn extension_event_listener_posts_bare_events_with_its_signature() -> Resu
     let alice = realm.person("alice").await?;
     grant(&shop, "alice", &alice.password).await?;
 
+    // The next full scan finds the new queue.
+    keyraft.advance(Duration::from_secs(31)).await?;
     let began = Instant::now();
     while receiver.requests().len() < 2 {
         ensure!(began.elapsed() < Duration::from_secs(30), "received only {:?}", receiver.requests());

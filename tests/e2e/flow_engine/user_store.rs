@@ -88,8 +88,9 @@ async fn user_store_moves_a_user_once_and_is_not_asked_about_local_users() -> Re
 
 #[tokio::test]
 async fn user_store_login_goes_on_to_the_second_factor_and_a_new_password() -> Result<()> {
-    let (keyraft, secret) = (keyraft().await?, base32(b"it is twenty chars.."));
+    let secret = base32(b"it is twenty chars..");
     for tree in ["R up, R otp", "R user, R pw, R otp"] {
+        let keyraft = keyraft().await?;
         let realm =
             realm_with(&keyraft, &[("browserFlow", tree)], json!({ "passwordPolicy": "length(30)" })).await?;
         let shop = open_shop(&realm).await?;
@@ -239,8 +240,11 @@ async fn user_store_speaks_the_rest_contract_for_a_user_whom_keycloak_linked() -
     assert_eq!(grant(&shop, "old", PASSWORD).await?.status, 200);
 
     assert_eq!(keyraft.read(&path).await?["config"]["API_TOKEN"][0], "**********");
-    let change =
-        async |config: Value| keyraft.admin(Method::PUT, &path, Some(json!({ "config": config }))).await;
+    let change = async |config: Value| {
+        let mut stored = keyraft.read(&path).await?;
+        stored["config"] = config;
+        keyraft.admin(Method::PUT, &path, Some(stored)).await
+    };
     assert!(change(json!({ "URI": [store.url] })).await.is_err(), "the token was kept for another URL");
     change(json!({ "API_TOKEN": ["expired"] })).await?;
     assert_eq!(grant(&shop, "other", PASSWORD).await?.status, 503);

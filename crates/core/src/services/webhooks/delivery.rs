@@ -26,7 +26,7 @@ use tokio::{
 use super::request::{self, Outcome};
 use crate::{
     Core, Error,
-    realm::{endpoints::Endpoint as _, webhooks::Webhook},
+    realm::{endpoints::Endpoint as _, event_senders::LISTENER, webhooks::Webhook},
     services::jobs::Job,
 };
 
@@ -59,6 +59,8 @@ struct Memory {
     cursor: Cursor,
     /// The URL that asked for a pause, and the end of that pause.
     pauses: HashMap<Queue, (String, UnixMs)>,
+    /// The queues of `ext-event-http`, as of the last full scan.
+    listener_queues: Vec<Queue>,
 }
 
 /// The lower bound of a scan for due messages. It skips the dead index entries that earlier deliveries leave until the
@@ -98,11 +100,32 @@ impl Round {
         self.memory.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Finds the queues of `ext-event-http` by their messages, because its receivers have no components.
+    async fn find_listener_queues(&self) -> Result<Vec<Queue>, Error> {
+        let (mut found, mut last) = (Vec::new(), Queue::default());
+        while let Some(queue) = webhook_messages::next_queue(&self.core.store, &last).await? {
+            if queue.endpoint.split_once('.').is_some_and(|(prefix, _)| prefix == LISTENER) {
+                found.push(queue.clone());
+            }
+            last = queue;
+        }
+        Ok(found)
+    }
+
     /// Ends the pauses that are over, and finds the queues with messages due.
     async fn queues_due(&self) -> Result<Vec<(Queue, Cursor)>, Error> {
         let now = self.core.cluster.view().await?.now();
+        if now >= self.memory().cursor.next_full_scan {
+            let found = self.find_listener_queues().await?;
+            self.memory().listener_queues = found;
+        }
         let period = self.memory().cursor.period(now);
-        let due = webhook_messages::queues_due(&self.core.store, Webhook::PROVIDER_TYPE, period).await?;
+        let mut due = webhook_messages::queues_due(&self.core.store, Webhook::PROVIDER_TYPE, period).await?;
+        let of_listeners = self.memory().listener_queues.clone();
+        for queue in of_listeners {
+            let first = webhook_messages::due(&self.core.store, &queue, period, 1).await?;
+            due.extend(first.first().and_then(|message| message.due).map(|oldest| (queue, oldest)));
+        }
         let mut memory = self.memory();
         memory.pauses.retain(|_, (_, until)| now < *until);
         memory.cursor = memory.cursor.at(due.iter().map(|(_, oldest)| *oldest).min().unwrap_or(now));
