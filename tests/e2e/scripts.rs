@@ -158,18 +158,18 @@ async fn script_reads_its_realm_but_no_secret_and_no_earlier_call() -> Result<()
 
 #[tokio::test]
 async fn script_at_a_limit_refuses_and_the_next_call_runs() -> Result<()> {
-    let cases = [
-        ("endless.js", ENDLESS, "used more than 500 ms"),
-        ("hungry.js", "for (var all = [];;) all.push('x'.repeat(1e5))", "out of memory"),
-        ("large.js", "'x'.repeat(2e6)", "its result is larger"),
-    ];
-    let scripts = cases.iter().fold(Scripts::new(), |all, (file, source, _)| all.mapper(file, source));
-    let keyraft = scripts.mapper("good.js", "'ok'").start_with(&["--scripts-time-limit=500ms"]).await?;
-    let realm = keyraft.realm("scripts", json!({})).await?;
-    let good = client_of(&realm, "good.js").await?;
+    for (source, limit, expected) in [
+        // The load of the machine decides whether its processor time or its deadline ends it.
+        (ENDLESS, "--scripts-time-limit=500ms", "error=bad.js"),
+        ("for (var all = [];;) all.push('x'.repeat(1e5))", "--scripts-time-limit=5m", "out of memory"),
+        ("'x'.repeat(2e6)", "--scripts-time-limit=5m", "its result is larger"),
+    ] {
+        let keyraft =
+            Scripts::new().mapper("bad.js", source).mapper("good.js", "'ok'").start_with(&[limit]).await?;
+        let realm = keyraft.realm("scripts", json!({})).await?;
+        let (bad, good) = (client_of(&realm, "bad.js").await?, client_of(&realm, "good.js").await?);
 
-    for (file, _, expected) in cases {
-        assert_ne!(token(&client_of(&realm, file).await?).await?.status, 200, "{file}");
+        assert_eq!(token(&bad).await?.status, 503, "{source}");
 
         assert!(keyraft.whole_log().contains(expected), "{}", keyraft.log());
         assert_eq!(claim(&token(&good).await?)?, "ok");
