@@ -24,7 +24,7 @@ async fn script_mappers_follow_their_configuration() -> Result<()> {
     let realm = keyraft.realm("scripted", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
     for (kind, config) in [
-        ("script-array.js", json!({ "claim.name": "array" })),
+        ("script-array.js", json!({ "claim.name": "array", "jsonType.label": "JSON" })),
         ("script-name.js", json!({ "claim.name": "who.name", "access.tokenResponse.claim": "true" })),
         (
             "script-list.js",

@@ -70,7 +70,7 @@ pub(super) fn of_script(
     let path = mapper.claim.segments().to_vec();
     // As in Keycloak, an array is one value, while a collection holds several.
     let value = if output.is_array {
-        typed(output.value, json_type)
+        typed(output.value, json_type.filter(|kind| *kind != JsonType::Json))
     } else {
         shaped(output.value, json_type, mapper.multivalued)
     };
