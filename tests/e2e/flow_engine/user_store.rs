@@ -114,7 +114,10 @@ async fn user_store_outage_is_no_failure_but_wrong_passwords_lock_out() -> Resul
     let keyraft = keyraft().await?;
     let settings = json!({
         "bruteForceProtected": true, "failureFactor": 2, "quickLoginCheckMilliSeconds": 0, "eventsEnabled": true,
-        "attributes": { "keyraft.abuseLimits.exemptNetworks": "none", "keyraft.abuseLimits.failedLoginsPerAddress": "3/1h" },
+        "attributes": {
+            "keyraft.abuseLimits.exemptNetworks": "none", "keyraft.abuseLimits.sharedNetworks": "none",
+            "keyraft.abuseLimits.failedLoginsPerAddress": "3/1h",
+        },
     });
     let realm = keyraft.realm("store", settings).await?;
     let (shop, hook) = (open_shop(&realm).await?, add_store(&realm, &json!({})).await?);
