@@ -31,7 +31,9 @@ impl Authenticate for SmsCode {
 #[async_trait]
 impl Form for SmsCode {
     async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        let is_due = notice == Notice::None && cx.has_answered() && pending(cx).await?.is_none();
+        // After only an emailed link, the page waits for its button: mail scanners open links too.
+        let has_acted = cx.has_answered() && !(cx.auth_session.link.is_some() && cx.is_unauthenticated());
+        let is_due = notice == Notice::None && has_acted && pending(cx).await?.is_none();
         let notice = if is_due { send(cx).await? } else { notice };
         let sent = pending(cx).await?;
         cx.show(|cx| view::step(cx, prompt, &notice, |cx, form| render(cx, form, sent.as_ref()))).await
@@ -69,9 +71,14 @@ fn codes(cx: &AuthContext) -> SmsCodes {
     SmsCodes::of(cx, SmsPurpose::SignIn)
 }
 
+/// Whether the login rests on more than a username: a credential, a session, an emailed link or an identity provider.
+fn has_first_factor(cx: &AuthContext) -> bool {
+    !cx.is_unauthenticated() || cx.auth_session.link.is_some() || cx.is_first_login()
+}
+
 /// The verified number of an authenticated user.
 async fn number(cx: &AuthContext) -> Result<Option<PhoneNumber>, Error> {
-    let Some(user) = cx.user.as_ref().filter(|_| !cx.is_unauthenticated()) else { return Ok(None) };
+    let Some(user) = cx.user.as_ref().filter(|_| has_first_factor(cx)) else { return Ok(None) };
     Ok(cx.core().credentials(&cx.browser.realm.id, &user.user.id).await?.iter().find_map(PhoneNumber::of))
 }
 
@@ -86,7 +93,7 @@ async fn send(cx: &mut AuthContext) -> Result<Notice, Error> {
     let (error, problem) = match number(cx).await? {
         Some(to) => return Ok(codes.send(cx, to).await?.err().map_or(Notice::None, Notice::Problem)),
         // Prevents SMS pumping and user enumeration with nothing but a username.
-        None if cx.is_unauthenticated() => ("sms_first_factor_missing", sms::SEND_FAILED),
+        None if !has_first_factor(cx) => ("sms_first_factor_missing", sms::SEND_FAILED),
         None => ("sms_number_invalid", sms::NOT_ALLOWED),
     };
     codes.emit(cx, Some(error), &[]);

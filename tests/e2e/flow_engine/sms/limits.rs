@@ -15,7 +15,6 @@ const LIMITED: &str = "Too many attempts";
 
 #[tokio::test]
 async fn sms_limits_count_per_user_number_address_and_realm() -> Result<()> {
-    let keyraft = keyraft().await?;
     // Bob shares Alice's number, and Carol has her own. Only the limit per address exempts loopback.
     for (limit, networks, expected) in [
         ("smsPerUser", "", [CODE_FORM, CODE_FORM]),
@@ -23,6 +22,7 @@ async fn sms_limits_count_per_user_number_address_and_realm() -> Result<()> {
         ("smsPerAddress", "none", [LIMITED, LIMITED]),
         ("smsPerRealm", "", [LIMITED, LIMITED]),
     ] {
+        let keyraft = keyraft().await?;
         let attributes = json!({
             format!("keyraft.abuseLimits.{limit}"): "3/1h",
             "keyraft.abuseLimits.exemptNetworks": networks, "keyraft.abuseLimits.sharedNetworks": networks,
@@ -71,11 +71,11 @@ async fn sms_enrolment_of_another_users_number_is_limited_and_locks_nobody_out()
 
 #[tokio::test]
 async fn sms_wrong_codes_count_per_user_and_for_brute_force_detection() -> Result<()> {
-    let keyraft = keyraft().await?;
     for settings in [
         json!({ "attributes": { "keyraft.abuseLimits.wrongSmsCodesPerUser": "2/1h" } }),
         json!({ "bruteForceProtected": true, "failureFactor": 2, "waitIncrementSeconds": 900 }),
     ] {
+        let keyraft = keyraft().await?;
         let (realm, gateway) = realm(&keyraft, REQUIRED, settings).await?;
         person_with_number(&realm, "alice", NUMBER).await?;
         let (mut agent, page) = begin(&Shop::open(&realm, "shop").await?, "alice").await?;

@@ -101,12 +101,12 @@ async fn sms_is_not_sent_to_a_trusted_device() -> Result<()> {
 
 #[tokio::test]
 async fn sms_holder_is_refused_the_password_grant_by_a_step_or_a_requirement() -> Result<()> {
-    let keyraft = keyraft().await?;
     let step = [
         ("browserFlow", OPTIONAL),
         ("directGrantFlow", "R dg-user, R dg-pw, C { R configured, R keyraft-sms-code }"),
     ];
     for (flows, required, without_number) in [(&step[..], "nobody", true), (&[], "everybody", false)] {
+        let keyraft = keyraft().await?;
         let realm = realm_with(
             &keyraft,
             flows,
@@ -145,7 +145,8 @@ async fn sms_code_guards_a_password_reset() -> Result<()> {
 
     let page = agent.open(&mailbox.get(0).await?.link()?).await?;
 
-    assert_page(&page, 200, CODE_FORM);
+    assert!(gateway.hook.calls().is_empty(), "a mail scanner causes no SMS");
+    assert_page(&submit(&mut agent, &page, &[]).await?, 200, CODE_FORM);
     assert!(enter_code(&mut agent, &page, &gateway).await?.form()?.has("password-new"));
     Ok(())
 }

@@ -77,16 +77,13 @@ pub(super) fn name(credential: &Credential) -> String {
     }
 }
 
-/// The algorithm or phone number of a credential, or the reason why it is not used.
+/// The algorithm of a credential, or the reason why it is not used.
 fn details(credential: &Credential) -> Text {
     if !credential_type::is_built(&credential.kind) {
         return Text::state(State::Care, "Keyraft cannot verify this type");
     }
-    if credential.kind == SMS {
-        return match PhoneNumber::of(credential) {
-            Some(number) => Text::code(number.as_str()),
-            None => Text::state(State::Care, "Not an international phone number"),
-        };
+    if credential.kind == SMS && PhoneNumber::of(credential).is_none() {
+        return Text::state(State::Care, "Not an international phone number");
     }
     let data: Value = serde_json::from_str(&credential.credential_data).unwrap_or_default();
     Text::join(
@@ -112,7 +109,8 @@ async fn list(cx: Context) -> Result<Page, Error> {
                 .cell(Text::from(""))
                 .cell(Text::from(""));
         }
-        Row::new(Text::from(kind(credential)) + credential.user_label.as_ref().map(Text::meta))
+        let number = PhoneNumber::of(credential).map(|number| Text::meta(number.as_str()));
+        Row::new(Text::from(kind(credential)) + number + credential.user_label.as_ref().map(Text::meta))
             .cell(details(credential))
             .cell(Text::time(UnixMs(credential.created_date)))
             .action(
