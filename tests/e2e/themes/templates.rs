@@ -42,7 +42,11 @@ async fn policy(keyraft: &Keyraft, url: &str) -> Result<String> {
 
 async fn branding_page(keyraft: &Keyraft, realm: &str) -> Result<String> {
     let url = format!("{}/admin/master/console/{realm}/settings/branding", keyraft.url());
-    let page = Agent::new(keyraft).sign_in_to(&url, &keyraft.administrator()).await?.body;
+    let (mut agent, administrator) = (Agent::new(keyraft), keyraft.administrator());
+    let mut form = agent.open(&url).await?.form()?;
+    form.fill("username", &administrator.name);
+    form.fill("password", &administrator.password);
+    let page = agent.send(&form).await?.body;
     assert_eq!(attributes(&page, "iframe", "sandbox"), ["allow-same-origin"; 8]);
     Ok(page)
 }
