@@ -2,14 +2,18 @@
 
 use anyhow::{Result, ensure};
 use futures::future::try_join_all;
-use keyraft_harness::hooks::MockHook;
+use keyraft_harness::{Nodes, Setup, hooks::MockHook};
 use serde_json::json;
 
-use super::{shop::Shop, three};
+use super::{shop::Shop, skipped};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn user_store_moves_a_user_once_for_all_nodes() -> Result<()> {
-    let Some(nodes) = three().await? else { return Ok(()) };
+    let setup = Setup::three().with("KEYRAFT_OUTBOUND_ALLOWED_NETWORKS", "127.0.0.1/32");
+    let Some(nodes) = Nodes::start_as(env!("CARGO_BIN_EXE_keyraft"), &setup).await? else {
+        skipped();
+        return Ok(());
+    };
     let (server, hook) = (nodes.server(0)?, MockHook::start().await?);
     let realm = server.realm("store", json!({})).await?;
     let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
