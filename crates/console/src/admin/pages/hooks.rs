@@ -59,7 +59,7 @@ fn wording(kind: HookKind) -> Wording {
         HookKind::Sms => Wording {
             label: "SMS",
             purpose: "Delivers one-time codes to phones.",
-            next_step: "Name it in the SMS settings under Authentication.",
+            next_step: "Name it in the required action Configure SMS.",
         },
     }
 }
