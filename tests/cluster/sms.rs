@@ -2,17 +2,21 @@
 
 use anyhow::{Result, ensure};
 use keyraft_harness::{
-    Agent,
+    Agent, Nodes, Setup,
     sms::{self, Gateway},
 };
 use serde_json::json;
 use url::{Position, Url};
 
-use super::{shop::Shop, three};
+use super::{shop::Shop, skipped};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sms_code_and_its_sending_limit_hold_on_every_node() -> Result<()> {
-    let Some(nodes) = three().await? else { return Ok(()) };
+    let setup = Setup::three().with("KEYRAFT_OUTBOUND_ALLOWED_NETWORKS", "127.0.0.1/32");
+    let Some(nodes) = Nodes::start_as(env!("CARGO_BIN_EXE_keyraft"), &setup).await? else {
+        skipped();
+        return Ok(());
+    };
     let server = nodes.server(0)?;
     // With a step after the code, the login is not finished yet, so only the code's marker can stop the replay.
     let mut settings =
