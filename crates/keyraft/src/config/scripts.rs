@@ -12,15 +12,15 @@ section! {
     pub Scripts in "scripts" {
         /// Most worker processes, from 4 to 256. One script can occupy a quarter of them.
         ///
-        /// Default: `16`. Env `KEYRAFT_SCRIPTS_WORKERS`.
+        /// Default `16`. Env `KEYRAFT_SCRIPTS_WORKERS`.
         workers: u16 = "SCRIPTS_WORKERS", "16";
         /// Processor time of one call, from 50ms to 5m.
         ///
-        /// Default: `1s`. Env `KEYRAFT_SCRIPTS_TIME_LIMIT`.
+        /// Default `1s`. Env `KEYRAFT_SCRIPTS_TIME_LIMIT`.
         time_limit: Duration = "SCRIPTS_TIME_LIMIT", "1s";
         /// JavaScript heap of one call in MiB, from 4 to 1024.
         ///
-        /// Default: `16`. Env `KEYRAFT_SCRIPTS_MEMORY_MIB`.
+        /// Default `16`. Env `KEYRAFT_SCRIPTS_MEMORY_MIB`.
         memory_mib: u16 = "SCRIPTS_MEMORY_MIB", "16";
     }
 }
