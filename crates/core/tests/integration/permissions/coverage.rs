@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 /// The public operations of `core::admin` that take no actor. None of them changes anything for an administrator.
-const WITHOUT_ACTOR: [&str; 15] = [
+const WITHOUT_ACTOR: [&str; 16] = [
     // Builds an actor.
     "read_registration_token",
     // Lookups that login, the account pages or representations need.
@@ -23,6 +23,7 @@ const WITHOUT_ACTOR: [&str; 15] = [
     // Steps of a login, which the authentication flow authorizes.
     "accept_invitation",
     "add_credential",
+    "replace_credential",
 ];
 
 fn sources(folder: &str) -> String {
