@@ -76,9 +76,7 @@ impl Brand {
                     element.tag == "button" && element.attribute("type").is_empty() && is_in_form(element)
                 })
             });
-        let form = button
-            .and_then(|button| page.lineage(button).nth(1))
-            .or_else(|| page.find(|element| element.tag == "form"));
+        let form = button.and_then(|button| page.lineage(button).nth(1));
         let Some(form) = form.or_else(|| page.find(|element| element.tag == "body")) else {
             return Self::default();
         };

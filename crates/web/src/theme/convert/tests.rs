@@ -54,7 +54,7 @@ fn logo_and_background_are_found_in_styles_and_templates() {
         (
             "",
             &[
-                ("login.ftl", "<#import 'own.ftl' as layout><form>"),
+                ("login.ftl", "<#import 'own.ftl' as layout><form><button>"),
                 ("own.ftl", "<#include 'a/b.ftl'>"),
                 ("a/b.ftl", layout),
             ],
