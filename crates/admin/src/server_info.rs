@@ -140,12 +140,9 @@ fn installations() -> Value {
     json!({"openid-connect": formats.collect::<Value>(), "saml": saml::installations()})
 }
 
-/// Returns the ids of the protocol mapper types.
+/// Returns the ids of the protocol mapper types that a registration policy can allow.
 pub(crate) fn mapper_kinds(switches: Features) -> Value {
-    mappers::types(switches.deployed_scripts)
-        .into_iter()
-        .filter(|name| server_info::is_listed(switches, name))
-        .collect()
+    mappers::registrable_types().into_iter().filter(|name| server_info::is_listed(switches, name)).collect()
 }
 
 fn mapper_types(switches: Features) -> Value {

@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use http::Method;
+use keyraft_harness::hooks::MockHook;
 use serde_json::{Value, json};
 
 use super::{Console, MARKUP, administrator};
@@ -83,6 +84,7 @@ async fn mapper_is_added_edited_and_deleted_at_clients_and_scopes() -> Result<()
     }
 
     // Every offered type runs with only its required fields filled in.
+    MockHook::start().await?.register(&realm, "billing", "claims").await?;
     let base = format!("clients/{client}/mappers");
     let types = console.open(&format!("{base}/new")).await?;
     let audience = console.follow(&types, "Audience").await?;
@@ -90,7 +92,8 @@ async fn mapper_is_added_edited_and_deleted_at_clients_and_scopes() -> Result<()
     for name in types.texts("tbody th") {
         let form = console.follow(&types, &name).await?;
         let keys = form.attributes("#form [required], #form [name$='custom.audience']", "name");
-        let fields: Vec<_> = keys.iter().map(|key| (key.as_str(), name.as_str())).collect();
+        let value = if name == "Claims hook" { "billing" } else { name.as_str() };
+        let fields: Vec<_> = keys.iter().map(|key| (key.as_str(), value)).collect();
         let added = console.post(&form, &fields).await?.ok()?;
         assert!(added.has("#message") && !added.text().contains("does not run"), "{}", added.text());
     }

@@ -3,6 +3,7 @@
 use anyhow::{Context as _, Result};
 use keyraft_harness::{
     Agent, Realm,
+    hooks::MockHook,
     saml::{self, IdentityProvider, Keys, Listener, ServiceProvider},
 };
 use serde_json::{Value, json};
@@ -101,12 +102,20 @@ async fn mappers_of_a_saml_scope_appear_in_the_example_response() -> Result<()> 
         console.submit("client-scopes/new", &[("name", "staff"), ("protocol", "saml")]).await?.last_segment();
 
     let types = console.open(&format!("client-scopes/{scope}/mappers/new")).await?;
-    assert_eq!(types.texts("tbody th").len(), 14);
+    assert_eq!(types.texts("tbody th").len(), 15);
+    let hook = MockHook::start().await?;
+    hook.register(&realm, "billing", "claims").await?;
+    hook.answer(200, json!({}));
+
     for name in types.texts("tbody th") {
         let form = console.follow(&types, &name).await?;
         let keys = form
             .attributes("#form [required], #form [name$='custom.audience'], #form [name$='.value']", "name");
-        let value = format!("urn:{}", name.replace(' ', "-"));
+        let value = if name == "Claims hook" {
+            "billing".to_owned()
+        } else {
+            format!("urn:{}", name.replace(' ', "-"))
+        };
         let fields: Vec<_> = keys.iter().map(|key| (key.as_str(), value.as_str())).collect();
         let added = console.post(&form, &fields).await?.ok()?;
         assert!(added.has("#message") && !added.text().contains("does not run"), "{}", added.text());

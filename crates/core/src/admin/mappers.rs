@@ -11,7 +11,7 @@ pub mod saml;
 use std::collections::BTreeSet;
 
 use keyraft_model::{
-    Conflict, EntityKind, HookKind, JsonObject, Operation, ProtocolMapper, ResourceType, script::Catalog,
+    Conflict, EntityKind, HookKind, JsonObject, Operation, ProtocolMapper, ResourceType,
     setting::mapper_config,
 };
 use serde::{Deserialize, Serialize};
@@ -23,16 +23,19 @@ use crate::{
         actor::{Actor, Resource},
         audit::Audit,
     },
-    realm::{admin_roles::Permission, settings::mappers::available},
+    realm::{
+        admin_roles::Permission,
+        settings::mappers::{MAPPERS, available, is_hook},
+    },
     representation::{
         input::{AttributesInput, Input},
         merge::{fits, invalid},
     },
 };
 
-/// The known mapper types, including those of other protocols, which imports may contain.
-pub fn types(scripts: Catalog) -> BTreeSet<&'static str> {
-    available(scripts).map(|mapper| mapper.id).collect()
+/// The mapper types that a client registration policy can allow: all but hooks and scripts.
+pub fn registrable_types() -> BTreeSet<&'static str> {
+    MAPPERS.iter().map(|mapper| mapper.id).filter(|id| !is_hook(id)).collect()
 }
 
 /// Whether tokens that this mapper applies to must be refused, because it cannot run and could have narrowed them.
@@ -89,7 +92,7 @@ pub struct MapperInput {
     pub name: Option<String>,
     /// `openid-connect` or `saml`.
     pub protocol: Option<String>,
-    /// The provider id, one of [`types`].
+    /// The provider id, one of [`available`].
     pub protocol_mapper: Option<String>,
     /// The whole configuration. Empty values are dropped.
     pub config: Option<AttributesInput>,
@@ -117,7 +120,7 @@ impl From<&ProtocolMapper> for MapperInput {
 }
 
 impl MapperInput {
-    /// The provider id, if it is one of [`types`].
+    /// The provider id, if it is one of [`available`].
     fn known_type(&self, realm: &RealmView) -> Result<&str, Error> {
         let known = self
             .protocol_mapper

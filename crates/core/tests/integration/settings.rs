@@ -43,6 +43,7 @@ fn providers() -> [(&'static str, Running, &'static [&'static str]); 4] {
                 "oidc/src/mappers",
                 "core/src/admin/mappers/pairwise.rs",
                 "core/src/admin/mappers/saml.rs",
+                "core/src/services/external_mappers.rs",
                 "saml/src/assertions",
             ],
         ),

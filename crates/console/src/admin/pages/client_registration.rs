@@ -38,7 +38,7 @@ fn refine(cx: &Context, _: Option<&Component>, setting: &Setting) -> Option<Fiel
     Some(if setting.key == registration_config::ALLOWED_CLIENT_SCOPES.key {
         field.choices(cx.realm.scopes.values().map(|scope| scope.name.as_str()).chain(["openid"]))
     } else if setting.key == registration_config::ALLOWED_PROTOCOL_MAPPER_TYPES.key {
-        field.choices(mappers::types(cx.realm.scripts))
+        field.choices(mappers::registrable_types())
     } else {
         field
     })
