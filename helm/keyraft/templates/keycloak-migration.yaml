@@ -140,12 +140,19 @@ spec:
             {{- if or $secrets $database.tlsSecret }}
             - {name: keycloak, mountPath: /run/secrets/keycloak, readOnly: true}
             {{- end }}
+            {{- if $values.providers }}
+            - {name: provider-jars, mountPath: /opt/keycloak/providers, readOnly: true}
+            {{- end }}
             {{- with $values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
         - {name: data, emptyDir: {}}
         - {name: tmp, emptyDir: {}}
+        {{- with $values.providers }}
+        - name: provider-jars
+          {{- toYaml . | nindent 10 }}
+        {{- end }}
         - name: settings
           downwardAPI:
             items: [{path: keyraft.toml, fieldRef: {fieldPath: "metadata.annotations['keyraft.org/settings']"}}]
