@@ -85,7 +85,7 @@ impl Catalog {
     }
 }
 
-/// What the operator must do for a provider id that is not in the catalog; `None` unless it is a script's id.
+/// Returns the deployment steps for a provider id that is not in the catalog; `None` unless it is a script's id.
 pub fn deployment_advice(id: &str) -> Option<String> {
     let file = id.strip_prefix(ID_PREFIX)?;
     Some(format!("put the JAR with {file} into the providers folder and start with --features=scripts"))

@@ -9,7 +9,7 @@ use crate::markup;
 
 const WORD_JOINER: char = '\u{2060}';
 
-/// What a theme does with a string.
+/// The way in which a theme uses a string.
 enum Usage {
     /// It puts it into a form control, so it must not change.
     FormValue,

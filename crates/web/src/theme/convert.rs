@@ -40,7 +40,7 @@ use crate::messages::properties;
 pub struct Converted {
     /// The files by their relative path in the theme's folder.
     pub files: BTreeMap<String, Bytes>,
-    /// What was kept, and what is left to do.
+    /// The converted parts and the remaining tasks.
     pub report: Report,
 }
 

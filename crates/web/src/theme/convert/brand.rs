@@ -20,7 +20,7 @@ pub(super) struct Paint {
     pub(super) is_tiled: bool,
 }
 
-/// What makes a login page recognizable, as its theme wrote it.
+/// The logo, background, colours and fonts of a login page, as its theme declares them.
 #[derive(Debug, Default)]
 pub(super) struct Brand {
     /// The URLs of images that may be the logo, the likeliest first, each with the background that it is seen on.

@@ -17,7 +17,7 @@ const MAX_QUERY: usize = 6_000;
 /// The provider that a form describes.
 pub(in crate::admin::pages) struct NewProvider {
     pub(in crate::admin::pages) input: IdentityProviderInput,
-    /// What the administrator should check about the document that completed it.
+    /// A warning about its discovery document or metadata.
     pub(in crate::admin::pages) warning: Option<String>,
 }
 

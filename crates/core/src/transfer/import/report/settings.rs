@@ -14,7 +14,7 @@ use crate::{
     transfer::realm_data::RealmData,
 };
 
-/// What becomes of a custom theme. An import cannot know which themes the nodes have.
+/// The effect of a custom theme. An import cannot know which themes the nodes have.
 const THEME_PARTS: &str = "pages and emails use the theme only if every node has its folder or JAR; a Keycloakify \
                            login theme then runs unchanged; any other gives its texts and images, but not its \
                            FreeMarker templates or Keycloak stylesheets, from which `keyraft theme convert` takes \
