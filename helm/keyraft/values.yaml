@@ -1,5 +1,5 @@
 # All values of the chart. `helm/check --write` generates the table in README.md from the comments that begin with `--`.
-# Other server settings go into `settings`; docs/configuration.md lists them.
+# Other server settings go into `settings`; docs/reference/configuration.md lists them.
 
 # -- Number of nodes: 1, 3 or 5. Three tolerate the loss of one, five of two. Changing between 3 and 5 restarts no pod.
 replicas: 3
@@ -112,7 +112,7 @@ settings: {}
 realmImport: []
 
 keycloakMigration:
-  # -- Release revision in which a Job [runs `keyraft migrate run`](../../docs/kubernetes.md#migrate-from-keycloak). No other revision runs it. 0: never.
+  # -- Release revision in which a Job [runs `keyraft migrate run`](../../docs/operate/kubernetes.md#migrate-from-keycloak). No other revision runs it. 0: never.
   revision: 0
   # -- Make it the final run instead of a rehearsal. Stop Keycloak first.
   final: false

@@ -66,7 +66,7 @@ async fn caddy_protects_a_page_by_forward_auth() -> Result<()> {
 
 #[test]
 fn forward_auth_page_has_the_configurations_of_the_console() -> Result<()> {
-    let page = std::fs::read_to_string(folder().join("../docs/forward-auth.md"))?;
+    let page = std::fs::read_to_string(folder().join("../docs/guides/forward-auth.md"))?;
     for file in ["traefik.yml", "Caddyfile", "nginx.conf"] {
         assert!(page.contains(&configuration(file)?), "{file}");
     }

@@ -10,7 +10,7 @@ use crate::openid_client::program;
 
 const SECRET: &str = "tools keep this to themselves";
 
-/// Sets the realm up as `docs/mcp.md` says.
+/// Sets the realm up as `docs/guides/mcp.md` says.
 async fn protect(realm: &Realm<'_>, resource: &str) -> Result<()> {
     let keyraft = realm.keyraft();
     realm.client("tools", json!({ "secret": SECRET, "attributes": { "resource_url": resource } })).await?;

@@ -9,7 +9,7 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use keyraft_harness::{Agent, Child, Keyraft, Person, free_port};
 
-const GETTING_STARTED: &str = "docs/getting-started.md";
+const GETTING_STARTED: &str = "docs/start/getting-started.md";
 
 /// Printed after each block of the script, to attribute the output to its block.
 const SEPARATOR: &str = "--- end of block ---";
@@ -254,7 +254,7 @@ fn link_check_finds_every_kind_of_link_and_rejects_broken_ones() {
 
     let readme = root().join("README.md");
     assert!(check_link(&readme, "#keyraft").is_ok());
-    for broken in ["docs/missing.md", "#missing", "docs/getting-started.md#missing", ".."] {
+    for broken in ["docs/missing.md", "#missing", "docs/start/getting-started.md#missing", ".."] {
         assert!(check_link(&readme, broken).is_err(), "{broken}");
     }
 }

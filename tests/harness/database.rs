@@ -44,7 +44,7 @@ impl Database {
             "pgbouncer-transaction" => postgres()?.behind_pgbouncer("transaction"),
             "crdb-proxy" => postgres()?.behind_proxy(Condition::Cockroach),
             "crdb" => Self::create(&std::env::var("KEYRAFT_TEST_CRDB_URL")?, true),
-            _ => bail!("KEYRAFT_TEST_DB={kind} is unknown; docs/testing.md lists the values"),
+            _ => bail!("KEYRAFT_TEST_DB={kind} is unknown; docs/internals/testing.md lists the values"),
         };
         database.map(Some)
     }

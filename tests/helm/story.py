@@ -225,7 +225,7 @@ class Story:
 
     def lose_quorum(self):
         """Two disks are lost for good: the handbook's way back"""
-        handbook = (HERE.parents[1] / "docs" / "kubernetes.md").read_text()
+        handbook = (HERE.parents[1] / "docs" / "operate" / "kubernetes.md").read_text()
         block = handbook.partition("<!-- recover:")[2].partition("<!-- /recover -->")[0]
         script = block.partition("```\n")[2].partition("```")[0]
         run("kubectl", "config", "set-context", "--current", f"--namespace={NAMESPACE}")

@@ -42,7 +42,7 @@ pub struct Settings {
     /// The database behind the maps. Default: none, so the state exists only in memory and on disk.
     pub backing: Option<Arc<dyn Backing>>,
     /// The runtime for Raft, its log and peer connections. A dedicated thread works best
-    /// (`docs/decisions/0027-runtime-threads.md`). Default: the caller's runtime.
+    /// (`docs/internals/decisions/0027-runtime-threads.md`). Default: the caller's runtime.
     pub runtime: Option<Handle>,
 }
 

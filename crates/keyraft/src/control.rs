@@ -2,7 +2,7 @@
 //!
 //! `keyraft cluster …` connects to it, writes one line of JSON and reads one. Only the owner can access its folder, and
 //! the peer credentials must be those of the owner or root. It therefore needs no port, password or configuration (see
-//! `docs/decisions/0014-control-socket.md`).
+//! `docs/internals/decisions/0014-control-socket.md`).
 
 use std::{
     fs::{self, DirBuilder, Permissions},

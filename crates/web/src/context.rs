@@ -1,7 +1,7 @@
 //! The data that a theme draws a login page from, in the shape of Keycloakify's `kcContext`.
 //!
 //! A Keycloakify theme receives all of it in the browser. Therefore every field is named in code, and no realm, client
-//! or user is ever serialized as a whole. `docs/theme-context.md` is the reference.
+//! or user is ever serialized as a whole. `docs/reference/theme-context.md` is the reference.
 
 mod common;
 mod inert;

@@ -1,4 +1,4 @@
-//! Runs the benchmark against the distributed build and updates the tables in `docs/performance.md`.
+//! Runs the benchmark against the distributed build and updates the tables in `docs/reference/performance.md`.
 
 use std::process::Command;
 
@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// The page that holds the tables.
-const PAGE: &str = "docs/performance.md";
+const PAGE: &str = "docs/reference/performance.md";
 const SERVER_BEGIN: &str = "<!-- bench: cargo xtask bench --write-docs -->";
 const THREE_NODES_BEGIN: &str = "<!-- bench: cargo xtask bench --three-nodes --write-docs -->";
 const CLUSTER_BEGIN: &str = "<!-- bench: cargo xtask bench cluster --write-docs -->";

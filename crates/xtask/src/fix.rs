@@ -7,7 +7,7 @@ use crate::{
     settings_reference,
 };
 
-/// Applies clippy's suggestions, formats, and regenerates the reference in `docs/configuration.md`.
+/// Applies clippy's suggestions, formats, and regenerates the reference in `docs/reference/configuration.md`.
 pub(crate) fn run() -> Result<()> {
     command::run(&mut cargo([
         "clippy",

@@ -1,7 +1,7 @@
 //! Runs the parity suite: `cargo xtask parity`.
 //!
 //! `run` checks the freshly built binary or a server at a URL; a complete run against the binary also updates the
-//! counts in `docs/compatibility.md`. `report` shows the last report. `record` sends a list of requests to a server
+//! counts in `docs/reference/compatibility.md`. `report` shows the last report. `record` sends a list of requests to a server
 //! and writes its responses in the format of the recording.
 
 use std::path::PathBuf;
@@ -81,7 +81,7 @@ pub(crate) fn run(verb: &Parity) -> Result<()> {
     done
 }
 
-const PAGE: &str = "docs/compatibility.md";
+const PAGE: &str = "docs/reference/compatibility.md";
 const BEGIN: &str = "<!-- parity: cargo xtask parity run -->";
 const END: &str = "<!-- /parity -->";
 

@@ -1,10 +1,10 @@
-//! Regenerates the settings reference in `docs/configuration.md` from `keyraft config reference`.
+//! Regenerates the settings reference in `docs/reference/configuration.md` from `keyraft config reference`.
 
 use anyhow::{Context as _, Result};
 
 use crate::command::{cargo, output, root};
 
-const PAGE: &str = "docs/configuration.md";
+const PAGE: &str = "docs/reference/configuration.md";
 const BEGIN: &str = "<!-- settings: cargo xtask fix -->";
 const END: &str = "<!-- /settings -->";
 

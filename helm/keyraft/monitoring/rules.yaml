@@ -5,7 +5,7 @@
   labels: {severity: critical}
   annotations:
     summary: No node knows a leader. Nobody can sign in.
-    description: A majority of the nodes is gone or cut off. Run `keyraft cluster status` in a pod; see "Lost quorum" in docs/kubernetes.md.
+    description: A majority of the nodes is gone or cut off. Run `keyraft cluster status` in a pod; see "Lost quorum" in docs/operate/kubernetes.md.
 - alert: KeyraftCanLoseNoNode
   expr: |
     sum(keyraft_cluster_ready{ {{- .nodes -}} }) <= floor(max(keyraft_cluster_voters{ {{- .nodes -}} }) / 2) + 1
@@ -74,7 +74,7 @@
   labels: {severity: warning}
   annotations:
     summary: Undelivered webhook messages were dropped.
-    description: An endpoint has failed for too long or cannot keep up. See docs/webhooks.md.
+    description: An endpoint has failed for too long or cannot keep up. See docs/guides/webhooks.md.
 - alert: KeyraftTaskPanicked
   expr: |
     increase(keyraft_loop_panics_total{ {{- .nodes -}} }[15m]) > 0

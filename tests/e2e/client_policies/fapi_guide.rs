@@ -1,4 +1,4 @@
-//! The commands of `docs/fapi.md`, and the keys that a realm publishes for its clients.
+//! The commands of `docs/guides/fapi.md`, and the keys that a realm publishes for its clients.
 
 use anyhow::{Context as _, Result};
 use aws_lc_rs::{
@@ -34,7 +34,7 @@ impl Application {
 
     /// Returns the method, the path below the realm and the body of each of the guide's commands.
     fn commands(&self) -> Result<Vec<(Method, String, Value)>> {
-        let guide = std::fs::read_to_string(keyraft_harness::folder().join("../docs/fapi.md"))?;
+        let guide = std::fs::read_to_string(keyraft_harness::folder().join("../docs/guides/fapi.md"))?;
         let parse = |command: &str| -> Option<(Method, String, Value)> {
             let (method, rest) = command.split_once(" \"$URL/admin/realms/bank")?;
             let body = rest.split_once("-d '")?.1.split_once('\'')?.0.replace("MODULUS", &self.modulus());

@@ -1,4 +1,4 @@
-"""Where a source knows less than the database of Keycloak 26.7, and docs/migrate.md promises less."""
+"""Where a source knows less than the database of Keycloak 26.7, and docs/reference/migrate.md promises less."""
 
 from recorder.client import Browser
 

@@ -1,4 +1,4 @@
-//! Counts the implemented operations of Keycloak's admin API and checks the counts in `docs/compatibility.md`.
+//! Counts the implemented operations of Keycloak's admin API and checks the counts in `docs/reference/compatibility.md`.
 //!
 //! An operation counts as verified when one of Keycloak's client libraries has read back what it wrote. The tests in
 //! `tests/clients` observe the libraries and maintain the lists that are read here.
@@ -77,7 +77,7 @@ fn count() -> Count {
 
 #[test]
 fn compatibility_page_states_the_operation_counts() {
-    let file = "../../docs/compatibility.md";
+    let file = "../../docs/reference/compatibility.md";
     let page = std::fs::read_to_string(file).expect("the compatibility page");
     let (before, rest) = page.split_once(BEGIN).expect("a mark");
     let (said, after) = rest.split_once(END).expect("its end");

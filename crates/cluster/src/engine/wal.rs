@@ -2,7 +2,7 @@
 //!
 //! Records are written sequentially into files that were pre-filled with zeros, so a sync writes only records and no
 //! file system metadata. One thread writes and syncs, many writes at a time. See
-//! `docs/decisions/0024-write-ahead-log.md`.
+//! `docs/internals/decisions/0024-write-ahead-log.md`.
 
 use std::{
     collections::VecDeque,

@@ -2,7 +2,7 @@
 //!
 //! The console stages a revision on the [`Actor`], and the first audited write of the operation inserts it in its own
 //! transaction. Any administrator of the realm may read revisions here. The console must hide the contents of one
-//! whose form the caller may not open (`docs/decisions/0042-console-revisions.md`).
+//! whose form the caller may not open (`docs/internals/decisions/0042-console-revisions.md`).
 
 use keyraft_model::{AdminEvent, RealmId, UnixMs};
 pub use keyraft_store::revisions::{Author, FieldChange, Number, Revision};

@@ -1,4 +1,4 @@
-//! Imports users and applies bulk actions as durable jobs (`docs/decisions/0060-user-jobs.md`).
+//! Imports users and applies bulk actions as durable jobs (`docs/internals/decisions/0060-user-jobs.md`).
 //!
 //! `submit` stores a job with the rows that `plan` lists. The `worker` of any node claims it for a `turn`, in which each
 //! row goes through `import` or `bulk` to the operations of the admin API, with the current permissions of its `author`.

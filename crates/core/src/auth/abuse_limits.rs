@@ -1,7 +1,7 @@
 //! Limits how often a client IP address may fail to log in, register or cause messages, and how many a user gets.
 //!
 //! The counts are cluster-wide (`counters`) and the rates are realm attributes (`settings`). Failed logins are limited
-//! inside [`Core::check_password`] and [`Core::check_otp`] (`logins`). The operator's view is in `docs/abuse-limits.md`.
+//! inside [`Core::check_password`] and [`Core::check_otp`] (`logins`). The operator's view is in `docs/operate/abuse-limits.md`.
 
 mod client_secrets;
 mod counters;

@@ -1,5 +1,5 @@
 //! Reads and advances HOTP counters (RFC 4226), for which only the database is authoritative. See
-//! `docs/decisions/0034-hotp-counter-in-the-database.md`.
+//! `docs/internals/decisions/0034-hotp-counter-in-the-database.md`.
 //!
 //! Advancing a counter is not published to the Raft log, so the counter in a cached credential may be stale.
 

@@ -14,7 +14,7 @@
 //! account or a client would grant its permissions to the caller, and checks [`Actor::has_all_permissions_of`].
 //!
 //! `manage-realm` is exempt: its holder decides how users authenticate, and so can act as any user of the realm
-//! (`docs/decisions/0020-manage-realm-is-full-control.md`).
+//! (`docs/internals/decisions/0020-manage-realm-is-full-control.md`).
 
 mod delegation;
 mod guarded;

@@ -1,7 +1,7 @@
 //! Coordinates `keyraft migrate run` with the nodes, which it reaches only through the database.
 //!
 //! A run holds a lease ([`exclusively`]), closes a realm ([`begin`]), writes it, and hands it over ([`finish`]). The
-//! leader then reloads the realm's sessions and opens it; see `docs/decisions/0056-migration-hand-over.md`.
+//! leader then reloads the realm's sessions and opens it; see `docs/internals/decisions/0056-migration-hand-over.md`.
 
 use std::time::{Duration, Instant};
 

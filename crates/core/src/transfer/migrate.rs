@@ -1,7 +1,7 @@
 //! Moves realms from Keycloak: their settings from an export, and the rest from one snapshot of its database.
 //!
 //! A run first checks every realm, and then closes and writes them. Each step makes its part equal to Keycloak's,
-//! whatever it finds, so an interrupted run is simply repeated. See `docs/decisions/0055-migrate-command.md`.
+//! whatever it finds, so an interrupted run is simply repeated. See `docs/internals/decisions/0055-migrate-command.md`.
 
 mod context;
 mod events;

@@ -2,7 +2,7 @@
 
 use crate::support::sources;
 
-/// The top-level modules of each layer, from the bottom. `docs/architecture.md` describes them.
+/// The top-level modules of each layer, from the bottom. `docs/internals/architecture.md` describes them.
 const LAYERS: [&[&str]; 8] = [
     &["realm", "representation", "error", "features", "operator", "runtime"],
     &["storage"],

@@ -34,7 +34,7 @@ pub(crate) fn reference() -> String {
     out
 }
 
-/// Renders every setting in Markdown, one table per section. `docs/configuration.md` contains this text.
+/// Renders every setting in Markdown, one table per section. `docs/reference/configuration.md` contains this text.
 pub(crate) fn markdown() -> String {
     let tables = sections().map(|section| {
         let title = if section.name.is_empty() { "general" } else { section.name };

@@ -390,12 +390,13 @@ fn every_setting_doc_ends_with_a_paragraph_of_its_default_and_variables() {
 
 #[test]
 fn configuration_page_contains_the_current_reference() {
-    let page = std::fs::read_to_string("../../docs/configuration.md").expect("docs/configuration.md");
+    let page = std::fs::read_to_string("../../docs/reference/configuration.md")
+        .expect("docs/reference/configuration.md");
     let (_, rest) = page.split_once("<!-- settings: cargo xtask fix -->").expect("the begin mark");
     let (written, _) = rest.split_once("<!-- /settings -->").expect("the end mark");
 
     assert!(
         written.trim() == reference::markdown().trim(),
-        "docs/configuration.md is out of date: run `cargo xtask fix`"
+        "docs/reference/configuration.md is out of date: run `cargo xtask fix`"
     );
 }

@@ -1,5 +1,5 @@
 //! The prefix cache: for each very common name prefix, the first matching users by username. See
-//! `docs/decisions/0035-user-search-prefix-cache.md`.
+//! `docs/internals/decisions/0035-user-search-prefix-cache.md`.
 //!
 //! No index provides this: the last name index does not have the hundred thousand users starting with "Ma" in page
 //! order. A write to a user leaves the lists alone and records the changed names (`name_changes`). [`refresh`] applies

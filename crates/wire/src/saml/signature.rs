@@ -1,6 +1,6 @@
 //! A narrow profile of XML Signature: one enveloped signature over one element, in its canonical form.
 //!
-//! `docs/decisions/0047-saml-signature-profile.md` lists the algorithms and the reasons.
+//! `docs/internals/decisions/0047-saml-signature-profile.md` lists the algorithms and the reasons.
 
 mod algorithm;
 mod sign;

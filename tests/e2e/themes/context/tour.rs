@@ -40,7 +40,7 @@ pub(super) fn page_ids(text: &str, quote: char) -> Vec<String> {
 }
 
 pub(super) fn documented_pages() -> Result<Vec<String>> {
-    Ok(page_ids(&fs::read_to_string(folder().join("../docs/theme-context.md"))?, '`'))
+    Ok(page_ids(&fs::read_to_string(folder().join("../docs/reference/theme-context.md"))?, '`'))
 }
 
 pub(super) struct Tour {

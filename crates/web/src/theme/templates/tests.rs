@@ -82,7 +82,7 @@ fn faults_are_found_at_start_with_file_and_line() {
 
 #[test]
 fn every_documented_page_can_be_overridden() {
-    let reference = include_str!("../../../../../docs/theme-context.md");
+    let reference = include_str!("../../../../../docs/reference/theme-context.md");
     let documented: BTreeSet<_> = reference.split('`').filter_map(|code| code.strip_suffix(".ftl")).collect();
     assert_eq!(documented, page::PAGES.split(' ').collect::<BTreeSet<_>>());
 }

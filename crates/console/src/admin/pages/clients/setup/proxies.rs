@@ -69,7 +69,7 @@ pub(super) fn section(cx: &Context, client: &Client) -> Section {
 /// Adds the values for Envoy's external authorization filter. `path` is that of the endpoint.
 fn with_envoy_values(section: Section, path: &str) -> Section {
     let advice = Text::from("Keyraft is not tested with Envoy. Its documentation has an example in ")
-        + Text::code("docs/forward-auth.md")
+        + Text::code("docs/guides/forward-auth.md")
         + ", with the headers to pass on. The application must be reachable only through the proxy.";
     section.with(Paragraph::new(advice)).with(copyable([
         ("HTTP filter", "envoy.filters.http.ext_authz".to_owned()),
