@@ -51,6 +51,8 @@ pub struct Features {
     pub device_flow: bool,
     /// `impersonation`: signing in as another user.
     pub impersonation: bool,
+    /// `workflows`.
+    pub workflows: bool,
     /// `scripts`: script providers.
     pub scripts: bool,
     /// The providers that `scripts` adds; none while it is off.
@@ -77,6 +79,7 @@ impl Default for Features {
             admin: true,
             device_flow: true,
             impersonation: true,
+            workflows: true,
             scripts: false,
             deployed_scripts: Catalog::default(),
         }

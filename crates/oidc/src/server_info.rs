@@ -79,6 +79,7 @@ fn switch(switches: Features, feature: &str) -> Option<bool> {
         "ACCOUNT_API" => switches.account_api,
         "ADMIN_V2" => switches.admin,
         "DEVICE_FLOW" => switches.device_flow,
+        "WORKFLOWS" => switches.workflows,
         "SCRIPTS" => switches.scripts,
         "IMPERSONATION" => switches.impersonation,
         _ => return None,

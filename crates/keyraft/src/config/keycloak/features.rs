@@ -10,7 +10,7 @@ use super::{
 use crate::features::Feature;
 
 /// The advice for feature options that have no effect.
-pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, ciba, cimd, client-auth-federated, device-flow, impersonation, jwt-authorization-grant, kubernetes-service-accounts, parameterized-scopes, resource-indicators, scripts, spiffe, token-exchange and token-exchange-standard can be switched";
+pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, ciba, cimd, client-auth-federated, device-flow, impersonation, jwt-authorization-grant, kubernetes-service-accounts, parameterized-scopes, resource-indicators, scripts, spiffe, token-exchange, token-exchange-standard and workflows can be switched";
 
 const ENABLED: &str = "KC_FEATURES";
 const DISABLED: &str = "KC_FEATURES_DISABLED";
@@ -28,8 +28,9 @@ const FEDERATED_CLIENTS: &str = "client-auth-federated";
 const KUBERNETES: &str = "kubernetes-service-accounts";
 const SCRIPTS: &str = "scripts";
 const SPIFFE: &str = "spiffe";
+const WORKFLOWS: &str = "workflows";
 /// The features that change what operations do, as opposed to those that only have endpoints.
-const OF_CORE: [&str; 13] = [
+const OF_CORE: [&str; 14] = [
     SCRIPTS,
     JWT_GRANT,
     CIBA,
@@ -43,6 +44,7 @@ const OF_CORE: [&str; 13] = [
     ADMIN_PERMISSIONS,
     LEGACY_EXCHANGE,
     STANDARD_EXCHANGE,
+    WORKFLOWS,
 ];
 
 /// Returns the option that switches a feature on (`true`) or off, if there is one.
@@ -95,6 +97,7 @@ pub(crate) fn of_core(options: &[Ignored]) -> Features {
         admin: serves(Feature::Admin),
         device_flow: serves(Feature::DeviceFlow),
         impersonation: serves(Feature::Impersonation),
+        workflows: state(WORKFLOWS).unwrap_or(true),
         scripts: state(SCRIPTS).unwrap_or(is_preview),
         deployed_scripts: Catalog::default(),
     }
@@ -116,6 +119,7 @@ pub(crate) fn options_of(features: Features) -> Vec<String> {
         (CIBA, "disabled", !features.ciba),
         (FEDERATED_CLIENTS, "disabled", !features.federated_client_authentication),
         (KUBERNETES, "disabled", !features.kubernetes_service_accounts),
+        (WORKFLOWS, "disabled", !features.workflows),
         (SPIFFE, "enabled", features.spiffe),
         (SCRIPTS, "enabled", features.scripts),
     ];
