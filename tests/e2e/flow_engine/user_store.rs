@@ -254,3 +254,19 @@ async fn user_store_speaks_the_rest_contract_for_a_user_whom_keycloak_linked() -
     assert_eq!(grant(&shop, "old", PASSWORD).await?.status, 200);
     Ok(())
 }
+
+#[tokio::test]
+async fn user_store_admits_concurrent_first_logins_of_one_user() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("store", json!({})).await?;
+    let (shop, _hook) = (open_shop(&realm).await?, add_store(&realm, &json!({})).await?);
+
+    let logins = [PASSWORD, PASSWORD, NEW, PASSWORD].map(|password| grant(&shop, "old", password));
+    let replies = futures::future::try_join_all(logins).await?;
+
+    assert_eq!(
+        replies.iter().map(|reply| reply.status == 200).collect::<Vec<_>>(),
+        [true, true, false, true]
+    );
+    Ok(())
+}

@@ -215,7 +215,7 @@ impl Core {
         result.map(|_| CredentialCheck::Invalid)
     }
 
-    async fn compare(
+    pub(crate) async fn compare(
         &self,
         realm: &RealmView,
         user: &User,

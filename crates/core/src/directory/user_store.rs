@@ -77,13 +77,14 @@ impl Core {
             let must_change = passwords::check_new(policy, user, &password).await.is_err()
                 && Action::UpdatePassword.enabled_in(&realm.required_actions).is_some();
             let now = self.sessions.view().await?.now();
-            let credential = &self.new_password(realm, password, now, ip).await?;
+            let credential = &self.new_password(realm, password.clone(), now, ip).await?;
             let (of, id) = (&realm.id, &user.id);
             let written = self.write(async |tx| {
-                let Some(mut found) = users::find(&tx, of, id).await? else { return Ok(false) };
+                let Some(mut found) = users::find(&tx, of, id).await? else { return Ok(Err(None)) };
                 let held = credentials::list(&tx, of, id).await?;
-                if held.iter().map(|row| &row.value).find(|held| held.kind == PASSWORD) != stored {
-                    return Ok(false);
+                let current = held.into_iter().map(|row| row.value).find(|held| held.kind == PASSWORD);
+                if current.as_ref() != stored {
+                    return Ok(Err(current));
                 }
                 passwords::replace(&tx, of, id, credential, policy, now).await?;
                 let actions = &mut found.value.required_actions;
@@ -92,11 +93,13 @@ impl Core {
                 }
                 federation::leave_store(realm, &mut found.value);
                 users::update(&tx, of, &found.value, found.ver, !realm.duplicate_emails_allowed).await?;
-                Ok::<_, keyraft_store::Error>(true)
+                Ok::<_, keyraft_store::Error>(Ok(()))
             });
-            // Prevents undoing a concurrent reset. The caller tries again, against the password that is stored now.
-            if !written.await? {
-                return Err(Error::Busy);
+            match written.await? {
+                Ok(()) => {}
+                // Prevents undoing a concurrent reset: the password that another request has stored decides.
+                Err(Some(newer)) if self.compare(realm, user, &newer, password, ip).await? => {}
+                Err(_) => return Ok(Bind::Invalid),
             }
             Ok(if must_change { Bind::MustChange } else { Bind::Valid })
         })
