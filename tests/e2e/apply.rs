@@ -286,3 +286,19 @@ async fn a_file_without_a_realm_or_a_wrong_login_is_refused() -> Result<()> {
     assert!(!good && said.contains("nobody cannot sign in at the realm master"), "{said}");
     Ok(())
 }
+
+#[tokio::test]
+async fn apply_reports_only_the_scripts_that_the_server_lacks() -> Result<()> {
+    let keyraft = crate::scripts::Scripts::new().mapper("here.js", "'a'").start().await?;
+    let realm = keyraft.realm_to_be("scripted");
+    let mappers = ["here", "gone"].map(|name| {
+        json!({ "name": name, "protocol": "openid-connect", "protocolMapper": format!("script-{name}.js") })
+    });
+    let wanted =
+        json!({ "realm": realm.name(), "clients": [{ "clientId": "shop", "protocolMappers": mappers }] });
+
+    let (said, good) = apply(&keyraft, &wanted, &[]).await?;
+
+    assert!(good && said.contains("gone.js") && !said.contains("here.js"), "{said}");
+    Ok(())
+}

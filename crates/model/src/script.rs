@@ -32,6 +32,17 @@ pub enum Kind {
     Policy,
 }
 
+impl Kind {
+    /// The name of Keycloak's SPI, under which `serverinfo` lists such a script.
+    pub fn spi(self) -> &'static str {
+        match self {
+            Self::Authenticator => "authenticator",
+            Self::OidcMapper | Self::SamlMapper => "protocol-mapper",
+            Self::Policy => "policy",
+        }
+    }
+}
+
 /// A script that the operator has deployed.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Script {

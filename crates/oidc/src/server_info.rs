@@ -169,11 +169,7 @@ pub fn providers() -> Vec<Spi> {
 pub fn providers_with(scripts: script::Catalog) -> Vec<Spi> {
     let mut all = providers();
     for script in scripts.all() {
-        let name = match script.kind {
-            script::Kind::Authenticator => "authenticator",
-            script::Kind::OidcMapper | script::Kind::SamlMapper => "protocol-mapper",
-            script::Kind::Policy => "policy",
-        };
+        let name = script.kind.spi();
         match all.iter_mut().find(|spi| spi.name == name) {
             Some(spi) => spi.providers.push((script.id.as_str(), true)),
             None => all.push(Spi::running(name, [script.id.as_str()])),

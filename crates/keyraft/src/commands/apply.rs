@@ -25,6 +25,7 @@ mod providers;
 mod roles;
 mod schema;
 mod scopes;
+mod scripts;
 mod settings;
 mod users;
 mod validation;
@@ -122,7 +123,8 @@ async fn check(
 ) -> anyhow::Result<Checked> {
     server.select(name_of(&file));
     let current = server.read("").await?;
-    let preview = validation::preview(hasher, &file, current.as_ref()).await?;
+    let scripts = scripts::deployed(server, &file).await;
+    let preview = validation::preview(hasher, &file, current.as_ref(), scripts).await?;
     let job = Job { desired: Desired::of(file)?, preview, prunes };
     let (exists, mut plan) = (current.is_some(), Plan::default());
     let mode = if exists { Mode::Compare } else { Mode::Describe };

@@ -4,10 +4,10 @@
 //! few places, would accept a request for that realm.
 
 use keyraft_crypto::{Secret, password::Hasher};
-use keyraft_model::{JsonObject, UnixMs, User, component::KEY_PROVIDER};
+use keyraft_model::{JsonObject, UnixMs, User, component::KEY_PROVIDER, script::Catalog};
 use serde_json::{Value, json};
 
-use super::{Prepared, Progress, Report, files::Source, prepare, report::remedy};
+use super::{MaskedSecrets, Prepared, Progress, Report, files::Source, prepare, report::remedy};
 use crate::{
     Error, RealmView,
     admin::{clients, identity_providers},
@@ -26,15 +26,23 @@ pub struct Preview {
 }
 
 impl Preview {
-    /// Builds the realm in memory. Clear-text passwords are left to [`check_passwords`].
+    /// Builds the realm in memory, for a server with these scripts. Clear-text passwords are left to [`check_passwords`].
     ///
     /// # Errors
     /// [`Error::Invalid`] with the JSON path of a value that an import refuses.
-    pub async fn of(hasher: &Hasher, mut representation: Representation, now: UnixMs) -> Result<Self, Error> {
+    pub async fn of(
+        hasher: &Hasher,
+        mut representation: Representation,
+        scripts: Catalog,
+        now: UnixMs,
+    ) -> Result<Self, Error> {
         skip_costly_parts(&mut representation);
-        let (data, report) =
-            Box::pin(super::build_realm(hasher, representation, now, &Progress::default())).await?;
-        Ok(Self { report, view: RealmView::of(data.parts) })
+        let source = Source { masked_secrets: MaskedSecrets::Keep, scripts, ..representation.into() };
+        let Prepared { data, report, .. } =
+            Box::pin(prepare(hasher, source, now, &Progress::default())).await?;
+        let mut view = RealmView::of(data.parts);
+        view.scripts = scripts;
+        Ok(Self { report, view })
     }
 
     /// Builds the realm of an export, whose report also covers resource servers and the users that are still in files.

@@ -10,6 +10,7 @@ use keyraft_core::{
     transfer::{import::preview::Preview, realm_data::Representation},
 };
 use keyraft_crypto::password::Hasher;
+use keyraft_model::script::Catalog;
 use serde_json::{Value, json};
 
 use super::{
@@ -28,6 +29,7 @@ pub(super) async fn preview(
     hasher: &Hasher,
     file: &Representation,
     current: Option<&Value>,
+    scripts: Catalog,
 ) -> anyhow::Result<Preview> {
     let mut file = file.clone();
     if let Some(current) = current {
@@ -39,7 +41,7 @@ pub(super) async fn preview(
         file = diff::merged(&inherited, &amended).as_object().cloned().unwrap_or_default();
         file.retain(|_, value| !value.is_null());
     }
-    Ok(Preview::of(hasher, file, offline::now()).await?)
+    Ok(Preview::of(hasher, file, scripts, offline::now()).await?)
 }
 
 /// The names that a realm refers to.
