@@ -25,6 +25,8 @@ pub(super) struct Paint {
 pub(super) struct Brand {
     /// The URLs of images that may be the logo, the likeliest first, each with the background that it is seen on.
     pub(super) logos: Vec<(String, Paint)>,
+    /// The URLs of the images that the page shows.
+    pub(super) shown: Vec<String>,
     pub(super) favicon: Option<String>,
     pub(super) page: Paint,
     pub(super) card: Option<Value>,
@@ -86,6 +88,7 @@ impl Brand {
         let background = background(styles, form);
         Self {
             logos: logos(styles, &background),
+            shown: page.elements.iter().filter_map(|element| image(styles, element)).collect(),
             favicon: icon.map(|icon| value::resolve(icon.attribute("href"), "")),
             page: background,
             card: page

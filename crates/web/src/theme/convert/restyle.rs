@@ -134,14 +134,21 @@ impl Restyle<'_> {
     }
 
     fn logo(&mut self, brand: &Brand) {
-        let found = brand.logos.iter().find_map(|(url, ground)| Some((self.image(url)?, ground.clone())));
+        let found = brand.logos.iter().find_map(|(url, ground)| Some((url, self.image(url)?, ground)));
+        let is_shown = found.as_ref().is_some_and(|(url, ..)| brand.shown.contains(url));
+        let found = found.map(|(_, path, ground)| (path, ground.clone()));
         let usual = image_paths(self.draft.properties.get("logo"), "logo").find(|path| self.has(path));
         let Some((path, ground)) = found.or(usual.map(|path| (path, Paint::default()))) else {
             return self
                 .report
                 .todo("No logo was found. Name one with `logo=img/FILE` in login/theme.properties.");
         };
-        self.report.kept.push(format!("logo: {path}"));
+        if is_shown {
+            self.report.kept.push(format!("logo: {path}, scaled to fit the top of the card"));
+        } else {
+            self.report
+                .todo(format!("Check the logo: {path} is a guess, because it was not found on the page."));
+        }
         self.draft.properties.insert("logo".to_owned(), path);
 
         // A logo is drawn for its background: a white one would vanish on the card, a dark one in the dark scheme.

@@ -71,6 +71,14 @@ fn logo_and_background_are_found_in_styles_and_templates() {
 }
 
 #[test]
+fn logo_file_that_the_page_does_not_show_is_reported_as_a_guess() {
+    for (css, is_guess) in [("", true), ("#kc-header-wrapper { background: url(../img/logo.svg) }", false)] {
+        let (report, _) = converted(css, &[("resources/img/logo.svg", "")]);
+        assert!(report.contains("logo: img/logo.svg") && report.contains("a guess") == is_guess, "{report}");
+    }
+}
+
+#[test]
 fn leftover_keycloak_logo_that_the_page_does_not_show_is_not_taken() {
     let (report, _) =
         converted("", &[("template.ftl", "<body><#nested>"), ("resources/img/keycloak-logo-text.svg", "")]);
