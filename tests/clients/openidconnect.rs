@@ -1,7 +1,7 @@
 //! The `openidconnect` crate.
 
 use anyhow::{Context as _, Result};
-use keyraft_harness::{Agent, Keyraft, PendingLogin, Person, Realm, Rp, Tokens, skip};
+use keyraft_harness::{Agent, Keyraft, PendingLogin, Person, Realm, Rp, Tokens, hooks::MockHook, skip};
 use openidconnect::core::{CoreDeviceAuthorizationResponse, CoreUserInfoClaims};
 use openidconnect::{
     AccessToken, DeviceAuthorizationUrl, IntrospectionUrl, OAuth2TokenResponse as _, ResourceOwnerPassword,
@@ -155,4 +155,26 @@ async fn approve(browser: &mut Agent, link: &str, person: &Person) -> Result<()>
         page = browser.send(&form).await?;
     }
     anyhow::bail!("the device is not let in: {}", page.body)
+}
+
+#[tokio::test]
+async fn openidconnect_crate_reads_the_claims_of_a_script_and_a_hook() -> Result<()> {
+    let providers = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fixtures/bench-providers");
+    let settings = [("KC_FEATURES", "scripts"), ("KEYRAFT_PROVIDERS_DIR", providers)];
+    let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &settings).await?;
+    let realm = keyraft.realm("extended", json!({})).await?;
+    let (hook, alice) = (MockHook::start().await?, realm.person("alice").await?);
+    let mappers = hook.claims_beside_script(&realm).await?;
+    let client = json!({ "clientId": "shop", "secret": SECRET, "redirectUris": [CALLBACK], "protocolMappers": mappers });
+    realm.create("/clients", client).await?;
+    let shop = Rp::discover(&realm, "shop", Some(SECRET), CALLBACK).await?;
+
+    let tokens = signed_in(&shop, &mut Agent::new(&keyraft), &alice).await?;
+
+    let request = shop.library.user_info(AccessToken::new(tokens.access().to_owned()), None)?;
+    let claims: CoreUserInfoClaims = request.request_async(&|r| shop.send(r)).await?;
+    let nickname = claims.nickname().and_then(|name| name.get(None)).context("no nickname")?;
+    assert_eq!(nickname.as_str(), format!("ALICE@{}", realm.name()));
+    assert_eq!(claims.zoneinfo().map(|zone| zone.as_str()), Some("Europe/Oslo"));
+    Ok(())
 }

@@ -25,6 +25,7 @@ mod directory;
 mod directory_sync;
 mod eligibility;
 mod email_code;
+mod extensions;
 mod failover;
 mod faults;
 mod first_start;

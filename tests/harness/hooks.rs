@@ -66,6 +66,24 @@ impl MockHook {
         realm.create("/hooks", hook).await.map(drop)
     }
 
+    /// Becomes a claims hook that gives the `zoneinfo` `Europe/Oslo`. Returns its mapper, and one that takes `nickname`
+    /// from the script in `tests/fixtures/bench-providers`.
+    ///
+    /// # Errors
+    /// The server refuses.
+    pub async fn claims_beside_script(&self, realm: &Realm<'_>) -> Result<[Value; 2]> {
+        self.register(realm, "zones", "claims").await?;
+        self.answer(200, json!({"claims": {"zoneinfo": "Europe/Oslo"}}));
+        let mapper = |kind: &str, key: &str, value: &str| {
+            let config = json!({key: value, "access.token.claim": "true", "id.token.claim": "true", "userinfo.token.claim": "true"});
+            json!({"name": value, "protocol": "openid-connect", "protocolMapper": kind, "config": config})
+        };
+        Ok([
+            mapper("keyraft-oidc-claims-hook-mapper", "keyraft.claims.hook", "zones"),
+            mapper("script-bench.js", "claim.name", "nickname"),
+        ])
+    }
+
     /// Gives all further calls one answer.
     pub fn answer(&self, status: u16, body: Value) {
         self.answer_with(move |_| (status, body.clone()));

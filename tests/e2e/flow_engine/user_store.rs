@@ -11,6 +11,7 @@ use super::{
     has_code, realm_with, submit,
 };
 use crate::{
+    console::Console,
     keyraft,
     shop::{Reply, Shop, claims},
 };
@@ -268,5 +269,19 @@ async fn user_store_admits_concurrent_first_logins_of_one_user() -> Result<()> {
         replies.iter().map(|reply| reply.status == 200).collect::<Vec<_>>(),
         [true, true, false, true]
     );
+    Ok(())
+}
+
+#[tokio::test]
+async fn user_store_that_the_console_creates_moves_a_user() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let (realm, hook) = (keyraft.realm("store", json!({})).await?, MockHook::start().await?);
+    hook.register(&realm, "legacy", "user-store").await?;
+    serve(&hook, &json!({}));
+
+    let fields = [("name", "old"), ("config/keyraft.userStore.hook", "legacy")];
+    Console::of(&realm).await?.submit("user-federation/new/keyraft-user-store", &fields).await?;
+
+    assert_eq!(grant(&open_shop(&realm).await?, "old", PASSWORD).await?.status, 200);
     Ok(())
 }

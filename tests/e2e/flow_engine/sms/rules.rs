@@ -2,13 +2,14 @@
 
 use anyhow::{Context as _, Result};
 use keyraft_harness::{
-    Agent, Mailbox,
+    Agent, Mailbox, provider,
     sms::{self, ACTION, Gateway, NUMBER},
 };
 use serde_json::json;
 
 use super::{CODE_FORM, OPTIONAL, begin, enter_code, numbers, person_with_number, post, realm};
 use crate::{
+    brokering::Broker,
     flow_engine::{assert_page, email_code::change_user, has_code, realm_with, submit},
     keyraft,
     shop::{Shop, claims, parameter},
@@ -148,5 +149,31 @@ async fn sms_code_guards_a_password_reset() -> Result<()> {
     assert!(gateway.hook.calls().is_empty(), "a mail scanner causes no SMS");
     assert_page(&submit(&mut agent, &page, &[]).await?, 200, CODE_FORM);
     assert!(enter_code(&mut agent, &page, &gateway).await?.form()?.has("password-new"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn sms_code_guards_the_link_of_a_first_broker_login() -> Result<()> {
+    // The browser flow asks for the code, so a password is not enough even where this flow lacks the step.
+    for step in [", C { R configured, R keyraft-sms-code }", ""] {
+        let tree = format!("A idp-create-user-if-unique, A {{ R idp-username-password-form{step} }}");
+        let keyraft = keyraft().await?;
+        let realm =
+            realm_with(&keyraft, &[("browserFlow", OPTIONAL), ("firstBrokerLoginFlow", &tree)], json!({}))
+                .await?;
+        let (broker, gateway) = (Broker::open(&realm, json!({})).await?, Gateway::start(&realm).await?);
+        let alice = person_with_number(&realm, "alice", NUMBER).await?;
+        let links = realm.path(&format!("/users/{}/federated-identity", alice.id));
+        broker.provider.sign_in_as(provider::person("alice"));
+        let mut agent = broker.agent();
+        let page = broker.sign_in(&mut agent, &[]).await?;
+
+        let page = submit(&mut agent, &page, &[("password", &alice.password)]).await?;
+
+        assert_page(&page, 200, CODE_FORM);
+        assert_eq!(keyraft.read(&links).await?, json!([]));
+        assert!(has_code(&enter_code(&mut agent, &page, &gateway).await?));
+        assert_eq!(keyraft.read(&links).await?.as_array().map(Vec::len), Some(1));
+    }
     Ok(())
 }
