@@ -12,6 +12,7 @@ WORKDIR /source
 COPY Cargo.toml Cargo.lock LICENSE ./
 COPY .cargo .cargo
 COPY crates crates
+COPY docs docs
 COPY migrations migrations
 COPY tests tests
 COPY web web

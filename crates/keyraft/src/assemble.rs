@@ -342,6 +342,7 @@ fn router(config: &Config, core: &Core) -> Router {
         .merge(keyraft_console::admin::router(oidc.clone()))
         .merge(keyraft_console::account::router(oidc))
         .merge(keyraft_console::welcome::router(core.clone(), config.mode == Mode::Dev))
+        .merge(crate::MANUAL.get().copied().map(keyraft_console::manual::router).unwrap_or_default())
         .merge(keyraft_login::branding_images::router(core.clone()))
         .merge(keyraft_web::theme::router())
         .merge(assets::router());

@@ -17,7 +17,7 @@ pub(crate) enum Feature {
     Account,
     /// The account REST API, and the pages with it.
     AccountApi,
-    /// The admin console.
+    /// The admin console and the manual.
     Admin,
     /// The admin REST API, and the console with it.
     AdminApi,
@@ -49,7 +49,7 @@ impl Feature {
             (Self::Account, ["realms", _, "account", rest @ ..]) => wants_page || rest == ["devices"],
             (Self::Admin, ["admin", realm, "console", rest @ ..]) => *realm != "realms" && rest != ["whoami"],
             (Self::AccountApi, ["realms", _, "account", ..])
-            | (Self::Admin, ["admin"])
+            | (Self::Admin, ["admin"] | ["admin", "manual", ..])
             | (Self::AdminApi, ["admin", ..])
             | (
                 Self::DeviceFlow,

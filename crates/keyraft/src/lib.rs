@@ -21,10 +21,16 @@ mod shutdown;
 mod telemetry;
 mod tls;
 
-use std::process::ExitCode;
+use std::{process::ExitCode, sync::OnceLock};
 
-/// Runs the command that the arguments of this process name.
-pub fn run() -> ExitCode {
+use include_dir::Dir;
+
+/// The contents of `docs/`, which only the binary has: a server [in process](in_process) serves no manual.
+static MANUAL: OnceLock<&'static Dir<'static>> = OnceLock::new();
+
+/// Runs the command that the arguments of this process name. `manual` holds the contents of `docs/`.
+pub fn run(manual: &'static Dir<'static>) -> ExitCode {
+    MANUAL.get_or_init(|| manual);
     match commands::run(cli::parse()) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

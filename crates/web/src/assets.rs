@@ -49,6 +49,8 @@ pub enum Asset {
     Htmx,
     /// [`Self::SignInScript`] and the WebAuthn ceremonies, in one file to save a request.
     WebAuthnScript,
+    /// The styles of the manual.
+    ManualStyle,
 }
 
 struct File {
@@ -87,6 +89,7 @@ static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
     let sign_in = [TOKENS, CONTROLS, style!("signin.css")].concat();
     let console = [TOKENS, CONTROLS, style!("console.css")].concat();
     let admin = [&console, style!("admin.css")].concat();
+    let manual = [&console, style!("manual.css")].concat();
     let sign_in_script = include_str!("../../../web/scripts/signin.js");
     vec![
         file("sign-in.css", css, sign_in),
@@ -100,6 +103,7 @@ static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
         file("admin.js", js, ADMIN_SCRIPTS.concat()),
         file("htmx.js", js, include_str!("../../../web/scripts/vendor/htmx.min.js").into()),
         file("webauthn.js", js, [sign_in_script, include_str!("../../../web/scripts/webauthn.js")].concat()),
+        file("manual.css", css, manual),
     ]
 });
 
@@ -210,6 +214,7 @@ mod tests {
             (Asset::AdminScript, "admin.js", 8_192),
             (Asset::Htmx, "htmx.js", 18_432),
             (Asset::WebAuthnScript, "webauthn.js", 5_120),
+            (Asset::ManualStyle, "manual.css", 6_144),
         ];
         assert_eq!(budgets.len(), FILES.len());
         for (asset, name, budget) in budgets {

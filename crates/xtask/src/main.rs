@@ -1,10 +1,11 @@
-//! Development tasks: `cargo xtask test|soak|lint|fix|dependencies|sbom|dist|screenshots|parity|bench`.
+//! Development tasks: `cargo xtask test|soak|lint|fix|dependencies|sbom|dist|book|screenshots|parity|bench`.
 //!
 //! Only `fix`, `screenshots`, `parity run` and `bench --write-docs` change tracked files.
 
 #![expect(clippy::disallowed_methods, reason = "a task serves no requests, so it may block")]
 
 mod bench;
+mod book;
 mod command;
 mod dependency_rules;
 mod dist;
@@ -52,7 +53,9 @@ enum Task {
         #[arg(long)]
         pgo: bool,
     },
-    /// Retake the screenshots in web/shots.
+    /// Build the manual as a static site with search. Needs mdbook.
+    Book,
+    /// Retake the screenshots in docs/images.
     Screenshots,
     /// Compare responses with those recorded from Keycloak.
     Parity {
@@ -76,6 +79,7 @@ fn main() -> ExitCode {
         Task::Dependencies => dependency_rules::run(),
         Task::Sbom => sbom::run(),
         Task::Dist { pgo } => dist::run(pgo),
+        Task::Book => book::run(),
         Task::Screenshots => screenshots::run(),
         Task::Parity { verb } => parity::run(&verb),
         Task::Bench { options } => bench::run(&options),
@@ -109,6 +113,7 @@ mod tests {
         "sbom",
         "dist",
         "dist --pgo",
+        "book",
         "screenshots",
         "parity run URL --areas a,b --only fresh",
         "parity run --nodes 3",

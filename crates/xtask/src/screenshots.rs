@@ -1,4 +1,4 @@
-//! `cargo xtask screenshots`: retakes the images in `web/shots` with the program in `tests/screenshots`.
+//! `cargo xtask screenshots`: retakes the images in `docs/images` with the program in `tests/screenshots`.
 
 use std::process::Command;
 
@@ -15,5 +15,5 @@ pub(crate) fn run() -> Result<()> {
     command::run(&mut cargo(["build", "--workspace", "--bin", "keyraft", "--example", "screenshots"]))?;
     let built = target().join("debug");
     let mut program = Command::new(built.join("examples/screenshots"));
-    command::run(program.arg(built.join("keyraft")).arg(root().join("web/shots")))
+    command::run(program.arg(built.join("keyraft")).arg(root().join("docs/images")))
 }

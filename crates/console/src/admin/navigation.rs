@@ -3,6 +3,7 @@
 use keyraft_core::realm::admin_roles::Permission;
 
 use super::{context::Context, layout, ui::Link};
+use crate::manual;
 
 /// The side column of a page.
 pub(super) struct Navigation {
@@ -47,7 +48,14 @@ impl Navigation {
                     link("Realm settings", "settings"),
                 ],
             ),
-            ("Tools", vec![link("Token inspector", "inspector"), link("Test sign-in", "test-sign-in")]),
+            (
+                "Tools",
+                vec![
+                    link("Token inspector", "inspector"),
+                    link("Test sign-in", "test-sign-in"),
+                    Link::to("Manual", manual::url(&cx.origin, "")),
+                ],
+            ),
             (
                 "Server",
                 vec![

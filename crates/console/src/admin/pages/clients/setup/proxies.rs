@@ -6,7 +6,7 @@ use keyraft_web::{extract::query_value, hostname::is_host};
 use keyraft_wire::oauth::{RedirectUris, redirect_uri};
 
 use super::{copyable, settings};
-use crate::admin::prelude::*;
+use crate::{admin::prelude::*, manual};
 
 /// The id and name of each proxy, with its configuration if the tests run it.
 const PROXIES: [(&str, &str, Option<&str>); 4] = [
@@ -50,7 +50,7 @@ pub(super) fn section(cx: &Context, client: &Client) -> Section {
         .with_all(missing.map(Notice::warning))
         .with(facts)
         .with(Filters::new(cx).facets("proxy", PROXIES.map(|(id, name, _)| (id, name))));
-    let Some(example) = example else { return with_envoy_values(section, &path) };
+    let Some(example) = example else { return with_envoy_values(cx, section, &path) };
     let host = origin.split_once("://").map_or(EXAMPLE_HOST, |(_, host)| host);
     let site = match id {
         "caddy" => origin.as_str(),
@@ -67,9 +67,9 @@ pub(super) fn section(cx: &Context, client: &Client) -> Section {
 }
 
 /// Adds the values for Envoy's external authorization filter. `path` is that of the endpoint.
-fn with_envoy_values(section: Section, path: &str) -> Section {
-    let advice = Text::from("Keyraft is not tested with Envoy. Its documentation has an example in ")
-        + Text::code("docs/guides/forward-auth.md")
+fn with_envoy_values(cx: &Context, section: Section, path: &str) -> Section {
+    let advice = Text::from("Keyraft is not tested with Envoy. The manual has ")
+        + Link::to("an example", manual::url(&cx.origin, "guides/forward-auth.md#envoy"))
         + ", with the headers to pass on. The application must be reachable only through the proxy.";
     section.with(Paragraph::new(advice)).with(copyable([
         ("HTTP filter", "envoy.filters.http.ext_authz".to_owned()),

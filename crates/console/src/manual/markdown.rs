@@ -1,0 +1,98 @@
+//! Reads the manual's Markdown. It is part of the binary and therefore trusted.
+
+use pulldown_cmark::{Alignment, Event, Options, Parser, Tag, TagEnd, html};
+
+/// A rendered page.
+pub(super) struct Document {
+    pub(super) html: String,
+    pub(super) sections: Vec<Section>,
+}
+
+/// A heading, and the text up to the next one.
+pub(super) struct Section {
+    pub(super) heading: String,
+    pub(super) anchor: String,
+    /// The heading and the text in lower case, for searches.
+    pub(super) text: String,
+}
+
+impl Document {
+    pub(super) fn render(markdown: &str) -> Self {
+        let events: Vec<Event<'_>> = Parser::new_ext(markdown, Options::ENABLE_TABLES).collect();
+        let (mut body, mut sections) = (String::new(), Vec::new());
+        for chunk in events.chunk_by(|_, next| !matches!(next, Event::Start(Tag::Heading { .. }))) {
+            let end = chunk.iter().position(|event| matches!(event, Event::End(TagEnd::Heading(_))));
+            let heading = plain_text(&chunk[..end.unwrap_or_default()]);
+            let anchor = anchor(&heading, &sections);
+            let adjusted = chunk.iter().cloned().map(|mut event| {
+                match &mut event {
+                    Event::Start(Tag::Heading { id, .. }) => *id = Some(anchor.clone().into()),
+                    // An alignment becomes an inline style, which the Content Security Policy forbids.
+                    Event::Start(Tag::Table(columns)) => columns.fill(Alignment::None),
+                    _ => {}
+                }
+                event
+            });
+            html::push_html(&mut body, adjusted);
+            sections.push(Section { heading, anchor, text: plain_text(chunk).to_lowercase() });
+        }
+        // A wide table scrolls, also by keyboard.
+        Self { html: body.replace("<table>", "<table tabindex=\"0\">"), sections }
+    }
+
+    pub(super) fn title(&self) -> &str {
+        self.sections.first().map_or("", |section| &section.heading)
+    }
+}
+
+fn plain_text(events: &[Event<'_>]) -> String {
+    let mut plain = String::new();
+    for event in events {
+        match event {
+            Event::Text(text) | Event::Code(text) => plain.push_str(text),
+            Event::SoftBreak | Event::Start(Tag::Paragraph | Tag::Item | Tag::TableCell) => plain.push(' '),
+            _ => {}
+        }
+    }
+    plain
+}
+
+/// Returns the anchor that GitHub and `mdbook` give a heading.
+fn anchor(heading: &str, earlier: &[Section]) -> String {
+    let mut slug = heading.to_lowercase().replace(' ', "-");
+    slug.retain(|character| character.is_alphanumeric() || matches!(character, '-' | '_'));
+    let (mut anchor, mut repeats) = (slug.clone(), 0);
+    while earlier.iter().any(|section| section.anchor == anchor) {
+        repeats += 1;
+        anchor = format!("{slug}-{repeats}");
+    }
+    anchor
+}
+
+/// A part of the table of contents.
+pub(super) struct Part<'a> {
+    pub(super) title: &'a str,
+    pub(super) chapters: Vec<Chapter<'a>>,
+    pub(super) is_current: bool,
+}
+
+pub(super) struct Chapter<'a> {
+    pub(super) title: &'a str,
+    pub(super) path: &'a str,
+    pub(super) is_nested: bool,
+    pub(super) is_current: bool,
+}
+
+/// Reads `mdbook`'s `SUMMARY.md`, and marks the page at the path `current`.
+pub(super) fn parts<'a>(summary: &'a str, current: &str) -> Vec<Part<'a>> {
+    let chapter = |line: &'a str| {
+        let (title, path) = line.trim().strip_prefix("- [")?.strip_suffix(')')?.rsplit_once("](")?;
+        Some(Chapter { title, path, is_nested: line.starts_with(' '), is_current: path == current })
+    };
+    let part = |text: &'a str| {
+        let chapters: Vec<Chapter<'a>> = text.lines().filter_map(chapter).collect();
+        let is_current = chapters.iter().any(|chapter| chapter.is_current);
+        Some(Part { title: text.lines().next()?, chapters, is_current })
+    };
+    summary.split("\n# ").skip(1).filter_map(part).collect()
+}
