@@ -60,6 +60,7 @@ mod representation;
 mod role_mappings;
 mod roles;
 mod routes;
+mod scim_tokens;
 mod scope_lists;
 mod scope_mappings;
 mod server_info;

@@ -40,6 +40,9 @@ fn document() -> Value {
         let body = match described.or(updated) {
             Some(described) => described.body,
             None if (route.method, route.path) == ("POST", "~/branding/images") => Body::Binary,
+            None if (route.method, route.path) == ("POST", "~/scim-tokens") => {
+                Body::Object("ScimTokenRepresentation")
+            }
             None if route.path.starts_with("~/webhooks") || route.path.starts_with("~/hooks") => {
                 endpoint_body(route)
             }

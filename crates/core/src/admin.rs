@@ -39,6 +39,7 @@ pub mod references;
 pub mod revisions;
 pub mod role_lists;
 pub mod roles;
+pub mod scim_tokens;
 pub mod second_factor;
 pub mod session_lists;
 pub mod user_jobs;

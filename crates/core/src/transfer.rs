@@ -7,6 +7,7 @@ pub mod migrate;
 pub mod new_realm;
 pub mod realm_data;
 pub mod realm_defaults;
+mod scim_tokens;
 
 use crate::{Core, admin::Administration};
 

@@ -66,6 +66,7 @@ named_enum! {
         Revision = "revision",
         Role = "role",
         SamlProvider = "SAML provider",
+        ScimToken = "SCIM token",
         Scope = "scope",
         Session = "session",
         Step = "step",

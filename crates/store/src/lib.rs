@@ -63,6 +63,7 @@ pub mod resource_servers;
 pub mod revisions;
 pub mod role_lists;
 pub mod roles;
+pub mod scim_tokens;
 pub mod server_state;
 pub mod sessions;
 pub mod user_jobs;
@@ -126,6 +127,7 @@ pub fn statements() -> Vec<Sql> {
         revisions::ALL,
         role_lists::ALL,
         roles::ALL,
+        scim_tokens::ALL,
         server_state::ALL,
         user_jobs::ALL,
         user_jobs::rows::ALL,

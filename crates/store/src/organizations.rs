@@ -103,7 +103,7 @@ pub async fn update(tx: &Tx, realm: &RealmId, organization: &Organization, ver: 
     row.int(UPDATE, 0)
 }
 
-/// Deletes an organization with its invitations, and returns whether it existed.
+/// Deletes an organization with its invitations and SCIM tokens, and returns whether it existed.
 ///
 /// Its members remain as users, and the references in their documents have no effect. A long member list is deleted
 /// later by [`sweep()`].
@@ -113,6 +113,7 @@ pub async fn update(tx: &Tx, realm: &RealmId, organization: &Organization, ver: 
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &OrganizationId) -> Result<bool, Error> {
     tx.exec(DELETE_DOMAINS, args![realm.as_str(), id.as_str()]).await?;
     sweep::begin(tx, realm, id).await?;
+    crate::scim_tokens::delete_of(tx, realm, id).await?;
     Rows::Invitations.delete_all(tx, realm, id.as_str()).await?;
     tx.changed_part(realm.as_str(), id.as_str());
     Ok(tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0)

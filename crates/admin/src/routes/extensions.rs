@@ -1,14 +1,18 @@
 //! Operations for Keycloak's admin console, user storage and workflows, and for Keyraft's branding,
-//! user jobs, hooks and webhooks.
+//! SCIM tokens, user jobs, hooks and webhooks.
 
 use super::{Route, routes};
-use crate::{branding, hooks, ui_ext, user_jobs, user_storage, webhooks};
+use crate::{branding, hooks, scim_tokens, ui_ext, user_jobs, user_storage, webhooks};
 
 routes! {
     GET "~/branding/images" AnyAdmin => branding::list;
     POST "~/branding/images" ManageBrandingImages => branding::upload;
     GET "~/branding/images/{id}" AnyAdmin => branding::read;
     DELETE "~/branding/images/{id}" ManageBrandingImages => branding::remove;
+    GET "~/scim-tokens" ViewRealm => scim_tokens::list;
+    POST "~/scim-tokens" ManageRealm => scim_tokens::create;
+    GET "~/scim-tokens/{id}" ViewRealm => scim_tokens::read;
+    DELETE "~/scim-tokens/{id}" ManageRealm => scim_tokens::revoke;
     GET "~/ui-ext/authentication-management/flows" ViewRealm => ui_ext::flows;
     GET "~/ui-ext/authentication-management/required-actions" ViewRealm => ui_ext::required_actions;
     GET "~/ui-ext/authentication-management/{type}/{id}" ViewRealm => ui_ext::used;

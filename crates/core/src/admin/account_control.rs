@@ -266,7 +266,7 @@ impl Administration<'_> {
         group: &GroupId,
     ) -> Result<(), Error> {
         let is_member = |record: &UserRecord| {
-            record.groups.iter().flat_map(|id| realm.groups.with_ancestors(id)).any(|of| of.id == *group)
+            record.groups.iter().flat_map(|id| realm.tree_of(id).with_ancestors(id)).any(|of| of.id == *group)
         };
         self.require_control_of(actor, realm, &is_member).await
     }

@@ -77,8 +77,13 @@ impl<'a> Tree<'a> {
         }
     }
 
+    /// The tree whose permissions apply. A SCIM token has none on its organization, and is checked on the group itself.
+    fn for_permissions(self, actor: &Actor) -> Self {
+        if actor.is_provisioner() { Self::Realm } else { self }
+    }
+
     fn require(self, actor: &Actor, realm: &RealmView, group: Option<&GroupId>) -> Result<(), Error> {
-        match self {
+        match self.for_permissions(actor) {
             Self::Realm => actor.require(
                 realm,
                 Permission::ManageUsers,
@@ -266,6 +271,10 @@ impl Administration<'_> {
         let tree = Tree::of(realm, Some(id));
         tree.require(actor, realm, Some(id))?;
         may_delete(realm, id, actor)?;
+        // A SCIM token must not end an administrator's membership.
+        if actor.is_provisioner() {
+            self.require_control_of_members(actor, realm, id).await?;
+        }
         check_move(realm, id, None, actor)?;
         self.require_control_of_subgroup(actor, realm, id, realm.tree_of(id).subtree(id)).await?;
         self.require_deletable(actor, realm, &Names::of_group(&self.store, realm, group).await?, &[]).await?;

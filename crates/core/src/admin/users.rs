@@ -16,8 +16,8 @@ use std::borrow::Cow;
 
 use keyraft_crypto::Secret;
 use keyraft_model::{
-    ClientUuid, Conflict, Credential, EntityKind, Group, GroupId, MultiAttributes, Operation, ResourceType,
-    UnixMs, User, UserId, action_id::UPDATE_PASSWORD, credential_type::PASSWORD, text as fold,
+    ClientUuid, Conflict, Credential, EntityKind, Group, GroupId, Membership, MultiAttributes, Operation,
+    ResourceType, UnixMs, User, UserId, action_id::UPDATE_PASSWORD, credential_type::PASSWORD, text as fold,
     user_attribute,
 };
 use keyraft_store::{Source, credentials, users};
@@ -118,6 +118,8 @@ impl Administration<'_> {
             required_actions: known_actions(realm, input.required_actions.as_deref().unwrap_or_default()),
             ..User::default()
         };
+        user.organizations
+            .extend(actor.organization().map(|id| Membership { id: id.clone(), managed: true }));
         user_profile::set_values(&mut user, values);
         let identities = input.federated_identities.as_deref().unwrap_or_default();
         for identity in identities.iter().filter_map(FederatedIdentityInput::to_identity) {
@@ -386,6 +388,9 @@ fn may_have_credentials(user: &User) -> Result<(), Error> {
 
 /// Checks that the actor may manage all users, or else the members of every group of the new user, who needs one.
 fn require_creator(actor: &Actor, realm: &RealmView, input: &UserInput) -> Result<(), Error> {
+    if actor.is_provisioner() {
+        return actor.require(realm, Permission::CreateUsers, Resource::AllUsers);
+    }
     let paths = input.groups.as_deref().unwrap_or_default();
     let takes_members = |path: &String| {
         let group = realm.groups.find_by_path(path);

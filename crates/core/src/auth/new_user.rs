@@ -9,7 +9,7 @@ use keyraft_federation::identity::BrokeredIdentity;
 use keyraft_model::{
     Conflict, Credential, EntityKind, IdentityProvider, Invitation, User, credential_type::PASSWORD,
 };
-use keyraft_store::{Tx, credentials, invitations, role_lists, users};
+use keyraft_store::{Tx, credentials, invitations, organizations, role_lists, users};
 
 use crate::{
     Core, Error, RealmView, RolesOf, UserRecord,
@@ -55,7 +55,16 @@ impl Origin<'_> {
             Self::Broker(provider, identity) => {
                 require_unlinked(tx, realm, provider, identity, &user.id).await
             }
-            Self::Administrator(..) | Self::Registration(None) | Self::Directory => Ok(()),
+            Self::Administrator(actor, _) => {
+                // A managed member must not outlive an organization that is being deleted.
+                if let Some(id) = actor.organization() {
+                    organizations::find(tx, &realm.id, id)
+                        .await?
+                        .ok_or(Error::NotFound(EntityKind::Organization))?;
+                }
+                Ok(())
+            }
+            Self::Registration(None) | Self::Directory => Ok(()),
         }
     }
 }

@@ -162,17 +162,28 @@ pub(crate) fn of_administrator(
     now: UnixMs,
 ) -> Requester {
     let client = &principal.client;
-    let mut requester = of_user(realm, user, Some(client), now);
+    let mut requester = of_possible_administrator(realm, user, Some(client), now);
     let optional = realm
         .scopes_of(&client.client.optional_client_scopes)
         .filter(|scope| principal.scopes.contains(&scope.name));
     let granted = realm.scopes_of(&client.client.default_client_scopes).chain(optional);
     requester.client_scopes = granted.map(|scope| scope.id.clone()).collect();
+    requester
+}
+
+/// A user with all their roles and the claims that admin permissions can test.
+pub(crate) fn of_possible_administrator(
+    realm: &RealmView,
+    user: &UserRecord,
+    client: Option<&ClientView>,
+    now: UnixMs,
+) -> Requester {
+    let mut requester = of_user(realm, user, client, now);
     requester.has_partial_claims = true;
     // A policy names the claims of a token. Stored attributes do not stand in for them: users may edit their own.
     requester.claims = single_values([
         ("sub", Some(user.user.id.to_string())),
-        (CLIENT_CLAIM, Some(client.client.client_id.clone())),
+        (CLIENT_CLAIM, client.map(|view| view.client.client_id.clone())),
         (USERNAME_CLAIM, Some(user.user.username.clone())),
         ("email", user.user.email.clone()),
         ("given_name", user.user.first_name.clone()),

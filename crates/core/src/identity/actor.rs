@@ -19,6 +19,7 @@
 mod delegation;
 mod guarded;
 mod management;
+mod provisioner;
 pub mod registration;
 mod target;
 
@@ -68,6 +69,8 @@ enum Kind {
     User(UserId),
     /// A caller of the client registration endpoint, with the token that it presented.
     Registrant(Option<self::registration::RegistrationToken>),
+    /// A directory that presented a SCIM token.
+    Provisioner(Arc<self::provisioner::Provisioner>),
     /// The server itself or its operator.
     System,
 }
@@ -149,8 +152,16 @@ impl Actor {
 
     /// The identity that admin events record; `None` for an actor that causes none.
     pub(crate) fn auth_details(&self) -> Option<AuthDetails> {
-        let Kind::Administrator(details) = &self.kind else { return None };
-        Some(AuthDetails { ip_address: self.request.ip.clone(), ..details.clone() })
+        let details = match &self.kind {
+            Kind::Administrator(details) => details.clone(),
+            Kind::Provisioner(own) => AuthDetails {
+                realm_id: self.realm.clone(),
+                user_id: own.token.id.as_str().into(),
+                ..AuthDetails::default()
+            },
+            _ => return None,
+        };
+        Some(AuthDetails { ip_address: self.request.ip.clone(), ..details })
     }
 
     pub(crate) fn acts_in(&self, realm: &RealmView) -> bool {
@@ -312,7 +323,7 @@ impl Core {
         Ok(Actor { roles: held.roles(id), held, admin_roles, delegation, ..Actor::new(kind, id.clone()) })
     }
 
-    /// Checks that the actor has `permission` for the user with that id. The user is read only if a grant must decide.
+    /// Checks that the actor has `permission` for the user with that id. The user is read only if roles do not decide.
     pub(crate) async fn require_user(
         &self,
         actor: &Actor,
@@ -320,7 +331,7 @@ impl Core {
         permission: Permission,
         user: &UserId,
     ) -> Result<(), Error> {
-        if actor.has(permission) || !actor.has_grants() {
+        if !actor.is_provisioner() && (actor.has(permission) || !actor.has_grants()) {
             return actor.require(realm, permission, Resource::User(user));
         }
         let record = Box::pin(self.user(realm, user)).await?;
@@ -335,7 +346,7 @@ impl Core {
         permission: Permission,
         user: &UserId,
     ) -> Result<(), Error> {
-        if actor.has_grants() {
+        if actor.has_grants() || actor.is_provisioner() {
             self.require_user(actor, realm, permission, user).await
         } else {
             actor.require_or_self(realm, permission, user)

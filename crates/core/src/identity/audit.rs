@@ -13,7 +13,7 @@ use std::{
     sync::atomic::{AtomicBool, Ordering},
 };
 
-use keyraft_model::{AdminEvent, Attributes, JsonObject, Operation, Realm, RealmId, ResourceType};
+use keyraft_model::{AdminEvent, Attributes, JsonObject, Operation, Realm, RealmId, ResourceType, ScimToken};
 use keyraft_store::{Error as StoreError, Tx, admin_events, revisions, webhook_messages};
 use serde_json::Value;
 
@@ -103,6 +103,7 @@ impl Actor {
             return self.without_event(realm);
         };
         let path = self.request().resource_path.clone().unwrap_or_else(|| path.to_string());
+        let token = self.token_name().map(|name| (ScimToken::EVENT_DETAIL.to_owned(), name.to_owned()));
         let event = AdminEvent {
             id: keyraft_crypto::random::uuid(),
             realm_id: realm.id.clone(),
@@ -110,6 +111,7 @@ impl Actor {
             operation_type: operation.to_string(),
             resource_type: resource.to_string(),
             resource_path: Some(path).filter(|path| !path.is_empty()),
+            details: token.into_iter().collect(),
             ..AdminEvent::default()
         };
         Audit {
@@ -173,6 +175,7 @@ impl Audit {
                 let omitted = [
                     crate::realm::event_senders::ATTRIBUTE_PREFIX,
                     keyraft_model::branding::IMAGE_DATA_PREFIX,
+                    ScimToken::ATTRIBUTE_PREFIX,
                 ];
                 map.retain(|name, _| {
                     attributes::prefix_of(name).is_none()

@@ -2,7 +2,7 @@
 
 use keyraft_model::{
     ClientScope, Group, GroupId, IdentityProvider, ListKey, Organization, OrganizationId, User,
-    organization::specificity,
+    organization::{is_in_domain, specificity},
 };
 use keyraft_store::realm_journal::Delta;
 use rpds::HashTrieMapSync;
@@ -103,13 +103,30 @@ impl Organizations {
 
     /// Returns the enabled organization with the most specific domain for an email address, and of equals the last by name.
     pub(crate) fn find_by_email(&self, email: &str) -> Option<&Organization> {
-        let host = email.rsplit_once('@')?.1.to_lowercase();
+        let enabled = self.with_domain_of(email).into_iter().filter(|one| one.enabled);
+        enabled.max_by_key(|one| (one.domain_of(email).map(specificity), &one.name))
+    }
+
+    /// Whether an organization has a more specific domain for an email address than any other, enabled or not.
+    pub(crate) fn owns_address(&self, id: &OrganizationId, email: &str) -> bool {
+        let rank = |one: &Organization| {
+            let matching = one.domains.iter().filter(|domain| is_in_domain(email, &domain.name));
+            // An exact domain outranks every wildcard.
+            matching.map(|domain| (!domain.name.starts_with('*'), specificity(&domain.name))).max()
+        };
+        let own = self.find(id).and_then(rank);
+        own.is_some()
+            && self.with_domain_of(email).into_iter().all(|other| other.id == *id || rank(other) < own)
+    }
+
+    fn with_domain_of(&self, email: &str) -> Vec<&Organization> {
+        let Some((_, host)) = email.rsplit_once('@') else { return Vec::new() };
+        let host = host.to_lowercase();
         let parents = host.rmatch_indices('.').take(MAX_LABELS).map(|(dot, _)| format!("*{}", &host[dot..]));
         let ids = parents
             .chain([format!("*.{host}"), host.clone()])
             .flat_map(|domain| self.by_domain.find(&domain));
-        let enabled = ids.filter_map(|id| self.find(id)).filter(|one| one.enabled);
-        enabled.max_by_key(|one| (one.domain_of(email).map(specificity), &one.name))
+        ids.filter_map(|id| self.find(id)).collect()
     }
 
     /// Returns a user's organizations, sorted by name.

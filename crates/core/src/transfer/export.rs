@@ -179,7 +179,8 @@ async fn read_rest(tx: &Tx, parts: RealmParts, scope: UserScope) -> Result<Realm
             crate::storage::images::find(tx, realm, id).await?.map(|image| (image, UnixMs::default())),
         );
     }
-    Ok(RealmData { parts, clients: images, users: people, images: used, ..RealmData::default() })
+    let scim_tokens = keyraft_store::scim_tokens::list(tx, realm).await?;
+    Ok(RealmData { parts, clients: images, users: people, images: used, scim_tokens, ..RealmData::default() })
 }
 
 async fn all_users(tx: &Tx, realm: &RealmId) -> Result<Vec<UserData>, StoreError> {

@@ -2,9 +2,9 @@
 
 use keyraft_crypto::Secret;
 use keyraft_model::{
-    Client, Consent, Credential, GroupId, JsonObject, Realm, RoleId, UnixMs, User, script::Catalog,
+    Client, Consent, Credential, GroupId, JsonObject, Realm, RoleId, ScimToken, UnixMs, User, script::Catalog,
 };
-use keyraft_store::{Error, RealmParts, Tx, clients, realm_parts, users, users::NewUser};
+use keyraft_store::{Error, RealmParts, Tx, clients, realm_parts, scim_tokens, users, users::NewUser};
 
 use crate::{
     authorization::resource_servers::settings,
@@ -27,6 +27,8 @@ pub struct RealmData {
     pub users: Vec<UserData>,
     /// Branding images, each with the time from which it counts as used.
     pub images: Vec<(Image, UnixMs)>,
+    /// The tokens of the SCIM server.
+    pub scim_tokens: Vec<ScimToken>,
     /// The scripts of the server that imports it.
     pub scripts: Catalog,
 }
@@ -69,6 +71,9 @@ impl RealmData {
             .map(|(client, entry)| (&**client, entry.scope_mappings.as_slice()))
             .collect();
         clients::insert_all(tx, realm, &all).await?;
+        for token in &self.scim_tokens {
+            scim_tokens::insert(tx, realm, token).await?;
+        }
         for (image, used) in &self.images {
             images::insert(tx, realm, image, "", *used).await?;
         }

@@ -160,7 +160,7 @@ fn require_manager<'a>(
     group: &'a GroupId,
 ) -> Result<Tree<'a>, Error> {
     let tree = Tree::of(realm, Some(group));
-    match tree {
+    match tree.for_permissions(actor) {
         Tree::Realm => actor.require(realm, Permission::ManageGroupMembership, Resource::Group(group))?,
         Tree::Organization(id) => {
             actor.require(realm, Permission::ManageMembers, Resource::Organization(&id.into()))?;
@@ -177,7 +177,7 @@ fn require_viewer(
     group: &GroupId,
     of_organization: Permission,
 ) -> Result<(), Error> {
-    match Tree::of(realm, Some(group)) {
+    match Tree::of(realm, Some(group)).for_permissions(actor) {
         Tree::Realm => actor.require(realm, Permission::ViewUsers, Resource::Group(group)),
         Tree::Organization(id) => actor.require(realm, of_organization, Resource::Organization(&id.into())),
     }

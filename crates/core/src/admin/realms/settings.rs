@@ -212,6 +212,7 @@ fn update_attributes(realm: &mut Realm, input: &RealmInput) -> Result<(), Error>
         realm.attributes = attributes.to_attributes();
         // Tools replay exports as updates. These would put the secrets of endpoints into the realm's representation.
         realm.attributes.retain(|name, _| crate::realm::endpoints::attributes::prefix_of(name).is_none());
+        realm.attributes.retain(|name, _| !name.starts_with(keyraft_model::ScimToken::ATTRIBUTE_PREFIX));
     }
     for (name, first) in DEFAULT_ATTRIBUTES {
         let submitted = input.attributes.as_ref().and_then(|attributes| attributes.0.get(name)?.as_deref());

@@ -51,6 +51,9 @@ impl Actor {
 
     /// Whether the actor has `permission` for a resource of `realm`, by a role or by a grant.
     pub fn may(&self, realm: &RealmView, permission: Permission, resource: Resource<'_>) -> bool {
+        if self.is_provisioner() {
+            return self.acts_in(realm) && self.may_provision(realm, permission, resource);
+        }
         // In version 1, `user-impersonated` also binds the holders of the role.
         let is_restrictable = self.has_grants()
             && matches!((permission, resource), (Permission::Impersonate, Resource::UserRecord(_)));

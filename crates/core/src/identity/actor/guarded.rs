@@ -3,6 +3,7 @@
 //! A role, group, user or client that a policy names carries the permissions that apply the policy. It is guarded like an
 //! admin role from a caller who lacks one of them.
 
+mod delegates;
 mod gains;
 
 use std::collections::HashSet;
@@ -14,6 +15,7 @@ use keyraft_model::{
     claim_path,
 };
 
+pub(super) use self::delegates::Delegates;
 use super::Actor;
 use crate::{
     Core, Error, RealmView, UserRecord,
@@ -61,6 +63,13 @@ impl Named {
             }
             _ => {}
         }
+    }
+
+    /// Whether the user or one of their groups or roles is named.
+    fn has_user(&self, realm: &RealmView, record: &UserRecord) -> bool {
+        self.users.contains(&record.user.id)
+            || record.groups.iter().any(|id| self.has_group(realm, id))
+            || authz::held_roles(realm, record).iter().any(|role| self.roles.contains(&role.id))
     }
 
     fn has_group(&self, realm: &RealmView, id: &GroupId) -> bool {
@@ -112,16 +121,17 @@ impl Core {
             .map(|(_, set)| Guarded::of(&set, set.policies().filter(|policy| policy.rule.is_permission())));
         let named = guarded.unwrap_or_default().admitted;
         let admin_roles = &self.management(realm).await?.admin_roles;
-        let is_privileged = |role: &&Role| admin_roles.of(role).is_some() || named.roles.contains(&role.id);
-        Ok(named.users.contains(&record.user.id)
-            || record.groups.iter().any(|id| named.has_group(realm, id))
-            || authz::held_roles(realm, record).iter().any(is_privileged))
+        let is_privileged = |role: &&Role| admin_roles.of(role).is_some();
+        Ok(named.has_user(realm, record) || authz::held_roles(realm, record).iter().any(is_privileged))
     }
 }
 
 impl Actor {
-    /// `None` for an actor without grants, and for `manage-realm`, which may rewrite the policies.
+    /// `None` without fine-grained permissions, and for `manage-realm`, which may rewrite the policies.
     fn guarded(&self, realm: &RealmView) -> Option<&Guarded> {
+        if let Some(own) = self.as_provisioner() {
+            return own.delegates.as_ref().map(|delegates| &delegates.guarded);
+        }
         let delegation = self.delegation.as_ref().filter(|_| !self.has(Permission::ManageRealm))?;
         let set = delegation.grants.policies();
         Some(delegation.guarded.get_or_init(|| {
@@ -145,6 +155,9 @@ impl Actor {
 
     /// Whether another user may have a fine-grained permission that the actor lacks.
     pub(super) fn is_guarded_user(&self, realm: &RealmView, record: &UserRecord) -> bool {
+        if let Some(own) = self.as_provisioner() {
+            return own.delegates.as_ref().is_some_and(|delegates| delegates.include(realm, record));
+        }
         let (Some(Guarded { admitted, .. }), Some(delegation)) = (self.guarded(realm), &self.delegation)
         else {
             return false;

@@ -44,6 +44,7 @@ impl Actor {
                 Ok(RegistrationCaller::Own { id, introduced: *introduced })
             }
             Kind::Administrator(_) | Kind::System => Ok(RegistrationCaller::Bearer),
+            Kind::Provisioner(_) => Err(Error::Denied("a SCIM token cannot register clients")),
             Kind::User(_) => Err(Error::Denied("self-service cannot register clients")),
         }
     }

@@ -30,6 +30,10 @@ pub(super) fn settings(data: &RealmData, options: Options) -> Result<JsonObject,
     let images = data.images.iter().filter(|(image, _)| used.contains(&image.id));
     realm.attributes.extend(images.map(|(image, _)| image.to_attribute()));
     let is_masked = options.secrets == Secrets::Masked;
+    crate::transfer::scim_tokens::export(
+        &mut realm.attributes,
+        if is_masked { &[] } else { &data.scim_tokens },
+    );
     realm.attributes.extend(crate::realm::endpoints::attributes::export(&data.parts.components, is_masked));
     if is_masked {
         realm.visit_secrets(&mut |_, text| mask(text));

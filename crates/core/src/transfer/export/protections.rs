@@ -24,7 +24,8 @@ const OWN_KEYS: &str = "keyraft.";
 const OWN_PROVIDERS: &str = "keyraft-";
 
 /// The starts of the keys whose loss admits nobody.
-const HARMLESS: [&str; 16] = [
+const HARMLESS: [&str; 17] = [
+    keyraft_model::ScimToken::ATTRIBUTE_PREFIX,
     branding::PREFIX,
     broker_config::APP_IDS.key,
     broker_config::TRUST_USERNAME.key,

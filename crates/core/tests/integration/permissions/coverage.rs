@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 /// The public operations of `core::admin` that take no actor. None of them changes anything for an administrator.
-const WITHOUT_ACTOR: [&str; 16] = [
+const WITHOUT_ACTOR: [&str; 17] = [
     // Builds an actor.
     "read_registration_token",
+    "scim_token_actor",
     // Lookups that login, the account pages or representations need.
     "always_shown_clients",
     "check_new_email",

@@ -12,6 +12,7 @@ use keyraft_core::{
         hooks::HookInput,
         identity_providers::{IdentityProviderInput, IdentityProviderMapperInput},
         realms::{Cache, RealmDocument, RealmInput, RealmPatch},
+        scim_tokens::ScimTokenInput,
         webhooks::{MessageState, WebhookInput},
     },
     identity::actor::Actor,
@@ -67,6 +68,10 @@ async fn realm_operations_deny_unprivileged_actors() {
         write create_component(realm, &ComponentInput::default());
         write update_component(realm, component, &ComponentInput::default());
         write delete_component(realm, component);
+        write create_scim_token(realm, &ScimTokenInput::default());
+        read list_scim_tokens(realm);
+        read scim_token(realm, "id");
+        write revoke_scim_token(realm, "id");
         write cluster_status(realm);
         read list_risky_clients(realm, ClientRisk::ImplicitFlow);
         read find_client_mapper(realm, "id");

@@ -185,6 +185,7 @@ fn wanted(realm: &Desired, has: &Value) -> Value {
         let prefixes = [
             realm_attribute::BROWSER_HEADER_PREFIX,
             IMAGE_DATA_PREFIX,
+            keyraft_model::ScimToken::ATTRIBUTE_PREFIX,
             Webhook::PREFIX,
             Hook::PREFIX,
             "client-policies.",

@@ -73,12 +73,16 @@ impl Actor {
     }
 
     /// Refuses a new or changed user, even the actor's own, who would gain a fine-grained permission that the actor lacks.
+    /// For a SCIM token, refuses any user who is or would be beyond its limits.
     pub(crate) fn require_no_gain(
         &self,
         realm: &RealmView,
         before: Option<&UserRecord>,
         after: &UserRecord,
     ) -> Result<(), Error> {
+        if let Some(own) = self.as_provisioner() {
+            return own.check_user(self, realm, before, after);
+        }
         let held = before.map(|record| self.advantages(realm, record, None)).unwrap_or_default();
         if self.advantages(realm, after, None).iter().all(|permission| held.contains(permission)) {
             return Ok(());

@@ -1,0 +1,169 @@
+//! The actor of a SCIM token, which manages the ordinary users and groups of a realm or of one organization.
+//!
+//! It holds no privilege and lacks every fine-grained permission, so the guards against privilege escalation keep every
+//! role and group that grants one out of its reach. Beyond that, it changes nothing at all about an administrator.
+
+use std::sync::Arc;
+
+use keyraft_model::{GroupId, OrganizationId, ScimToken, UnixMs, User, user_attribute};
+
+use super::{Actor, Kind, Resource, guarded::Delegates};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    identity::{memberships::may_join, names::SERVICE_ACCOUNT},
+    realm::{
+        admin_roles::{AdminRole, Permission},
+        organization_index::of_group,
+    },
+    representation::merge::invalid,
+};
+
+/// A verified token, with the facts about its realm that limit it.
+#[derive(Debug)]
+pub(super) struct Provisioner {
+    pub(super) token: ScimToken,
+    /// `None` if the realm has no fine-grained permissions.
+    pub(super) delegates: Option<Delegates>,
+    /// The attributes by which the realm's flows identify a user or decide on a login.
+    sign_in_attributes: Vec<String>,
+}
+
+impl Core {
+    /// The actor for a verified token of `realm`.
+    pub(crate) async fn provisioner(
+        &self,
+        realm: &RealmView,
+        token: ScimToken,
+        sign_in_attributes: Vec<String>,
+        now: UnixMs,
+    ) -> Result<Actor, Error> {
+        // Lists skip their restriction for the holder of a role, so a confined token has none.
+        let roles = token.organization_id.is_none().then_some(AdminRole::ManageUsers).into_iter().collect();
+        let admin_roles = Arc::clone(&self.management(realm).await?.admin_roles);
+        let delegates = self.admin_policies(realm).await?.map(|(_, set)| Delegates::of(set, now));
+        let kind = Kind::Provisioner(Arc::new(Provisioner { token, delegates, sign_in_attributes }));
+        Ok(Actor { roles, admin_roles, ..Actor::new(kind, realm.id.clone()) })
+    }
+}
+
+impl Actor {
+    pub(super) fn as_provisioner(&self) -> Option<&Provisioner> {
+        if let Kind::Provisioner(own) = &self.kind { Some(own) } else { None }
+    }
+
+    /// Whether the actor is a SCIM token.
+    pub fn is_provisioner(&self) -> bool {
+        self.as_provisioner().is_some()
+    }
+
+    /// The name of the actor's SCIM token.
+    pub(crate) fn token_name(&self) -> Option<&str> {
+        Some(&self.as_provisioner()?.token.name)
+    }
+
+    /// The organization to whose managed members and groups the actor is confined.
+    pub fn organization(&self) -> Option<&OrganizationId> {
+        self.as_provisioner()?.token.organization_id.as_ref()
+    }
+
+    /// The parent of the top-level groups that the actor creates; `None` for the realm's.
+    pub fn group_root(&self) -> Option<GroupId> {
+        self.organization().map(|id| id.as_str().into())
+    }
+
+    /// Decides every permission of a provisioner.
+    pub(super) fn may_provision(
+        &self,
+        realm: &RealmView,
+        permission: Permission,
+        resource: Resource<'_>,
+    ) -> bool {
+        use Permission as P;
+        use Resource as R;
+        match (permission, resource) {
+            (P::QueryUsers | P::CreateUsers | P::ViewProfile, R::AllUsers)
+            | (P::QueryGroups, R::AllGroups) => true,
+            (_, R::AllUsers | R::AllGroups) | (P::ViewUsers, R::Realm) => self.has(permission),
+            (P::ViewUsers, R::UserRecord(record)) => self.reaches_user(&record.user),
+            (P::ManageUsers | P::ManageGroupMembership | P::ResetPassword, R::UserRecord(record)) => {
+                self.controls(realm, record)
+            }
+            (P::ViewGroups | P::ViewUsers, R::Group(id)) => self.reaches_group(realm, id),
+            (P::ManageGroupMembership, R::Group(id)) => {
+                self.reaches_group(realm, id) && may_join(realm, id, self)
+            }
+            (P::ManageUsers, R::Group(id)) => {
+                self.group_root().as_ref() == Some(id)
+                    || (self.reaches_group(realm, id)
+                        && realm.tree_of(id).subtree(id).iter().all(|below| may_join(realm, below, self)))
+            }
+            _ => false,
+        }
+    }
+
+    fn reaches_user(&self, user: &User) -> bool {
+        user.service_account_client.is_none()
+            && self.organization().is_none_or(|id| user.membership(id).is_some_and(|own| own.managed))
+    }
+
+    fn reaches_group(&self, realm: &RealmView, group: &GroupId) -> bool {
+        match self.organization() {
+            Some(id) => of_group(realm, group) == Some(id.as_str()),
+            None => realm.groups.find(group).is_some(),
+        }
+    }
+
+    fn controls(&self, realm: &RealmView, record: &UserRecord) -> bool {
+        self.reaches_user(&record.user) && self.has_all_permissions_of_user(realm, record)
+    }
+}
+
+impl Provisioner {
+    /// Checks a new or changed user.
+    pub(super) fn check_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        before: Option<&UserRecord>,
+        after: &UserRecord,
+    ) -> Result<(), Error> {
+        if !before.into_iter().chain([after]).all(|record| actor.controls(realm, record)) {
+            return Err(Error::Denied("a SCIM token cannot create or change an administrator"));
+        }
+        let nobody = User::default();
+        let (before, after) = (before.map_or(&nobody, |record| &record.user), &after.user);
+        // Prevents posing as a client to applications that go by the username.
+        if before.username != after.username && after.username.starts_with(SERVICE_ACCOUNT) {
+            return Err(invalid(user_attribute::USERNAME, "The username is reserved for a service account"));
+        }
+        self.token.organization_id.as_ref().map_or(Ok(()), |id| self.check_member(realm, id, before, after))
+    }
+
+    /// Prevents account pre-hijacking: an outsider's logins and invitations would lead to a member who has their address,
+    /// their identity at a provider or the attribute that identifies them.
+    fn check_member(
+        &self,
+        realm: &RealmView,
+        id: &OrganizationId,
+        before: &User,
+        after: &User,
+    ) -> Result<(), Error> {
+        let username = Some(&after.username).filter(|name| name.contains('@') && **name != before.username);
+        let claims_email = after.email != before.email || (after.email_verified && !before.email_verified);
+        let email = after.email.as_ref().filter(|_| claims_email);
+        for (field, address) in [(user_attribute::EMAIL, email), (user_attribute::USERNAME, username)] {
+            if address.is_some_and(|address| !realm.organizations.owns_address(id, address)) {
+                return Err(invalid(field, format!("The {field} is not in a domain of the organization")));
+            }
+        }
+        if after.federated_identities().count() > before.federated_identities().count() {
+            return Err(Error::Denied("an organization's token cannot link identity providers"));
+        }
+        let is_changed = |name: &&String| before.attributes.get(*name) != after.attributes.get(*name);
+        self.sign_in_attributes.iter().find(is_changed).map_or(Ok(()), |name| {
+            let rule =
+                format!("An organization cannot set {name}, because an authentication flow depends on it");
+            Err(invalid("attributes", rule))
+        })
+    }
+}

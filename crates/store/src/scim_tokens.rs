@@ -1,0 +1,94 @@
+//! Stores the tokens of the SCIM server. They are never cached, so deleting a row revokes its token on every node.
+
+use keyraft_model::{OrganizationId, RealmId, ScimToken, UnixMs};
+
+use crate::{
+    Error, Source, Sql, Tx, doc,
+    source::{Row, args},
+    sql::statements,
+};
+
+statements! {
+    FIND = "SELECT doc, used_ms FROM scim_token WHERE realm_id = $1 AND id = $2";
+    FIND_BY_DIGEST = "SELECT doc, used_ms FROM scim_token WHERE realm_id = $1 AND digest = $2";
+    LIST = "SELECT doc, used_ms FROM scim_token WHERE realm_id = $1 ORDER BY id";
+    COUNT = "SELECT count(*) FROM scim_token WHERE realm_id = $1";
+    INSERT = "INSERT INTO scim_token (realm_id, id, digest, org_id, used_ms, doc) VALUES ($1, $2, $3, $4, 0, $5)";
+    RECORD_USE = "UPDATE scim_token SET used_ms = $3 WHERE realm_id = $1 AND id = $2 AND used_ms = $4";
+    DELETE = "DELETE FROM scim_token WHERE realm_id = $1 AND id = $2";
+    DELETE_OF_ORGANIZATION = "DELETE FROM scim_token WHERE realm_id = $1 AND org_id = $2";
+}
+
+fn read(sql: Sql, row: &Row) -> Result<ScimToken, Error> {
+    let used = row.int(sql, 1)?;
+    Ok(ScimToken { last_used_at: (used > 0).then_some(UnixMs(used)), ..doc::read(sql, row, 0)? })
+}
+
+/// Finds a token by id.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn find(on: &impl Source, realm: &RealmId, id: &str) -> Result<Option<ScimToken>, Error> {
+    on.row(FIND, args![realm.as_str(), id]).await?.map(|row| read(FIND, &row)).transpose()
+}
+
+/// Finds a token by its digest, even if it has expired.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn find_by_digest(
+    on: &impl Source,
+    realm: &RealmId,
+    digest: &str,
+) -> Result<Option<ScimToken>, Error> {
+    let row = on.row(FIND_BY_DIGEST, args![realm.as_str(), digest]).await?;
+    row.map(|row| read(FIND_BY_DIGEST, &row)).transpose()
+}
+
+/// Returns a realm's tokens, ordered by id.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<ScimToken>, Error> {
+    on.rows(LIST, args![realm.as_str()]).await?.iter().map(|row| read(LIST, row)).collect()
+}
+
+/// Counts a realm's tokens.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn count(on: &impl Source, realm: &RealmId) -> Result<i64, Error> {
+    on.row(COUNT, args![realm.as_str()]).await?.map_or(Ok(0), |row| row.int(COUNT, 0))
+}
+
+/// Inserts a token as unused.
+///
+/// # Errors
+/// [`Error::Conflict`] when the realm has its id or digest.
+pub async fn insert(tx: &Tx, realm: &RealmId, token: &ScimToken) -> Result<(), Error> {
+    let organization = token.organization_id.as_ref().map_or("", OrganizationId::as_str);
+    let args = args![realm.as_str(), &token.id, &token.digest, organization, doc::write(token)?];
+    tx.exec(INSERT, args).await.map(drop)
+}
+
+/// Records a use, unless another was recorded since `token` was read.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn record_use(tx: &Tx, realm: &RealmId, token: &ScimToken, now: UnixMs) -> Result<(), Error> {
+    let recorded = token.last_used_at.unwrap_or_default();
+    tx.exec(RECORD_USE, args![realm.as_str(), &token.id, now.0, recorded.0]).await.map(drop)
+}
+
+/// Deletes a token and returns whether it existed.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete(tx: &Tx, realm: &RealmId, id: &str) -> Result<bool, Error> {
+    Ok(tx.exec(DELETE, args![realm.as_str(), id]).await? > 0)
+}
+
+/// Deletes the tokens that are confined to an organization.
+pub(crate) async fn delete_of(tx: &Tx, realm: &RealmId, organization: &OrganizationId) -> Result<(), Error> {
+    tx.exec(DELETE_OF_ORGANIZATION, args![realm.as_str(), organization.as_str()]).await.map(drop)
+}
