@@ -51,6 +51,8 @@ pub struct Features {
     pub device_flow: bool,
     /// `impersonation`: signing in as another user.
     pub impersonation: bool,
+    /// `scim-api`: the SCIM server.
+    pub scim_api: bool,
     /// `workflows`.
     pub workflows: bool,
     /// `scripts`: script providers.
@@ -79,6 +81,7 @@ impl Default for Features {
             admin: true,
             device_flow: true,
             impersonation: true,
+            scim_api: true,
             workflows: true,
             scripts: false,
             deployed_scripts: Catalog::default(),

@@ -25,12 +25,21 @@ pub(crate) enum Feature {
     DeviceFlow,
     /// Signing in as another user through the admin REST API or the console.
     Impersonation,
+    /// The SCIM server.
+    ScimApi,
 }
 
 impl Feature {
     /// Every feature.
-    pub(crate) const ALL: [Self; 6] =
-        [Self::Account, Self::AccountApi, Self::Admin, Self::AdminApi, Self::DeviceFlow, Self::Impersonation];
+    pub(crate) const ALL: [Self; 7] = [
+        Self::Account,
+        Self::AccountApi,
+        Self::Admin,
+        Self::AdminApi,
+        Self::DeviceFlow,
+        Self::Impersonation,
+        Self::ScimApi,
+    ];
 
     /// Returns the name in Keycloak's options.
     pub(crate) fn name(self) -> &'static str {
@@ -41,6 +50,7 @@ impl Feature {
             Self::AdminApi => "admin-api",
             Self::DeviceFlow => "device-flow",
             Self::Impersonation => "impersonation",
+            Self::ScimApi => "scim-api",
         }
     }
 

@@ -142,6 +142,11 @@ impl Realm {
         self.attributes.get(name.as_ref()).map(String::as_str).filter(|text| !text.is_empty())
     }
 
+    /// Whether the realm serves SCIM (`scimApiEnabled`).
+    pub fn is_scim_api_enabled(&self) -> bool {
+        self.extra.get(crate::realm_attribute::SCIM_API_ENABLED) == Some(&Value::Bool(true))
+    }
+
     /// Returns the realm's own base URL (`frontendUrl`), which replaces the server's in every URL of the realm.
     pub fn frontend_url(&self) -> Option<&str> {
         // As in Keycloak, a value that is not an HTTP URL is ignored. It would become the target of links.

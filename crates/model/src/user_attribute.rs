@@ -24,3 +24,5 @@ pub const TERMS_ACCEPTED: &str = "terms_and_conditions";
 pub const PENDING_EMAIL: &str = "kc.email.pending";
 /// The internal field of a user whose directory says that their account has expired.
 pub const ACCOUNT_EXPIRED: &str = "_accountExpired";
+/// The prefix of the attributes that hold what a SCIM client sent and the user profile does not map.
+pub const SCIM_PREFIX: &str = "keyraft.scim.";

@@ -29,6 +29,9 @@ use crate::{
     },
 };
 
+/// The client whose requirement of a second factor applies to every administrative API.
+pub const ADMIN_CONSOLE: &str = "security-admin-console";
+
 /// The caller behind a valid access token.
 #[derive(Clone, Debug)]
 pub struct Bearer {
@@ -89,7 +92,12 @@ impl Bearer {
         if !self.restrictions.allows(&admin_audience(&self.realm, realm)) {
             return Err(Error::Denied("the token was narrowed to another audience"));
         }
-        self.require_second_factor_of(oidc, "security-admin-console").await
+        self.require_second_factor_of(oidc, ADMIN_CONSOLE).await
+    }
+
+    /// Whether the token's `aud` claim has this value.
+    pub fn has_audience(&self, audience: &str) -> bool {
+        self.token.texts("aud").contains(&audience)
     }
 
     /// Applies a console's requirement of a second factor to its API, which any other client's token could use instead.
@@ -219,7 +227,7 @@ pub fn foreign_origin<'a>(own: &RequestOrigin, headers: &'a HeaderMap) -> Option
 }
 
 /// Returns the token of the `Authorization` header if it has the expected scheme; `None` if the header is repeated.
-pub(crate) fn token_in<'a>(headers: &'a HeaderMap, expected: &str) -> Option<&'a str> {
+pub fn token_in<'a>(headers: &'a HeaderMap, expected: &str) -> Option<&'a str> {
     let mut lines = headers.get_all(header::AUTHORIZATION).iter();
     let line = lines.next()?.to_str().ok()?;
     if lines.next().is_some() {

@@ -80,6 +80,7 @@ fn switch(switches: Features, feature: &str) -> Option<bool> {
         "ADMIN_V2" => switches.admin,
         "DEVICE_FLOW" => switches.device_flow,
         "WORKFLOWS" => switches.workflows,
+        "SCIM_API" => switches.scim_api,
         "SCRIPTS" => switches.scripts,
         "IMPERSONATION" => switches.impersonation,
         _ => return None,

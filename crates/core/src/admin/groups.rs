@@ -8,6 +8,7 @@ use keyraft_store::{Tx, dependents::Owner, groups, realms};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+pub use self::members::MembershipChange;
 use super::{Administration, account_control::changes_sign_in, roles::taken};
 use crate::{
     Error, RealmView,
@@ -177,6 +178,22 @@ impl Administration<'_> {
         group: &Group,
         input: &GroupInput,
     ) -> Result<(), Error> {
+        self.edit_group(actor, realm, group, &|_| input.clone(), &[]).await
+    }
+
+    /// Updates a group and memberships in one transaction. `edit` builds the input from the group as stored when it runs.
+    ///
+    /// # Errors
+    /// As [`Self::update_group`] and [`Self::change_memberships`].
+    pub async fn edit_group(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        group: &Group,
+        edit: &(dyn Fn(&Group) -> GroupInput + Sync),
+        memberships: &[MembershipChange<'_>],
+    ) -> Result<(), Error> {
+        let input = &edit(group);
         let tree = Tree::of(realm, Some(&group.id));
         tree.require(actor, realm, Some(&group.id))?;
         let name = name_of(input)?;
@@ -196,17 +213,21 @@ impl Administration<'_> {
             return Err(Error::Conflict { what: Conflict::SiblingGroup, name: name.to_owned() });
         }
         let audit = tree.audit(actor, realm, Operation::Update, &group.id).input(input);
+        let audit = self.check_memberships(actor, realm, Some(audit), memberships).await?;
+        Box::pin(self.change_directory_groups(actor, realm, memberships)).await?;
         let (of, id) = (&realm.id, &group.id);
         let written = self
             .write_audited(&audit, async |tx| {
                 let mut found = groups::find(&tx, of, id).await?.ok_or(Error::NotFound(EntityKind::Group))?;
                 let before = found.value.clone();
-                name.clone_into(&mut found.value.name);
+                let input = edit(&before);
+                name_of(&input)?.clone_into(&mut found.value.name);
                 found.value.description.clone_from(&input.description);
                 if let Some(attributes) = &input.attributes {
                     found.value.attributes = attributes.to_attributes();
                 }
                 groups::update(&tx, of, &found.value, found.ver).await?;
+                MembershipChange::write_all(&tx, realm, memberships).await?;
                 follow(&tx, actor, realm, Some(&before), &found.value).await
             })
             .await;

@@ -25,7 +25,10 @@ pub use keyraft_store::{UserQuery, users::search};
 use serde_json::json;
 
 pub use self::input::{CredentialInput, UserInput, UserPatch};
-use super::{Administration, account_control::changes_sign_in, federated_identities::FederatedIdentityInput};
+use super::{
+    Administration, account_control::changes_sign_in, federated_identities::FederatedIdentityInput,
+    groups::MembershipChange,
+};
 use crate::{
     Error, Field, RealmView, UserRecord,
     auth::{
@@ -108,7 +111,7 @@ impl Administration<'_> {
         require_creator(actor, realm, input)?;
         let attributes = requested_attributes(input, None);
         names::are_free_for_admin(&self.store, realm, &attributes, Some(&id)).await?;
-        let values = check(realm, &attributes, None)?;
+        let values = check(realm, &attributes, None, false)?;
         let now = self.sessions.view().await?.now();
         let mut user = User {
             id,
@@ -167,12 +170,7 @@ impl Administration<'_> {
         record: &UserRecord,
         input: &UserInput,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
-        if !input.credentials().is_empty() {
-            may_have_credentials(&record.user)?;
-        }
-        let audit = actor.audit_user(realm, Operation::Update, &record.user.id, "").input(input);
-        self.update_user_with(actor, &audit, realm, record, &|_| Ok(input.clone())).await
+        self.edit_user(actor, realm, record, &|_| Ok(input.clone()), &[]).await
     }
 
     /// Updates a user with an input whose `attributes` may depend on the stored user.
@@ -181,7 +179,7 @@ impl Administration<'_> {
         actor: &Actor,
         audit: &Audit,
         realm: &RealmView,
-        record: &UserRecord,
+        (record, memberships): (&UserRecord, &[MembershipChange<'_>]),
         build_update: &(dyn Fn(&User) -> Result<UserInput, Error> + Sync),
     ) -> Result<(), Error> {
         let (representation, ip) = (&build_update(&record.user)?, &actor.request().ip);
@@ -205,6 +203,7 @@ impl Administration<'_> {
             change(&mut changed, values, representation, actions.as_deref());
             Box::pin(self.update_entry(realm, &record.user, &changed)).await?;
         }
+        Box::pin(self.change_directory_groups(actor, realm, memberships)).await?;
         let (of, id, unique_email) = (&realm.id, &record.user.id, !realm.duplicate_emails_allowed);
         let policy = PasswordPolicy::of(realm.password_policy.as_deref());
         let (new, actions, policy) = (&new, &actions, &policy);
@@ -218,6 +217,7 @@ impl Administration<'_> {
                 change(&mut user, values, representation, actions.as_deref());
                 add_temporary(&mut user, new);
                 users::update(&tx, of, &user, found.ver, unique_email).await?;
+                MembershipChange::write_all(&tx, realm, memberships).await?;
                 for new in new {
                     if new.credential.kind == PASSWORD {
                         passwords::replace(&tx, of, id, &new.credential, policy, now).await?;
@@ -242,7 +242,11 @@ impl Administration<'_> {
             attempts::clear(&self.sessions, &realm.id, Some(id)).await?;
         }
         if representation.enabled == Some(false) {
-            self.log_out_disabled_user(actor, realm, id).await?;
+            if representation.is_authoritative {
+                Box::pin(self.end_chosen_sessions(actor, realm, id, |_| true)).await?;
+            } else {
+                self.log_out_disabled_user(actor, realm, id).await?;
+            }
         }
         // Last, because a directory's refusal must not keep the sessions of a user who is now disabled.
         if let Some(password) = for_directory {
@@ -439,8 +443,12 @@ async fn validate_update(
     let stored = user_profile::values_of(&record.user);
     let mut attributes = requested_attributes(representation, Some(&stored));
     federated::keep_metadata(&record.user, &mut attributes);
-    names::are_free_for_admin(on, realm, &attributes, Some(&record.user.id)).await?;
-    let values = check(realm, &attributes, Some((&record.user, &stored)))?;
+    let values = if representation.is_authoritative && representation.attributes.is_none() {
+        stored.clone()
+    } else {
+        names::are_free_for_admin(on, realm, &attributes, Some(&record.user.id)).await?;
+        check(realm, &attributes, Some((&record.user, &stored)), representation.is_authoritative)?
+    };
     let mut after = record.clone();
     let actions = representation.required_actions.as_deref().map(|actions| known_actions(realm, actions));
     change(&mut after.user, values.clone(), representation, actions.as_deref());
@@ -481,6 +489,7 @@ fn unlinks(representation: &UserInput) -> bool {
 /// refuses it, unless it is the only field and thus cannot have come from a read.
 fn keep_enabled(realm: &RealmView, stored: &User, representation: &UserInput) -> Result<(), Error> {
     let is_ambiguous = stored.enabled
+        && !representation.is_authoritative
         && representation.enabled == Some(false)
         && representation.to_object().keys().any(|name| name != "enabled");
     match eligibility::check_account(realm, stored) {
@@ -514,6 +523,7 @@ fn check(
     realm: &RealmView,
     representation: &MultiAttributes,
     stored: Option<(&User, &MultiAttributes)>,
+    may_rename: bool,
 ) -> Result<MultiAttributes, Error> {
     let is_person = stored.is_none_or(|(user, _)| user.service_account_client.is_none());
     let email_as_username = realm.registration_email_as_username && is_person;
@@ -522,7 +532,7 @@ fn check(
         stored: stored.map(|(_, values)| values),
         submitted: representation,
         // The username follows the email address, or the old address would remain a valid login.
-        username_editable: realm.edit_username_allowed || email_as_username,
+        username_editable: may_rename || realm.edit_username_allowed || email_as_username,
         email_as_username,
         scopes: &[],
     };

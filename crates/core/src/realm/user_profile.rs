@@ -23,7 +23,7 @@ use keyraft_model::{
     user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, LOCALE, PENDING_EMAIL, TEMPORARY_ADMIN, USERNAME},
 };
 pub use reserved::is_protected;
-use reserved::{is_internal, is_of_directory, is_persistent_name, is_read_only, is_reserved};
+use reserved::{is_internal, is_of_directory, is_persistent_name, is_provisioned, is_read_only, is_reserved};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 pub(crate) use validators::URL_SCHEMES;
@@ -220,7 +220,9 @@ impl UserProfile {
             None if name == LOCALE => self.internationalized,
             None if name == PENDING_EMAIL && editor == Editor::Admin => true,
             // Administrators can view attributes that the server writes, regardless of the policy.
-            None if is_read_only(name) || name == TEMPORARY_ADMIN => editor == Editor::Admin,
+            None if is_read_only(name) || is_provisioned(name) || name == TEMPORARY_ADMIN => {
+                editor == Editor::Admin
+            }
             None => match self.unmanaged_attribute_policy {
                 Some(Unmanaged::Enabled) => true,
                 Some(Unmanaged::AdminEdit | Unmanaged::AdminView) => editor == Editor::Admin,
@@ -259,6 +261,7 @@ impl UserProfile {
             Some(attribute) => attribute.may_edit(change.editor),
             None if ROOT.contains(&name) => true,
             None if name == LOCALE => self.internationalized,
+            None if is_provisioned(name) => !is_user,
             // An administrator cancels a change of the email address by removing the pending one.
             None if name == PENDING_EMAIL
                 && change.submitted.get(name).into_iter().flatten().all(String::is_empty) =>
@@ -294,8 +297,10 @@ impl UserProfile {
             let stored = change.stored.and_then(|stored| stored.get(name));
             let value = submitted.get(name).cloned().or_else(|| self.default_value(name, change));
             // Losing a persistent name loses the user's account at a service provider, so only an empty value removes it.
-            // A declared attribute of a directory cannot be removed at all.
-            let stays = is_persistent_name(name) || (is_of_directory(name) && self.attribute(name).is_some());
+            // The same holds for a provisioned attribute. A declared attribute of a directory cannot be removed at all.
+            let stays = is_persistent_name(name)
+                || is_provisioned(name)
+                || (is_of_directory(name) && self.attribute(name).is_some());
             let is_left_out = stays && !change.submitted.contains_key(name);
             let value = stored.filter(|_| is_left_out).cloned().or(value);
             let is_selected = self

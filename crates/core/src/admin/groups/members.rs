@@ -2,7 +2,7 @@
 
 use keyraft_model::{Conflict, Group, GroupId, Operation, ResourceType, User};
 use keyraft_store::{
-    groups,
+    Tx, groups,
     users::{self, search::Among},
 };
 
@@ -19,6 +19,34 @@ use crate::{
     realm::admin_roles::Permission,
     representation::{input::Input, merge::invalid},
 };
+
+/// A user's joining or leaving of a group.
+#[derive(Clone, Copy, Debug)]
+pub struct MembershipChange<'a> {
+    /// The user.
+    pub record: &'a UserRecord,
+    /// The group.
+    pub group: &'a Group,
+    /// Whether the user joins, as opposed to leaves.
+    pub joins: bool,
+}
+
+impl MembershipChange<'_> {
+    pub(in crate::admin) async fn write_all(
+        tx: &Tx,
+        realm: &RealmView,
+        changes: &[Self],
+    ) -> Result<(), Error> {
+        for &Self { record, group, joins } in changes {
+            if joins {
+                users::join_group(tx, &realm.id, &record.user.id, &group.id).await?;
+            } else {
+                users::leave_group(tx, &realm.id, &record.user.id, &group.id).await?;
+            }
+        }
+        Ok(())
+    }
+}
 
 impl Administration<'_> {
     /// Lists a page of a group's direct members whom the caller may view.
@@ -71,12 +99,7 @@ impl Administration<'_> {
         record: &UserRecord,
         group: &Group,
     ) -> Result<(), Error> {
-        let (of, user) = (&realm.id, &record.user);
-        self.check_join_group(actor, realm, record, group).await?;
-        self.change_directory_group(actor, realm, record, group, Edit::Add).await?;
-        let audit = self.audit_membership(actor, realm, Operation::Create, user, group).await?;
-        self.write_audited(&audit, async |tx| users::join_group(&tx, of, &user.id, &group.id).await).await?;
-        Ok(())
+        self.change_memberships(actor, realm, &[MembershipChange { record, group, joins: true }]).await
     }
 
     /// The checks of [`Self::join_group`].
@@ -112,13 +135,62 @@ impl Administration<'_> {
         record: &UserRecord,
         group: &Group,
     ) -> Result<(), Error> {
-        let (of, user) = (&realm.id, &record.user);
-        require_manager(actor, realm, record, &group.id)?;
-        require_permissions_of_group(actor, realm, &group.id)?;
-        self.require_control_of_member(actor, realm, record, &group.id).await?;
-        self.change_directory_group(actor, realm, record, group, Edit::Remove).await?;
-        let audit = self.audit_membership(actor, realm, Operation::Delete, user, group).await?;
-        self.write_audited(&audit, async |tx| users::leave_group(&tx, of, &user.id, &group.id).await).await?;
+        self.change_memberships(actor, realm, &[MembershipChange { record, group, joins: false }]).await
+    }
+
+    /// Makes several membership changes in one transaction, each with its admin event.
+    ///
+    /// # Errors
+    /// As [`Self::join_group`] and [`Self::leave_group`].
+    pub async fn change_memberships(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        changes: &[MembershipChange<'_>],
+    ) -> Result<(), Error> {
+        let audit = self.check_memberships(actor, realm, None, changes).await?;
+        self.change_directory_groups(actor, realm, changes).await?;
+        self.write_audited(&audit, async |tx| MembershipChange::write_all(&tx, realm, changes).await).await
+    }
+
+    /// Checks membership changes, and adds their events to those of the enclosing operation.
+    pub(in crate::admin) async fn check_memberships(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        mut audit: Option<Audit>,
+        changes: &[MembershipChange<'_>],
+    ) -> Result<Audit, Error> {
+        for &MembershipChange { record, group, joins } in changes {
+            let operation = if joins {
+                self.check_join_group(actor, realm, record, group).await?;
+                Operation::Create
+            } else {
+                require_manager(actor, realm, record, &group.id)?;
+                require_permissions_of_group(actor, realm, &group.id)?;
+                self.require_control_of_member(actor, realm, record, &group.id).await?;
+                Operation::Delete
+            };
+            let event = self.audit_membership(actor, realm, operation, &record.user, group).await?;
+            audit = Some(match audit {
+                Some(earlier) => earlier.and(event),
+                None => event,
+            });
+        }
+        Ok(audit.unwrap_or_default())
+    }
+
+    /// Writes checked membership changes to the users' directories, which have no transactions.
+    pub(in crate::admin) async fn change_directory_groups(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        changes: &[MembershipChange<'_>],
+    ) -> Result<(), Error> {
+        for &MembershipChange { record, group, joins } in changes {
+            let edit = if joins { Edit::Add } else { Edit::Remove };
+            self.change_directory_group(actor, realm, record, group, edit).await?;
+        }
         Ok(())
     }
 

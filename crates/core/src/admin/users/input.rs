@@ -41,6 +41,12 @@ pub struct UserInput {
     pub federated_identities: Option<List<FederatedIdentityInput>>,
     /// The paths of the groups to join. An update ignores them.
     pub groups: Option<List<String>>,
+    /// Whether an update comes from the system of record for this user. No request body sets it.
+    ///
+    /// Such an update may change the username in any realm, and ends every session of a user whom it disables. Without
+    /// `attributes` it leaves the profile unchecked and unchanged, so that an incomplete profile keeps no leaver signed in.
+    #[serde(skip)]
+    pub is_authoritative: bool,
     /// The fields that are only recorded in the admin event.
     #[serde(flatten)]
     pub extra: JsonObject,

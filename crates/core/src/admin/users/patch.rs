@@ -1,4 +1,4 @@
-//! Applies a JSON Merge Patch to a user.
+//! Applies a JSON Merge Patch, or another change that depends on the stored user.
 
 use keyraft_model::{JsonObject, Operation, User};
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{UserInput, UserPatch, may_have_credentials, validate_update};
 use crate::{
     Error, RealmView, UserRecord,
-    admin::Administration,
+    admin::{Administration, groups::MembershipChange},
     identity::actor::{Actor, Resource},
     realm::{admin_roles::Permission, user_profile, user_profile::ROOT},
     representation::{
@@ -34,7 +34,29 @@ impl Administration<'_> {
         require_kept(patch, "username")?;
         let audit =
             actor.audit_user(realm, Operation::Update, &record.user.id, "").patch(UserInput::CLASS, patch);
-        self.update_user_with(actor, &audit, realm, record, &|stored| as_update(stored, patch)).await
+        self.update_user_with(actor, &audit, realm, (record, &[]), &|stored| as_update(stored, patch)).await
+    }
+
+    /// Updates a user and their memberships in one transaction. `edit` builds the input from the user as stored when it runs.
+    ///
+    /// # Errors
+    /// As [`Administration::update_user`] and [`Administration::join_group`], or the error of `edit`.
+    pub async fn edit_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+        edit: &(dyn Fn(&User) -> Result<UserInput, Error> + Sync),
+        memberships: &[MembershipChange<'_>],
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
+        let input = edit(&record.user)?;
+        if !input.credentials().is_empty() {
+            may_have_credentials(&record.user)?;
+        }
+        let audit = actor.audit_user(realm, Operation::Update, &record.user.id, "").input(&input);
+        let audit = self.check_memberships(actor, realm, Some(audit), memberships).await?;
+        Box::pin(self.update_user_with(actor, &audit, realm, (record, memberships), edit)).await
     }
 
     /// Checks a patch without credentials as [`Self::patch_user`] does, and writes nothing.

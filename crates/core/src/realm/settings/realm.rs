@@ -2,8 +2,6 @@
 
 use std::sync::LazyLock;
 
-use keyraft_model::realm_attribute;
-
 use super::{
     IF_SET,
     Reported::{IfTrue, Never, Unless},
@@ -36,7 +34,7 @@ pub const FIELDS: &[Settings] = &[
         "the admin console uses Keyraft's own design",
     ),
     Settings::harmless(&["displayNameHtml"], Unless(&[MASTER_HTML]), DISPLAY_NAME_HTML),
-    Settings::harmless(&["verifiableCredentialsEnabled", "scimApiEnabled"], IfTrue, NO_ENDPOINTS),
+    Settings::harmless(&["verifiableCredentialsEnabled"], IfTrue, NO_ENDPOINTS),
     Settings::harmless(
         &["otpSupportedApplications", "publicKey"],
         Never,
@@ -68,11 +66,7 @@ pub const ATTRIBUTES: &[Settings] = &[
     ),
     Settings::harmless(&["darkMode"], Unless(&["true"]), "pages follow the browser's colour scheme"),
     Settings::harmless(&["displayNameHtml"], Unless(&[MASTER_HTML]), DISPLAY_NAME_HTML),
-    Settings::harmless(
-        &["verifiableCredentialsEnabled", realm_attribute::SCIM_API_ENABLED],
-        IfTrue,
-        NO_ENDPOINTS,
-    ),
+    Settings::harmless(&["verifiableCredentialsEnabled"], IfTrue, NO_ENDPOINTS),
     Settings::harmless(
         &["client-types"],
         IF_SET,

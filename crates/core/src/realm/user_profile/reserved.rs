@@ -33,6 +33,13 @@ pub(super) fn is_persistent_name(name: &str) -> bool {
     fold(name).starts_with(ATTRIBUTE_PREFIX)
 }
 
+/// Whether a provisioning client owns this attribute. Only administrators view and edit it, whatever the profile's policy.
+///
+/// Prevents account takeover: a user who set their own external id would be matched with another person.
+pub(super) fn is_provisioned(name: &str) -> bool {
+    name.starts_with(user_attribute::SCIM_PREFIX)
+}
+
 /// Whether a user's change to this attribute is an error, even if the profile permits it.
 pub(crate) fn is_reserved(name: &str) -> bool {
     is_read_only(name) || fold(name) == user_attribute::PENDING_EMAIL
@@ -45,6 +52,7 @@ pub(crate) fn is_internal(name: &str) -> bool {
         name.as_str(),
         user_attribute::TERMS_ACCEPTED | user_attribute::TEMPORARY_ADMIN | "emailverified"
     ) || name.starts_with("kc.")
+        || is_provisioned(&name)
         || ROOT.iter().any(|root| root.eq_ignore_ascii_case(&name))
 }
 

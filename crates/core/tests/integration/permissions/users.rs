@@ -8,6 +8,7 @@ use keyraft_core::{
     admin::{
         emails::{EmailContent, EmailContext, LinkAction, LinkOptions},
         federated_identities::FederatedIdentityInput,
+        groups::{GroupInput, MembershipChange},
         users::{UserInput, UserPatch, UserQuery},
     },
     auth::passwords::NewPassword,
@@ -103,6 +104,9 @@ async fn user_operations_deny_unprivileged_actors() {
         read list_members(realm, &group.id, 0, None);
         write join_group(realm, alice, group);
         write leave_group(realm, alice, group);
+        write change_memberships(realm, &[MembershipChange { record: alice, group, joins: true }]);
+        write edit_user(realm, alice, &|_| Ok(UserInput::default()), &[]);
+        write edit_group(realm, group, &|_| GroupInput::default(), &[]);
         read list_credentials(realm, id);
         write reset_password(realm, alice, password("new"));
         write delete_credential(realm, id, credential);

@@ -10,7 +10,7 @@ use super::{
 use crate::features::Feature;
 
 /// The advice for feature options that have no effect.
-pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, ciba, cimd, client-auth-federated, device-flow, impersonation, jwt-authorization-grant, kubernetes-service-accounts, parameterized-scopes, resource-indicators, scripts, spiffe, token-exchange, token-exchange-standard and workflows can be switched";
+pub(super) const ADVICE: &str = "built-in features are on; only account, account-api, admin, admin-api, admin-fine-grained-authz, authorization, ciba, cimd, client-auth-federated, device-flow, impersonation, jwt-authorization-grant, kubernetes-service-accounts, parameterized-scopes, resource-indicators, scim-api, scripts, spiffe, token-exchange, token-exchange-standard and workflows can be switched";
 
 const ENABLED: &str = "KC_FEATURES";
 const DISABLED: &str = "KC_FEATURES_DISABLED";
@@ -97,6 +97,7 @@ pub(crate) fn of_core(options: &[Ignored]) -> Features {
         admin: serves(Feature::Admin),
         device_flow: serves(Feature::DeviceFlow),
         impersonation: serves(Feature::Impersonation),
+        scim_api: serves(Feature::ScimApi),
         workflows: state(WORKFLOWS).unwrap_or(true),
         scripts: state(SCRIPTS).unwrap_or(is_preview),
         deployed_scripts: Catalog::default(),
