@@ -7,7 +7,7 @@
 name: keyraft
 
 x-node: &node
-  image: keyraft:0.1.0
+  image: keyraft:0.2.0
   build: {context: .., dockerfile: docker/Dockerfile}
   command: [start]
   read_only: true

@@ -4,6 +4,7 @@
 
 mod chart;
 mod command_line;
+mod distribution;
 mod login_steps;
 mod metrics;
 mod routes;

@@ -7,6 +7,7 @@ pub(crate) mod import_users;
 mod keycloak;
 pub(crate) mod migrate;
 pub(crate) mod theme;
+pub(crate) mod tools;
 
 use std::{io::Write as _, path::PathBuf, sync::LazyLock};
 
@@ -14,11 +15,16 @@ use clap::{Arg, ArgMatches, Args, FromArgMatches, Parser, Subcommand, builder::V
 
 use crate::config::{Sources, section::Field, sources::fields};
 
+/// The text of `--version`. The storage format is the newest in `tests/fixtures`.
+const LONG_VERSION: &str =
+    concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("BUILT_FROM"), ", storage format 9)");
+
 /// A Keycloak-compatible single sign-on server for OpenID Connect, OAuth 2 and SAML 2.0.
 #[derive(Debug, Parser)]
 #[command(
     name = "keyraft",
     version,
+    long_version = LONG_VERSION,
     propagate_version = true,
     max_term_width = 110,
     args_override_self = true
@@ -107,6 +113,12 @@ pub(crate) enum Command {
         /// The subcommand.
         #[command(subcommand)]
         verb: theme::ThemeCommand,
+    },
+    /// Generate shell completions and man pages.
+    Tools {
+        /// The subcommand.
+        #[command(subcommand)]
+        verb: tools::ToolsCommand,
     },
 }
 

@@ -41,7 +41,7 @@ pub(super) fn rewrite(original: Vec<OsString>) -> Vec<OsString> {
     let words: Vec<_> = kept.iter().skip(1).map(|word| word.to_str().unwrap_or_default()).collect();
     if matches!(
         words[..],
-        [] | ["apply" | "import-users" | "theme" | "help", ..] | ["config", "reference", ..]
+        [] | ["apply" | "import-users" | "theme" | "tools" | "help", ..] | ["config", "reference", ..]
     ) {
         // These have no settings.
         return original;

@@ -18,6 +18,7 @@ mod offline;
 mod repair;
 mod start;
 mod theme;
+mod tools;
 
 pub(crate) use import::first_start;
 pub(crate) use import_users::FailedRows;
@@ -56,6 +57,7 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
         Command::Migrate { verb } => migrate::run(verb),
         Command::Repair(options) => repair::run(options),
         Command::Theme { verb } => theme::run(verb),
+        Command::Tools { verb } => tools::run(verb),
     }
 }
 
