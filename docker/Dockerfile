@@ -1,33 +1,40 @@
 # The server and what it needs to run, on nothing else: no shell, no package manager, nobody but its own user.
 #
-#   docker build --file docker/Dockerfile --tag keyraft:0.1.0 .
-#   docker run --rm --publish 8080:8080 --volume keyraft:/var/lib/keyraft keyraft:0.1.0 start-dev
+#   docker build --file docker/Dockerfile --tag keyraft:0.2.0 .
+#   docker run --rm --publish 8080:8080 --volume keyraft:/var/lib/keyraft keyraft:0.2.0 start-dev
 #
 # `/opt/keycloak` has the folders and the entry point that Compose files for Keycloak use.
 #
 # `--build-arg PGO=true` adds profile-guided optimization: a faster server for more than twice the build time.
+# `--build-arg SOURCE_COMMIT=$(git rev-parse HEAD)` gives `keyraft --version` its commit.
 
 FROM rust:1.95-slim-bookworm AS build
 WORKDIR /source
-COPY Cargo.toml Cargo.lock LICENSE ./
+COPY Cargo.toml Cargo.lock CHANGELOG.md LICENSE ./
 COPY .cargo .cargo
 COPY crates crates
 COPY docs docs
 COPY migrations migrations
+COPY packaging packaging
 COPY tests tests
 COPY web web
 RUN apt-get update && apt-get install --yes --no-install-recommends make tzdata
 ARG PGO=false
+ARG SOURCE_COMMIT=
 # Kernels for ARM have pages of up to 64 KiB, and the allocator must know the largest.
 RUN if [ "$(uname -m)" = aarch64 ]; then export JEMALLOC_SYS_WITH_LG_PAGE=16; fi \
  && if [ "$PGO" = true ]; then cargo xtask dist --pgo; else cargo xtask dist; fi \
- && cargo xtask sbom >/sbom.json
+ && mkdir /archive && tar -xzf target/dist/keyraft-*.tar.gz --strip-components=1 -C /archive
 
 # The program, the libraries that it is linked with, time zones, and the CAs that mail servers and applications are checked by.
 RUN mkdir -p /image/usr/bin /image/usr/share/keyraft /image/etc/ssl/certs /image/tmp /image/var/lib /data/keyraft \
- && strip --output-file=/image/usr/bin/keyraft target/dist/keyraft \
+ && cp /archive/keyraft /image/usr/bin/ \
  && ldd target/dist/keyraft | grep -o '/[^ ]*' | xargs -I{} cp --dereference --parents {} /image/ \
- && cp /sbom.json /image/usr/share/keyraft/ \
+ && cp /archive/LICENSE /archive/THIRD-PARTY-LICENSES /archive/sbom.json /image/usr/share/keyraft/ \
+ && for package in libc6 libgcc-s1 tzdata ca-certificates; do \
+      install -D -m 644 "/usr/share/doc/$package/copyright" "/image/usr/share/doc/$package/copyright" || exit 1; \
+    done \
+ && cp --recursive /usr/share/common-licenses /image/usr/share/ \
  && cp --recursive /usr/share/zoneinfo /image/usr/share/ \
  && cp /etc/ssl/certs/ca-certificates.crt /image/etc/ssl/certs/ \
  && echo 'keyraft:x:65532:65532::/var/lib/keyraft:/usr/sbin/nologin' >/image/etc/passwd \
@@ -36,6 +43,10 @@ RUN mkdir -p /image/usr/bin /image/usr/share/keyraft /image/etc/ssl/certs /image
     /image/opt/keycloak/themes /keycloak/data \
  && ln -s /usr/bin/keyraft /image/opt/keycloak/bin/kc.sh \
  && chmod 1777 /image/tmp && chmod 770 /data/keyraft /keycloak/data
+
+# `--target archive --output FOLDER` exports the archive and its checksum instead of an image.
+FROM scratch AS archive
+COPY --from=build /source/target/dist/keyraft-*.tar.gz* /
 
 FROM scratch
 COPY --from=build /image/ /

@@ -62,3 +62,10 @@ pub(crate) fn shown(command: &Command) -> String {
 pub(crate) fn print_line(line: &str) {
     let _ = writeln!(std::io::stdout().lock(), "{line}");
 }
+
+/// Returns the target that the compiler builds for by default.
+pub(crate) fn host() -> Result<String> {
+    let compiler = output(Command::new("rustc").arg("-vV"))?;
+    let host = compiler.lines().find_map(|line| line.strip_prefix("host: "));
+    Ok(host.context("rustc names no host")?.to_owned())
+}

@@ -4,6 +4,8 @@
 //! exercises one server, three servers and an import, and the second is optimized with that profile
 //! (<https://doc.rust-lang.org/rustc/profile-guided-optimization.html>).
 
+mod archive;
+
 use std::{
     fs,
     path::{Path, PathBuf},
@@ -13,10 +15,9 @@ use std::{
 use anyhow::{Context as _, Result, anyhow, ensure};
 
 use crate::{
-    command::{self, cargo, output, print_line, root, target},
+    command::{self, cargo, host, output, print_line, target},
     needs,
     postgres::Postgres,
-    sbom,
 };
 
 /// The benchmark's arguments for each training run. All runs but the first also get a database.
@@ -30,7 +31,7 @@ const TRAINING: [&str; 3] = [
 pub(crate) fn run(pgo: bool) -> Result<()> {
     let server = if pgo { profile_guided()? } else { plain("keyraft")? };
     reject_test_switches(&fs::read(&server)?)?;
-    print_line(&archive(&server)?.display().to_string());
+    print_line(&archive::pack(&server, &host()?)?.display().to_string());
     print_line(&server.display().to_string());
     Ok(())
 }
@@ -62,21 +63,6 @@ pub(crate) fn profile_guided() -> Result<PathBuf> {
     let _ = fs::remove_file(&server);
     fs::copy(optimized, &server).context("cannot copy the server")?;
     Ok(server)
-}
-
-/// Packs the stripped server, its licence and its SBOM into `keyraft-VERSION-TARGET.tar.gz`.
-fn archive(server: &Path) -> Result<PathBuf> {
-    let name = format!("keyraft-{}-{}", env!("CARGO_PKG_VERSION"), host()?);
-    let dist = target().join("dist");
-    let (folder, archive) = (dist.join(&name), dist.join(format!("{name}.tar.gz")));
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder)?;
-    command::run(Command::new("strip").arg("-o").arg(folder.join("keyraft")).arg(server))?;
-    fs::copy(root().join("LICENSE"), folder.join("LICENSE")).context("cannot copy LICENSE")?;
-    fs::write(folder.join("sbom.json"), sbom::text()?)?;
-    command::run(Command::new("tar").arg("-czf").arg(&archive).arg("-C").arg(&dist).arg(&name))?;
-    fs::remove_dir_all(&folder)?;
-    Ok(archive)
 }
 
 /// Fails if the binary reads a variable that injects a fault: see `crates/cluster/src/test_hooks.rs`.
@@ -128,12 +114,6 @@ fn counts() -> PathBuf {
 
 fn profile() -> PathBuf {
     target().join("counted/keyraft.profdata")
-}
-
-fn host() -> Result<String> {
-    let compiler = output(Command::new("rustc").arg("-vV"))?;
-    let host = compiler.lines().find_map(|line| line.strip_prefix("host: "));
-    Ok(host.context("rustc names no host")?.to_owned())
 }
 
 fn database() -> Result<Postgres> {

@@ -11,6 +11,7 @@ mod dependency_rules;
 mod dist;
 mod fix;
 mod injected_bugs;
+mod licences;
 mod lint;
 mod needs;
 mod parity;
@@ -42,7 +43,7 @@ enum Task {
     Lint,
     /// Apply clippy's suggestions, format, and regenerate the configuration reference.
     Fix,
-    /// Check licences, sources and dependency rules against deny.toml.
+    /// Check licences, sources and dependency rules against deny.toml, and that every licence has a text.
     #[command(alias = "walls")]
     Dependencies,
     /// Print the server's software bill of materials as `CycloneDX` JSON.
@@ -76,7 +77,7 @@ fn main() -> ExitCode {
         Task::Soak(soak) => soak::run(&soak),
         Task::Lint => lint::run(),
         Task::Fix => fix::run(),
-        Task::Dependencies => dependency_rules::run(),
+        Task::Dependencies => dependency_rules::run().and_then(|()| licences::text().map(drop)),
         Task::Sbom => sbom::run(),
         Task::Dist { pgo } => dist::run(pgo),
         Task::Book => book::run(),

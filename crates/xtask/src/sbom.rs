@@ -16,10 +16,18 @@ pub(crate) fn run() -> Result<()> {
 
 /// Returns the SBOM as JSON.
 pub(crate) fn text() -> Result<String> {
+    Ok(serde_json::to_string_pretty(&bill(&tree()?)?)?)
+}
+
+/// Returns the packages that the SBOM lists.
+pub(crate) fn names_and_versions() -> Result<BTreeSet<(String, String)>> {
+    tree()?.lines().map(|line| part(line).map(|part| (part.name, part.version))).collect()
+}
+
+fn tree() -> Result<String> {
     let tree = ["tree", "--locked", "--package", "keyraft", "--edges", "normal"];
     let form = ["--prefix", "none", "--format", "{p}\t{l}"];
-    let tree = output(&mut cargo(tree.into_iter().chain(form)))?;
-    Ok(serde_json::to_string_pretty(&bill(&tree)?)?)
+    output(&mut cargo(tree.into_iter().chain(form)))
 }
 
 fn bill(tree: &str) -> Result<Value> {
@@ -43,14 +51,19 @@ struct Package {
     licence: String,
 }
 
-/// Parses `name v1.2.3 (remarks)`, a tab, and the licence. A repeated package ends with an asterisk.
+/// Parses `name v1.2.3 (remarks)`, a tab, and the licence. A repeated package ends with an asterisk, and old ones
+/// write `/` for the OR of SPDX.
 fn part(line: &str) -> Result<Package> {
     let (package, licence) = line.split_once('\t').with_context(|| format!("no licence in {line:?}"))?;
     let mut words = package.split(' ');
     let name = words.next().unwrap_or_default().to_owned();
     let version = words.next().and_then(|word| word.strip_prefix('v'));
     let version = version.with_context(|| format!("no version in {line:?}"))?.to_owned();
-    Ok(Package { name, version, licence: licence.trim_end_matches(" (*)").to_owned() })
+    Ok(Package {
+        name,
+        version,
+        licence: licence.trim_end_matches(" (*)").replace(" / ", "/").replace('/', " OR "),
+    })
 }
 
 impl Package {
