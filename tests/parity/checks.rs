@@ -20,6 +20,7 @@ pub(crate) fn run() -> Result<()> {
         ("the server's address is its own", place.matches("{{base}}/x", "http://localhost:1/x")),
         ("another address is not", !place.matches("{{base}}/x", "http://evil.test/x")),
         ("an opaque token is no JWT", !place.matches("{{jwt}}", "abc")),
+        ("a date is no timestamp", !place.matches("{{timestamp}}", "2026-01-01")),
         ("a missing member differs", differ(&place, false, &json!({"a": 1, "b": 2}), &json!({"a": 1}))),
         ("a further member differs", differ(&place, false, &json!({"a": 1}), &json!({"a": 1, "b": 2}))),
         ("null is not absence", differ(&place, false, &json!({"a": null}), &json!({}))),

@@ -30,6 +30,7 @@ mod tokens;
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use keyraft_harness::{Mailbox, folder as suites};
@@ -44,6 +45,11 @@ use crate::report::{Lists, Report, Verdict};
 use crate::responses::CompareOptions;
 use crate::server::Server;
 use crate::steps::Steps;
+
+/// The areas that create their own realms, each in the recording of its name.
+const STANDALONE: [&str; 3] = [saml::AREA, "scim", "workflows"];
+/// The time that a server has for the background work whose effect an `eventually` exchange reads.
+const SETTLING_TIME: Duration = Duration::from_secs(10);
 
 fn main() -> ExitCode {
     match run() {
@@ -86,14 +92,14 @@ fn run() -> Result<bool> {
     let ports = server.as_ref().map(Server::ports).unwrap_or_default();
     let mut replay = Replay::new(Origin::new(&base)?.of_nodes(&ports), management, listener.port)?;
     replay.vars.insert("smtp_port".into(), mailbox.port().to_string());
-    let directory = if is_saml_only() { None } else { runtime.block_on(directory::start())? };
+    let directory = if is_standalone() { None } else { runtime.block_on(directory::start())? };
     replay.vars.extend(directory.iter().map(|directory| ("ldap_url".into(), directory.url().to_owned())));
     if server.is_none() {
-        clear(&mut replay)?;
+        clear(&mut replay, &requests(&folder)?)?;
     }
     let mut report = Report::default();
     let only = std::env::var("KEYRAFT_PARITY_ONLY").unwrap_or_default();
-    let runs = |part: &str| (only.is_empty() || only == part) && (part == "exchanges" || !is_saml_only());
+    let runs = |part: &str| (only.is_empty() || only == part) && (part == "exchanges" || !is_standalone());
     if runs("fresh") {
         let files = [
             ("demo", read(&folder, "data/fresh-demo.json")?),
@@ -126,15 +132,26 @@ fn run() -> Result<bool> {
         ));
     }
     drop(server);
-    Ok(report.holds() || std::env::var_os("KEYRAFT_PARITY_RECORD").is_some())
+    Ok(report.holds() || is_recording())
 }
 
-/// Removes what an earlier run left on the server.
-fn clear(replay: &mut Replay) -> Result<()> {
+/// Returns the exchanges to send, one per line.
+fn requests(folder: &Path) -> Result<String> {
+    if let Some(path) = std::env::var_os("KEYRAFT_PARITY_REQUESTS") {
+        return Ok(std::fs::read_to_string(path)?);
+    }
+    let all = ["exchanges", "more", "federation", "authorization"].into_iter().chain(STANDALONE);
+    let names = if is_standalone() { wanted() } else { all.map(str::to_owned).collect() };
+    names.iter().map(|name| read(folder, &format!("data/{name}.jsonl"))).collect()
+}
+
+/// Removes what an earlier run left on the server: every realm but `master`, or only those of the standalone areas.
+fn clear(replay: &mut Replay, requests: &str) -> Result<()> {
+    let is_ours = |realm: &str| !is_standalone() || requests.contains(&format!(r#""realm":"{realm}""#));
     let answer = replay.admin("GET", "/admin/realms?briefRepresentation=true", None)?;
     let realms: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
     for realm in realms.as_array().into_iter().flatten().filter_map(|r| r["realm"].as_str()) {
-        if realm != "master" {
+        if realm != "master" && is_ours(realm) {
             replay.admin(
                 "DELETE",
                 &format!("/admin/realms/{}", http::encode(realm).replace('+', "%20")),
@@ -155,48 +172,54 @@ fn exchanges(
 ) -> Result<()> {
     let steps = Steps::parse(&read(folder, "steps.toml")?)?;
     let place = Placeholders { base: replay.origin.base.clone(), host: replay.origin.host.clone() };
-    let requests = match std::env::var_os("KEYRAFT_PARITY_REQUESTS") {
-        Some(path) => std::fs::read_to_string(path)?,
-        None if is_saml_only() => read(folder, "data/saml.jsonl")?,
-        None => ["exchanges", "more", "federation", "authorization", "saml"]
-            .into_iter()
-            .map(|name| read(folder, &format!("data/{name}.jsonl")))
-            .collect::<Result<_>>()?,
-    };
+    let requests = requests(folder)?;
     let mut parties = saml::Parties::new(replay, listener)?;
     let mut recorded = String::new();
     for line in requests.lines() {
         let exchange: Value = serde_json::from_str(line)?;
         let subject = subject(&exchange);
         if directory::AREAS.contains(&subject.area.as_str()) && !replay.vars.contains_key("ldap_url") {
-            ensure!(
-                std::env::var_os("KEYRAFT_PARITY_RECORD").is_none(),
-                "recording LDAP exchanges needs slapd"
-            );
+            ensure!(!is_recording(), "recording LDAP exchanges needs slapd");
             continue;
         }
         let reduce = steps.of(subject.n).find_map(|s| s.reduce.as_deref());
         let set = !sorted(&subject.request) || steps.of(subject.n).any(|s| s.set);
         let ordered =
             subject.request.contains("/openid-connect/token") || subject.request.contains("/.well-known/");
-        let outcome = if subject.area == saml::AREA {
-            parties.run(replay, &exchange)
-        } else {
-            replay.run(&exchange, &steps)
+        let mut attempt = || {
+            let outcome = if subject.area == saml::AREA {
+                parties.run(replay, &exchange)
+            } else {
+                replay.run(&exchange, &steps)
+            };
+            let found = match &outcome {
+                Outcome::Answered(read) => responses::compare_response(
+                    &place,
+                    &exchange["response"],
+                    read,
+                    CompareOptions { ordered, set, reduce },
+                ),
+                Outcome::Blocked(why) => vec![compare::Difference {
+                    fact: "blocked".into(),
+                    expected: exchange["response"]["status"].to_string(),
+                    got: why.clone(),
+                    soft: false,
+                }],
+            };
+            (outcome, found)
         };
-        let found = match &outcome {
-            Outcome::Answered(read) => responses::compare_response(
-                &place,
-                &exchange["response"],
-                read,
-                CompareOptions { ordered, set, reduce },
-            ),
-            Outcome::Blocked(why) => vec![compare::Difference {
-                fact: "blocked".into(),
-                expected: exchange["response"]["status"].to_string(),
-                got: why.clone(),
-                soft: false,
-            }],
+        let is_eventual = exchange["eventually"] == true;
+        if is_eventual && is_recording() {
+            std::thread::sleep(SETTLING_TIME);
+        }
+        let began = Instant::now();
+        let (outcome, found) = loop {
+            let (outcome, found) = attempt();
+            let is_settled = found.iter().all(|difference| difference.fact.starts_with("header:"));
+            if !is_eventual || is_settled || is_recording() || began.elapsed() > SETTLING_TIME {
+                break (outcome, found);
+            }
+            std::thread::sleep(Duration::from_millis(50));
         };
         if let Outcome::Answered(read) = &outcome {
             recorded.push_str(&record::line(&exchange, read, &place).to_string());
@@ -283,9 +306,14 @@ fn wanted() -> Vec<String> {
     areas.split(',').map(str::trim).filter(|a| !a.is_empty()).map(str::to_owned).collect()
 }
 
-/// Whether only the SAML exchanges are checked, so that nothing else needs to be sent.
-fn is_saml_only() -> bool {
-    wanted() == [saml::AREA]
+/// Whether only standalone areas are checked, so that nothing else needs to be sent.
+fn is_standalone() -> bool {
+    let areas = wanted();
+    !areas.is_empty() && areas.iter().all(|area| STANDALONE.contains(&area.as_str()))
+}
+
+fn is_recording() -> bool {
+    std::env::var_os("KEYRAFT_PARITY_RECORD").is_some()
 }
 
 /// By default the management port is the main port plus 1000.

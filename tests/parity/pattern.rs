@@ -104,6 +104,7 @@ fn is_kind(name: &str, text: &str) -> bool {
     match name {
         "machine" => true,
         "uuid" => is_uuid(text),
+        "timestamp" => is_timestamp(text),
         "sid" => text.len() == 24 && is_base64url(text),
         "code" => {
             let parts: Vec<&str> = text.split('.').collect();
@@ -127,6 +128,11 @@ fn dotted(text: &str, count: usize) -> bool {
 
 fn is_base64url(text: &str) -> bool {
     text.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-' || b == b'_')
+}
+
+/// Whether `text` is an RFC 3339 time.
+pub(crate) fn is_timestamp(text: &str) -> bool {
+    text.parse::<jiff::Timestamp>().is_ok()
 }
 
 /// The canonical text form of a UUID.

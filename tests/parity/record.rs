@@ -5,7 +5,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::http::encode;
-use crate::pattern::{Placeholders, is_uuid};
+use crate::pattern::{Placeholders, is_timestamp, is_uuid};
 use crate::responses::Read;
 
 /// One line of `data/exchanges.jsonl`: the exchange with `read` as its answer.
@@ -34,6 +34,7 @@ pub(crate) fn line(exchange: &Value, read: &Read, place: &Placeholders) -> Value
 
 fn value(body: &Value, place: &Placeholders) -> Value {
     match body {
+        Value::String(s) if is_timestamp(s) => json!("{{timestamp}}"),
         Value::String(s) => json!(text(s, place)),
         Value::Number(n) => match n.as_u64() {
             Some(n) if (1_000_000_000..10_000_000_000).contains(&n) => json!("{{epoch}}"),

@@ -57,6 +57,8 @@ fn body(answer: &Answer) -> Value {
         Value::Null
     } else if kind.contains("json") {
         serde_json::from_str(&text).unwrap_or(Value::String(text))
+    } else if kind.contains("yaml") {
+        serde_saphyr::from_str(&text).unwrap_or(Value::String(text))
     } else if kind.contains("text/html") {
         crate::page::facts(&text)
     } else {
