@@ -46,8 +46,8 @@ async fn terraform_provider_examples_apply_without_drift() -> Result<()> {
         EXAMPLES.lines().filter(|line| !line.is_empty() && !line.contains("//")).collect();
     let mut pages: Vec<_> = expected.iter().map(|line| page("resources", line)).collect();
     pages.dedup();
-    expected.push("saml#0");
-    pages.push(folder().join("clients/terraform/saml.md"));
+    expected.extend(["saml#0", "workflows#0"]);
+    pages.extend(["saml.md", "workflows.md"].map(|name| folder().join("clients/terraform").join(name)));
     let told = Command::new(&story).arg(keyraft.url()).args(&pages).output()?;
     let told = String::from_utf8_lossy(&told.stdout);
 

@@ -3,6 +3,8 @@
 //
 //	story URL FILE…
 //
+// In an example, the blocks after a line `# Change:` update those of the same name in place.
+//
 // For each example it prints `file#number ok`, or a line with what went wrong. It is compiled as a part of the provider's
 // own module, whose packages it uses.
 package main
@@ -58,6 +60,14 @@ func (e *example) run(text string) (problems []string) {
 		}
 	}()
 	defer func() { problems = append(problems, e.destroy()...) }()
+	for _, stage := range strings.Split(text, "\n# Change:\n") {
+		problems = append(problems, e.converge(stage)...)
+	}
+	return problems
+}
+
+// Applies a configuration, and then plans again.
+func (e *example) converge(text string) (problems []string) {
 	file, faults := hclsyntax.ParseConfig([]byte(text), "example.tf", hcl.InitialPos)
 	if faults.HasErrors() {
 		return []string{faults.Error()}
@@ -110,6 +120,12 @@ func (e *example) destroy() (problems []string) {
 		if err := failure(said); err != nil {
 			problems = append(problems, fmt.Sprintf("%s, destroyed: %v", one, err))
 		}
+		// The provider recognizes a missing workflow by the text of a 400 response.
+		if one.kind == "keycloak_workflow" {
+			if state, _ := one.schema.RefreshWithoutUpgrade(context.Background(), one.state, e.client); state != nil {
+				problems = append(problems, fmt.Sprintf("%s is not reported as gone", one))
+			}
+		}
 	}
 	return problems
 }
@@ -119,6 +135,11 @@ func (e *example) apply(one *block, config map[string]any) error {
 	one.config = terraform.NewResourceConfigRaw(config)
 	if err := failure(one.schema.Validate(one.config)); err != nil {
 		return err
+	}
+	for _, old := range e.made {
+		if !one.isData && old.String() == one.String() {
+			return e.update(old, one.config)
+		}
 	}
 	diff, err := one.schema.SimpleDiff(ctx, nil, one.config, e.client)
 	if err != nil {
@@ -158,6 +179,21 @@ func (e *example) apply(one *block, config map[string]any) error {
 		of[one.kind] = map[string]any{}
 	}
 	of[one.kind][one.name] = values
+	return failure(said)
+}
+
+// Changes an existing resource without replacing it.
+func (e *example) update(one *block, config *terraform.ResourceConfig) error {
+	ctx := context.Background()
+	diff, err := one.schema.SimpleDiff(ctx, one.state, config, e.client)
+	if err != nil {
+		return err
+	}
+	if diff.Empty() || diff.RequiresNew() {
+		return fmt.Errorf("the plan is not an update in place")
+	}
+	state, said := one.schema.Apply(ctx, one.state, diff, e.client)
+	one.state, one.config = state, config
 	return failure(said)
 }
 
