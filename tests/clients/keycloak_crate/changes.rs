@@ -5,6 +5,7 @@ mod authorization;
 mod clients;
 mod people;
 mod realm;
+mod workflows;
 
 use anyhow::Result;
 use keycloak::KeycloakAdmin;
@@ -27,6 +28,7 @@ use changes;
 /// Runs all writes, which end by deleting the entities.
 pub(super) async fn all(admin: &KeycloakAdmin, it: &Entities, realm: &Realm<'_>, smtp: &Value) -> Result<()> {
     authorization::all(admin, it).await?;
+    workflows::all(admin, it, realm).await?;
     people::all(admin, it, realm, smtp).await?;
     clients::all(admin, it).await?;
     realm::all(admin, it, realm).await

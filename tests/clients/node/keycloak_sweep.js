@@ -1,5 +1,6 @@
 // Every method of `@keycloak/keycloak-admin-client`, with real arguments; what is made is read back.
 import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { authorization } from './keycloak_sweep_authorization.js'
 import { clients } from './keycloak_sweep_clients.js'
 
@@ -21,6 +22,7 @@ export const sweep = async (admin, told) => {
   await providers(admin, told)
   await organizations(admin, told)
   await authorization(admin)
+  await workflows(admin)
   await refusals(admin, told)
   const again = `${told.realm}-again`
   await admin.realms.create({ realm: again })
@@ -410,6 +412,24 @@ const invitations = async (org, { id, alice }) => {
   has(await org.listInvitations({ orgId: id }), email, 'email')
   await org.deleteInvitation({ orgId: id, invitationId: second })
   hasNot(await org.listInvitations({ orgId: id }), email, 'email')
+}
+
+const workflows = async ({ workflows, users }) => {
+  const definition = { name: 'trial', on: 'user-created', steps: [{ uses: 'disable-user', after: '30d' }] }
+  const { id } = await workflows.create(definition)
+  has(await workflows.find(), 'trial')
+  const renamed = { ...definition, name: 'probation' }
+  await workflows.update({ id }, renamed)
+  assert.deepEqual(await workflows.findOne({ id, includeId: false }), renamed)
+  const fromYaml = await workflows.createAsYaml({ yaml: 'name: leaver\nsteps:\n  - uses: delete-user\n' })
+  has((await workflows.findOne(fromYaml)).steps, 'delete-user', 'uses')
+
+  const { id: userId } = await users.create({ username: 'joiner', enabled: true })
+  for (let tries = 0; tries < 300 && (await workflows.scheduled({ userId })).length === 0; tries++) await sleep(100)
+  has(await workflows.scheduled({ userId }), 'probation')
+  await workflows.delById({ id })
+  assert.deepEqual(await workflows.scheduled({ userId }), [])
+  hasNot(await workflows.find(), 'probation')
 }
 
 // What leads to nothing, or to what a server may not have: asked as well, and what it answers is noted by the caller.
