@@ -27,6 +27,7 @@ mod openidconnect;
 mod recorder;
 mod saml;
 mod schemathesis;
+mod scim_conformance;
 mod script;
 mod setup;
 mod standard_webhooks;
