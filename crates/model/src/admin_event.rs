@@ -54,5 +54,6 @@ named_enum! {
         UserLoginFailure = "USER_LOGIN_FAILURE",
         UserProfile = "USER_PROFILE",
         UserSession = "USER_SESSION",
+        Workflow = "WORKFLOW",
     }
 }

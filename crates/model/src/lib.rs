@@ -53,6 +53,7 @@ pub mod text;
 pub mod user;
 pub mod user_attribute;
 mod webauthn_policy;
+pub mod workflow;
 
 pub use admin_event::{Operation, ResourceType};
 pub use client::{Client, ProtocolMapper};

@@ -152,6 +152,7 @@ pub(crate) fn realm() -> Arc<RealmView> {
         configs: Vec::new(),
         required_actions: Vec::new(),
         components: Vec::new(),
+        workflows: Arc::default(),
         webhooks: Vec::new(),
         event_senders: Vec::new(),
         hooks: Vec::new(),

@@ -1,6 +1,6 @@
 //! Stores clients and their scope mappings.
 
-use keyraft_model::{Client, ClientUuid, RealmId, RoleId, text};
+use keyraft_model::{Client, ClientUuid, RealmId, RoleId, text, workflow::EventKind};
 
 use crate::{
     Error, RolesOf, Source, Tx, Versioned, bulk,
@@ -11,6 +11,7 @@ use crate::{
     role_lists,
     source::{Arg, Row, args},
     sql::{Sql, statements},
+    workflows,
 };
 
 pub mod records;
@@ -148,6 +149,7 @@ pub async fn insert_all(tx: &Tx, realm: &RealmId, clients: &[(&Client, &[RoleId]
         rows.push(args![realm.as_str(), client.id.as_str(), &client.client_id, folded, doc, ver]);
         used.extend(uses(realm, client));
         mappings.push((RolesOf::Client(&client.id), scope_mappings));
+        workflows::events::record(tx, realm, EventKind::ClientCreated, client.id.as_str(), "").await?;
         tx.changed(Kind::Client, realm.as_str(), client.id.as_str(), Some(ver));
     }
     bulk::insert(tx, INSERT, rows).await?;
@@ -178,6 +180,7 @@ pub async fn update(tx: &Tx, realm: &RealmId, client: &Client, ver: i64) -> Resu
 /// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &ClientUuid) -> Result<bool, Error> {
     let was_there = delete_for_replacement(tx, realm, id).await?;
+    workflows::runs::delete_of_resource(tx, realm, id.as_str()).await?;
     cleanups::record(tx, realm, &Deleted::Client(id.clone())).await?;
     Ok(was_there)
 }

@@ -4,7 +4,7 @@ use std::{
     fmt,
     path::{Path, PathBuf},
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak},
     time::Duration,
 };
 
@@ -25,6 +25,7 @@ use crate::{
     source::{self, Arg, Row},
     spans::traced,
     tx::{MAX_RUNS, backoff},
+    workflows::events::Watcher,
 };
 
 /// The database's URL and pool limits.
@@ -102,6 +103,7 @@ struct Inner {
     breaker: Breaker,
     last_outage: LastOutage,
     on_commit: Mutex<Option<Hook>>,
+    watcher: OnceLock<Weak<dyn Watcher>>,
 }
 
 /// The database. Cheap to clone.
@@ -139,8 +141,8 @@ impl Db {
                 ));
             }
         };
-        let (breaker, last_outage, on_commit) = Default::default();
-        Ok(Self(ErasedArc::new(Inner { pools, flavor, sealer, breaker, last_outage, on_commit })))
+        let (breaker, last_outage, on_commit, watcher) = Default::default();
+        Ok(Self(ErasedArc::new(Inner { pools, flavor, sealer, breaker, last_outage, on_commit, watcher })))
     }
 
     /// Detects the server's flavor, once.
@@ -174,6 +176,15 @@ impl Db {
     /// Only the first registration takes effect.
     pub fn on_commit(&self, hook: impl Fn(Self, Vec<Change>) -> AfterCommit + Send + Sync + 'static) {
         self.hook().get_or_insert_with(|| Arc::new(hook));
+    }
+
+    /// Records events for workflows while `watcher` lives. Only the first registration takes effect.
+    pub fn watch_workflows(&self, watcher: &Arc<dyn Watcher>) {
+        self.0.watcher.get_or_init(|| Arc::downgrade(watcher));
+    }
+
+    pub(crate) fn watcher(&self) -> Option<Arc<dyn Watcher>> {
+        self.0.watcher.get()?.upgrade()
     }
 
     fn hook(&self) -> MutexGuard<'_, Option<Hook>> {

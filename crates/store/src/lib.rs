@@ -69,6 +69,7 @@ pub mod sessions;
 pub mod user_jobs;
 pub mod users;
 pub mod webhook_messages;
+pub mod workflows;
 
 pub use address::{ClientKey, Decoded, KeystoreDecoder, PostgresUrl};
 pub use changes::Change;
@@ -144,6 +145,10 @@ pub fn statements() -> Vec<Sql> {
         users::prefix_cache::name_changes::ALL,
         users::prefix_cache::rebuild::ALL,
         webhook_messages::ALL,
+        workflows::ALL,
+        workflows::candidates::ALL,
+        workflows::events::ALL,
+        workflows::runs::ALL,
         sessions::ALL[0],
         sessions::ALL[1],
         sessions::ALL[2],

@@ -68,6 +68,9 @@ statements! {
     SWEEP_USER_JOB_INPUT = sweep!("user_job_input", "job_id", "n");
     SWEEP_USER_JOB_RESULT = sweep!("user_job_result", "job_id", "n");
     SWEEP_MIGRATED_SESSION = sweep!("migrated_session", "sid");
+    SWEEP_WORKFLOW = sweep!("workflow", "id");
+    SWEEP_WORKFLOW_RUN = sweep!("workflow_run", "workflow_id", "resource_id");
+    SWEEP_WORKFLOW_EVENT = sweep!("workflow_event", "resource_id");
     SWEEP_AUTHZ_SCOPE = sweep!("authz_scope", "client_id", "id");
     SWEEP_AUTHZ_RESOURCE = sweep!("authz_resource", "client_id", "id");
     SWEEP_AUTHZ_POLICY = sweep!("authz_policy", "client_id", "id");
@@ -83,7 +86,7 @@ statements! {
     SWEEP_COUNT = "DELETE FROM usr_count WHERE realm_id = $1";
 }
 
-const SWEEPS: [Sql; 39] = [
+const SWEEPS: [Sql; 42] = [
     SWEEP_USER_JOB,
     SWEEP_USER_JOB_INPUT,
     SWEEP_USER_JOB_RESULT,
@@ -110,6 +113,9 @@ const SWEEPS: [Sql; 39] = [
     SWEEP_FLOW,
     SWEEP_CONFIG,
     SWEEP_ACTION,
+    SWEEP_WORKFLOW,
+    SWEEP_WORKFLOW_RUN,
+    SWEEP_WORKFLOW_EVENT,
     SWEEP_COMPONENT,
     SWEEP_DIRECTORY_SYNC,
     SWEEP_ORG,

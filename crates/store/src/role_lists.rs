@@ -1,13 +1,14 @@
 //! Stores lists of roles: the role mappings of users and groups, the composites of roles, and the scope mappings of
 //! clients and client scopes.
 
-use keyraft_model::{ClientUuid, GroupId, RealmId, RoleId, ScopeId, UserId};
+use keyraft_model::{ClientUuid, GroupId, RealmId, RoleId, ScopeId, UserId, workflow::EventKind};
 
 use crate::{
     Error, Source, Tx, bulk,
     changes::Kind,
     source::args,
     sql::{Sql, statements},
+    workflows,
 };
 
 statements! {
@@ -103,6 +104,15 @@ pub async fn list(on: &impl Source, realm: &RealmId, owner: RolesOf<'_>) -> Resu
 /// # Errors
 /// [`Error::Unavailable`]; [`Error::Corrupt`] when there is no such user.
 pub async fn add(tx: &Tx, realm: &RealmId, to: RolesOf<'_>, roles: &[RoleId]) -> Result<(), Error> {
+    let kind = EventKind::UserRoleGranted;
+    if matches!(to, RolesOf::User(_)) && workflows::events::is_watched(tx, realm, kind).await? {
+        let held = list(tx, realm, to).await?;
+        for role in roles {
+            if !held.contains(role) {
+                workflows::events::record(tx, realm, kind, to.id(), role.as_str()).await?;
+            }
+        }
+    }
     add_all(tx, realm, vec![(to, roles)]).await
 }
 
@@ -139,7 +149,12 @@ pub(crate) async fn add_to_users<'a>(
 /// [`Error::Unavailable`].
 pub async fn remove(tx: &Tx, realm: &RealmId, from: RolesOf<'_>, roles: &[RoleId]) -> Result<(), Error> {
     for role in roles {
-        tx.exec(from.statements().remove, args![realm.as_str(), from.id(), role.as_str()]).await?;
+        let removed =
+            tx.exec(from.statements().remove, args![realm.as_str(), from.id(), role.as_str()]).await?;
+        if removed > 0 && matches!(from, RolesOf::User(_)) {
+            workflows::events::record(tx, realm, EventKind::UserRoleRevoked, from.id(), role.as_str())
+                .await?;
+        }
     }
     from.touch(tx, realm);
     Ok(())

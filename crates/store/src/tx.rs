@@ -25,6 +25,7 @@ use crate::{
     source::{self, Arg, Row},
     spans::traced,
     sql::statements,
+    workflows::events::Watch,
 };
 
 statements! {
@@ -61,6 +62,7 @@ struct Shared {
     failure: StdMutex<Option<Failure>>,
     change_set: StdMutex<ChangeSet>,
     sealer: Arc<dyn Sealer>,
+    watch: Watch,
 }
 
 /// An open transaction. Clones share it; once it has ended, every statement fails.
@@ -238,6 +240,7 @@ impl Db {
         match tx.commit().await {
             Ok(()) => {
                 self.committed(changes).await;
+                tx.watch().committed();
                 End::Done(Ok(value))
             }
             Err((Failure::Retry, error)) => End::Retry(error.into()),
@@ -301,6 +304,7 @@ impl Db {
             failure: StdMutex::new(None),
             change_set: StdMutex::new(ChangeSet::default()),
             sealer: self.shared_sealer(),
+            watch: Watch::new(self.watcher()),
         })))
     }
 }
@@ -309,6 +313,11 @@ impl Tx {
     /// Returns the database's flavor.
     pub(crate) fn flavor(&self) -> Flavor {
         self.0.flavor
+    }
+
+    /// Returns the state of its events for workflows.
+    pub(crate) fn watch(&self) -> &Watch {
+        &self.0.watch
     }
 
     /// Runs a statement and returns how many rows it changed.

@@ -3,7 +3,9 @@
 //! A user's id, username and email address are columns. Searchable fields have folded copies (NFKC, lower case) that
 //! are used only for search, and attributes have their own rows, for `q`. The search itself is in [`search()`].
 
-use keyraft_model::{ClientUuid, Consent, CredentialSummary, GroupId, RealmId, RoleId, User, UserId, text};
+use keyraft_model::{
+    ClientUuid, Consent, CredentialSummary, GroupId, RealmId, RoleId, User, UserId, text, workflow::EventKind,
+};
 
 use crate::{
     Error, Source, Tx, Versioned, bulk,
@@ -12,6 +14,7 @@ use crate::{
     resource_servers::cleanups::{self, Deleted},
     source::{Arg, Row, args},
     sql::{Sql, statements},
+    workflows,
 };
 
 #[macro_use]
@@ -256,6 +259,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error
     }
     crate::sessions::sign_ins::delete(tx, realm, id).await?;
     crate::revisions::delete_of_user(tx, realm, id).await?;
+    workflows::runs::delete_of_resource(tx, realm, id.as_str()).await?;
     cleanups::record(tx, realm, &Deleted::User(id.clone())).await?;
     tx.changed(Kind::User, realm.as_str(), id.as_str(), Some(Tx::deleted_ver(row.int(DELETE, 5)?)));
     Ok(true)
@@ -275,7 +279,16 @@ pub async fn groups(on: &impl Source, realm: &RealmId, id: &UserId) -> Result<Ve
 /// # Errors
 /// [`Error::Unavailable`]; [`Error::Corrupt`] when there is no such user.
 pub async fn join_group(tx: &Tx, realm: &RealmId, id: &UserId, group: &GroupId) -> Result<(), Error> {
-    tx.exec(JOIN_GROUP, args![realm.as_str(), id.as_str(), group.as_str()]).await?;
+    if tx.exec(JOIN_GROUP, args![realm.as_str(), id.as_str(), group.as_str()]).await? > 0 {
+        workflows::events::record(
+            tx,
+            realm,
+            EventKind::UserGroupMembershipAdded,
+            id.as_str(),
+            group.as_str(),
+        )
+        .await?;
+    }
     touch(tx, realm, id);
     Ok(())
 }
@@ -286,7 +299,12 @@ pub async fn join_group(tx: &Tx, realm: &RealmId, id: &UserId, group: &GroupId) 
 /// [`Error::Unavailable`].
 pub async fn leave_group(tx: &Tx, realm: &RealmId, id: &UserId, group: &GroupId) -> Result<bool, Error> {
     touch(tx, realm, id);
-    Ok(tx.exec(LEAVE_GROUP, args![realm.as_str(), id.as_str(), group.as_str()]).await? > 0)
+    let was_member = tx.exec(LEAVE_GROUP, args![realm.as_str(), id.as_str(), group.as_str()]).await? > 0;
+    if was_member {
+        let kind = EventKind::UserGroupMembershipRemoved;
+        workflows::events::record(tx, realm, kind, id.as_str(), group.as_str()).await?;
+    }
+    Ok(was_member)
 }
 
 /// Marks a user as changed, so that caches drop them.

@@ -4,8 +4,8 @@ use std::sync::{Arc, OnceLock};
 
 use indexmap::IndexMap;
 use keyraft_model::{
-    AuthenticatorConfig, Client, ClientScope, Component, Flow, GroupId, Hashing, Realm, RequiredAction,
-    RoleId, ScopeId, action_id, script::Catalog,
+    AuthenticatorConfig, Client, ClientScope, Component, ComponentId, Flow, GroupId, Hashing, Realm,
+    RequiredAction, RoleId, ScopeId, action_id, script::Catalog, workflow::Workflow,
 };
 pub use keyraft_store::UserRecord;
 use keyraft_store::{
@@ -55,6 +55,8 @@ pub struct RealmView {
     pub hooks: Vec<Hook>,
     /// The receivers of its listener `ext-event-http`, which its attributes configure.
     pub event_senders: Vec<Webhook>,
+    /// The valid workflows among [`Self::components`].
+    pub workflows: Arc<[Workflow]>,
     /// Its client scopes.
     pub scopes: IndexMap<ScopeId, ClientScope, Hashing>,
     /// The default client scopes for new clients, in order.
@@ -108,6 +110,7 @@ impl RealmView {
         Self {
             keys: KeyRing::new(parts.components.iter().filter(|of| of.parent_id == parts.realm.id.as_str())),
             event_senders: super::event_senders::of(&parts.realm).flatten().collect(),
+            workflows: Workflow::all_of(&parts.components).into(),
             settings: Arc::new(parts.realm),
             ver: parts.ver,
             position: parts.position,
@@ -160,6 +163,7 @@ impl RealmView {
             webhooks: self.webhooks.clone(),
             hooks: self.hooks.clone(),
             event_senders: self.event_senders.clone(),
+            workflows: Arc::clone(&self.workflows),
             scopes: self.scopes.clone(),
             default_scopes: self.default_scopes.clone(),
             optional_scopes: self.optional_scopes.clone(),
@@ -236,6 +240,11 @@ impl RealmView {
     /// Returns the client scope with that name.
     pub fn scope_by_name(&self, name: &str) -> Option<&ClientScope> {
         self.scopes.values().find(|scope| scope.name == name)
+    }
+
+    /// Returns the workflow with that id, if it is valid.
+    pub fn workflow(&self, id: &ComponentId) -> Option<&Workflow> {
+        self.workflows.iter().find(|workflow| workflow.id == *id)
     }
 
     /// Returns the flow or sub-flow with that alias.

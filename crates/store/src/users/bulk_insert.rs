@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use keyraft_model::{Consent, Credential, GroupId, RealmId, RoleId, User};
+use keyraft_model::{Consent, Credential, GroupId, RealmId, RoleId, User, workflow::EventKind};
 
 use super::{
     COUNT_UP, INSERT, INSERT_ATTRIBUTE, JOIN_GROUP, Names, attributes, bucket, federated_identities, folded,
@@ -13,6 +13,7 @@ use crate::{
     changes::Kind,
     consents, credentials, organizations, role_lists,
     source::{Arg, args},
+    workflows,
 };
 
 /// A user to insert, with all their rows.
@@ -120,6 +121,7 @@ pub(super) async fn insert_rows(
     credentials::insert_all(tx, realm, ver, users.iter().map(|new| (&new.user.id, new.credentials))).await?;
     for new in users {
         federated_identities::replace(tx, realm, new.user, true).await?;
+        record_events(tx, realm, new).await?;
         for membership in &new.user.organizations {
             organizations::join(tx, realm, &new.user.id, membership).await?;
         }
@@ -128,6 +130,17 @@ pub(super) async fn insert_rows(
         }
     }
     Ok(ver)
+}
+
+async fn record_events(tx: &Tx, realm: &RealmId, new: &NewUser<'_>) -> Result<(), Error> {
+    let id = new.user.id.as_str();
+    for role in new.roles {
+        workflows::events::record(tx, realm, EventKind::UserRoleGranted, id, role.as_str()).await?;
+    }
+    for group in new.groups {
+        workflows::events::record(tx, realm, EventKind::UserGroupMembershipAdded, id, group.as_str()).await?;
+    }
+    Ok(())
 }
 
 fn memberships(realm: &RealmId, users: &[NewUser<'_>]) -> Vec<Vec<Arg>> {

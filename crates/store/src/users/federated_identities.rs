@@ -1,13 +1,13 @@
 //! Indexes users' federated identities in rows that are derived from their documents.
 
-use keyraft_model::{RealmId, User, UserId};
+use keyraft_model::{RealmId, User, UserId, workflow::EventKind};
 
-use crate::{Error, Source, Tx, source::args, sql::statements};
+use crate::{Error, Source, Tx, source::args, sql::statements, workflows};
 
 statements! {
     INSERT = "INSERT INTO usr_link (realm_id, usr_id, alias, subject) VALUES ($1, $2, $3, $4) \
               ON CONFLICT (realm_id, usr_id, alias) DO UPDATE SET subject = excluded.subject";
-    DELETE = "DELETE FROM usr_link WHERE realm_id = $1 AND usr_id = $2";
+    DELETE = "DELETE FROM usr_link WHERE realm_id = $1 AND usr_id = $2 RETURNING alias";
     LINKED = "SELECT usr_id FROM usr_link WHERE realm_id = $1 AND alias = $2 AND ($3 = '' OR subject = $3) \
               ORDER BY alias, subject, usr_id LIMIT $4";
     LINKED_ANYWHERE = "SELECT usr_id FROM usr_link WHERE realm_id = $1 AND subject = $2 ORDER BY usr_id LIMIT $3";
@@ -16,13 +16,25 @@ statements! {
 /// Replaces a user's index rows with the federated identities in their document, and deletes the stored tokens of
 /// those that are gone.
 pub(super) async fn replace(tx: &Tx, realm: &RealmId, user: &User, is_new: bool) -> Result<(), Error> {
-    let had_links = !is_new && tx.exec(DELETE, args![realm.as_str(), user.id.as_str()]).await? > 0;
+    let id = user.id.as_str();
+    let rows = if is_new { Vec::new() } else { tx.rows(DELETE, args![realm.as_str(), id]).await? };
+    let mut gone = rows.iter().map(|row| row.text(DELETE, 0)).collect::<Result<Vec<_>, _>>()?;
+    let had_links = !gone.is_empty();
     for identity in user.federated_identities() {
         let (alias, subject) =
             (identity.identity_provider.as_str(), identity.user_id.as_deref().unwrap_or_default());
         if !alias.is_empty() {
-            tx.exec(INSERT, args![realm.as_str(), user.id.as_str(), alias, subject]).await?;
+            tx.exec(INSERT, args![realm.as_str(), id, alias, subject]).await?;
+            if let Some(kept) = gone.iter().position(|earlier| earlier == alias) {
+                gone.swap_remove(kept);
+            } else {
+                workflows::events::record(tx, realm, EventKind::UserFederatedIdentityAdded, id, alias)
+                    .await?;
+            }
         }
+    }
+    for alias in &gone {
+        workflows::events::record(tx, realm, EventKind::UserFederatedIdentityRemoved, id, alias).await?;
     }
     if had_links {
         crate::broker_tokens::delete_unlinked(tx, realm, &user.id).await?;

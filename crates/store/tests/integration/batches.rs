@@ -159,11 +159,14 @@ async fn managed_members_are_found_across_pages() {
 }
 
 /// Tables and their rows. In `role_composite`, more than a batch share the first key column.
-const OF_REALM: [(&str, &str); 14] = [
+const OF_REALM: [(&str, &str); 17] = [
     ("user_job", "u, 'finished', '', n, n, '', 0, '', ''"),
     ("user_job_input", "'x', n, ''"),
     ("user_job_result", "'x', n, 'done', ''"),
     ("usr_role", "u, 'x'"),
+    ("workflow", "u, '', n, n, '', 0"),
+    ("workflow_run", "'x', u, '', n, n, true, 0, 0, '', n"),
+    ("workflow_event", "u, '', '', n, n, '', 0"),
     ("usr_naming", "u, n, '', '', ''"),
     ("role_composite", "'x', u"),
     ("org_invitation", "u, 'o', u, '', '', 1, '{}'"),

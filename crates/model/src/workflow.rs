@@ -1,0 +1,285 @@
+//! A workflow: steps that a user or client goes through after an event, read from Keycloak's components.
+
+mod duration;
+mod expression;
+mod names;
+mod parse;
+#[cfg(test)]
+mod tests;
+
+pub use self::{
+    duration::parse_duration,
+    expression::{Call, Expression},
+    names::{NameKind, rewrite_names},
+    parse::steps_of,
+};
+use crate::{ComponentId, DurationMs, MultiAttributes, names::named_enum};
+
+/// `providerType` of a workflow.
+pub const WORKFLOW_PROVIDER: &str = "org.keycloak.models.workflow.WorkflowProvider";
+/// `providerType` of a step, whose parent is its workflow.
+pub const STEP_PROVIDER: &str = "org.keycloak.models.workflow.WorkflowStepProvider";
+/// The most workflows in a realm.
+pub const MAX_WORKFLOWS: usize = 100;
+
+/// The configuration keys of workflows and steps.
+pub mod key {
+    crate::names::attribute_keys! {
+        NAME = "name",
+        ENABLED = "enabled",
+        ON = "on",
+        CONDITIONS = "conditions",
+        SUPPORTS = "supports",
+        RESTART_IN_PROGRESS = "restart-in-progress",
+        CANCEL_IN_PROGRESS = "cancel-in-progress",
+        SCHEDULE_AFTER = "schedule.after",
+        SCHEDULE_BATCH_SIZE = "schedule.batch-size",
+        LAST_RUN = "schedule.lastRun",
+        AFTER = "after",
+        PRIORITY = "priority",
+        ROLE = "role",
+        GROUP = "group",
+        POSITION = "position",
+    }
+}
+
+named_enum! {
+    /// The kind of entity that goes through a workflow.
+    ResourceKind {
+        Users = "USERS",
+        Clients = "CLIENTS",
+    }
+}
+
+named_enum! {
+    /// An event that can start, restart or cancel a run.
+    EventKind {
+        UserCreated = "user-created",
+        UserAuthenticated = "user-authenticated",
+        UserRoleGranted = "user-role-granted",
+        UserRoleRevoked = "user-role-revoked",
+        UserGroupMembershipAdded = "user-group-membership-added",
+        UserGroupMembershipRemoved = "user-group-membership-removed",
+        UserFederatedIdentityAdded = "user-federated-identity-added",
+        UserFederatedIdentityRemoved = "user-federated-identity-removed",
+        ClientCreated = "client-created",
+        ClientAuthenticated = "client-authenticated",
+    }
+}
+
+named_enum! {
+    /// A test of a user.
+    ConditionKind {
+        HasRole = "has-role",
+        IsMemberOf = "is-member-of",
+        HasUserAttribute = "has-user-attribute",
+        HasIdentityProviderLink = "has-identity-provider-link",
+    }
+}
+
+named_enum! {
+    /// The action of a step.
+    StepKind {
+        AddRequiredAction = "add-required-action",
+        RemoveRequiredAction = "remove-required-action",
+        GrantRole = "grant-role",
+        RevokeRole = "revoke-role",
+        JoinGroup = "join-group",
+        LeaveGroup = "leave-group",
+        SetUserAttribute = "set-user-attribute",
+        RemoveUserAttribute = "remove-user-attribute",
+        NotifyUser = "notify-user",
+        UnlinkUser = "unlink-user",
+        DisableUser = "disable-user",
+        DeleteUser = "delete-user",
+        DisableClient = "disable-client",
+        DeleteClient = "delete-client",
+        Restart = "restart",
+    }
+}
+
+impl EventKind {
+    /// The kind of entity that it happens to.
+    pub fn resource(self) -> ResourceKind {
+        match self {
+            Self::ClientCreated | Self::ClientAuthenticated => ResourceKind::Clients,
+            _ => ResourceKind::Users,
+        }
+    }
+}
+
+impl StepKind {
+    /// The kind of entity that it acts on; `None` if it suits any.
+    pub fn resource(self) -> Option<ResourceKind> {
+        match self {
+            Self::Restart => None,
+            Self::DisableClient | Self::DeleteClient => Some(ResourceKind::Clients),
+            _ => Some(ResourceKind::Users),
+        }
+    }
+}
+
+/// A valid workflow. A *run* is the way of one user or client through its steps.
+#[derive(Clone, Debug)]
+pub struct Workflow {
+    /// The id of its component.
+    pub id: ComponentId,
+    /// Its name.
+    pub name: String,
+    /// Whether it starts and continues runs.
+    pub enabled: bool,
+    /// The kind of entity that its steps act on.
+    pub supports: ResourceKind,
+    /// The condition for starting a run, and for continuing it after a delay.
+    pub condition: Option<Expression<ConditionKind>>,
+    /// The schedule on which it starts runs without an event.
+    pub schedule: Option<Schedule>,
+    /// Its steps in order; at least one.
+    pub steps: Vec<Step>,
+    /// The roles, groups and clients that it names, in a fixed order.
+    pub names: Vec<(NameKind, String)>,
+    /// Its definition without [`Self::names`]. Stored approvals hold a digest of it, so its format must not change.
+    pub outline: String,
+    on: Option<Expression<EventKind>>,
+    restart: Concurrency,
+    cancel: Concurrency,
+}
+
+/// A periodic search for the users or clients that meet a workflow's condition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Schedule {
+    /// The time between two searches.
+    pub every: DurationMs,
+    /// The most runs that one search starts.
+    pub batch_size: i64,
+}
+
+/// A step of a workflow.
+#[derive(Clone, Debug)]
+pub struct Step {
+    /// The id of its component.
+    pub id: ComponentId,
+    /// Its action.
+    pub kind: StepKind,
+    /// Its delay after the step before it.
+    pub after: DurationMs,
+    /// Its configuration, including `after` and `priority`.
+    pub config: MultiAttributes,
+}
+
+impl Step {
+    /// The values of a configuration key.
+    pub fn values(&self, key: &str) -> &[String] {
+        self.config.get(key).map(Vec::as_slice).unwrap_or_default()
+    }
+
+    /// The first value of a configuration key, unless it is blank.
+    pub fn value(&self, key: &str) -> Option<&str> {
+        self.values(key).first().map(String::as_str).filter(|value| !value.trim().is_empty())
+    }
+
+    /// The index at which a `restart` step continues; `None` if it is not a number.
+    fn position(&self) -> Option<usize> {
+        self.value(key::POSITION).map_or(Some(0), |text| text.parse().ok())
+    }
+}
+
+/// The events that restart or cancel a run in progress.
+#[derive(Clone, Debug)]
+enum Concurrency {
+    Never,
+    /// Those that would start a run.
+    OnStart,
+    On(Expression<EventKind>),
+}
+
+/// The occasion for a [`Reaction`].
+#[derive(Clone, Copy)]
+pub enum Trigger<'a> {
+    /// An administrator's request.
+    Activation,
+    /// An event, with a test of whether a parameter names its role, group, client or identity provider.
+    Event(EventKind, &'a dyn Fn(&str) -> bool),
+}
+
+/// The effect of a [`Trigger`] on a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reaction {
+    /// The run begins at the first step, again if it is in progress.
+    Start,
+    /// The run ends.
+    Cancel,
+}
+
+impl Workflow {
+    /// Decides what a trigger does to the run of one user or client. A restart takes precedence over a cancellation.
+    pub fn react(
+        &self,
+        trigger: Trigger<'_>,
+        is_in_progress: bool,
+        meets_condition: bool,
+    ) -> Option<Reaction> {
+        let is_met = |call: &Call<EventKind>| match trigger {
+            Trigger::Activation => false,
+            Trigger::Event(kind, is_named) => {
+                call.kind == kind && call.parameter.as_deref().is_none_or(is_named)
+            }
+        };
+        let starts = match trigger {
+            _ if !self.enabled => return None,
+            Trigger::Event(kind, _) if kind.resource() != self.supports => return None,
+            Trigger::Event(..) => meets_condition && self.on.as_ref().is_some_and(|on| on.evaluate(&is_met)),
+            Trigger::Activation => meets_condition,
+        };
+        let applies = |setting: &Concurrency| match setting {
+            Concurrency::Never => false,
+            Concurrency::OnStart => self.on.is_some() && starts,
+            Concurrency::On(events) => events.evaluate(&is_met),
+        };
+        if !is_in_progress {
+            starts.then_some(Reaction::Start)
+        } else if applies(&self.restart) {
+            Some(Reaction::Start)
+        } else {
+            applies(&self.cancel).then_some(Reaction::Cancel)
+        }
+    }
+
+    /// Decides what a sign-in to an unknown client does to a run in progress: whatever any client would do.
+    pub fn react_to_any_sign_in(&self) -> Option<Reaction> {
+        let named = self.names.iter().filter(|(kind, _)| *kind == NameKind::Client);
+        named.map(|(_, client)| client.as_str()).chain([""]).find_map(|client| {
+            self.react(Trigger::Event(EventKind::UserAuthenticated, &|name| name == client), true, true)
+        })
+    }
+
+    /// Whether some event of that kind can cause a reaction.
+    pub fn listens_to(&self, kind: EventKind) -> bool {
+        let may_match = |events: &Expression<EventKind>| events.mentions(kind) || events.evaluate(&|_| false);
+        let may_apply =
+            |setting: &Concurrency| matches!(setting, Concurrency::On(events) if may_match(events));
+        self.enabled
+            && kind.resource() == self.supports
+            && (self.on.as_ref().is_some_and(may_match)
+                || may_apply(&self.restart)
+                || may_apply(&self.cancel))
+    }
+
+    /// Whether events can restart or cancel its runs.
+    pub fn is_interruptible(&self) -> bool {
+        !matches!((&self.restart, &self.cancel), (Concurrency::Never, Concurrency::Never))
+    }
+
+    /// The step with that id.
+    pub fn step(&self, id: &ComponentId) -> Option<&Step> {
+        self.steps.iter().find(|step| step.id == *id)
+    }
+
+    /// The step that runs after `step`.
+    pub fn step_after(&self, step: &Step) -> Option<&Step> {
+        match step.kind {
+            StepKind::Restart => self.steps.get(step.position()?),
+            _ => self.steps.iter().skip_while(|other| other.id != step.id).nth(1),
+        }
+    }
+}

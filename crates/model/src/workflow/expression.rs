@@ -1,0 +1,198 @@
+//! Parses and evaluates boolean expressions such as `has-role(staff) and not is-member-of(/board)`.
+//!
+//! Keycloak skips characters that it does not know, and so reads `!a` as `a`. They are refused here.
+
+use std::ops::Range;
+
+/// The most characters in an expression, as in Keycloak.
+const MAX_LENGTH: usize = 2_048;
+/// The most nested parentheses, as in Keycloak.
+const MAX_DEPTH: usize = 10;
+
+/// Events or conditions, joined by `not`, `and` and `or`, which bind in this order.
+#[derive(Clone, Debug)]
+pub struct Expression<K> {
+    root: Node,
+    calls: Vec<Call<K>>,
+}
+
+/// One event or condition in an expression.
+#[derive(Clone, Debug)]
+pub struct Call<K> {
+    /// The event or condition.
+    pub kind: K,
+    /// The text between its parentheses without escapes, unless that is empty.
+    pub parameter: Option<String>,
+    /// The bytes of the parameter in the expression.
+    pub(super) span: Range<usize>,
+}
+
+#[derive(Clone, Debug)]
+enum Node {
+    /// An index into the calls.
+    Call(usize),
+    Not(Box<Node>),
+    All(Vec<Node>),
+    Any(Vec<Node>),
+}
+
+impl Node {
+    fn evaluate(&self, is_met: &dyn Fn(usize) -> bool) -> bool {
+        match self {
+            Self::Call(index) => is_met(*index),
+            Self::Not(inner) => !inner.evaluate(is_met),
+            Self::All(nodes) => nodes.iter().all(|node| node.evaluate(is_met)),
+            Self::Any(nodes) => nodes.iter().any(|node| node.evaluate(is_met)),
+        }
+    }
+}
+
+impl<K: Copy + PartialEq> Expression<K> {
+    /// Parses an expression. `kind_of` gets each name in lower case, with hyphens for underscores.
+    pub(super) fn parse(text: &str, kind_of: fn(&str) -> Option<K>) -> Result<Self, String> {
+        if text.chars().count() > MAX_LENGTH {
+            return Err(format!("Expression exceeds maximum allowed length of {MAX_LENGTH} characters"));
+        }
+        let mut parser = Parser { text, at: 0, calls: Vec::new() };
+        let root = parser.any(0)?;
+        if !parser.peek().is_empty() {
+            return Err(parser.unexpected("extraneous", "<EOF>"));
+        }
+        let mut calls = Vec::new();
+        for (name, span) in parser.calls {
+            let name = name.replace('_', "-").to_lowercase();
+            let kind =
+                kind_of(&name).ok_or_else(|| format!("Could not find provider factory with id: {name}"))?;
+            let parameter = text[span.clone()].replace("\\)", ")").replace("\\\\", "\\");
+            calls.push(Call { kind, parameter: (!parameter.is_empty()).then_some(parameter), span });
+        }
+        Ok(Self { root, calls })
+    }
+
+    /// Returns its value, given the value of each call.
+    pub fn evaluate(&self, is_met: &dyn Fn(&Call<K>) -> bool) -> bool {
+        self.root.evaluate(&|index| is_met(&self.calls[index]))
+    }
+
+    /// Its calls, from left to right.
+    pub fn calls(&self) -> &[Call<K>] {
+        &self.calls
+    }
+
+    pub(super) fn mentions(&self, kind: K) -> bool {
+        self.calls.iter().any(|call| call.kind == kind)
+    }
+}
+
+/// Returns a parameter as it is written in an expression.
+pub(super) fn escape(parameter: &str) -> String {
+    parameter.replace('\\', "\\\\").replace(')', "\\)")
+}
+
+struct Parser<'a> {
+    text: &'a str,
+    at: usize,
+    /// The name and the parameter of each call so far.
+    calls: Vec<(&'a str, Range<usize>)>,
+}
+
+impl<'a> Parser<'a> {
+    fn any(&mut self, depth: usize) -> Result<Node, String> {
+        if depth > MAX_DEPTH {
+            return Err(format!("Expression exceeds maximum allowed nesting depth of {MAX_DEPTH}"));
+        }
+        let mut nodes = vec![self.all(depth)?];
+        while self.take("or") {
+            nodes.push(self.all(depth)?);
+        }
+        Ok(Node::Any(nodes))
+    }
+
+    fn all(&mut self, depth: usize) -> Result<Node, String> {
+        let mut nodes = vec![self.operand(depth)?];
+        while self.take("and") {
+            nodes.push(self.operand(depth)?);
+        }
+        Ok(Node::All(nodes))
+    }
+
+    fn operand(&mut self, depth: usize) -> Result<Node, String> {
+        let mut is_negated = false;
+        while self.take("not") {
+            is_negated = !is_negated;
+        }
+        let node = if self.take("(") {
+            let inner = self.any(depth + 1)?;
+            self.close()?;
+            inner
+        } else {
+            self.call()?
+        };
+        Ok(if is_negated { Node::Not(Box::new(node)) } else { node })
+    }
+
+    fn call(&mut self) -> Result<Node, String> {
+        let name = self.peek();
+        let is_operator = name.eq_ignore_ascii_case("and") || name.eq_ignore_ascii_case("or");
+        if is_operator || !name.starts_with(char::is_alphabetic) {
+            return Err(self.unexpected("mismatched", "{NOT, Identifier, '('}"));
+        }
+        self.at += name.len();
+        let parameter = if self.take("(") { self.parameter()? } else { 0..0 };
+        self.calls.push((name, parameter));
+        Ok(Node::Call(self.calls.len() - 1))
+    }
+
+    /// Reads up to the first closing parenthesis that no backslash escapes.
+    fn parameter(&mut self) -> Result<Range<usize>, String> {
+        let (start, mut is_escaped) = (self.at, false);
+        for letter in self.text[start..].chars() {
+            if letter == ')' && !is_escaped {
+                break;
+            }
+            is_escaped = letter == '\\' && !is_escaped;
+            self.at += letter.len_utf8();
+        }
+        let span = start..self.at;
+        self.close().map(|()| span)
+    }
+
+    fn close(&mut self) -> Result<(), String> {
+        if self.take(")") {
+            Ok(())
+        } else if self.peek().is_empty() {
+            Err(self.error("missing RPAREN at '<EOF>'"))
+        } else {
+            Err(self.unexpected("extraneous", "RPAREN"))
+        }
+    }
+
+    /// Skips white space and returns the next word or character, which is empty at the end.
+    fn peek(&mut self) -> &'a str {
+        let rest = self.text[self.at..].trim_start();
+        self.at = self.text.len() - rest.len();
+        let word = rest.find(|c: char| !c.is_alphanumeric() && !"-_/".contains(c)).unwrap_or(rest.len());
+        &rest[..word.max(rest.chars().next().map_or(0, char::len_utf8))]
+    }
+
+    fn take(&mut self, token: &str) -> bool {
+        let is_next = self.peek().eq_ignore_ascii_case(token);
+        if is_next {
+            self.at += token.len();
+        }
+        is_next
+    }
+
+    fn unexpected(&mut self, adjective: &str, expected: &str) -> String {
+        let token = self.peek();
+        let token = if token.is_empty() { "<EOF>" } else { token };
+        self.error(&format!("{adjective} input '{token}' expecting {expected}"))
+    }
+
+    fn error(&self, problem: &str) -> String {
+        let (text, before) = (self.text, &self.text[..self.at]);
+        let (line, column) =
+            (before.split('\n').count(), before.chars().rev().take_while(|c| *c != '\n').count());
+        format!("Invalid expression: {text}\nError details:\n- Error at line {line}:{column} - {problem}")
+    }
+}

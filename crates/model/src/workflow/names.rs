@@ -1,0 +1,84 @@
+//! Finds and replaces the names of roles, groups and clients in a workflow's components.
+
+use super::{
+    ConditionKind, EventKind, Expression, STEP_PROVIDER, StepKind, WORKFLOW_PROVIDER, expression::escape, key,
+};
+use crate::Component;
+
+/// The kind of entity that a workflow names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum NameKind {
+    /// A role, as `name` or `clientId/name`.
+    Role,
+    /// A group, by its path with or without the leading slash.
+    Group,
+    /// A client, by its `clientId`.
+    Client,
+}
+
+type Rewrite<'a> = dyn FnMut(NameKind, &str) -> Option<String> + 'a;
+
+/// Passes each name in a workflow or step to `rewrite`, and replaces those for which it returns another.
+pub fn rewrite_names(component: &mut Component, rewrite: &mut Rewrite<'_>) {
+    let config = &mut component.config;
+    if component.provider_type == WORKFLOW_PROVIDER {
+        for name in [key::ON, key::RESTART_IN_PROGRESS, key::CANCEL_IN_PROGRESS] {
+            for text in config.get_mut(name).into_iter().flatten() {
+                in_expression(text, EventKind::from_name, EventKind::parameter, rewrite);
+            }
+        }
+        for text in config.get_mut(key::CONDITIONS).into_iter().flatten() {
+            in_expression(text, ConditionKind::from_name, ConditionKind::parameter, rewrite);
+        }
+    } else if component.provider_type == STEP_PROVIDER {
+        let (name, kind) = match StepKind::from_name(&component.provider_id) {
+            Some(StepKind::GrantRole | StepKind::RevokeRole) => (key::ROLE, NameKind::Role),
+            Some(StepKind::JoinGroup | StepKind::LeaveGroup) => (key::GROUP, NameKind::Group),
+            _ => return,
+        };
+        for value in config.get_mut(name).into_iter().flatten() {
+            if let Some(new) = rewrite(kind, value) {
+                *value = new;
+            }
+        }
+    }
+}
+
+fn in_expression<K: Copy + PartialEq>(
+    text: &mut String,
+    kind_of: fn(&str) -> Option<K>,
+    parameter_of: fn(K) -> Option<NameKind>,
+    rewrite: &mut Rewrite<'_>,
+) {
+    let Ok(expression) = Expression::parse(text, kind_of) else { return };
+    // From the right, so that the remaining spans stay valid.
+    for call in expression.calls().iter().rev() {
+        if let (Some(kind), Some(name)) = (parameter_of(call.kind), &call.parameter)
+            && let Some(new) = rewrite(kind, name)
+        {
+            text.replace_range(call.span.clone(), &escape(&new));
+        }
+    }
+}
+
+impl EventKind {
+    /// The kind of entity that its parameter names, if that can be renamed.
+    pub fn parameter(self) -> Option<NameKind> {
+        match self {
+            Self::UserAuthenticated => Some(NameKind::Client),
+            Self::UserRoleGranted | Self::UserRoleRevoked => Some(NameKind::Role),
+            Self::UserGroupMembershipAdded | Self::UserGroupMembershipRemoved => Some(NameKind::Group),
+            _ => None,
+        }
+    }
+}
+
+impl ConditionKind {
+    fn parameter(self) -> Option<NameKind> {
+        match self {
+            Self::HasRole => Some(NameKind::Role),
+            Self::IsMemberOf => Some(NameKind::Group),
+            Self::HasUserAttribute | Self::HasIdentityProviderLink => None,
+        }
+    }
+}

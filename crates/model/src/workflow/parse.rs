@@ -1,0 +1,183 @@
+//! Validates a workflow's components, with Keycloak's messages in Keycloak's order.
+
+use super::{
+    Concurrency, ConditionKind, EventKind, Expression, NameKind, ResourceKind, STEP_PROVIDER, Schedule, Step,
+    StepKind, WORKFLOW_PROVIDER, Workflow, duration::signed_millis, key, parse_duration, rewrite_names,
+};
+use crate::{Component, DurationMs};
+
+const MAX_NAME: usize = 255;
+const MAX_STEPS: usize = 50;
+/// The most configuration values of a step.
+const MAX_VALUES: usize = 100;
+/// The most bytes in the configuration of a workflow and its steps.
+const MAX_SIZE: usize = 64 * 1024;
+const DEFAULT_BATCH: i64 = 100;
+const MAX_BATCH: i64 = 10_000;
+
+/// Returns the steps of a workflow among `all` components, in order.
+pub fn steps_of<'a>(workflow: &Component, all: &'a [Component]) -> Vec<&'a Component> {
+    let is_step =
+        |step: &&Component| step.provider_type == STEP_PROVIDER && step.parent_id == workflow.id.as_str();
+    let mut steps: Vec<_> = all.iter().filter(is_step).collect();
+    steps.sort_by_key(|step| {
+        step.config(key::PRIORITY).and_then(|text| text.parse().ok()).unwrap_or(i64::MAX)
+    });
+    steps
+}
+
+impl Workflow {
+    /// Returns the valid workflows among a realm's components.
+    pub fn all_of(components: &[Component]) -> Vec<Self> {
+        let workflows = components.iter().filter(|component| component.provider_type == WORKFLOW_PROVIDER);
+        workflows.filter_map(|workflow| Self::parse(workflow, components).ok()).collect()
+    }
+
+    /// Reads a workflow whose steps are among `all` components.
+    ///
+    /// # Errors
+    /// A message for the administrator.
+    pub fn parse(workflow: &Component, all: &[Component]) -> Result<Self, String> {
+        let name = text(workflow, key::NAME).ok_or("Workflow name cannot be null or empty.")?;
+        let on = match events(workflow, key::ON)? {
+            Concurrency::On(on) => Some(on),
+            Concurrency::Never | Concurrency::OnStart => None,
+        };
+        let condition =
+            text(workflow, key::CONDITIONS).map(|text| Expression::parse(text, ConditionKind::from_name));
+        let condition = condition.transpose()?;
+        let cancel = events(workflow, key::CANCEL_IN_PROGRESS)?;
+        let restart = events(workflow, key::RESTART_IN_PROGRESS)?;
+        let parts = [vec![workflow], steps_of(workflow, all)].concat();
+        check_size(name, &parts)?;
+        let steps = parts[1..].iter().copied().map(step).collect::<Result<Vec<_>, _>>()?;
+        check_restart(&steps)?;
+        if let Some(stated) =
+            text(workflow, key::SUPPORTS).filter(|name| ResourceKind::from_name(name).is_none())
+        {
+            return Err(format!("Invalid workflow type: {stated}"));
+        }
+        let supports = resource_of(&steps)?;
+        if condition.is_some() && supports != ResourceKind::Users {
+            return Err(format!(
+                "Provided condition types (USERS) are not compatible with workflow type ({supports})."
+            ));
+        }
+        let (outline, names) = outline(&parts);
+        Ok(Self {
+            id: workflow.id.clone(),
+            name: name.to_owned(),
+            enabled: workflow.config(key::ENABLED).is_none_or(|flag| flag.eq_ignore_ascii_case("true")),
+            supports,
+            condition,
+            schedule: schedule(workflow)?,
+            steps,
+            names,
+            outline,
+            on,
+            restart,
+            cancel,
+        })
+    }
+}
+
+fn text<'a>(component: &'a Component, key: &str) -> Option<&'a str> {
+    component.config(key).filter(|text| !text.trim().is_empty())
+}
+
+fn events(workflow: &Component, key: &str) -> Result<Concurrency, String> {
+    match text(workflow, key) {
+        None => Ok(Concurrency::Never),
+        Some(flag) if flag.eq_ignore_ascii_case("true") => Ok(Concurrency::OnStart),
+        Some(text) => Expression::parse(text, EventKind::from_name).map(Concurrency::On),
+    }
+}
+
+fn check_size(name: &str, parts: &[&Component]) -> Result<(), String> {
+    let entries = parts.iter().flat_map(|part| &part.config);
+    let size = entries.flat_map(|(key, values)| values.iter().chain([key])).map(String::len).sum();
+    let values = parts.iter().map(|part| part.config.values().map(Vec::len).sum()).max().unwrap_or(0);
+    for (found, limit, what) in [
+        (name.chars().count(), MAX_NAME, "characters in its name"),
+        (parts.len() - 1, MAX_STEPS, "steps"),
+        (values, MAX_VALUES, "values in a step"),
+        (size, MAX_SIZE, "bytes of configuration"),
+    ] {
+        if found > limit {
+            return Err(format!("A workflow can have at most {limit} {what}."));
+        }
+    }
+    Ok(())
+}
+
+fn step(component: &Component) -> Result<Step, String> {
+    let (uses, after) = (&component.provider_id, text(component, key::AFTER).unwrap_or("0"));
+    if uses.trim().is_empty() {
+        return Err("Step 'uses' cannot be null or empty.".to_owned());
+    }
+    let after =
+        signed_millis(after).ok_or_else(|| format!("Step 'after' configuration is not valid: {after}"))?;
+    if after < 0 {
+        return Err("Step 'after' configuration cannot be negative.".to_owned());
+    }
+    let kind = StepKind::from_name(uses).ok_or_else(|| format!("Could not find step provider: {uses}"))?;
+    Ok(Step { id: component.id.clone(), kind, after: DurationMs(after), config: component.config.clone() })
+}
+
+fn check_restart(steps: &[Step]) -> Result<(), String> {
+    let mut restarts = steps.iter().enumerate().filter(|(_, step)| step.kind == StepKind::Restart);
+    let Some((index, restart)) = restarts.next() else { return Ok(()) };
+    if restarts.next().is_some() {
+        return Err("Workflow can have only one restart step.".to_owned());
+    }
+    if index + 1 < steps.len() {
+        return Err("Workflow restart step must be the last step.".to_owned());
+    }
+    let Some(position) = restart.position().filter(|position| *position <= index) else {
+        let stated = restart.value(key::POSITION).unwrap_or_default();
+        return Err(format!("Workflow restart step has invalid position: {stated}"));
+    };
+    if steps[position..].iter().all(|step| step.after == DurationMs::ZERO) {
+        return Err(format!("No scheduled step found if restarting at position {position}"));
+    }
+    Ok(())
+}
+
+fn resource_of(steps: &[Step]) -> Result<ResourceKind, &'static str> {
+    let mut kinds = steps.iter().filter_map(|step| step.kind.resource());
+    let first = kinds.next().ok_or("Steps provided should support a single type, actual: USERS, CLIENTS")?;
+    if kinds.all(|kind| kind == first) {
+        Ok(first)
+    } else {
+        Err("Steps provided are not compatible with each other.")
+    }
+}
+
+fn schedule(workflow: &Component) -> Result<Option<Schedule>, String> {
+    let Some(after) = text(workflow, key::SCHEDULE_AFTER) else { return Ok(None) };
+    let every = parse_duration(after)
+        .filter(|every| every.secs() > 0)
+        .ok_or_else(|| format!("Schedule 'after' must be a duration of at least one second: {after}"))?;
+    let batch_size = text(workflow, key::SCHEDULE_BATCH_SIZE)
+        .map_or(Some(DEFAULT_BATCH), |size| size.parse().ok())
+        .filter(|size| (0..=MAX_BATCH).contains(size))
+        .ok_or_else(|| format!("Schedule 'batch-size' must be a number from 0 to {MAX_BATCH}."))?;
+    Ok(Some(Schedule { every, batch_size }))
+}
+
+/// Splits a definition into [`Workflow::outline`] and [`Workflow::names`].
+fn outline(parts: &[&Component]) -> (String, Vec<(NameKind, String)>) {
+    let (mut outline, mut names) = (Vec::new(), Vec::new());
+    for mut part in parts.iter().copied().cloned() {
+        rewrite_names(&mut part, &mut |kind, name| {
+            names.push((kind, name.to_owned()));
+            Some("?".to_owned())
+        });
+        if part.provider_type == WORKFLOW_PROVIDER {
+            part.config.retain(|name, _| name != key::SUPPORTS && name != key::LAST_RUN);
+        }
+        part.config.sort_keys();
+        outline.push((part.id, part.provider_id, part.config));
+    }
+    (serde_json::json!(outline).to_string(), names)
+}

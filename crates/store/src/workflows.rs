@@ -1,0 +1,157 @@
+//! Stores the approval and the schedule of each workflow. Its definition is a component.
+
+pub mod candidates;
+pub mod events;
+pub mod runs;
+
+use keyraft_model::{ComponentId, RealmId, UnixMs};
+
+use crate::{Db, Error, Source, Tx, source::args, sql::statements};
+
+statements! {
+    PUT = "INSERT INTO workflow (realm_id, id, approval, resume_ms, search_ms, search_after, search_found) \
+           VALUES ($1, $2, $3, 0, $4, '', 0) ON CONFLICT (realm_id, id) DO UPDATE SET \
+           approval = excluded.approval, resume_ms = 0, search_ms = CASE WHEN workflow.approval <> '' \
+            AND workflow.search_ms < excluded.search_ms THEN workflow.search_ms ELSE excluded.search_ms END";
+    LIST = "SELECT w.id, w.approval, w.search_ms, w.search_after, w.search_found, COALESCE(r.ver, 0), w.resume_ms \
+            FROM workflow w LEFT JOIN realm r ON r.id = w.realm_id WHERE w.realm_id = $1 ORDER BY w.id";
+    /// `min` makes each subquery one step in an index, where `EXISTS` may be planned as a scan.
+    BUSY_REALMS = "SELECT DISTINCT w.realm_id FROM workflow w \
+        WHERE (SELECT min(e.at_ms) FROM workflow_event e WHERE e.realm_id = w.realm_id) IS NOT NULL \
+        OR (w.resume_ms <= $1 AND (w.search_ms <= $1 OR (SELECT min(x.due_ms) FROM workflow_run x \
+         WHERE x.realm_id = w.realm_id AND x.workflow_id = w.id) <= $1))";
+    PAUSE = "UPDATE workflow SET resume_ms = $4 WHERE realm_id = $1 AND id = $2 AND approval = $3";
+    SEARCHED = "UPDATE workflow SET search_ms = $6, search_after = $7, search_found = $8 \
+                WHERE realm_id = $1 AND id = $2 AND approval = $3 AND search_ms = $4 AND search_after = $5";
+    DELETE = "DELETE FROM workflow WHERE realm_id = $1 AND id = $2";
+}
+
+const TABLE: &str = "workflow";
+
+/// The time of the next search of a workflow without a schedule.
+pub const NEVER: UnixMs = UnixMs(i64::MAX);
+
+/// An administrator's consent that a workflow acts in their name.
+#[derive(Clone, Debug)]
+pub struct Approval {
+    /// The workflow.
+    pub workflow: ComponentId,
+    /// The administrator and the definition that they saved. It is sealed in the database.
+    pub doc: String,
+    /// The latest time for the next search.
+    pub search_at: UnixMs,
+}
+
+/// The progress of a workflow's schedule.
+#[derive(Clone, Debug)]
+pub struct Search {
+    /// The time at which it begins or began.
+    pub at: UnixMs,
+    /// The username or client id after which it continues.
+    pub after: String,
+    /// The number of runs that it has started.
+    pub found: i64,
+}
+
+/// The stored state of a workflow. A write that is based on it has no effect once the workflow is saved again.
+#[derive(Clone, Debug)]
+pub struct State {
+    /// The workflow.
+    pub id: ComponentId,
+    /// Its [`Approval::doc`]; `None` if it was deleted, or the seal does not open.
+    pub approval: Option<String>,
+    /// The progress of its schedule.
+    pub search: Search,
+    /// The version of its realm when this was read; 0 if the realm is deleted.
+    pub realm_ver: i64,
+    /// The end of its [`pause`].
+    pub paused_until: UnixMs,
+    sealed: String,
+}
+
+/// Stores an approval in the transaction that saves its workflow.
+///
+/// # Errors
+/// [`Error::Unavailable`], [`Error::Seal`].
+pub async fn approve(tx: &Tx, realm: &RealmId, approval: &Approval) -> Result<(), Error> {
+    let Approval { workflow, doc, search_at } = approval;
+    let sealed =
+        tx.sealer().seal(TABLE, &format!("{realm}/{workflow}"), "approval", doc).map_err(Error::Seal)?;
+    tx.exec(PUT, args![realm.as_str(), workflow.as_str(), sealed, search_at.0]).await.map(drop)
+}
+
+/// Withdraws the approval of a deleted workflow and deletes a batch of its runs. [`purge`] deletes the rest.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn retire(tx: &Tx, realm: &RealmId, id: &ComponentId) -> Result<(), Error> {
+    tx.exec(PUT, args![realm.as_str(), id.as_str(), "", 0_i64]).await?;
+    runs::delete_batch(tx, realm, id).await.map(drop)
+}
+
+/// Deletes a batch of the rows of a deleted workflow, and its state with the last one.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn purge(tx: &Tx, realm: &RealmId, state: &State) -> Result<(), Error> {
+    let id = state.id.as_str();
+    let is_unchanged = tx.exec(PAUSE, args![realm.as_str(), id, &state.sealed, 0_i64]).await? > 0;
+    if is_unchanged && runs::delete_batch(tx, realm, &state.id).await? == 0 {
+        tx.exec(DELETE, args![realm.as_str(), id]).await?;
+        events::delete_unwatched(tx, realm).await?;
+    }
+    Ok(())
+}
+
+/// Returns the states of a realm's workflows.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<State>, Error> {
+    let mut states = Vec::new();
+    for row in on.rows(LIST, args![realm.as_str()]).await? {
+        let (id, sealed) = (row.text(LIST, 0)?, row.text(LIST, 1)?);
+        states.push(State {
+            approval: on.sealer().open(TABLE, &format!("{realm}/{id}"), "approval", &sealed).ok(),
+            id: id.into(),
+            search: Search {
+                at: UnixMs(row.int(LIST, 2)?),
+                after: row.text(LIST, 3)?,
+                found: row.int(LIST, 4)?,
+            },
+            realm_ver: row.int(LIST, 5)?,
+            paused_until: UnixMs(row.int(LIST, 6)?),
+            sealed,
+        });
+    }
+    Ok(states)
+}
+
+/// Returns the realms that have an event, a step or a search to attend to.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn busy_realms(db: &Db, now: UnixMs) -> Result<Vec<RealmId>, Error> {
+    db.rows(BUSY_REALMS, args![now.0]).await?.iter().map(|row| row.id(BUSY_REALMS, 0)).collect()
+}
+
+/// Hides a workflow's steps and searches from [`busy_realms`] until a time, or until it is saved.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn pause(db: &Db, realm: &RealmId, state: &State, until: UnixMs) -> Result<(), Error> {
+    db.exec_autocommit(PAUSE, args![realm.as_str(), state.id.as_str(), &state.sealed, until.0])
+        .await
+        .map(drop)
+}
+
+/// Stores the progress of a search. Returns `false` if the state has changed since it was read.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn advance_search(tx: &Tx, realm: &RealmId, state: &State, to: &Search) -> Result<bool, Error> {
+    let State { id, sealed, search: from, .. } = state;
+    let args =
+        args![realm.as_str(), id.as_str(), sealed, from.at.0, &from.after, to.at.0, &to.after, to.found];
+    Ok(tx.exec(SEARCHED, args).await? > 0)
+}

@@ -1,0 +1,54 @@
+//! Pages through the users or clients of a realm for a workflow's schedule.
+
+use keyraft_model::{
+    RealmId, User,
+    workflow::{ResourceKind, Workflow},
+};
+
+use crate::{Error, Source, doc, source::args, sql::statements};
+
+statements! {
+    USERS = "SELECT u.id, u.username, (SELECT count(*) FROM workflow_run x \
+              WHERE x.realm_id = $1 AND x.workflow_id = $2 AND x.resource_id = u.id), u.doc \
+             FROM usr u WHERE u.realm_id = $1 AND u.username > $3 ORDER BY u.username LIMIT 256";
+    CLIENTS = "SELECT c.id, c.client_id, (SELECT count(*) FROM workflow_run x \
+                WHERE x.realm_id = $1 AND x.workflow_id = $2 AND x.resource_id = c.id) \
+               FROM client c WHERE c.realm_id = $1 AND c.client_id > $3 ORDER BY c.client_id LIMIT 256";
+}
+
+/// A user or a client.
+#[derive(Clone, Debug)]
+pub struct Candidate {
+    /// The id.
+    pub id: String,
+    /// The username or client id.
+    pub name: String,
+    /// Whether the workflow has a run for it.
+    pub is_in_progress: bool,
+    /// The user; `None` for a client.
+    pub user: Option<User>,
+}
+
+/// Returns a page of the candidates whose names follow `name`, in order.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn after(
+    on: &impl Source,
+    realm: &RealmId,
+    workflow: &Workflow,
+    name: &str,
+) -> Result<Vec<Candidate>, Error> {
+    let is_of_users = workflow.supports == ResourceKind::Users;
+    let sql = if is_of_users { USERS } else { CLIENTS };
+    let mut page = Vec::new();
+    for row in on.rows(sql, args![realm.as_str(), workflow.id.as_str(), name]).await? {
+        page.push(Candidate {
+            id: row.text(sql, 0)?,
+            name: row.text(sql, 1)?,
+            is_in_progress: row.int(sql, 2)? > 0,
+            user: is_of_users.then(|| doc::read(sql, &row, 3)).transpose()?,
+        });
+    }
+    Ok(page)
+}

@@ -1,0 +1,184 @@
+//! Queues events for workflows, in the transaction of the change.
+//!
+//! The statements that grant a role, join a group, link an account or create a client record their own events, so every
+//! source of such a change is covered. A [`Watcher`] spares them all work in a realm whose workflows do not listen.
+
+use std::sync::{
+    Arc, OnceLock,
+    atomic::{AtomicBool, AtomicI64, Ordering},
+};
+
+use keyraft_model::{
+    ComponentId, RealmId, UnixMs,
+    workflow::{EventKind, Workflow},
+};
+
+use crate::{Error, Source, Tx, source::args, sql::statements};
+
+statements! {
+    PUT = "INSERT INTO workflow_event (realm_id, resource_id, kind, subject, at_ms, n, workflow_id, chain) \
+           VALUES ($1, $2, $3, $4, $5, $6, $7, $8) ON CONFLICT (realm_id, resource_id, kind, subject) DO UPDATE SET \
+           at_ms = excluded.at_ms, n = excluded.n, workflow_id = excluded.workflow_id, chain = excluded.chain";
+    ANY_WORKFLOW = "SELECT id FROM workflow WHERE realm_id = $1 LIMIT 1";
+    OLDEST = "SELECT resource_id FROM workflow_event WHERE realm_id = $1 ORDER BY at_ms LIMIT 200";
+    ANY = "SELECT kind FROM workflow_event WHERE realm_id = $1 AND resource_id = $2 LIMIT 1";
+    TAKE = "DELETE FROM workflow_event WHERE realm_id = $1 AND resource_id = $2 \
+            RETURNING kind, subject, at_ms, n, workflow_id, chain";
+    DELETE_UNWATCHED = "DELETE FROM workflow_event WHERE realm_id = $1 \
+                        AND NOT EXISTS (SELECT 1 FROM workflow WHERE realm_id = $1)";
+}
+
+/// The number of events that this process has recorded.
+static RECORDED: AtomicI64 = AtomicI64::new(0);
+
+/// The part of the server that runs workflows.
+pub trait Watcher: Send + Sync {
+    /// The workflows of a realm; `None` if it is not in memory.
+    fn workflows(&self, realm: &RealmId) -> Option<Arc<[Workflow]>>;
+
+    /// The cluster's time.
+    fn now(&self) -> UnixMs;
+
+    /// Announces that events were committed.
+    fn wake(&self);
+}
+
+/// The step that caused an event.
+#[derive(Clone, Debug, Default)]
+pub struct Cause {
+    /// Its workflow; empty if no step caused the event.
+    pub workflow: ComponentId,
+    /// The number of runs that led to the event.
+    pub chain: i64,
+}
+
+/// An event of a user or client.
+#[derive(Clone, Debug)]
+pub struct Event {
+    /// Its kind.
+    pub kind: EventKind,
+    /// The id of its role or group, the alias of its identity provider, the `client_id` of a sign-in, or empty.
+    pub subject: String,
+    /// Its time.
+    pub at: UnixMs,
+    /// The step that caused it.
+    pub cause: Cause,
+}
+
+/// The state of one transaction's events.
+#[derive(Default)]
+pub(crate) struct Watch {
+    watcher: Option<Arc<dyn Watcher>>,
+    cause: OnceLock<Cause>,
+    /// Whether the first realm that was asked about has a saved workflow.
+    known: OnceLock<(RealmId, bool)>,
+    has_recorded: AtomicBool,
+}
+
+impl Watch {
+    pub(crate) fn new(watcher: Option<Arc<dyn Watcher>>) -> Self {
+        Self { watcher, ..Self::default() }
+    }
+
+    pub(crate) fn committed(&self) {
+        if let Some(watcher) = self.watcher.as_ref().filter(|_| self.has_recorded.load(Ordering::Relaxed)) {
+            watcher.wake();
+        }
+    }
+
+    pub(super) fn may_have_workflows(&self, realm: &RealmId) -> bool {
+        self.may_have(realm, |_| true)
+    }
+
+    fn may_have(&self, realm: &RealmId, test: impl Fn(&Workflow) -> bool) -> bool {
+        self.watcher
+            .as_ref()
+            .is_some_and(|watcher| watcher.workflows(realm).is_none_or(|all| all.iter().any(test)))
+    }
+}
+
+/// Attributes the transaction's events to a step.
+pub fn set_cause(tx: &Tx, cause: Cause) {
+    tx.watch().cause.get_or_init(|| cause);
+}
+
+/// Whether events of that kind are recorded in a realm.
+pub(crate) async fn is_watched(tx: &Tx, realm: &RealmId, kind: EventKind) -> Result<bool, Error> {
+    let watch = tx.watch();
+    if !watch.may_have(realm, |workflow| workflow.listens_to(kind)) {
+        return Ok(false);
+    }
+    if let Some((_, answer)) = watch.known.get().filter(|(known, _)| known == realm) {
+        return Ok(*answer);
+    }
+    let answer = tx.row(ANY_WORKFLOW, args![realm.as_str()]).await?.is_some();
+    watch.known.get_or_init(|| (realm.clone(), answer));
+    Ok(answer)
+}
+
+/// Records an event of a user or client, if a workflow may listen to it. See [`Event::subject`].
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn record(
+    tx: &Tx,
+    realm: &RealmId,
+    kind: EventKind,
+    resource: &str,
+    subject: &str,
+) -> Result<(), Error> {
+    let watch = tx.watch();
+    if let Some(watcher) = &watch.watcher
+        && is_watched(tx, realm, kind).await?
+    {
+        let Cause { workflow, chain } = watch.cause.get().cloned().unwrap_or_default();
+        let (at, n) = (watcher.now().0, RECORDED.fetch_add(1, Ordering::Relaxed));
+        tx.exec(
+            PUT,
+            args![realm.as_str(), resource, kind.as_str(), subject, at, n, workflow.as_str(), chain],
+        )
+        .await?;
+        watch.has_recorded.store(true, Ordering::Relaxed);
+    }
+    Ok(())
+}
+
+/// Returns the users and clients with a realm's oldest events.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn waiting_resources(on: &impl Source, realm: &RealmId) -> Result<Vec<String>, Error> {
+    let rows = on.rows(OLDEST, args![realm.as_str()]).await?;
+    let mut resources = rows.iter().map(|row| row.text(OLDEST, 0)).collect::<Result<Vec<_>, _>>()?;
+    resources.dedup();
+    Ok(resources)
+}
+
+/// Whether a user or client has events.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn exist(on: &impl Source, realm: &RealmId, resource: &str) -> Result<bool, Error> {
+    Ok(on.row(ANY, args![realm.as_str(), resource]).await?.is_some())
+}
+
+/// Deletes and returns the events of a user or client, the oldest first.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn take(tx: &Tx, realm: &RealmId, resource: &str) -> Result<Vec<Event>, Error> {
+    let mut events = Vec::new();
+    for row in tx.rows(TAKE, args![realm.as_str(), resource]).await? {
+        let Some(kind) = EventKind::from_name(&row.text(TAKE, 0)?) else { continue };
+        let cause = Cause { workflow: row.id(TAKE, 4)?, chain: row.int(TAKE, 5)? };
+        let event = Event { kind, subject: row.text(TAKE, 1)?, at: UnixMs(row.int(TAKE, 2)?), cause };
+        events.push((event, row.int(TAKE, 3)?));
+    }
+    events.sort_by_key(|(event, n)| (event.at, *n));
+    Ok(events.into_iter().map(|(event, _)| event).collect())
+}
+
+/// Deletes the events of a realm that has no workflow left, so that a later one does not see them.
+pub(super) async fn delete_unwatched(tx: &Tx, realm: &RealmId) -> Result<(), Error> {
+    tx.exec(DELETE_UNWATCHED, args![realm.as_str()]).await.map(drop)
+}

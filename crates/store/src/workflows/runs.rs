@@ -1,0 +1,232 @@
+//! Stores the next step of each user or client in a workflow.
+
+use keyraft_model::{ComponentId, RealmId, UnixMs};
+
+use crate::{
+    Error, Source, Sql, Tx, bulk,
+    source::{Arg, args},
+    sql::statements,
+};
+
+macro_rules! with_columns {
+    ($before:literal, $after:literal) => {
+        concat!(
+            $before,
+            " workflow_id, resource_id, step_id, due_ms, seen_ms, is_delayed, chain, attempts, failure, fence ",
+            $after
+        )
+    };
+}
+
+statements! {
+    INSERT = with_columns!("INSERT INTO workflow_run (realm_id,",
+        ") VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11) \
+         ON CONFLICT (realm_id, workflow_id, resource_id) DO NOTHING");
+    OF_RESOURCE = with_columns!("SELECT", "FROM workflow_run WHERE realm_id = $1 AND resource_id = $2 ORDER BY workflow_id");
+    SOONEST = with_columns!("SELECT", "FROM workflow_run WHERE realm_id = $1 AND workflow_id = $2 AND due_ms <= $3 \
+                                       ORDER BY due_ms, resource_id LIMIT $4 OFFSET $5");
+    AT_STEP = with_columns!("SELECT", "FROM workflow_run WHERE realm_id = $1 AND workflow_id = $2 AND step_id = $3 \
+                                       AND resource_id > $4 ORDER BY resource_id LIMIT 100");
+    COUNT = "SELECT step_id, count(*), count(CASE WHEN failure <> '' THEN 1 END) FROM workflow_run \
+             WHERE realm_id = $1 AND workflow_id = $2 GROUP BY step_id";
+    CLAIM = "DELETE FROM workflow_run WHERE realm_id = $1 AND workflow_id = $2 AND resource_id = $3 AND fence = $4";
+    DELETE = "DELETE FROM workflow_run WHERE realm_id = $1 AND workflow_id = $2 AND resource_id = $3";
+    DELETE_OF_RESOURCE = "DELETE FROM workflow_run WHERE realm_id = $1 AND resource_id = $2";
+    DELETE_BATCH = "DELETE FROM workflow_run WHERE realm_id = $1 AND workflow_id = $2 AND resource_id IN \
+                    (SELECT resource_id FROM workflow_run WHERE realm_id = $1 AND workflow_id = $2 \
+                     ORDER BY resource_id LIMIT 1000)";
+}
+
+/// The place of a user or client in a workflow.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Run {
+    /// The workflow.
+    pub workflow: ComponentId,
+    /// The id of the user or client.
+    pub resource: String,
+    /// The next step.
+    pub step: ComponentId,
+    /// The time of that step, or of its next attempt.
+    pub due: UnixMs,
+    /// The time up to which the user's sign-ins are accounted for.
+    pub seen: UnixMs,
+    /// Whether the step follows a delay, after which the workflow's condition must still hold.
+    pub is_delayed: bool,
+    /// The number of runs that led to this one, each by an event of its steps.
+    pub chain: i64,
+    /// The number of attempts at the step so far.
+    pub attempts: i64,
+    /// The reason why the last attempt failed, or empty.
+    pub error: String,
+    /// A random number that identifies this state of the run.
+    pub fence: i64,
+}
+
+impl Run {
+    /// A run that starts at `now` and waits for a step.
+    pub fn waiting(
+        workflow: ComponentId,
+        resource: String,
+        step: ComponentId,
+        due: UnixMs,
+        now: UnixMs,
+    ) -> Self {
+        let (chain, attempts, error, fence) = Default::default();
+        Self { workflow, resource, step, due, seen: now, is_delayed: true, chain, attempts, error, fence }
+            .renewed()
+    }
+
+    /// Returns a copy with a new fence. Once that is stored, this one cannot be [`claim`]ed.
+    #[must_use]
+    pub fn renewed(&self) -> Self {
+        Self { fence: rand::random_range(0..i64::MAX), ..self.clone() }
+    }
+
+    fn columns(&self, realm: &RealmId) -> Vec<Arg> {
+        let mut columns = args![realm.as_str(), self.workflow.as_str(), &self.resource, self.step.as_str()];
+        columns.extend(args![self.due.0, self.seen.0, self.is_delayed, self.chain]);
+        columns.extend(args![self.attempts, &self.error, self.fence]);
+        columns
+    }
+}
+
+/// The number of runs at a step.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StepCount {
+    /// The step.
+    pub step: ComponentId,
+    /// All runs that wait for it.
+    pub waiting: i64,
+    /// Those of them whose last attempt failed.
+    pub failing: i64,
+}
+
+async fn select(on: &impl Source, sql: Sql, args: Vec<Arg>) -> Result<Vec<Run>, Error> {
+    let mut runs = Vec::new();
+    for row in on.rows(sql, args).await? {
+        runs.push(Run {
+            workflow: row.id(sql, 0)?,
+            resource: row.text(sql, 1)?,
+            step: row.id(sql, 2)?,
+            due: UnixMs(row.int(sql, 3)?),
+            seen: UnixMs(row.int(sql, 4)?),
+            is_delayed: row.bool(sql, 5)?,
+            chain: row.int(sql, 6)?,
+            attempts: row.int(sql, 7)?,
+            error: row.text(sql, 8)?,
+            fence: row.int(sql, 9)?,
+        });
+    }
+    Ok(runs)
+}
+
+/// Returns the runs of a user or client.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn of_resource(on: &impl Source, realm: &RealmId, resource: &str) -> Result<Vec<Run>, Error> {
+    select(on, OF_RESOURCE, args![realm.as_str(), resource]).await
+}
+
+/// Returns a page of a workflow's runs that are due by a time, the earliest first.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn due_by(
+    on: &impl Source,
+    realm: &RealmId,
+    workflow: &ComponentId,
+    time: UnixMs,
+    (first, max): (i64, i64),
+) -> Result<Vec<Run>, Error> {
+    select(on, SOONEST, args![realm.as_str(), workflow.as_str(), time.0, max, first]).await
+}
+
+/// Returns a page of the runs that wait for a step, in the order of the resources that follow `after`.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn at_step(
+    on: &impl Source,
+    realm: &RealmId,
+    workflow: &ComponentId,
+    step: &ComponentId,
+    after: &str,
+) -> Result<Vec<Run>, Error> {
+    select(on, AT_STEP, args![realm.as_str(), workflow.as_str(), step.as_str(), after]).await
+}
+
+/// Whether a workflow has runs.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn exist(on: &impl Source, realm: &RealmId, workflow: &ComponentId) -> Result<bool, Error> {
+    Ok(!due_by(on, realm, workflow, super::NEVER, (0, 1)).await?.is_empty())
+}
+
+/// Counts the runs at each step that has any.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn count(
+    on: &impl Source,
+    realm: &RealmId,
+    workflow: &ComponentId,
+) -> Result<Vec<StepCount>, Error> {
+    let rows = on.rows(COUNT, args![realm.as_str(), workflow.as_str()]).await?;
+    rows.iter()
+        .map(|row| {
+            Ok(StepCount {
+                step: row.id(COUNT, 0)?,
+                waiting: row.int(COUNT, 1)?,
+                failing: row.int(COUNT, 2)?,
+            })
+        })
+        .collect()
+}
+
+/// Inserts runs, except where the user or client is in that workflow already.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn insert(tx: &Tx, realm: &RealmId, runs: &[Run]) -> Result<(), Error> {
+    let rows = runs.iter().map(|run| run.columns(realm)).collect();
+    bulk::insert(tx, INSERT, rows).await
+}
+
+/// Inserts or replaces a run.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn put(tx: &Tx, realm: &RealmId, run: &Run) -> Result<(), Error> {
+    delete(tx, realm, &run.workflow, &run.resource).await?;
+    insert(tx, realm, std::slice::from_ref(run)).await
+}
+
+/// Deletes a run if it is unchanged since it was read, and returns whether it was. Only one transaction can do so.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn claim(tx: &Tx, realm: &RealmId, run: &Run) -> Result<bool, Error> {
+    Ok(tx.exec(CLAIM, args![realm.as_str(), run.workflow.as_str(), &run.resource, run.fence]).await? > 0)
+}
+
+/// Deletes a run, if it exists.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete(tx: &Tx, realm: &RealmId, workflow: &ComponentId, resource: &str) -> Result<(), Error> {
+    tx.exec(DELETE, args![realm.as_str(), workflow.as_str(), resource]).await.map(drop)
+}
+
+/// Deletes the runs of a user or client who is being deleted.
+pub(crate) async fn delete_of_resource(tx: &Tx, realm: &RealmId, resource: &str) -> Result<(), Error> {
+    if tx.watch().may_have_workflows(realm) {
+        tx.exec(DELETE_OF_RESOURCE, args![realm.as_str(), resource]).await?;
+    }
+    Ok(())
+}
+
+pub(super) async fn delete_batch(tx: &Tx, realm: &RealmId, workflow: &ComponentId) -> Result<u64, Error> {
+    tx.exec(DELETE_BATCH, args![realm.as_str(), workflow.as_str()]).await
+}
