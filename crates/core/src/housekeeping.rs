@@ -36,6 +36,12 @@ pub fn jobs() -> Vec<Job> {
             }),
         },
         Job {
+            name: "planner statistics",
+            every: Duration::from_secs(10),
+            hurries: false,
+            round: Arc::new(|core| Box::pin(refresh_statistics(core))),
+        },
+        Job {
             name: "old events",
             every: Duration::from_mins(1),
             hurries: false,
@@ -96,6 +102,11 @@ async fn reap(core: Core) -> Result<(), Error> {
     let now = core.cluster.view().await?.now();
     let reaped = keyraft_store::sessions::reap(&core.store, now, REAP_BATCH).await?;
     metrics::counter!("keyraft_rows_reaped_total").increment(reaped.sessions);
+    Ok(())
+}
+
+async fn refresh_statistics(core: Core) -> Result<(), Error> {
+    keyraft_store::users::statistics::refresh_outdated(&core.store).await?;
     Ok(())
 }
 

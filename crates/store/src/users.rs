@@ -26,6 +26,7 @@ pub mod holdings;
 pub mod migrated;
 pub mod prefix_cache;
 pub mod search;
+pub mod statistics;
 
 pub use bulk_insert::{NewUser, insert_all, insert_generated, refresh_statistics};
 use prefix_cache::name_changes::{self, Names};

@@ -1,0 +1,68 @@
+//! Refreshes PostgreSQL's statistics when they do not know a realm that has grown.
+//!
+//! The planner expects one row in such a realm, so every index that starts with the realm looks equally good. A read by key
+//! or the check of a foreign key may then read all its users. Autovacuum ends this only after a tenth of the table has changed.
+
+use crate::{Db, Error, Flavor, Isolation, Source as _, Sql, source::args};
+
+/// The number of rows from which reading a whole realm is noticeable.
+const MANY: i64 = 500;
+
+/// The realms with many users, each with the changed tables whose statistics have no room for it.
+const UNKNOWN_REALMS: Sql = Sql::new(
+    "keyraft_store::users::statistics::UNKNOWN_REALMS",
+    "SELECT s.tablename::text, r.realm_id \
+       FROM pg_stats s JOIN pg_class c ON c.oid = to_regclass(quote_ident(s.tablename)), \
+            (SELECT realm_id FROM usr_count GROUP BY realm_id HAVING sum(n) > $1) r \
+      WHERE s.schemaname = current_schema() AND s.attname = 'realm_id' AND s.tablename = ANY (string_to_array($2, ' ')::name[]) \
+        AND pg_stat_get_mod_since_analyze(c.oid) > 0 \
+        AND (c.reltuples < $1 OR r.realm_id <> ALL (s.most_common_vals::text::text[]) \
+             AND (SELECT sum(share::float8) FROM unnest(s.most_common_freqs) share) > 0.99999)",
+);
+
+/// A table that grows with the users.
+struct Table {
+    name: &'static str,
+    has_many: Sql,
+    analyze: Sql,
+}
+
+macro_rules! tables {
+    ($($name:literal),*) => {
+        &[$(Table {
+            name: $name,
+            has_many: Sql::new(
+                "keyraft_store::users::statistics::HAS_MANY",
+                concat!("SELECT 1 FROM ", $name, " WHERE realm_id = $1 LIMIT 1 OFFSET $2"),
+            ),
+            analyze: Sql::new("keyraft_store::users::statistics::ANALYZE", concat!("ANALYZE (SKIP_LOCKED) ", $name)),
+        }),*]
+    };
+}
+
+const TABLES: &[Table] = tables!["usr", "usr_attr", "usr_role", "usr_grp", "usr_org", "usr_link", "credential", "consent"];
+
+/// Analyzes each table that has many rows of a realm which its statistics do not know, and returns their number.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn refresh_outdated(db: &Db) -> Result<usize, Error> {
+    if db.flavor() != Flavor::Postgres {
+        return Ok(0);
+    }
+    let names: Vec<_> = TABLES.iter().map(|table| table.name).collect();
+    let unknown = db.rows(UNKNOWN_REALMS, args![MANY, names.join(" ")]).await?;
+    let mut analyzed = 0;
+    for table in TABLES {
+        for row in &unknown {
+            let (name, realm) = (row.text(UNKNOWN_REALMS, 0)?, row.text(UNKNOWN_REALMS, 1)?);
+            if name == table.name && db.row(table.has_many.uncached(), args![realm, MANY]).await?.is_some() {
+                let analyze = table.analyze;
+                db.write_long(Isolation::ReadCommitted, async |tx| tx.exec(analyze, Vec::new()).await).await?;
+                analyzed += 1;
+                break;
+            }
+        }
+    }
+    Ok(analyzed)
+}
