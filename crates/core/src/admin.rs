@@ -6,6 +6,7 @@ pub mod access_warnings;
 mod account_control;
 pub mod authorization;
 pub mod branding_images;
+mod change_times;
 pub mod client_lookups;
 pub mod client_policies;
 pub mod client_registration;

@@ -25,6 +25,7 @@ pub mod event;
 mod event_settings;
 mod event_type;
 pub mod federated_identity;
+pub mod filter;
 pub mod flow;
 pub mod group;
 mod hook_kind;

@@ -10,7 +10,7 @@ use std::{
 
 use keyraft_model::ErasedArc;
 use sqlx::{
-    SqlitePool,
+    SqlStr, SqlitePool,
     sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions, SqliteSynchronous},
 };
 
@@ -273,6 +273,43 @@ impl Db {
         self.0.last_outage.record(statement, is_outage, now_ms);
     }
 
+    /// Reads with `text` in place of the statement's own.
+    ///
+    /// Retries a read once on another connection if its connection is lost, and as often as a transaction if the
+    /// database aborts it.
+    pub(crate) fn rows_of_text(
+        &self,
+        sql: Sql,
+        text: SqlStr,
+        args: Vec<Arg>,
+    ) -> BoxFuture<'_, Result<Vec<Row>, Error>> {
+        let run = Box::pin(async move {
+            source::check(&args)?;
+            self.admit(sql.name)?;
+            let mut runs = 0;
+            loop {
+                runs += 1;
+                let result = match &self.0.pools {
+                    Pools::Pg(pool) => match pool.acquire().await {
+                        Ok(mut connection) => connection.rows_of_text(sql, text.clone(), args.clone()).await,
+                        Err(error) => Err(error),
+                    },
+                    Pools::Lite { readers, .. } => {
+                        source::lite_rows_of_text(readers, sql, text.clone(), args.clone()).await
+                    }
+                };
+                let failure = result.as_ref().err().map(Failure::of);
+                self.record(sql.name, failure);
+                match failure {
+                    Some(Failure::Retry) if runs < MAX_RUNS => tokio::time::sleep(backoff(runs)).await,
+                    Some(failure) if runs < 2 && failure.may_retry() => {}
+                    _ => return result.map_err(|error| Error::from_driver(sql.name, error)),
+                }
+            }
+        });
+        traced(sql.name, self.flavor(), run)
+    }
+
     /// Runs one writing statement outside any transaction.
     pub(crate) fn exec_autocommit(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<u64, Error>> {
         let run = Box::pin(async move {
@@ -325,32 +362,8 @@ where
 }
 
 impl Source for Db {
-    /// Retries a read once on another connection if its connection is lost, and as often as a transaction if the
-    /// database aborts it.
     fn rows(&self, sql: Sql, args: Vec<Arg>) -> BoxFuture<'_, Result<Vec<Row>, Error>> {
-        let run = Box::pin(async move {
-            source::check(&args)?;
-            self.admit(sql.name)?;
-            let mut runs = 0;
-            loop {
-                runs += 1;
-                let result = match &self.0.pools {
-                    Pools::Pg(pool) => match pool.acquire().await {
-                        Ok(mut connection) => connection.rows(sql, args.clone()).await,
-                        Err(error) => Err(error),
-                    },
-                    Pools::Lite { readers, .. } => source::lite_rows(readers, sql, args.clone()).await,
-                };
-                let failure = result.as_ref().err().map(Failure::of);
-                self.record(sql.name, failure);
-                match failure {
-                    Some(Failure::Retry) if runs < MAX_RUNS => tokio::time::sleep(backoff(runs)).await,
-                    Some(failure) if runs < 2 && failure.may_retry() => {}
-                    _ => return result.map_err(|error| Error::from_driver(sql.name, error)),
-                }
-            }
-        });
-        traced(sql.name, self.flavor(), run)
+        self.rows_of_text(sql, SqlStr::from_static(sql.text), args)
     }
 
     fn sealer(&self) -> &dyn Sealer {

@@ -32,6 +32,7 @@ pub mod branding_images;
 pub mod broker_logins;
 pub mod broker_sessions;
 pub mod broker_tokens;
+pub mod change_times;
 pub mod changes;
 pub mod client_scopes;
 pub mod clients;
@@ -43,6 +44,7 @@ pub mod data_keys;
 pub mod dependents;
 pub mod directory_syncs;
 pub mod events;
+pub mod filter;
 pub mod flows;
 pub mod groups;
 pub mod identity_providers;
@@ -92,6 +94,7 @@ pub fn statements() -> Vec<Sql> {
         broker_logins::ALL,
         broker_sessions::ALL,
         broker_tokens::ALL,
+        change_times::ALL,
         changes::ALL,
         client_scopes::ALL,
         clients::ALL,
@@ -104,6 +107,7 @@ pub fn statements() -> Vec<Sql> {
         directory_syncs::ALL,
         dependents::ALL,
         events::ALL,
+        filter::samples(),
         flows::ALL,
         groups::ALL,
         identity_providers::ALL,

@@ -60,6 +60,7 @@ const FILES: &[(&str, &str)] = &[
     ("0022", include_str!("../../../migrations/0022_user_jobs.sql")),
     ("0023", include_str!("../../../migrations/0023_scim_tokens.sql")),
     ("0025", include_str!("../../../migrations/0025_workflows.sql")),
+    ("0026", include_str!("../../../migrations/0026_change_times.sql")),
 ];
 const LEASE: &str = "migrate";
 const LEASE_MS: i64 = 30_000;

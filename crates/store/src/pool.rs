@@ -231,9 +231,19 @@ pub(crate) struct PooledConnection {
 impl PooledConnection {
     /// Runs a statement and returns its rows.
     pub(crate) async fn rows(&mut self, sql: Sql, args: Vec<Arg>) -> Result<Vec<Row>, sqlx::Error> {
+        self.rows_of_text(sql, sqlx::SqlStr::from_static(sql.text), args).await
+    }
+
+    /// Like [`Self::rows`], with `text` in place of the statement's own.
+    pub(crate) async fn rows_of_text(
+        &mut self,
+        sql: Sql,
+        text: sqlx::SqlStr,
+        args: Vec<Arg>,
+    ) -> Result<Vec<Row>, sqlx::Error> {
         let is_wrapped = self.wrap(sql).await?;
         let connection = self.connection.as_mut().ok_or(sqlx::Error::PoolClosed)?;
-        let rows = self.pool.observed(sql, source::pg_rows(&mut **connection, sql, args)).await;
+        let rows = self.pool.observed(sql, source::pg_rows(&mut **connection, sql, text, args)).await;
         self.finish(rows, is_wrapped).await
     }
 

@@ -1,7 +1,7 @@
 //! The arguments and rows of statements, and the [`Source`] that runs them.
 
 use sqlx::{
-    Row as _,
+    Row as _, SqlStr,
     postgres::{PgRow, Postgres},
     sqlite::{Sqlite, SqliteRow},
 };
@@ -128,8 +128,11 @@ pub(crate) fn check(args: &[Arg]) -> Result<(), Error> {
 }
 
 macro_rules! bound {
-    ($sql:expr, $args:expr) => {{
-        let mut query = sqlx::query($sql.text).persistent($sql.is_cached);
+    ($sql:expr, $args:expr) => {
+        $crate::source::bound!($sql, $sql.text, $args)
+    };
+    ($sql:expr, $text:expr, $args:expr) => {{
+        let mut query = sqlx::query($text).persistent($sql.is_cached);
         for arg in $args {
             query = match arg {
                 Arg::Text(text) => query.bind(text),
@@ -145,9 +148,10 @@ pub(crate) use bound;
 pub(crate) async fn pg_rows<'e>(
     on: impl sqlx::Executor<'e, Database = Postgres>,
     sql: Sql,
+    text: SqlStr,
     args: Vec<Arg>,
 ) -> Result<Vec<Row>, sqlx::Error> {
-    Ok(bound!(sql, args).fetch_all(on).await?.into_iter().map(Row::Pg).collect())
+    Ok(bound!(sql, text, args).fetch_all(on).await?.into_iter().map(Row::Pg).collect())
 }
 
 pub(crate) async fn lite_rows<'e>(
@@ -155,7 +159,16 @@ pub(crate) async fn lite_rows<'e>(
     sql: Sql,
     args: Vec<Arg>,
 ) -> Result<Vec<Row>, sqlx::Error> {
-    Ok(bound!(sql, args).fetch_all(on).await?.into_iter().map(Row::Lite).collect())
+    lite_rows_of_text(on, sql, SqlStr::from_static(sql.text), args).await
+}
+
+pub(crate) async fn lite_rows_of_text<'e>(
+    on: impl sqlx::Executor<'e, Database = Sqlite>,
+    sql: Sql,
+    text: SqlStr,
+    args: Vec<Arg>,
+) -> Result<Vec<Row>, sqlx::Error> {
+    Ok(bound!(sql, text, args).fetch_all(on).await?.into_iter().map(Row::Lite).collect())
 }
 
 pub(crate) async fn pg_exec<'e>(

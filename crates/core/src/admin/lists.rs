@@ -1,5 +1,6 @@
 //! Lists a realm's entities for the admin API. Pages are read from the database, never from a cache.
 
+mod filtered;
 mod visible;
 
 use std::collections::HashSet;

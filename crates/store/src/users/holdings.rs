@@ -23,7 +23,7 @@ macro_rules! keys {
         )
     };
 }
-pub(super) use keys;
+pub(crate) use keys;
 
 macro_rules! of_users {
     ($columns:literal, $table:literal, $order:literal) => {
@@ -107,7 +107,13 @@ pub async fn with_ldap_ids(on: &impl Source, realm: &RealmId, ids: &[&str]) -> R
     with_keys(on, USERS, realm, &owners).await?.iter().map(|row| doc::read(USERS, row, 0)).collect()
 }
 
-async fn with_keys(on: &impl Source, sql: Sql, realm: &RealmId, keys: &[String]) -> Result<Vec<Row>, Error> {
+/// Runs a statement with `keys!` for any number of keys.
+pub(crate) async fn with_keys(
+    on: &impl Source,
+    sql: Sql,
+    realm: &RealmId,
+    keys: &[String],
+) -> Result<Vec<Row>, Error> {
     let mut rows = Vec::new();
     for some in keys.chunks(USERS_PER_QUERY) {
         let mut args = vec![Arg::from(realm.as_str())];

@@ -40,7 +40,8 @@ macro_rules! tables {
     };
 }
 
-const TABLES: &[Table] = tables!["usr", "usr_attr", "usr_role", "usr_grp", "usr_org", "usr_link", "credential", "consent"];
+const TABLES: &[Table] =
+    tables!["usr", "usr_attr", "usr_role", "usr_grp", "usr_org", "usr_link", "credential", "consent"];
 
 /// Analyzes each table that has many rows of a realm which its statistics do not know, and returns their number.
 ///
@@ -58,7 +59,8 @@ pub async fn refresh_outdated(db: &Db) -> Result<usize, Error> {
             let (name, realm) = (row.text(UNKNOWN_REALMS, 0)?, row.text(UNKNOWN_REALMS, 1)?);
             if name == table.name && db.row(table.has_many.uncached(), args![realm, MANY]).await?.is_some() {
                 let analyze = table.analyze;
-                db.write_long(Isolation::ReadCommitted, async |tx| tx.exec(analyze, Vec::new()).await).await?;
+                db.write_long(Isolation::ReadCommitted, async |tx| tx.exec(analyze, Vec::new()).await)
+                    .await?;
                 analyzed += 1;
                 break;
             }

@@ -23,7 +23,8 @@ use crate::support;
 const LARGE: [&str; 6] = ["usr", "usr_attr", "usr_role", "usr_grp", "credential", "consent"];
 /// Statements that are exempt: substring searches and counts, which may scan the realm, and those planned for their
 /// arguments, which this test does not have.
-const EXEMPT: [&str; 9] = [
+const EXEMPT: [&str; 10] = [
+    "filter::SCAN",
     "search::SEARCH",
     "search::prefixes::PAGE",
     "search::prefixes::COUNT",

@@ -41,7 +41,7 @@ impl Actor {
     }
 
     /// The users that grants show; `None` if they show none.
-    fn restriction(&self, realm: &RealmView) -> Option<Restriction> {
+    pub(super) fn restriction(&self, realm: &RealmView) -> Option<Restriction> {
         let visible = self.visible(realm, Listing::Users);
         let allowed = IdSets {
             users: visible.allowed.into_iter().collect(),

@@ -48,11 +48,16 @@ pub struct Restriction {
 
 macro_rules! entries {
     () => {
-        "WITH RECURSIVE part (t) AS (SELECT CAST($27 AS TEXT) UNION ALL \
-           SELECT CASE WHEN half.k = 0 THEN substr(t, 1, length(t) >> 1) ELSE substr(t, (length(t) >> 1) + 1) END \
-             FROM part, (SELECT 0 AS k UNION ALL SELECT 1) half WHERE length(t) > CAST($28 AS BIGINT)), \
-         entry AS (SELECT substr(t, 1, 1) AS tag, rtrim(substr(t, 2), CAST($29 AS TEXT)) AS val FROM part \
-                    WHERE length(t) = CAST($28 AS BIGINT)) "
+        entries!("$27", "$28", "$29")
+    };
+    ($list:literal, $width:literal, $padding:literal) => {
+        concat!(
+            "WITH RECURSIVE part (t) AS (SELECT CAST(", $list, " AS TEXT) UNION ALL \
+             SELECT CASE WHEN half.k = 0 THEN substr(t, 1, length(t) >> 1) ELSE substr(t, (length(t) >> 1) + 1) END \
+             FROM part, (SELECT 0 AS k UNION ALL SELECT 1) half WHERE length(t) > CAST(", $width, " AS BIGINT)), \
+             entry AS (SELECT substr(t, 1, 1) AS tag, rtrim(substr(t, 2), CAST(", $padding, " AS TEXT)) AS val FROM part \
+             WHERE length(t) = CAST(", $width, " AS BIGINT)) "
+        )
     };
 }
 
@@ -110,6 +115,13 @@ statements! {
     COUNT_AMONG = concat!(entries!(), "SELECT count(*)", except_denied!(), among!());
 }
 
+/// The start of a composed statement, which takes [`Restriction::entry_args`] after the realm.
+pub(crate) const ENTRIES: &str = entries!("$2", "$3", "$4");
+/// Whether a restriction without `among` lists the user as allowed.
+pub(crate) const IS_ALLOWED: &str = is_in!("u", "g");
+/// Whether a restriction lists the user as denied.
+pub(crate) const IS_DENIED: &str = is_in!("d", "e");
+
 /// The index of the argument for the first word of a search.
 const FIRST_WORD: usize = 10;
 
@@ -124,10 +136,10 @@ impl Restriction {
                 None => args!["", NOTHING, NOTHING],
             });
         }
-        let (list, width) = pack(&self.entries());
         let link = query.linked.clone().unwrap_or_default();
         let is_all_allowed = self.allowed.is_none() || self.among.is_none();
-        args.extend(args![list, width, NOTHING, is_all_allowed]);
+        args.extend(self.entry_args());
+        args.push(Arg::Bool(is_all_allowed));
         args.extend(args![query.linked.is_some(), link.provider, link.subject]);
         args.extend(args![query.password_only, credential_type::PASSWORD]);
         args.extend(credential_type::SECOND_FACTORS.map(|kind| Arg::Text(kind.to_owned())));
@@ -144,6 +156,12 @@ impl Restriction {
         };
         args.extend(start);
         Plan { page: PAGE_AMONG, count: COUNT_AMONG, args }
+    }
+
+    /// The packed entries, their width and their padding.
+    pub(crate) fn entry_args(&self) -> Vec<Arg> {
+        let (list, width) = pack(&self.entries());
+        args![list, width, NOTHING]
     }
 
     /// The ids with the letters of their sets. Without `among`, the search starts from the allowed users.

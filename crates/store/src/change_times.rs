@@ -1,0 +1,89 @@
+//! Stores when a provisioning client last changed a user or a group.
+//!
+//! The times are in no cache and no export, and their rows are deleted with the user or group.
+
+use std::collections::HashMap;
+
+use keyraft_model::{Group, GroupId, RealmId, UnixMs, User, filter::Times};
+
+use crate::{
+    Db, Error, Sql,
+    source::{Row, args},
+    sql::statements,
+    users::holdings::{keys, with_keys},
+};
+
+statements! {
+    FIND_OF_USERS = concat!("SELECT usr_id, modified_ms FROM usr_time WHERE realm_id = $1 AND usr_id IN (", keys!(), ")");
+    FIND_OF_GROUPS = concat!(
+        "SELECT created_ms, modified_ms, grp_id FROM grp_time WHERE realm_id = $1 AND grp_id IN (", keys!(), ")"
+    );
+    MARK_USER = "INSERT INTO usr_time (realm_id, usr_id, modified_ms) \
+                 SELECT realm_id, id, CAST($3 AS BIGINT) FROM usr WHERE realm_id = $1 AND id = $2 \
+                 ON CONFLICT (realm_id, usr_id) DO UPDATE SET modified_ms = excluded.modified_ms";
+    MARK_GROUP = "INSERT INTO grp_time (realm_id, grp_id, created_ms, modified_ms) \
+                  SELECT realm_id, id, CAST($3 AS BIGINT), CAST($4 AS BIGINT) FROM grp WHERE realm_id = $1 AND id = $2 \
+                  ON CONFLICT (realm_id, grp_id) DO UPDATE SET modified_ms = excluded.modified_ms \
+                  RETURNING created_ms, modified_ms";
+}
+
+/// Returns the times of each user, in the order of `users`.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn of_users(db: &Db, realm: &RealmId, users: &[&User]) -> Result<Vec<Times>, Error> {
+    let ids: Vec<_> = users.iter().map(|user| user.id.to_string()).collect();
+    let mut modified = HashMap::new();
+    for row in with_keys(db, FIND_OF_USERS, realm, &ids).await? {
+        modified.insert(row.text(FIND_OF_USERS, 0)?, row.int(FIND_OF_USERS, 1)?);
+    }
+    Ok(users.iter().map(|user| of_user(user, modified.get(user.id.as_str()).copied())).collect())
+}
+
+/// Returns the times of each group, in the order of `groups`.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn of_groups(db: &Db, realm: &RealmId, groups: &[&Group]) -> Result<Vec<Times>, Error> {
+    let ids: Vec<_> = groups.iter().map(|group| group.id.to_string()).collect();
+    let mut times = HashMap::new();
+    for row in with_keys(db, FIND_OF_GROUPS, realm, &ids).await? {
+        times.insert(row.text(FIND_OF_GROUPS, 2)?, of_group(FIND_OF_GROUPS, &row)?);
+    }
+    Ok(ids.iter().map(|id| times.get(id).copied().unwrap_or_default()).collect())
+}
+
+/// Records a change of a user who still exists, and returns their times.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn mark_user(db: &Db, realm: &RealmId, user: &User, now: UnixMs) -> Result<Times, Error> {
+    db.exec_autocommit(MARK_USER, args![realm.as_str(), user.id.as_str(), now.0]).await?;
+    Ok(of_user(user, Some(now.0)))
+}
+
+/// Records the creation or a change of a group that still exists, and returns its times.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn mark_group(
+    db: &Db,
+    realm: &RealmId,
+    id: &GroupId,
+    is_new: bool,
+    now: UnixMs,
+) -> Result<Times, Error> {
+    let created = if is_new { now.0 } else { 0 };
+    let rows = db.rows_autocommit(MARK_GROUP, args![realm.as_str(), id.as_str(), created, now.0]).await?;
+    rows.first().map_or(Ok(Times::default()), |row| of_group(MARK_GROUP, row))
+}
+
+fn of_user(user: &User, modified: Option<i64>) -> Times {
+    let created = Some(user.created_timestamp);
+    Times { created, modified: modified.or(created) }
+}
+
+fn of_group(sql: Sql, row: &Row) -> Result<Times, Error> {
+    let created = row.int(sql, 0)?;
+    Ok(Times { created: (created != 0).then_some(created), modified: Some(row.int(sql, 1)?) })
+}

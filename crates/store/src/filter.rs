@@ -1,0 +1,119 @@
+//! Finds the users that match a [`Filter`], and groups by their members.
+//!
+//! A filter has any shape, so its statement is composed when it runs (`composer`), and `samples` stands for it in the list
+//! of statements. The columns hold names only in folded form, and long attribute values only as hashes. For a condition
+//! that needs more, the statement finds candidates, which are then tested here.
+
+mod composer;
+mod lookup;
+mod samples;
+mod selection;
+
+use keyraft_model::{
+    GroupId, OrganizationId, RealmId, User,
+    filter::{Filter, Page, TextTest, UserCondition},
+};
+
+use self::composer::Composer;
+pub(crate) use self::samples::samples;
+use crate::{
+    Db, Error, Sql, UserQuery, change_times, doc,
+    users::{self, holdings, search::IdSets},
+};
+
+/// The most candidates that are read for a filter that the database cannot decide.
+pub const MAX_CANDIDATES: usize = 10_000;
+
+// Each names a composed statement in errors and spans, and gives the liveness check its table.
+const USERS: Sql = Sql::new("keyraft_store::filter::USERS", "FROM usr").uncached();
+const GROUPS: Sql = Sql::new("keyraft_store::filter::GROUPS", "FROM usr_grp").uncached();
+
+/// The users among whom a filter searches. Service accounts are never among them.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Scope {
+    /// All users of the realm.
+    Realm,
+    /// The managed members of an organization.
+    ManagedBy(OrganizationId),
+    /// The users who are allowed and not denied.
+    Granted {
+        /// The allowed users; `None` allows all.
+        allowed: Option<IdSets>,
+        /// The denied users.
+        denied: IdSets,
+    },
+}
+
+/// Returns a page of the matching users by username; `None` if there are more than [`MAX_CANDIDATES`] to test.
+///
+/// The filter must have passed [`Filter::check`].
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn find_users(
+    db: &Db,
+    realm: &RealmId,
+    scope: &Scope,
+    filter: &Filter<UserCondition>,
+    first: usize,
+    max: usize,
+) -> Result<Option<Page<User>>, Error> {
+    if !filter.conditions().into_iter().all(selection::is_decided) {
+        let candidates = read(db, selection::page(realm, scope, filter, 0, MAX_CANDIDATES + 1)).await?;
+        if candidates.len() > MAX_CANDIDATES {
+            return Ok(None);
+        }
+        return Ok(Some(Page::of(keep_matches(db, realm, filter, candidates).await?, first, max)));
+    }
+    let items = read(db, selection::page(realm, scope, filter, first, max)).await?;
+    // The last page gives the total, so a lookup takes one statement.
+    let is_last = items.len() < max && (first == 0 || !items.is_empty());
+    let total = if is_last { first + items.len() } else { count(db, realm, scope, filter).await? };
+    Ok(Some(Page { items, total }))
+}
+
+/// Returns the groups with a direct member whose id passes the test.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn groups_with_member(db: &Db, realm: &RealmId, test: &TextTest) -> Result<Vec<GroupId>, Error> {
+    let rows = selection::groups_with_member(realm, test).run(db, GROUPS).await?;
+    rows.iter().map(|row| row.id(GROUPS, 0)).collect()
+}
+
+async fn read(db: &Db, statement: Composer) -> Result<Vec<User>, Error> {
+    statement.run(db, USERS).await?.iter().map(|row| doc::read(USERS, row, 0)).collect()
+}
+
+async fn count(
+    db: &Db,
+    realm: &RealmId,
+    scope: &Scope,
+    filter: &Filter<UserCondition>,
+) -> Result<usize, Error> {
+    let count = if *scope == Scope::Realm && *filter == Filter::everything() {
+        users::count(db, realm, &UserQuery::default()).await?
+    } else {
+        let rows = selection::count(realm, scope, filter).run(db, USERS).await?;
+        rows.first().map_or(Ok(0), |row| row.int(USERS, 0))?
+    };
+    Ok(usize::try_from(count).unwrap_or(0))
+}
+
+async fn keep_matches(
+    db: &Db,
+    realm: &RealmId,
+    filter: &Filter<UserCondition>,
+    candidates: Vec<User>,
+) -> Result<Vec<User>, Error> {
+    let groups = holdings::groups(db, realm, &candidates).await?;
+    let users: Vec<_> = candidates.iter().collect();
+    let times = change_times::of_users(db, realm, &users).await?;
+    let all = candidates.into_iter().zip(groups).zip(times);
+    Ok(all
+        .filter(|((user, groups), times)| {
+            filter.matches(&|one: &UserCondition| one.matches(user, groups, *times))
+        })
+        .map(|((user, _), _)| user)
+        .collect())
+}

@@ -1,0 +1,81 @@
+//! Chooses the index entries from which a search starts.
+//!
+//! Left to itself, a planner may walk the realm in the order of the page, or read a whole group to test one member.
+
+use keyraft_model::{
+    filter::{Filter, UserCondition},
+    text,
+};
+
+use super::{Scope, composer::Composer};
+use crate::users::search::{key, value_key};
+
+/// Users whom an index finds, from the usually smallest set to the largest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Lookup<'a> {
+    Id(&'a str),
+    Username(&'a str),
+    Email(&'a str),
+    Attribute(&'a str, &'a str),
+    Group(&'a str),
+    Organization(&'a str),
+    /// The allowed users of [`Scope::Granted`].
+    Allowed,
+}
+
+impl<'a> Lookup<'a> {
+    /// Returns lookups that together find every match; none if the realm has to be read.
+    pub(super) fn covering(scope: &'a Scope, filter: &'a Filter<UserCondition>) -> Vec<Self> {
+        Self::of(filter).unwrap_or_else(|| match scope {
+            Scope::ManagedBy(id) => vec![Self::Organization(id.as_str())],
+            Scope::Granted { allowed: Some(_), .. } => vec![Self::Allowed],
+            Scope::Realm | Scope::Granted { .. } => Vec::new(),
+        })
+    }
+
+    fn of(filter: &'a Filter<UserCondition>) -> Option<Vec<Self>> {
+        match filter {
+            Filter::All(parts) => {
+                parts.iter().filter_map(Self::of).min_by_key(|all| all.iter().max().copied())
+            }
+            Filter::Any(parts) => Some(parts.iter().map(Self::of).collect::<Option<Vec<_>>>()?.concat()),
+            Filter::Not(_) => None,
+            Filter::Is(condition) => {
+                let value = condition.text_test()?.as_equal()?;
+                Some(vec![match condition {
+                    UserCondition::Id(_) => Self::Id(value),
+                    UserCondition::Username(_) => Self::Username(value),
+                    UserCondition::Email(_) => Self::Email(value),
+                    UserCondition::Attribute(name, _) => Self::Attribute(name, value),
+                    UserCondition::Group(_) => Self::Group(value),
+                    _ => return None,
+                }])
+            }
+        }
+    }
+
+    /// Appends a query for the ids. `|| ''` keeps PostgreSQL from running it once for each user instead.
+    pub(super) fn select(self, sql: &mut Composer) -> &mut Composer {
+        const USERS: &str = "SELECT id || '' FROM usr WHERE realm_id = $1 AND ";
+        match self {
+            Self::Id(id) => sql.push(USERS).push("id = ").bind(id),
+            Self::Username(name) => sql.push(USERS).push("username = ").bind(text::lower(name)),
+            Self::Email(email) => sql.push(USERS).push("email_key = ").bind(key(&text::lower(email))),
+            Self::Attribute(name, value) => {
+                sql.push("SELECT usr_id || '' FROM usr_attr WHERE realm_id = $1 AND name = ").bind(name);
+                // Each column has an index, and either may be chosen.
+                sql.push(" AND value_key = ").bind(value_key(value)).push(" AND value_lc = ").bind(key(value))
+            }
+            Self::Group(id) => {
+                sql.push("SELECT usr_id || '' FROM usr_grp WHERE realm_id = $1 AND grp_id = ").bind(id)
+            }
+            Self::Organization(id) => {
+                sql.push("SELECT usr_id || '' FROM usr_org WHERE realm_id = $1 AND org_id = ").bind(id)
+            }
+            Self::Allowed => sql.push(
+                "SELECT val FROM entry WHERE tag = 'u' UNION ALL SELECT usr_id FROM usr_grp \
+                 WHERE realm_id = $1 AND grp_id IN (SELECT val FROM entry WHERE tag = 'g')",
+            ),
+        }
+    }
+}

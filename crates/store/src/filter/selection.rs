@@ -1,0 +1,171 @@
+//! Translates a filter into a statement.
+//!
+//! `IS TRUE` keeps an `EXISTS` from becoming a join, so that a search starts from its [`Lookup`].
+
+use keyraft_model::{
+    RealmId,
+    filter::{Comparison, Filter, TextTest, UserCondition},
+};
+
+use super::{Scope, composer::Composer, lookup::Lookup};
+use crate::users::search::{
+    Restriction, key,
+    restricted::{ENTRIES, IS_ALLOWED, IS_DENIED},
+    value_key,
+};
+
+const MODIFIED: &str =
+    "COALESCE((SELECT modified_ms FROM usr_time t WHERE t.realm_id = $1 AND t.usr_id = usr.id), created_ms)";
+
+/// Whether the columns decide a condition. If not, a statement also selects users who only may match.
+pub(super) fn is_decided(condition: &UserCondition) -> bool {
+    match condition {
+        UserCondition::FirstName(test) | UserCondition::LastName(test) => *test == TextTest::Present,
+        UserCondition::Attribute(_, test) => {
+            matches!(test, TextTest::Present | TextTest::Compare(Comparison::Eq | Comparison::Ne, _))
+        }
+        _ => true,
+    }
+}
+
+/// Selects the documents of a page of users.
+pub(super) fn page(
+    realm: &RealmId,
+    scope: &Scope,
+    filter: &Filter<UserCondition>,
+    first: usize,
+    max: usize,
+) -> Composer {
+    let lookups = Lookup::covering(scope, filter);
+    let mut sql = select("SELECT doc", realm, scope, filter, &lookups);
+    // No index has the order of an expression, so none is walked for it.
+    sql.push(if lookups.is_empty() { " ORDER BY username" } else { " ORDER BY username || ''" });
+    // The database adds the two, which must not overflow.
+    let number = |count: usize| i64::from(u32::try_from(count).unwrap_or(u32::MAX));
+    sql.push(" LIMIT ").bind(number(max)).push(" OFFSET ").bind(number(first));
+    sql
+}
+
+pub(super) fn count(realm: &RealmId, scope: &Scope, filter: &Filter<UserCondition>) -> Composer {
+    select("SELECT count(*)", realm, scope, filter, &Lookup::covering(scope, filter))
+}
+
+pub(super) fn groups_with_member(realm: &RealmId, test: &TextTest) -> Composer {
+    let mut sql = Composer::new(realm);
+    sql.push(
+        "SELECT id FROM grp WHERE realm_id = $1 AND EXISTS (SELECT 1 FROM usr_grp m WHERE m.realm_id = $1",
+    );
+    sql.push(" AND m.grp_id = grp.id AND ").test_text("m.usr_id", test).push(")");
+    sql
+}
+
+fn select(
+    columns: &'static str,
+    realm: &RealmId,
+    scope: &Scope,
+    filter: &Filter<UserCondition>,
+    lookups: &[Lookup<'_>],
+) -> Composer {
+    let mut sql = Composer::new(realm);
+    if let Scope::Granted { allowed, denied } = scope {
+        let restriction = Restriction { allowed: allowed.clone(), denied: denied.clone(), among: None };
+        sql.push_bound(ENTRIES, restriction.entry_args());
+    }
+    sql.push(columns).push(" FROM usr WHERE realm_id = $1 AND service_client_id = ''");
+    if let [first, others @ ..] = lookups {
+        first.select(sql.push(" AND id IN ("));
+        for lookup in others {
+            lookup.select(sql.push(" UNION ALL "));
+        }
+        sql.push(")");
+    }
+    match scope {
+        Scope::Realm => {}
+        Scope::ManagedBy(id) => {
+            sql.push(" AND EXISTS (SELECT 1 FROM usr_org o WHERE o.realm_id = $1 AND o.usr_id = usr.id");
+            sql.push(" AND o.managed AND o.org_id = ").bind(id.as_str()).push(") IS TRUE");
+        }
+        Scope::Granted { allowed, .. } => {
+            if allowed.is_some() {
+                sql.push(" AND ").push(IS_ALLOWED);
+            }
+            sql.push(" AND NOT ").push(IS_DENIED);
+        }
+    }
+    push_filter(sql.push(" AND "), filter, false);
+    sql
+}
+
+/// Appends a filter or its complement. Negation is moved down to the conditions, where an undecided one excludes nobody.
+fn push_filter<'a>(
+    sql: &'a mut Composer,
+    filter: &Filter<UserCondition>,
+    is_negated: bool,
+) -> &'a mut Composer {
+    match filter {
+        Filter::All(parts) | Filter::Any(parts) => {
+            let needs_all = matches!(filter, Filter::All(_)) != is_negated;
+            let (start, operator) = if needs_all { ("(TRUE", " AND ") } else { ("(FALSE", " OR ") };
+            sql.push(start);
+            for part in parts {
+                push_filter(sql.push(operator), part, is_negated);
+            }
+            sql.push(")")
+        }
+        Filter::Not(part) => push_filter(sql, part, !is_negated),
+        Filter::Is(condition) if is_negated && !is_decided(condition) => sql.push("TRUE"),
+        Filter::Is(condition) => {
+            push_condition(sql.push(if is_negated { "NOT (" } else { "(" }), condition).push(")")
+        }
+    }
+}
+
+fn push_condition<'a>(sql: &'a mut Composer, condition: &UserCondition) -> &'a mut Composer {
+    match condition {
+        UserCondition::Id(test) => sql.test_text("id", test),
+        UserCondition::Username(test) => sql.test_text("username", &test.lowercase()),
+        UserCondition::Email(test) => sql.test_text("email", &test.lowercase()),
+        UserCondition::FirstName(test) => push_name(sql, "first_key", test),
+        UserCondition::LastName(test) => push_name(sql, "last_key", test),
+        UserCondition::Attribute(name, test) => {
+            sql.push(
+                "EXISTS (SELECT 1 FROM usr_attr a WHERE a.realm_id = $1 AND a.usr_id = usr.id AND a.name = ",
+            );
+            push_value(sql.bind(name).push(" AND ("), test).push(")) IS TRUE")
+        }
+        UserCondition::Group(test) => {
+            sql.push("EXISTS (SELECT 1 FROM usr_grp m WHERE m.realm_id = $1 AND m.usr_id = usr.id AND ");
+            sql.test_text("m.grp_id", test).push(") IS TRUE")
+        }
+        UserCondition::Enabled(enabled) => sql.push("enabled = ").bind(*enabled),
+        UserCondition::Created(test) => sql.test_time("created_ms", *test),
+        UserCondition::Modified(test) => sql.test_time(MODIFIED, *test),
+    }
+}
+
+/// Appends a test of a name, whose column is folded.
+fn push_name<'a>(sql: &'a mut Composer, column: &'static str, test: &TextTest) -> &'a mut Composer {
+    match test {
+        TextTest::Compare(Comparison::Eq, text) => sql.push(column).push(" = ").bind(key(text)),
+        TextTest::Present | TextTest::Compare(..) => sql.test_text(column, &TextTest::Present),
+        // Folding joins a letter with its accent and so loses substrings, which the document still has.
+        TextTest::Contains(text) | TextTest::StartsWith(text) | TextTest::EndsWith(text) => {
+            let quoted = serde_json::Value::from(text.as_str()).to_string();
+            let start = usize::from(!matches!(test, TextTest::StartsWith(_)));
+            let end = quoted.len() - usize::from(!matches!(test, TextTest::EndsWith(_)));
+            sql.test_text("doc", &TextTest::Contains(quoted[start..end].to_owned()))
+        }
+    }
+}
+
+/// Appends a test of an attribute's value, which is a hash if it is long.
+fn push_value<'a>(sql: &'a mut Composer, test: &TextTest) -> &'a mut Composer {
+    // An expression, so that the row is found by its user and not among all with that value.
+    const VALUE: &str = "(a.value_key || '')";
+    match test {
+        TextTest::Compare(comparison @ (Comparison::Eq | Comparison::Ne), text) => {
+            sql.test_text(VALUE, &TextTest::Compare(*comparison, value_key(text)))
+        }
+        _ => sql.test_text(VALUE, test).push(" OR a.value_key LIKE 'sha256:%'"),
+    }
+}
