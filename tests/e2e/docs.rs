@@ -1,4 +1,6 @@
-//! The manual: the commands of the getting-started page work, and every relative link resolves.
+//! The manual: the commands of its guides work, and every relative link resolves.
+
+mod served;
 
 use std::{
     collections::HashSet,
@@ -10,6 +12,15 @@ use anyhow::{Context as _, Result, ensure};
 use keyraft_harness::{Agent, Child, Keyraft, Person, free_port};
 
 const GETTING_STARTED: &str = "docs/start/getting-started.md";
+
+/// The pages whose commands continue in the shell of [`GETTING_STARTED`].
+const GUIDES: [&str; 4] = [
+    "docs/start/applications.md",
+    "docs/guides/roles-and-groups.md",
+    "docs/guides/session-lifetimes.md",
+    // Last, because Alice's password is not enough afterwards.
+    "docs/guides/require-second-factor.md",
+];
 
 /// Printed after each block of the script, to attribute the output to its block.
 const SEPARATOR: &str = "--- end of block ---";
@@ -90,16 +101,35 @@ fn bash(folder: &Path, script: &str) -> Command {
     command
 }
 
+/// Runs the steps, checks that each prints what its page shows, and returns the output.
+fn run(folder: &Path, steps: &[Step], variables: &[(&str, &str)]) -> Result<String> {
+    ensure!(steps.iter().any(|step| !step.shown.is_empty()), "the page shows no output");
+    // One shell runs all blocks, because later ones use the variables of earlier ones.
+    let blocks: Vec<&str> = steps.iter().map(|step| step.commands.as_str()).collect();
+    let script = blocks.join(&format!("echo '{SEPARATOR}'\n"));
+    let ran = bash(folder, &script).envs(variables.iter().copied()).output()?;
+    let (stdout, stderr) = (String::from_utf8_lossy(&ran.stdout), String::from_utf8_lossy(&ran.stderr));
+    ensure!(ran.status.success(), "the commands failed:\n{stdout}\n{stderr}");
+
+    let outputs: Vec<&str> = stdout.split(SEPARATOR).collect();
+    ensure!(outputs.len() == steps.len(), "not every block ran:\n{stdout}");
+    for (Step { commands, shown }, output) in steps.iter().zip(outputs) {
+        ensure!(shows(output, shown), "{commands}printed:\n{output}\nbut the page shows:\n{shown}");
+    }
+    Ok(stdout.into_owned())
+}
+
 #[tokio::test]
-async fn getting_started_commands_print_what_the_page_shows() -> Result<()> {
+async fn commands_of_getting_started_and_the_guides_print_what_the_pages_show() -> Result<()> {
     if keyraft_harness::skip_without(&["bash", "curl"]) {
         return Ok(());
     }
     let (port, management) = (free_port()?, free_port()?);
-    let page = read(&root().join(GETTING_STARTED))?
-        .replace("localhost:8080", &format!("localhost:{port}"))
-        .replace("cargo run --", "\"$BINARY\"");
-    let steps = steps(&page);
+    let steps_of = |page: &str| -> Result<Vec<Step>> {
+        let page = read(&root().join(page))?.replace("localhost:8080", &format!("localhost:{port}"));
+        Ok(steps(&page.replace("cargo run --", "\"$BINARY\"")))
+    };
+    let steps = steps_of(GETTING_STARTED)?;
     let (start, steps) = steps.split_first().context("the page has no commands")?;
 
     let folder = Child::folder("docs")?;
@@ -115,18 +145,7 @@ async fn getting_started_commands_print_what_the_page_shows() -> Result<()> {
     let (_, rest) = greeting.split_once("with the password ").context("no password was printed")?;
     let password = rest.split_whitespace().next().context("the password is empty")?;
 
-    // One shell runs all blocks, because later ones use the variables of earlier ones.
-    let blocks: Vec<&str> = steps.iter().map(|step| step.commands.as_str()).collect();
-    let script = blocks.join(&format!("echo '{SEPARATOR}'\n"));
-    let ran = bash(&folder, &script).env("ADMIN_PASSWORD", password).output()?;
-    let (stdout, stderr) = (String::from_utf8_lossy(&ran.stdout), String::from_utf8_lossy(&ran.stderr));
-    ensure!(ran.status.success(), "the commands failed:\n{stdout}\n{stderr}\n{}", server.log());
-
-    let outputs: Vec<&str> = stdout.split(SEPARATOR).collect();
-    ensure!(outputs.len() == steps.len(), "not every block ran:\n{stdout}");
-    for (Step { commands, shown }, output) in steps.iter().zip(outputs) {
-        ensure!(shows(output, shown), "{commands}printed:\n{output}\nbut the page shows:\n{shown}");
-    }
+    let stdout = run(&folder, steps, &[("ADMIN_PASSWORD", password)]).with_context(|| server.log())?;
     // These hold even if the page stops showing any output.
     for field in [r#""preferred_username":"alice""#, r#""id_token":"ey"#, r#""refresh_token":"ey"#] {
         ensure!(stdout.contains(field), "no response contains {field}:\n{stdout}");
@@ -138,6 +157,43 @@ async fn getting_started_commands_print_what_the_page_shows() -> Result<()> {
     let account =
         Agent::new(&keyraft).sign_in_to(&format!("{}/realms/shop/account", keyraft.url()), &alice).await?;
     ensure!(account.status == 200 && account.body.contains("Alice"), "no account page: {account:?}");
+
+    let oidc = format!("{}/realms/shop/protocol/openid-connect", keyraft.url());
+    for guide in GUIDES {
+        run(&folder, &steps_of(guide)?, &[("ADMIN_PASSWORD", password), ("OIDC", &oidc)]).context(guide)?;
+    }
+    Ok(())
+}
+
+/// The binary stands in for the image, so that no container engine is needed.
+#[test]
+fn settings_of_the_container_guide_pass_the_check() -> Result<()> {
+    if keyraft_harness::skip_without(&["bash", "base64"]) {
+        return Ok(());
+    }
+    let page = read(&root().join("docs/operate/containers.md"))?
+        .replace("docker run --rm --env-file keyraft.env keyraft", "env $(cat keyraft.env) \"$BINARY\"");
+    let mut steps = steps(&page);
+    steps.retain(|step| !step.commands.contains("docker "));
+    let folder = Child::folder("container")?;
+    let output = run(&folder, &steps, &[]);
+    std::fs::remove_dir_all(&folder)?;
+    output.map(drop)
+}
+
+#[test]
+fn messages_of_the_troubleshooting_page_are_in_the_source() -> Result<()> {
+    let mut files = vec![root().join("web/messages/en.properties")];
+    find_files(&root().join("crates"), "rs", &mut files)?;
+    let sources = files.iter().map(|file| read(file)).collect::<Result<Vec<_>>>()?;
+    let page = read(&root().join("docs/operate/troubleshooting.md"))?;
+    let first_cells = page.lines().filter_map(|line| line.strip_prefix("| ")?.split(" | ").next());
+    let messages: Vec<&str> = first_cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
+
+    ensure!(!messages.is_empty(), "the page quotes no message");
+    for message in messages {
+        ensure!(sources.iter().any(|source| source.contains(message)), "no such message: {message}");
+    }
     Ok(())
 }
 
@@ -155,18 +211,18 @@ fn readme_steps_are_commands_of_the_getting_started_page() -> Result<()> {
     Ok(())
 }
 
-/// Collects the Markdown files below `folder`.
-fn find_pages(folder: &Path, pages: &mut Vec<PathBuf>) -> Result<()> {
+/// Collects the files with an extension below `folder`.
+fn find_files(folder: &Path, extension: &str, files: &mut Vec<PathBuf>) -> Result<()> {
     for entry in std::fs::read_dir(folder)? {
         let entry = entry?;
         let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
         let is_hidden = name.starts_with('.') && !HIDDEN_BUT_OURS.contains(&name.as_str());
         if entry.file_type()?.is_dir() {
             if !is_hidden && !SKIPPED.contains(&name.as_str()) {
-                find_pages(&path, pages)?;
+                find_files(&path, extension, files)?;
             }
-        } else if is_markdown(&path) {
-            pages.push(path);
+        } else if path.extension().is_some_and(|own| own == extension) {
+            files.push(path);
         }
     }
     Ok(())
@@ -219,6 +275,10 @@ fn check_link(page: &Path, link: &str) -> Result<()> {
     let target = if file.is_empty() { page.to_owned() } else { folder.join(file) };
     let target = target.canonicalize().context("no such file")?;
     ensure!(target.starts_with(root().canonicalize()?), "outside the repository");
+    let manual = root().join("docs").canonicalize()?;
+    if page.canonicalize()?.starts_with(&manual) {
+        ensure!(target.starts_with(&manual) && target.is_file(), "the book has only the files in docs/");
+    }
     if !anchor.is_empty() && is_markdown(&target) {
         ensure!(anchors(&read(&target)?).contains(anchor), "no such heading");
     }
@@ -229,7 +289,7 @@ fn check_link(page: &Path, link: &str) -> Result<()> {
 fn relative_links_images_and_anchors_resolve() -> Result<()> {
     let root = root().canonicalize()?;
     let mut pages = Vec::new();
-    find_pages(&root, &mut pages)?;
+    find_files(&root, "md", &mut pages)?;
     ensure!(pages.contains(&root.join(GETTING_STARTED)), "the search for pages misses {GETTING_STARTED}");
 
     let mut broken = Vec::new();
@@ -245,6 +305,17 @@ fn relative_links_images_and_anchors_resolve() -> Result<()> {
 }
 
 #[test]
+fn table_of_contents_lists_every_page_once() -> Result<()> {
+    let manual = root().join("docs");
+    let listed = links(&read(&manual.join("SUMMARY.md"))?);
+    let mut pages = Vec::new();
+    find_files(&manual, "md", &mut pages)?;
+    pages.retain(|page| listed.iter().filter(|link| manual.join(link) == *page).count() != 1);
+    ensure!(pages.is_empty(), "not listed once in SUMMARY.md: {pages:?}");
+    Ok(())
+}
+
+#[test]
 fn link_check_finds_every_kind_of_link_and_rejects_broken_ones() {
     let page = "[`a`](a.md#x) ![b](b.png \"B\") `[no](code)` <img src=\"c.png\">\n\n[d]: d.md\n```\n[no](block)\n```";
     assert_eq!(links(page), ["a.md#x", "b.png", "c.png", "d.md"]);
@@ -256,5 +327,8 @@ fn link_check_finds_every_kind_of_link_and_rejects_broken_ones() {
     assert!(check_link(&readme, "#keyraft").is_ok());
     for broken in ["docs/missing.md", "#missing", "docs/start/getting-started.md#missing", ".."] {
         assert!(check_link(&readme, broken).is_err(), "{broken}");
+    }
+    for not_in_the_book in ["../README.md", "examples"] {
+        assert!(check_link(&root().join("docs/README.md"), not_in_the_book).is_err(), "{not_in_the_book}");
     }
 }

@@ -1,4 +1,4 @@
-//! Takes the screenshots for the README: `screenshots BINARY FOLDER`. `cargo xtask screenshots` runs it.
+//! Takes the screenshots for the manual: `screenshots BINARY FOLDER`. `cargo xtask screenshots` runs it.
 
 #![expect(clippy::disallowed_methods, reason = "this program serves no requests, so it may block")]
 
@@ -90,6 +90,10 @@ async fn console(realm: &Realm<'_>, folder: &Path) -> Result<()> {
     browser.sign_in(&keyraft.administrator()).await?;
     browser.find("#nav").await?;
     save(&browser, folder, "console-home").await?;
+    browser.go(&format!("{base}/help-desk")).await?;
+    save(&browser, folder, "console-help-desk").await?;
+    browser.go(&format!("{base}/clients/{client}/setup")).await?;
+    save(&browser, folder, "console-setup").await?;
 
     // This one is last, because the browser asks before it leaves a form with unsaved changes.
     browser.go(&format!("{base}/clients/{client}")).await?;

@@ -1,0 +1,55 @@
+//! The manual as the binary serves it.
+
+use anyhow::{Result, ensure};
+use http::Method;
+use keyraft_harness::{Agent, Keyraft};
+use serde_json::json;
+
+use super::{anchors, links, read, root};
+
+const BINARY: &str = env!("CARGO_BIN_EXE_keyraft");
+
+async fn get(keyraft: &Keyraft, path: &str) -> Result<(u16, String)> {
+    let response = keyraft.http().get(format!("{}/admin/manual/{path}", keyraft.url())).send().await?;
+    Ok((response.status().as_u16(), response.text().await?))
+}
+
+#[tokio::test]
+async fn console_links_to_a_searchable_manual_with_every_page_and_anchor() -> Result<()> {
+    let keyraft = Keyraft::start_with(BINARY, &["start-dev"], &[]).await?;
+    let home = format!("{}/admin/master/console/master/home", keyraft.url());
+    let home = Agent::new(&keyraft).sign_in_to(&home, &keyraft.administrator()).await?;
+    ensure!(home.body.contains(r#"href="/admin/manual/""#), "no link: {home:?}");
+    assert!(get(&keyraft, "").await?.1.contains(r#"href="/admin/manual/guides/ldap.md""#));
+
+    let manual = root().join("docs");
+    for path in links(&read(&manual.join("SUMMARY.md"))?) {
+        let (status, page) = get(&keyraft, &path).await?;
+        assert_eq!(status, 200, "{path}");
+        for anchor in anchors(&read(&manual.join(&path))?) {
+            assert!(page.contains(&format!(" id=\"{anchor}\"")), "{path}#{anchor}");
+        }
+    }
+    for (path, status) in [("images/sign-in.png", 200), ("guides/missing.md", 404), ("examples/hooks", 404)] {
+        assert_eq!(get(&keyraft, path).await?.0, status, "{path}");
+    }
+
+    let found = get(&keyraft, "?q=ROTATE+master").await?.1;
+    assert!(found.contains("operate/production.md#rotate-the-master-key") && !found.contains("concepts.md#"));
+    let nothing = get(&keyraft, "?q=%22%3E%3Cmarquee%3E").await?.1;
+    assert!(nothing.contains("No section") && !nothing.contains("<marquee"));
+
+    keyraft.admin(Method::POST, "/admin/realms", Some(json!({ "realm": "manual", "enabled": true }))).await?;
+    let login = Agent::new(&keyraft).open(&format!("{}/admin/manual/console/", keyraft.url())).await?;
+    assert!(login.form()?.has("password"), "a realm named manual keeps its console");
+    Ok(())
+}
+
+#[tokio::test]
+async fn disabling_the_console_hides_the_manual() -> Result<()> {
+    let keyraft = Keyraft::start_with(BINARY, &["start-dev", "--features-disabled=admin"], &[]).await?;
+    for path in ["", "start/concepts.md"] {
+        assert_eq!(get(&keyraft, path).await?.0, 404, "{path}");
+    }
+    Ok(())
+}
