@@ -338,6 +338,7 @@ fn router(config: &Config, core: &Core) -> Router {
         .merge(keyraft_oidc::router(oidc.clone()))
         .merge(keyraft_saml::router(core.clone(), login.clone()))
         .merge(keyraft_login::router(login))
+        .merge(keyraft_scim::router(oidc.clone()))
         .merge(keyraft_admin::router(oidc.clone()))
         .merge(keyraft_console::admin::router(oidc.clone()))
         .merge(keyraft_console::account::router(oidc))

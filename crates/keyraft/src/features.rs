@@ -60,6 +60,7 @@ impl Feature {
             (Self::Admin, ["admin", realm, "console", rest @ ..]) => *realm != "realms" && rest != ["whoami"],
             (Self::AccountApi, ["realms", _, "account", ..])
             | (Self::Admin, ["admin"] | ["admin", "manual", ..])
+            | (Self::ScimApi, ["realms", _, "scim", ..])
             | (Self::AdminApi, ["admin", ..])
             | (
                 Self::DeviceFlow,

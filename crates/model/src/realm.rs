@@ -144,7 +144,18 @@ impl Realm {
 
     /// Whether the realm serves SCIM (`scimApiEnabled`).
     pub fn is_scim_api_enabled(&self) -> bool {
-        self.extra.get(crate::realm_attribute::SCIM_API_ENABLED) == Some(&Value::Bool(true))
+        let name = crate::realm_attribute::SCIM_API_ENABLED;
+        // A realm that was created with the field has no such attribute.
+        match self.attribute(name) {
+            Some(value) => value.eq_ignore_ascii_case("true"),
+            None => self.extra.get(name) == Some(&Value::Bool(true)),
+        }
+    }
+
+    /// Sets the field `scimApiEnabled` to the value in effect.
+    pub fn mirror_scim_switch(&mut self) {
+        let is_enabled = self.is_scim_api_enabled();
+        self.extra.insert(crate::realm_attribute::SCIM_API_ENABLED.to_owned(), is_enabled.into());
     }
 
     /// Returns the realm's own base URL (`frontendUrl`), which replaces the server's in every URL of the realm.

@@ -102,7 +102,10 @@ pub(crate) fn changed(current: &Realm, input: &RealmInput) -> Result<Realm, Erro
     }
     // The input again, with the fields that its attributes stand for.
     let input = &RealmInput::from_object(fields)?;
+    // The switch outlasts an update whose attributes leave it out.
+    realm.mirror_scim_switch();
     update_attributes(&mut realm, input)?;
+    realm.mirror_scim_switch();
     realm.normalize_event_settings();
     normalize_lists(&mut realm);
     if loses_flow(current, &realm) {

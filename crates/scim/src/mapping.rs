@@ -1,0 +1,278 @@
+//! Maps SCIM attributes to the attributes of users and groups.
+//!
+//! As in Keycloak, an attribute of the user profile names its SCIM path in an [`ANNOTATION`]. A standard attribute that
+//! the profile does not map is stored under [`SCIM_PREFIX`] and its path.
+
+pub(crate) mod edit;
+mod lists;
+pub(crate) mod render;
+pub(crate) mod user;
+
+use keyraft_core::{
+    RealmView,
+    realm::user_profile::{self, Attribute, Editor},
+};
+use keyraft_model::user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, LOCALE, SCIM_PREFIX, USERNAME};
+
+use self::lists::Slot;
+use crate::{filter::Path, urn};
+
+/// The annotation of a profile attribute that holds its SCIM path.
+pub const ANNOTATION: &str = "kc.scim.schema.attribute";
+
+/// The key of a group's name among its values.
+pub(crate) const GROUP_NAME: &str = "name";
+/// The attribute of a group that holds its external id, as in Keycloak.
+pub(crate) const GROUP_EXTERNAL_ID: &str = "externalId";
+
+const CORE_TEXTS: &[&str] = &[
+    "externalId",
+    "userName",
+    "name.formatted",
+    "name.familyName",
+    "name.givenName",
+    "name.middleName",
+    "name.honorificPrefix",
+    "name.honorificSuffix",
+    "displayName",
+    "nickName",
+    "profileUrl",
+    "title",
+    "userType",
+    "preferredLanguage",
+    "locale",
+    "timezone",
+];
+const CORE_LISTS: &[&str] = &["phoneNumbers", "ims", "photos", "entitlements", "roles"];
+const ENTERPRISE_TEXTS: &[&str] = &[
+    "employeeNumber",
+    "costCenter",
+    "organization",
+    "division",
+    "department",
+    "manager.value",
+    "manager.$ref",
+    "manager.displayName",
+];
+const ELEMENT: &[&str] = &["value", "display", "type", "primary"];
+const ADDRESS: &[&str] =
+    &["formatted", "streetAddress", "locality", "region", "postalCode", "country", "type", "primary"];
+
+/// The type of an attribute, which decides how it is stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Id,
+    Created,
+    Modified,
+    /// A user's `enabled`.
+    Active,
+    Text,
+    /// A multi-valued attribute of a custom schema.
+    Texts,
+    /// Elements with these sub-attributes. Each is stored as one value, in JSON.
+    List(&'static [&'static str]),
+    /// A list whose main element is the user's email address.
+    Emails,
+    /// A user's `groups` or a group's `members`.
+    Memberships,
+}
+
+impl Kind {
+    /// The sub-attributes of each element; empty for an attribute without elements.
+    pub(crate) fn subs(self) -> &'static [&'static str] {
+        match self {
+            Self::List(subs) => subs,
+            Self::Emails => ELEMENT,
+            Self::Memberships => &["value", "display", "type", "$ref"],
+            _ => &[],
+        }
+    }
+}
+
+/// A SCIM attribute and the place of its value.
+#[derive(Debug)]
+pub(crate) struct Field {
+    pub(crate) schema: String,
+    /// The path within the schema, such as `name.givenName`.
+    pub(crate) path: String,
+    pub(crate) kind: Kind,
+    /// The stored attribute.
+    pub(crate) attribute: String,
+    slots: Vec<Slot>,
+}
+
+impl Field {
+    fn new(schema: &str, path: &str, kind: Kind) -> Self {
+        let attribute = format!("{SCIM_PREFIX}{path}");
+        Self { schema: schema.to_owned(), path: path.to_owned(), kind, attribute, slots: Vec::new() }
+    }
+
+    fn stored_in(self, attribute: &str) -> Self {
+        Self { attribute: attribute.to_owned(), ..self }
+    }
+
+    fn is_core(&self) -> bool {
+        matches!(self.schema.as_str(), urn::USER | urn::GROUP)
+    }
+
+    /// Strips this field's schema from a path. Entra ID leaves out the enterprise schema, or puts a dot after it.
+    fn relative<'p>(&self, path: &'p str) -> Option<&'p str> {
+        below(path, &self.schema).or((self.is_core() || self.schema == urn::ENTERPRISE_USER).then_some(path))
+    }
+
+    fn is_at(&self, path: &str) -> bool {
+        self.relative(path).is_some_and(|path| path.eq_ignore_ascii_case(&self.path))
+    }
+
+    /// Whether a path names this field's schema, or the complex attribute that contains it.
+    fn is_below(&self, path: &str) -> bool {
+        path.eq_ignore_ascii_case(&self.schema)
+            || self.relative(path).and_then(|path| below(&self.path, path)).is_some()
+    }
+
+    /// The sub-attribute of this field's elements that a path names.
+    fn sub_at(&self, path: &str) -> Option<&'static str> {
+        let name = below(self.relative(path)?, &self.path)?;
+        self.kind.subs().iter().copied().find(|sub| sub.eq_ignore_ascii_case(name))
+    }
+}
+
+/// Returns the part of `path` after `parent` and a separator.
+fn below<'p>(path: &'p str, parent: &str) -> Option<&'p str> {
+    let (start, rest) = path.split_at_checked(parent.len())?;
+    rest.strip_prefix([':', '.']).filter(|_| start.eq_ignore_ascii_case(parent))
+}
+
+/// The attributes of one resource type in one realm.
+#[derive(Debug)]
+pub struct Mapping {
+    /// The core schema.
+    pub(crate) schema: &'static str,
+    pub(crate) fields: Vec<Field>,
+}
+
+impl Mapping {
+    fn new(schema: &'static str) -> Self {
+        let common =
+            [("id", Kind::Id), ("meta.created", Kind::Created), ("meta.lastModified", Kind::Modified)];
+        Self { schema, fields: common.map(|(path, kind)| Field::new(schema, path, kind)).into() }
+    }
+
+    pub(crate) fn of_groups() -> Self {
+        let mut mapping = Self::new(urn::GROUP);
+        mapping.fields.extend([
+            Field::new(urn::GROUP, "externalId", Kind::Text).stored_in(GROUP_EXTERNAL_ID),
+            Field::new(urn::GROUP, "displayName", Kind::Text).stored_in(GROUP_NAME),
+            Field::new(urn::GROUP, "members", Kind::Memberships),
+        ]);
+        mapping
+    }
+
+    /// The mapping of a realm's users. It leaves out profile attributes that administrators may not view.
+    pub fn of_users(realm: &RealmView) -> Self {
+        let (mut mapping, profile) = (Self::new(urn::USER), realm.profile());
+        for (schema, paths, kind) in [
+            (urn::USER, CORE_TEXTS, Kind::Text),
+            (urn::USER, &["active"][..], Kind::Active),
+            (urn::USER, &["emails"][..], Kind::Emails),
+            (urn::USER, CORE_LISTS, Kind::List(ELEMENT)),
+            (urn::USER, &["addresses"][..], Kind::List(ADDRESS)),
+            (urn::USER, &["groups"][..], Kind::Memberships),
+            (urn::ENTERPRISE_USER, ENTERPRISE_TEXTS, Kind::Text),
+        ] {
+            mapping.fields.extend(paths.iter().map(|path| Field::new(schema, path, kind)));
+        }
+        mapping.bind("userName", USERNAME);
+        for attribute in profile.attributes() {
+            if let Some(path) = attribute.annotations.get(ANNOTATION).and_then(|path| path.as_str())
+                && attribute.may_view(Editor::Admin)
+                && !user_profile::is_protected(&attribute.name)
+            {
+                mapping.annotate(path.trim(), attribute);
+            }
+        }
+        for (path, attribute) in
+            [("name.givenName", FIRST_NAME), ("name.familyName", LAST_NAME), ("locale", LOCALE)]
+        {
+            if profile.may_view(attribute, Editor::Admin) {
+                mapping.bind(path, attribute);
+            }
+        }
+        mapping
+    }
+
+    /// Stores a standard text attribute in `attribute`, unless it is mapped already.
+    fn bind(&mut self, path: &str, attribute: &str) {
+        let is_free = |field: &Field| field.kind == Kind::Text && field.attribute.starts_with(SCIM_PREFIX);
+        if let Some(field) = self.fields.iter_mut().find(|field| field.is_at(path) && is_free(field)) {
+            attribute.clone_into(&mut field.attribute);
+        }
+    }
+
+    /// Applies one annotation. Of two whose paths overlap, the first counts.
+    fn annotate(&mut self, text: &str, attribute: &Attribute) {
+        let Ok(Path { attribute: path, selector }) = Path::parse(text) else { return };
+        if let Some(selector) = selector {
+            for field in self.fields.iter_mut().filter(|field| matches!(field.kind, Kind::List(_))) {
+                let Some(sub) = field.sub_at(&path) else { continue };
+                let (path, attribute) = (text.to_owned(), attribute.name.clone());
+                field.slots.push(Slot { path, selector: selector.clone(), sub, attribute });
+            }
+        } else if let Some((known, _)) = self.find_value(&path) {
+            let path = format!("{}:{}", known.schema, known.path);
+            self.bind(&path, &attribute.name);
+        } else if let Some((schema, name)) = path.rsplit_once(':') {
+            let overlaps = |field: &Field| {
+                field.is_below(&path)
+                    || field.relative(&path).and_then(|path| below(path, &field.path)).is_some()
+            };
+            let is_valid = schema.contains(':')
+                && schema != urn::GROUP
+                && !name.is_empty()
+                && name.matches('.').count() < 2;
+            if is_valid && schema != urn::USER && !self.fields.iter().any(overlaps) {
+                let kind = if attribute.multivalued { Kind::Texts } else { Kind::Text };
+                self.fields.push(Field::new(schema, name, kind).stored_in(&attribute.name));
+            }
+        }
+    }
+
+    /// Lists the SCIM paths of simple values, each with the attribute that stores it.
+    pub fn attributes(&self) -> Vec<(String, &str)> {
+        let mut all = Vec::new();
+        for field in &self.fields {
+            let path =
+                if field.is_core() { field.path.clone() } else { format!("{}:{}", field.schema, field.path) };
+            match field.kind {
+                Kind::Text | Kind::Texts => all.push((path, field.attribute.as_str())),
+                Kind::Emails => all.push((path, EMAIL)),
+                _ => all.extend(field.slots.iter().map(|slot| (slot.path.clone(), slot.attribute.as_str()))),
+            }
+        }
+        all
+    }
+
+    /// Returns the field at a path, and the sub-attribute of its elements if the path names one.
+    pub(crate) fn find(&self, path: &str) -> Option<(&Field, Option<&'static str>)> {
+        self.fields.iter().find_map(|field| {
+            let sub = field.sub_at(path);
+            (sub.is_some() || field.is_at(path)).then_some((field, sub))
+        })
+    }
+
+    /// Like [`Self::find`], but a complex attribute such as `manager` stands for its `value`.
+    pub(crate) fn find_value(&self, path: &str) -> Option<(&Field, Option<&'static str>)> {
+        self.find(path).or_else(|| self.find(&format!("{path}.value")))
+    }
+
+    /// The core schema and then its extensions.
+    pub(crate) fn schemas(&self) -> Vec<&str> {
+        let mut schemas = Vec::new();
+        for field in &self.fields {
+            if !schemas.contains(&field.schema.as_str()) {
+                schemas.push(field.schema.as_str());
+            }
+        }
+        schemas
+    }
+}

@@ -1,0 +1,125 @@
+//! An authenticated request, and the users and groups that exist for its caller.
+
+use std::sync::Arc;
+
+use http::Method;
+use keyraft_core::{
+    Core, RealmView, UserRecord,
+    directory::Purpose,
+    identity::actor::{Actor, Resource},
+    realm::{admin_roles::Permission, authz},
+};
+use keyraft_model::{Group, GroupId, JsonObject, filter::Times};
+use keyraft_web::extract::segment;
+use serde_json::{Value, json};
+
+use super::search::Search;
+use crate::{
+    error::Error,
+    mapping::{Mapping, edit::Changes},
+};
+
+#[derive(Clone)]
+pub(super) struct Context {
+    pub(super) core: Core,
+    pub(super) realm: Arc<RealmView>,
+    pub(super) actor: Actor,
+    pub(super) base_url: String,
+    pub(super) search: Search,
+    pub(super) method: Method,
+    /// Empty for a request without one.
+    pub(super) body: JsonObject,
+}
+
+impl Context {
+    pub(super) fn may(&self, permission: Permission, resource: Resource<'_>) -> bool {
+        self.actor.may(&self.realm, permission, resource)
+    }
+
+    pub(super) fn require(&self, permission: Permission, resource: Resource<'_>) -> Result<(), Error> {
+        Ok(self.actor.require(&self.realm, permission, resource)?)
+    }
+
+    /// Returns the request with the realm as it is after a write.
+    pub(super) async fn reloaded(&self) -> Result<Self, Error> {
+        let realm =
+            self.core.realm(&self.realm.name).await?.ok_or_else(|| Error::not_found(&self.realm.name))?;
+        Ok(Self { realm, ..self.clone() })
+    }
+
+    /// Reads the body of a PUT or PATCH.
+    pub(super) fn changes<'a>(&'a self, mapping: &'a Mapping, id: &str) -> Result<Changes<'a>, Error> {
+        if self.method == Method::PATCH {
+            Changes::of_patch(mapping, &self.body)
+        } else if self.body.is_empty() {
+            Err(super::unreadable())
+        } else {
+            Changes::of_resource(mapping, &self.body, Some(id))
+        }
+    }
+
+    /// Finds a user. Service accounts do not exist here, nor do outsiders for an organization's token.
+    pub(super) async fn user(&self, id: &str) -> Result<Option<Arc<UserRecord>>, Error> {
+        let found = self.core.current_user(&self.realm, &id.into(), Purpose::Administration).await?;
+        Ok(found.filter(|record| {
+            record.user.service_account_client.is_none()
+                && (self.actor.organization().is_none()
+                    || self.may(Permission::ViewUsers, Resource::UserRecord(record)))
+        }))
+    }
+
+    /// Finds a group of the realm or, for an organization's token, of that organization.
+    pub(super) fn group(&self, id: &GroupId) -> Option<&Group> {
+        match self.actor.organization() {
+            Some(_) => self.realm.organization_groups.find(id).filter(|group| self.may_view_group(group)),
+            None => self.realm.groups.find(id),
+        }
+    }
+
+    pub(super) fn may_view_group(&self, group: &Group) -> bool {
+        self.may(Permission::ViewGroups, Resource::Group(&group.id))
+    }
+
+    /// Whether a user holds an admin role. As in Keycloak, SCIM shows only their name and cannot change them.
+    ///
+    /// Prevents privilege escalation from the provisioning system, whatever roles its client has.
+    pub(super) fn is_admin(&self, record: &UserRecord) -> bool {
+        authz::held_roles(&self.realm, record).iter().any(|role| self.actor.is_admin_role(&role.id))
+    }
+
+    /// Whether a group makes its members administrators. It is protected as they are.
+    pub(super) fn is_admin_group(&self, group: &Group) -> bool {
+        self.is_admin(&UserRecord { groups: vec![group.id.clone()], ..UserRecord::default() })
+    }
+
+    fn location(&self, resource_type: &str, id: &str) -> String {
+        format!("{}/{resource_type}s/{}", self.base_url, segment(id))
+    }
+
+    /// Builds an element of `members` or `groups`.
+    pub(super) fn reference(&self, resource_type: &str, id: &str, display: &str, kind: &str) -> JsonObject {
+        let location = self.location(resource_type, id);
+        let subs = [("value", id), ("display", display), ("type", kind), ("$ref", location.as_str())];
+        subs.into_iter().map(|(sub, value)| (sub.to_owned(), value.into())).collect()
+    }
+
+    /// Adds `id` and `meta` to a rendered resource.
+    pub(super) fn with_meta(
+        &self,
+        mut resource: JsonObject,
+        resource_type: &str,
+        id: &str,
+        times: Times,
+    ) -> Value {
+        let mut meta = json!({"resourceType": resource_type});
+        for (name, time) in [("created", times.created), ("lastModified", times.modified)] {
+            if let Some(time) = time.and_then(|time| jiff::Timestamp::from_millisecond(time).ok()) {
+                meta[name] = format!("{time:.3}").into();
+            }
+        }
+        meta["location"] = self.location(resource_type, id).into();
+        resource.shift_insert(1, "id".to_owned(), id.into());
+        resource.shift_insert(2, "meta".to_owned(), meta);
+        resource.into()
+    }
+}

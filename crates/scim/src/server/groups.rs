@@ -1,0 +1,220 @@
+//! `/Groups`. Adding and removing members reads only the users that the request names.
+
+use std::sync::Arc;
+
+use http::Method;
+use keyraft_core::{
+    UserRecord,
+    admin::groups::{GroupInput, MembershipChange},
+    identity::actor::Resource,
+    realm::admin_roles::Permission,
+};
+use keyraft_model::{
+    Group, MultiAttributes, User,
+    filter::{Filter, Page, TextTest, Times, UserCondition},
+};
+use serde_json::Value;
+
+use super::Context;
+use crate::{
+    error::Error,
+    filter::conditions,
+    mapping::{
+        GROUP_EXTERNAL_ID, GROUP_NAME, Mapping,
+        edit::{Changes, MAX_MEMBERSHIPS, Memberships, first, set},
+        render::{Contents, Projection},
+        user::to_input,
+    },
+};
+
+/// Users whose membership changes, and whether each joins.
+type Movers = Vec<(Arc<UserRecord>, bool)>;
+
+pub(super) async fn list(cx: &Context, skipped: usize, count: usize) -> Result<Page<Value>, Error> {
+    let (admin, mapping) = (cx.core.admin(), Mapping::of_groups());
+    let filter = conditions::of_groups(&mapping, &cx.search.filter()?)?;
+    let found =
+        admin.filter_groups(&cx.actor, &cx.realm, &filter, skipped, count).await.map_err(Error::of_search)?;
+    let times = admin.group_times(&cx.actor, &cx.realm, &found.items).await?;
+    let (mut items, mut budget) = (Vec::new(), MAX_MEMBERSHIPS);
+    for (group, times) in found.items.into_iter().zip(times) {
+        let mut shown = Vec::new();
+        if cx.search.projection.requests_memberships(&mapping) {
+            shown = members(cx, group, budget).await?.ok_or_else(too_many_members)?;
+            budget -= shown.len();
+        }
+        items.push(render(cx, group, &shown, times));
+    }
+    Ok(Page { items, total: found.total })
+}
+
+pub(super) async fn get(cx: &Context, id: &str) -> Result<Value, Error> {
+    let group = viewable(cx, id)?;
+    let mut times = cx.core.admin().group_times(&cx.actor, &cx.realm, &[group]).await?;
+    respond(cx, group, times.pop().unwrap_or_default()).await
+}
+
+pub(super) async fn create(cx: &Context) -> Result<Value, Error> {
+    let (admin, mapping, empty) = (cx.core.admin(), Mapping::of_groups(), Group::default());
+    let changes = Changes::of_resource(&mapping, &cx.body, None)?;
+    let input = input_of(&edited(&empty, &changes)?);
+    let movers = named_movers(cx, &empty, &changes.memberships).await?;
+    let group = admin.create_group(&cx.actor, &cx.realm, cx.actor.group_root().as_ref(), &input).await?;
+    // Permissions on a group can only be evaluated once the realm has it.
+    let cx = &cx.reloaded().await?;
+    if !movers.is_empty()
+        && let Err(error) =
+            admin.change_memberships(&cx.actor, &cx.realm, &membership_changes(&group, &movers)).await
+    {
+        Box::pin(admin.delete_group(&cx.actor, &cx.realm, &group)).await?;
+        return Err(error.into());
+    }
+    respond(cx, &group, admin.mark_group_modified(&cx.actor, &cx.realm, &group, true).await?).await
+}
+
+/// PUT and PATCH.
+pub(super) async fn update(cx: &Context, id: &str) -> Result<Value, Error> {
+    let (admin, mapping) = (cx.core.admin(), Mapping::of_groups());
+    let group = manageable(cx, id)?;
+    let changes = cx.changes(&mapping, id)?;
+    let updated = edited(group, &changes)?;
+    let mut movers = named_movers(cx, group, &changes.memberships).await?;
+    if changes.memberships.ends_others {
+        movers.extend(unnamed_members(cx, group, &changes.memberships).await?);
+    }
+    let memberships = membership_changes(group, &movers);
+    if updated == *group {
+        if !memberships.is_empty() {
+            admin.change_memberships(&cx.actor, &cx.realm, &memberships).await?;
+        }
+        // As in Keycloak, a change of members leaves `lastModified` as it is.
+        return get(cx, id).await;
+    }
+    // An input without a name is refused.
+    let edit = |stored: &Group| edited(stored, &changes).map(|new| input_of(&new)).unwrap_or_default();
+    admin.edit_group(&cx.actor, &cx.realm, group, &edit, &memberships).await?;
+    respond(cx, &updated, admin.mark_group_modified(&cx.actor, &cx.realm, group, false).await?).await
+}
+
+pub(super) async fn delete(cx: &Context, id: &str) -> Result<(), Error> {
+    let group = manageable(cx, id)?;
+    // The subgroups would be deleted too.
+    if cx.realm.groups.below(&group.id).into_iter().any(|below| cx.is_admin_group(below)) {
+        return Err(Error::forbidden());
+    }
+    Ok(cx.core.admin().delete_group(&cx.actor, &cx.realm, group).await?)
+}
+
+fn viewable<'a>(cx: &'a Context, id: &str) -> Result<&'a Group, Error> {
+    let group = cx.group(&id.into()).ok_or_else(|| Error::not_found(id))?;
+    if cx.may_view_group(group) { Ok(group) } else { Err(Error::forbidden()) }
+}
+
+fn manageable<'a>(cx: &'a Context, id: &str) -> Result<&'a Group, Error> {
+    let group = viewable(cx, id)?;
+    cx.require(Permission::ManageUsers, Resource::Group(&group.id))?;
+    if cx.is_admin_group(group) { Err(Error::forbidden()) } else { Ok(group) }
+}
+
+fn values_of(group: &Group) -> MultiAttributes {
+    let mut values = group.attributes.clone();
+    set(&mut values, GROUP_NAME, [group.name.clone()]);
+    values
+}
+
+/// Returns the group with its new name and external id.
+fn edited(group: &Group, changes: &Changes<'_>) -> Result<Group, Error> {
+    let mut values = values_of(group);
+    if changes.is_whole {
+        set(&mut values, GROUP_NAME, None);
+    }
+    changes.apply(&mut values)?;
+    let name = first(&values, GROUP_NAME).filter(|name| !name.trim().is_empty());
+    let name = name.ok_or_else(|| Error::syntax("Display name is required"))?.to_owned();
+    let mut group = Group { name, ..group.clone() };
+    set(&mut group.attributes, GROUP_EXTERNAL_ID, values.shift_remove(GROUP_EXTERNAL_ID).unwrap_or_default());
+    Ok(group)
+}
+
+fn input_of(group: &Group) -> GroupInput {
+    GroupInput {
+        name: Some(group.name.clone()),
+        description: group.description.clone(),
+        attributes: Some(to_input(group.attributes.clone())),
+        ..GroupInput::default()
+    }
+}
+
+async fn named_movers(cx: &Context, group: &Group, wanted: &Memberships) -> Result<Movers, Error> {
+    let mut movers = Vec::new();
+    for (id, &joins) in &wanted.named {
+        let unknown = || Error::syntax(format!("User with id {id} not found"));
+        match cx.user(id).await? {
+            Some(record) if !cx.may(Permission::ViewUsers, Resource::UserRecord(&record)) => {
+                return Err(unknown());
+            }
+            Some(record) if record.groups.contains(&group.id) != joins => movers.push((record, joins)),
+            None if joins => return Err(unknown()),
+            // A client may delete a user first and their memberships afterwards.
+            _ => {}
+        }
+    }
+    Ok(movers)
+}
+
+/// Returns the members who leave when the list is replaced.
+///
+/// Those whom the caller may not manage stay. Otherwise one administrator in a group would block every later removal.
+async fn unnamed_members(cx: &Context, group: &Group, wanted: &Memberships) -> Result<Movers, Error> {
+    cx.require(Permission::ViewUsers, Resource::Group(&group.id))?;
+    cx.require(Permission::ManageGroupMembership, Resource::Group(&group.id))?;
+    let mut users = members(cx, group, MAX_MEMBERSHIPS).await?.ok_or_else(too_many_members)?;
+    users.retain(|user| !wanted.named.contains_key(user.id.as_str()));
+    let mut records = cx.core.admin().user_records(&cx.actor, &cx.realm, users).await?;
+    records.retain(|record| cx.may(Permission::ManageGroupMembership, Resource::UserRecord(record)));
+    Ok(records.into_iter().map(|record| (Arc::new(record), false)).collect())
+}
+
+fn membership_changes<'a>(group: &'a Group, movers: &'a Movers) -> Vec<MembershipChange<'a>> {
+    movers.iter().map(|(record, joins)| MembershipChange { record, group, joins: *joins }).collect()
+}
+
+/// Returns the members whom the caller may view; `None` if there are more than `max`.
+async fn members(cx: &Context, group: &Group, max: usize) -> Result<Option<Vec<User>>, Error> {
+    if !cx.may(Permission::QueryUsers, Resource::AllUsers) || cx.is_admin_group(group) {
+        return Ok(Some(Vec::new()));
+    }
+    let filter = Filter::Is(UserCondition::Group(TextTest::equals(group.id.as_str())));
+    let page = cx.core.admin().filter_users(&cx.actor, &cx.realm, &filter, 0, max).await?;
+    Ok((page.total <= max).then_some(page.items))
+}
+
+fn too_many_members() -> Error {
+    Error::too_many("members", MAX_MEMBERSHIPS)
+}
+
+/// Renders a single group. Okta expects its members without asking for them, except after a PATCH.
+async fn respond(cx: &Context, group: &Group, times: Times) -> Result<Value, Error> {
+    let (mapping, projection) = (Mapping::of_groups(), &cx.search.projection);
+    let is_requested = projection.requests_memberships(&mapping);
+    let mut shown = None;
+    if is_requested || (cx.method != Method::PATCH && projection.allows_memberships(&mapping)) {
+        shown = members(cx, group, MAX_MEMBERSHIPS).await?;
+    }
+    if shown.is_none() && is_requested && cx.method == Method::GET {
+        return Err(too_many_members());
+    }
+    Ok(render(cx, group, &shown.unwrap_or_default(), times))
+}
+
+fn render(cx: &Context, group: &Group, members: &[User], times: Times) -> Value {
+    let (mapping, id) = (Mapping::of_groups(), group.id.as_str());
+    let mut contents = Contents { values: values_of(group), ..Contents::default() };
+    if cx.is_admin_group(group) {
+        contents.values.retain(|name, _| name == GROUP_NAME);
+        return cx.with_meta(mapping.render(contents, &Projection::default()), "Group", id, Times::default());
+    }
+    let member = |user: &User| cx.reference("User", user.id.as_str(), &user.username, "User");
+    contents.memberships = members.iter().map(member).collect();
+    cx.with_meta(mapping.render(contents, &cx.search.projection), "Group", id, times)
+}
