@@ -52,6 +52,7 @@ mod partial;
 mod patch;
 mod profile;
 mod protocol_mappers;
+mod provisioning;
 mod query;
 mod realms;
 mod registration;

@@ -46,6 +46,13 @@ fn document() -> Value {
             None if route.path.starts_with("~/webhooks") || route.path.starts_with("~/hooks") => {
                 endpoint_body(route)
             }
+            None if let Some((_, rest)) = route.path.split_once("/provisioning") => {
+                match (route.method, rest) {
+                    ("PUT", "") | ("POST", "/test") => Body::Object("ProvisioningRepresentation"),
+                    ("POST", "/reconciliation") => Body::Object("ReconciliationRepresentation"),
+                    _ => Body::None,
+                }
+            }
             None if route.path.starts_with("~/user-jobs/") => Body::None,
             None if matches!(route.method, "POST" | "PUT") => Body::Object(""),
             None => Body::None,

@@ -3,7 +3,7 @@
 use keyraft_core::{
     admin::{
         endpoints::RotationInput,
-        webhooks::{MessageState, represent_message},
+        webhooks::{MessageState, Outbox, represent_message},
     },
     realm::{
         endpoints::{Endpoint as _, find},
@@ -58,6 +58,14 @@ pub(crate) async fn test(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(represent_message(&message)))
 }
 
+/// The owner of the messages in the path. The handlers below also serve `clients/{client-uuid}/provisioning`.
+fn outbox(cx: &Context) -> Outbox {
+    match cx.parameter("client-uuid") {
+        "" => Outbox::Webhook(cx.parameter("id").to_owned()),
+        client => Outbox::Provisioning(client.into()),
+    }
+}
+
 /// `GET webhooks/{id}/messages?state=&first=&max=`: newest first.
 pub(crate) async fn messages(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
@@ -65,7 +73,7 @@ pub(crate) async fn messages(cx: Context) -> Result<Reply, Error> {
     let state = cx.query.filled("state").map(|name| MessageState::from_name(name).ok_or_else(unknown));
     let (state, page) = (state.transpose()?, (page.first, page.max.unwrap_or(DEFAULT_MAX)));
     let found =
-        cx.core.admin().list_webhook_messages(&cx.actor, &cx.realm, cx.parameter("id"), state, page).await?;
+        cx.core.admin().list_webhook_messages(&cx.actor, &cx.realm, &outbox(&cx), state, page).await?;
     Ok(Reply::Json(found.iter().map(represent_message).collect()))
 }
 
@@ -73,8 +81,7 @@ pub(crate) async fn messages(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
     let mut counts = Map::new();
     for state in MessageState::ALL {
-        let count =
-            cx.core.admin().count_webhook_messages(&cx.actor, &cx.realm, cx.parameter("id"), state).await?;
+        let count = cx.core.admin().count_webhook_messages(&cx.actor, &cx.realm, &outbox(&cx), state).await?;
         counts.insert(state.as_str().to_owned(), count.into());
     }
     Ok(Reply::Json(Value::Object(counts)))
@@ -82,22 +89,21 @@ pub(crate) async fn count(cx: Context) -> Result<Reply, Error> {
 
 /// `GET webhooks/{id}/messages/{message-id}`.
 pub(crate) async fn message(cx: Context) -> Result<Reply, Error> {
-    let (id, message) = (cx.parameter("id"), cx.parameter("message-id"));
+    let (outbox, message) = (&outbox(&cx), cx.parameter("message-id"));
     Ok(Reply::Json(represent_message(
-        &cx.core.admin().webhook_message(&cx.actor, &cx.realm, id, message).await?,
+        &cx.core.admin().webhook_message(&cx.actor, &cx.realm, outbox, message).await?,
     )))
 }
 
 /// `POST webhooks/{id}/messages/{message-id}/resend`.
 pub(crate) async fn resend(cx: Context) -> Result<Reply, Error> {
-    let (id, message) = (cx.parameter("id"), cx.parameter("message-id"));
-    cx.core.admin().resend_webhook_message(&cx.actor, &cx.realm, id, message).await?;
+    let (outbox, message) = (&outbox(&cx), cx.parameter("message-id"));
+    cx.core.admin().resend_webhook_message(&cx.actor, &cx.realm, outbox, message).await?;
     Ok(Reply::NoContent)
 }
 
 /// `POST webhooks/{id}/resend-failed`.
 pub(crate) async fn resend_failed(cx: Context) -> Result<Reply, Error> {
-    let count =
-        cx.core.admin().resend_failed_webhook_messages(&cx.actor, &cx.realm, cx.parameter("id")).await?;
+    let count = cx.core.admin().resend_failed_webhook_messages(&cx.actor, &cx.realm, &outbox(&cx)).await?;
     Ok(Reply::Json(json!({"count": count})))
 }

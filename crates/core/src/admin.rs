@@ -35,6 +35,7 @@ mod logout;
 pub mod mappers;
 pub mod organizations;
 mod permissions_client;
+pub mod provisioning;
 pub mod realms;
 pub mod references;
 pub mod revisions;

@@ -90,7 +90,16 @@ pub fn jobs() -> Vec<Job> {
             round: Arc::new(|core| Box::pin(crate::admin::user_jobs::worker::prune(core))),
         },
         crate::directory::sync::schedule::job(),
-        crate::services::webhooks::delivery::job(),
+        crate::services::webhooks::delivery::job(crate::provisioning::converge::send),
+        crate::provisioning::reconcile::job(),
+        Job {
+            name: "old provisioning links",
+            every: Duration::from_mins(10),
+            hurries: false,
+            round: Arc::new(|core| {
+                Box::pin(async move { Ok(keyraft_store::provisioning::sweep(&core.store).await?) })
+            }),
+        },
         crate::services::webhooks::retention::job(),
     ]
 }

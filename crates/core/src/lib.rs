@@ -15,6 +15,7 @@ pub mod features;
 pub mod housekeeping;
 pub mod identity;
 pub mod operator;
+pub mod provisioning;
 pub mod realm;
 mod references;
 pub mod representation;
@@ -77,6 +78,10 @@ pub struct Parts {
     pub(crate) upstreams: broker::upstream::ProviderStates,
     /// The running calls of hooks.
     pub(crate) hook_calls: services::hooks::RunningCalls,
+    /// The wire format in which applications are provisioned.
+    pub(crate) provisioning_protocol: std::sync::OnceLock<&'static dyn provisioning::Protocol>,
+    /// The access tokens for provisioned applications.
+    pub(crate) provisioning_tokens: services::access_tokens::Tokens,
     /// The metadata of SAML peers.
     pub(crate) saml_metadata: saml::MetadataCache,
     /// The limits and running fetches of client ID metadata documents.
@@ -138,6 +143,10 @@ impl Core {
         ));
         let events = Events::default();
         events.attach(Arc::clone(&caches), &cluster);
+        let cached = Arc::clone(&caches);
+        store.watch_provisioning(move |id| {
+            cached.realm_by_id(id).is_none_or(|realm| !realm.provisioning.is_empty())
+        });
         let sessions = Sessions::new(cluster.clone()).with_store(store.clone());
         cluster.serve_cache(Arc::new(disk_cache.clone()));
         Self(ErasedArc::new(Parts {
@@ -148,6 +157,8 @@ impl Core {
             keys,
             events,
             mail: Mailer::new(&outbound),
+            provisioning_protocol: std::sync::OnceLock::new(),
+            provisioning_tokens: services::access_tokens::Tokens::new(outbound.clone()),
             outbound,
             caches,
             vault: realm::vault::Vault::default(),

@@ -20,6 +20,7 @@ pub mod limits;
 pub mod organization_index;
 pub mod policies;
 pub mod protected_claims;
+pub mod provisioning;
 pub mod required_actions;
 pub mod role_index;
 pub mod saml_encryption;

@@ -1,5 +1,6 @@
 //! Services that operations use: events, webhooks, hooks, background jobs, email and outbound HTTP.
 
+pub(crate) mod access_tokens;
 pub mod admin_urls;
 pub mod events;
 pub mod external_mappers;
@@ -12,5 +13,5 @@ pub mod keystores;
 pub mod mail;
 pub mod outbound;
 pub mod scripts;
-mod signed_requests;
+pub(crate) mod signed_requests;
 pub(crate) mod webhooks;

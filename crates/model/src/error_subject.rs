@@ -58,6 +58,7 @@ named_enum! {
         Provider = "provider",
         ProviderType = "provider type",
         PublicKey = "public key",
+        Provisioning = "provisioning",
         Realm = "realm",
         RegistrationPolicy = "registration policy",
         RequiredAction = "required action",

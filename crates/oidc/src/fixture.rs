@@ -156,6 +156,7 @@ pub(crate) fn realm() -> Arc<RealmView> {
         webhooks: Vec::new(),
         event_senders: Vec::new(),
         hooks: Vec::new(),
+        provisioning: Vec::new(),
         scopes: scopes().into_iter().map(|scope| (scope.id.clone(), scope)).collect(),
         default_scopes: Vec::new(),
         optional_scopes: Vec::new(),

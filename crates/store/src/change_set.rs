@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use keyraft_model::ProviderEntries;
+use keyraft_model::{ProviderEntries, RealmId, UserId};
 
 use crate::{Error, Source, Tx, realm_journal::CompositeChange, source::args, sql::statements};
 
@@ -56,6 +56,8 @@ pub(crate) struct ChangeSet {
     providers: BTreeMap<String, Vec<ProviderEntries>>,
     /// The composites that came or went with a role of each realm.
     composites: BTreeMap<String, Vec<CompositeChange>>,
+    /// The users of each realm whose attributes, roles or groups changed.
+    to_provision: BTreeMap<RealmId, BTreeSet<UserId>>,
 }
 
 impl ChangeSet {
@@ -82,6 +84,17 @@ impl ChangeSet {
     pub(crate) fn add_composite(&mut self, realm: &str, change: CompositeChange) {
         self.add_part(realm, change.child.as_str());
         self.composites.entry(realm.to_owned()).or_default().push(change);
+    }
+
+    /// The first reconciliation finds the users of a new realm.
+    pub(crate) fn add_to_provision(&mut self, realm: &RealmId, user: &UserId) {
+        if !self.new_realms.contains(realm.as_str()) {
+            self.to_provision.entry(realm.clone()).or_default().insert(user.clone());
+        }
+    }
+
+    pub(crate) fn take_to_provision(&mut self) -> BTreeMap<RealmId, BTreeSet<UserId>> {
+        std::mem::take(&mut self.to_provision)
     }
 
     pub(crate) fn take_composites(&mut self, realm: &str) -> Vec<CompositeChange> {

@@ -96,7 +96,10 @@ pub type AfterCommit = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 type Hook = Arc<dyn Fn(Db, Vec<Change>) -> AfterCommit + Send + Sync>;
 
+type RealmTest = Box<dyn Fn(&keyraft_model::RealmId) -> bool + Send + Sync>;
+
 struct Inner {
+    may_provision: OnceLock<RealmTest>,
     pools: Pools,
     flavor: OnceLock<Flavor>,
     sealer: Arc<dyn Sealer>,
@@ -141,8 +144,17 @@ impl Db {
                 ));
             }
         };
-        let (breaker, last_outage, on_commit, watcher) = Default::default();
-        Ok(Self(ErasedArc::new(Inner { pools, flavor, sealer, breaker, last_outage, on_commit, watcher })))
+        let (breaker, last_outage, on_commit, watcher, may_provision) = Default::default();
+        Ok(Self(ErasedArc::new(Inner {
+            pools,
+            flavor,
+            sealer,
+            breaker,
+            last_outage,
+            on_commit,
+            watcher,
+            may_provision,
+        })))
     }
 
     /// Detects the server's flavor, once.
@@ -189,6 +201,16 @@ impl Db {
 
     fn hook(&self) -> MutexGuard<'_, Option<Hook>> {
         self.0.on_commit.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Registers a test that is `false` for a realm known to provision no application. Its writes then skip the search
+    /// for targets. Only the first registration takes effect.
+    pub fn watch_provisioning(&self, test: impl Fn(&keyraft_model::RealmId) -> bool + Send + Sync + 'static) {
+        self.0.may_provision.get_or_init(|| Box::new(test));
+    }
+
+    pub(crate) fn may_provision(&self, realm: &keyraft_model::RealmId) -> bool {
+        self.0.may_provision.get().is_none_or(|test| test(realm))
     }
 
     /// Checks the database by reading a table by key. A database without tables passes too.

@@ -55,6 +55,7 @@ pub mod migrate;
 pub mod migrated_revocations;
 pub mod migrated_sessions;
 pub mod organizations;
+pub mod provisioning;
 pub mod realm_journal;
 pub mod realm_lists;
 pub mod realm_migrations;
@@ -120,6 +121,7 @@ pub fn statements() -> Vec<Sql> {
         migrated_revocations::ALL,
         organizations::ALL,
         organizations::sweep::ALL,
+        provisioning::ALL,
         realm_journal::ALL,
         realm_lists::ALL,
         realm_migrations::ALL,

@@ -59,6 +59,7 @@ const FILES: &[(&str, &str)] = &[
     ("0021", include_str!("../../../migrations/0021_keycloak_migration.sql")),
     ("0022", include_str!("../../../migrations/0022_user_jobs.sql")),
     ("0023", include_str!("../../../migrations/0023_scim_tokens.sql")),
+    ("0024", include_str!("../../../migrations/0024_provisioning.sql")),
     ("0025", include_str!("../../../migrations/0025_workflows.sql")),
     ("0026", include_str!("../../../migrations/0026_change_times.sql")),
 ];

@@ -54,6 +54,7 @@ statements! {
     SWEEP_CONFIG = sweep!("authenticator_config", "id");
     SWEEP_ACTION = sweep!("required_action", "alias");
     SWEEP_DIRECTORY_SYNC = sweep!("directory_sync", "id");
+    SWEEP_PROVISIONING_LINK = sweep!("provisioning_link", "target_id", "subject");
     SWEEP_COMPONENT = sweep!("component", "id");
     SWEEP_ORG = sweep!("org", "id");
     SWEEP_ORG_DOMAIN = sweep!("org_domain", "name");
@@ -86,7 +87,7 @@ statements! {
     SWEEP_COUNT = "DELETE FROM usr_count WHERE realm_id = $1";
 }
 
-const SWEEPS: [Sql; 42] = [
+const SWEEPS: &[Sql] = &[
     SWEEP_USER_JOB,
     SWEEP_USER_JOB_INPUT,
     SWEEP_USER_JOB_RESULT,
@@ -117,6 +118,7 @@ const SWEEPS: [Sql; 42] = [
     SWEEP_WORKFLOW_RUN,
     SWEEP_WORKFLOW_EVENT,
     SWEEP_COMPONENT,
+    SWEEP_PROVISIONING_LINK,
     SWEEP_DIRECTORY_SYNC,
     SWEEP_ORG,
     SWEEP_ORG_DOMAIN,
@@ -248,7 +250,7 @@ pub async fn delete(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
 /// [`Error::Unavailable`].
 pub async fn delete_with_rows(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
     let is_gone = tx.exec(DELETE, args![id.as_str()]).await? > 0;
-    for sql in SWEEPS {
+    for &sql in SWEEPS {
         delete_all(tx, sql, id).await?;
     }
     tx.exec(SWEEP_COUNT, args![id.as_str()]).await?;
@@ -268,7 +270,7 @@ pub async fn delete_with_rows(tx: &Tx, id: &RealmId) -> Result<bool, Error> {
 /// [`Error::Unavailable`].
 pub async fn delete_settings(tx: &Tx, id: &RealmId) -> Result<(), Error> {
     tx.exec(DELETE, args![id.as_str()]).await?;
-    for sql in SWEEPS {
+    for &sql in SWEEPS {
         if BESIDE_SETTINGS.iter().all(|kept| kept.name != sql.name) {
             delete_all(tx, sql, id).await?;
         }
@@ -310,7 +312,7 @@ pub async fn sweep(db: &Db, id: &RealmId) -> Result<(), Error> {
     if !is_pending_sweep(db, id).await? {
         return Ok(());
     }
-    for sql in SWEEPS {
+    for &sql in SWEEPS {
         let mut next = Some(String::new());
         while let Some(from) = next {
             let from = from.as_str();

@@ -81,7 +81,10 @@ impl RolesOf<'_> {
     /// Marks the cached entity that contains the list as changed.
     fn touch(&self, tx: &Tx, realm: &RealmId) {
         match self {
-            Self::User(_) => tx.changed(Kind::User, realm.as_str(), self.id(), None),
+            Self::User(id) => {
+                tx.changed(Kind::User, realm.as_str(), self.id(), None);
+                tx.provision(realm, id);
+            }
             Self::Client(_) => tx.changed(Kind::Client, realm.as_str(), self.id(), None),
             Self::Group(_) | Self::Role(_) => tx.changed_part(realm.as_str(), self.id()),
             Self::Scope(_) => tx.changed(Kind::Realm, realm.as_str(), realm.as_str(), None),

@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use keyraft_model::{ErasedArc, ProviderEntries};
+use keyraft_model::{ErasedArc, ProviderEntries, RealmId, UserId};
 use sqlx::{Sqlite, Transaction};
 use tokio::sync::Mutex;
 
@@ -233,6 +233,13 @@ impl Db {
             Ok(_) => return tx.abort(unavailable(COMMIT).into()).await,
             Err(error) => return tx.abort(error).await,
         };
+        for (realm, users) in tx.change_set(ChangeSet::take_to_provision) {
+            if self.may_provision(&realm)
+                && let Err(error) = crate::provisioning::enqueue_changed(tx, &realm, users).await
+            {
+                return tx.abort(error.into()).await;
+            }
+        }
         let changes = match tx.write_changes(mark).await {
             Ok(changes) => changes,
             Err(error) => return tx.abort(error.into()).await,
@@ -354,6 +361,11 @@ impl Tx {
     /// Records a row of composites that this transaction really inserted or deleted. Nodes repeat that without reading the parent.
     pub(crate) fn changed_composite(&self, realm: &str, change: CompositeChange) {
         self.change_set(|change_set| change_set.add_composite(realm, change));
+    }
+
+    /// Records that a user's attributes, roles or groups changed, for the applications that the realm provisions.
+    pub(crate) fn provision(&self, realm: &RealmId, user: &UserId) {
+        self.change_set(|change_set| change_set.add_to_provision(realm, user));
     }
 
     /// Records that a realm was inserted. No cache holds it yet, so changes within it need not be recorded.

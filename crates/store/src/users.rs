@@ -210,6 +210,7 @@ pub async fn insert(tx: &Tx, realm: &RealmId, user: &User, unique_email: bool) -
         count_up(tx, realm, &user.id, 1).await?;
     }
     tx.changed(Kind::User, realm.as_str(), user.id.as_str(), Some(ver));
+    tx.provision(realm, &user.id);
     Ok(ver)
 }
 
@@ -245,6 +246,7 @@ pub async fn update(
     insert_attributes(tx, realm, &user).await?;
     federated_identities::replace(tx, realm, &user, false).await?;
     tx.changed(Kind::User, realm.as_str(), user.id.as_str(), Some(ver));
+    tx.provision(realm, &user.id);
     Ok(ver)
 }
 
@@ -263,6 +265,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error
     workflows::runs::delete_of_resource(tx, realm, id.as_str()).await?;
     cleanups::record(tx, realm, &Deleted::User(id.clone())).await?;
     tx.changed(Kind::User, realm.as_str(), id.as_str(), Some(Tx::deleted_ver(row.int(DELETE, 5)?)));
+    tx.provision(realm, id);
     Ok(true)
 }
 
@@ -291,6 +294,7 @@ pub async fn join_group(tx: &Tx, realm: &RealmId, id: &UserId, group: &GroupId) 
         .await?;
     }
     touch(tx, realm, id);
+    tx.provision(realm, id);
     Ok(())
 }
 
@@ -300,6 +304,7 @@ pub async fn join_group(tx: &Tx, realm: &RealmId, id: &UserId, group: &GroupId) 
 /// [`Error::Unavailable`].
 pub async fn leave_group(tx: &Tx, realm: &RealmId, id: &UserId, group: &GroupId) -> Result<bool, Error> {
     touch(tx, realm, id);
+    tx.provision(realm, id);
     let was_member = tx.exec(LEAVE_GROUP, args![realm.as_str(), id.as_str(), group.as_str()]).await? > 0;
     if was_member {
         let kind = EventKind::UserGroupMembershipRemoved;

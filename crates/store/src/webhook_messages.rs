@@ -1,4 +1,6 @@
-//! Stores the messages of webhooks. A row is in the outbox while it is pending, and in the delivery log afterwards.
+//! Stores the messages of webhooks and provisioning.
+//!
+//! A row is in the outbox while it is pending, and in the delivery log afterwards.
 
 use keyraft_model::{RealmId, UnixMs};
 use serde::{Deserialize, Serialize};
@@ -12,6 +14,12 @@ use crate::{
 statements! {
     INSERT = "INSERT INTO webhook_message (realm_id, endpoint_id, id, kind, state, at_ms, due_ms, doc, payload) \
               VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) ON CONFLICT (realm_id, endpoint_id, id) DO NOTHING";
+    /// `at_ms` always rises, so that the result of an attempt that began earlier is not stored.
+    RENEW = "INSERT INTO webhook_message (realm_id, endpoint_id, id, kind, state, at_ms, due_ms, doc, payload) \
+             VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) ON CONFLICT (realm_id, endpoint_id, id) DO UPDATE SET \
+             state = excluded.state, \
+             at_ms = CASE WHEN excluded.at_ms > webhook_message.at_ms THEN excluded.at_ms ELSE webhook_message.at_ms + 1 END, \
+             due_ms = CASE WHEN excluded.due_ms < webhook_message.due_ms THEN excluded.due_ms ELSE webhook_message.due_ms END";
     FIND = "SELECT id, kind, state, at_ms, due_ms, doc, payload FROM webhook_message \
             WHERE realm_id = $1 AND endpoint_id = $2 AND id = $3";
     DUE = "SELECT id, kind, state, at_ms, due_ms, doc, payload FROM webhook_message \
@@ -21,11 +29,12 @@ statements! {
     COUNT = "SELECT count(*) FROM (SELECT id FROM webhook_message \
              WHERE realm_id = $1 AND endpoint_id = $2 AND state = $3 LIMIT $4) AS page";
     UPDATE = "UPDATE webhook_message SET state = $5, due_ms = $6, doc = $7 \
-              WHERE realm_id = $1 AND endpoint_id = $2 AND id = $3 AND due_ms = $4";
+              WHERE realm_id = $1 AND endpoint_id = $2 AND id = $3 AND due_ms = $4 AND at_ms = $8";
+    DELETE = "DELETE FROM webhook_message WHERE realm_id = $1 AND endpoint_id = $2 AND id = $3 AND at_ms = $4";
     /// The inner condition on `due_ms` keeps the log unread if the planner turns the subquery into a join.
     QUEUES_DUE = "SELECT realm_id, id, oldest FROM (SELECT c.realm_id, c.id, (SELECT m.due_ms FROM webhook_message m \
                   WHERE m.realm_id = c.realm_id AND m.endpoint_id = c.id AND m.due_ms >= $2 AND m.due_ms <= $3 \
-                  ORDER BY m.due_ms LIMIT 1) AS oldest FROM component c WHERE c.kind = $1) AS page \
+                  ORDER BY m.due_ms LIMIT 1) AS oldest FROM component c WHERE c.kind IN ($1, $4)) AS page \
                   WHERE oldest IS NOT NULL";
     /// `~` sorts after every id, so this steps over a queue without reading it.
     NEXT_QUEUE = "SELECT realm_id, endpoint_id FROM webhook_message WHERE (realm_id, endpoint_id, id) > ($1, $2, '~') \
@@ -84,7 +93,7 @@ impl State {
     }
 }
 
-/// One request to an endpoint.
+/// One attempt to deliver a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Attempt {
@@ -95,9 +104,12 @@ pub struct Attempt {
     /// The status of the response, if there was one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<u16>,
-    /// The reason why there was no response.
+    /// The reason why there was no response, or why it was not accepted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+    /// The requests of a provisioning message, such as `create alice`. The status is that of the last or failed one.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub requests: Vec<String>,
 }
 
 /// The attempts to deliver a message.
@@ -148,7 +160,7 @@ fn from_row(queue: &Queue, sql: Sql, row: &Row) -> Result<Message, Error> {
     })
 }
 
-fn queue_from_row(sql: Sql, row: &Row) -> Result<Queue, Error> {
+pub(crate) fn queue_from_row(sql: Sql, row: &Row) -> Result<Queue, Error> {
     Ok(Queue { realm: row.id(sql, 0)?, endpoint: row.text(sql, 1)? })
 }
 
@@ -157,6 +169,15 @@ fn queue_from_row(sql: Sql, row: &Row) -> Result<Queue, Error> {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn insert(tx: &Tx, messages: &[Message]) -> Result<(), Error> {
+    write_all(tx, INSERT, messages).await
+}
+
+/// Inserts messages. One that exists becomes due and keeps its attempts.
+pub(crate) async fn renew(tx: &Tx, messages: &[Message]) -> Result<(), Error> {
+    write_all(tx, RENEW, messages).await
+}
+
+async fn write_all(tx: &Tx, sql: Sql, messages: &[Message]) -> Result<(), Error> {
     let mut rows = Vec::with_capacity(messages.len());
     for message in messages {
         rows.push(args![
@@ -171,7 +192,7 @@ pub async fn insert(tx: &Tx, messages: &[Message]) -> Result<(), Error> {
             &message.payload,
         ]);
     }
-    bulk::insert(tx, INSERT, rows).await
+    bulk::insert(tx, sql, rows).await
 }
 
 /// Finds a message by id.
@@ -223,8 +244,10 @@ pub async fn count(on: &impl Source, queue: &Queue, state: State, limit: i64) ->
     row.map_or(Ok(0), |row| row.int(COUNT, 0))
 }
 
-/// Stores a message's state, next attempt and progress. Returns `false` and changes nothing if its next attempt is
-/// not `was_due` any more, because another node or an administrator came first.
+/// Stores a message's state, next attempt and progress.
+///
+/// Returns `false` and changes nothing if it was renewed or its next attempt is not `was_due` any more, because another
+/// node or an administrator came first.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -237,8 +260,18 @@ pub async fn update(tx: &Tx, message: &Message, was_due: Option<UnixMs>) -> Resu
         message.state.as_str(),
         due_ms(message.due),
         doc::write(&message.progress)?,
+        message.time.0,
     ];
     Ok(tx.exec(UPDATE.uncached(), args).await? > 0)
+}
+
+/// Deletes a message, unless it was renewed since it was read.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete(tx: &Tx, message: &Message) -> Result<(), Error> {
+    let args = args![message.queue.realm.as_str(), &message.queue.endpoint, &message.id, message.time.0];
+    tx.exec(DELETE.uncached(), args).await.map(drop)
 }
 
 /// Makes up to `limit` failed messages pending again, oldest first, and returns their number.
@@ -251,16 +284,16 @@ pub async fn requeue_failed(tx: &Tx, queue: &Queue, now: UnixMs, limit: i64) -> 
 
 /// Returns the queues in which a message became due in a period, each with the first such time.
 ///
-/// Their endpoints are the components of the type `kind`.
+/// Their endpoints are the components of the types `kinds`.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn queues_due(
     on: &impl Source,
-    kind: &str,
+    kinds: [&str; 2],
     (from, to): (UnixMs, UnixMs),
 ) -> Result<Vec<(Queue, UnixMs)>, Error> {
-    let rows = on.rows(QUEUES_DUE, args![kind, from.0, to.0]).await?;
+    let rows = on.rows(QUEUES_DUE, args![kinds[0], from.0, to.0, kinds[1]]).await?;
     rows.iter().map(|row| Ok((queue_from_row(QUEUES_DUE, row)?, UnixMs(row.int(QUEUES_DUE, 2)?)))).collect()
 }
 

@@ -1,8 +1,8 @@
 //! Operations for Keycloak's admin console, user storage and workflows, and for Keyraft's branding,
-//! SCIM tokens, user jobs, hooks and webhooks.
+//! SCIM tokens, user jobs, provisioning, hooks and webhooks.
 
 use super::{Route, routes};
-use crate::{branding, hooks, scim_tokens, ui_ext, user_jobs, user_storage, webhooks};
+use crate::{branding, hooks, provisioning, scim_tokens, ui_ext, user_jobs, user_storage, webhooks};
 
 routes! {
     GET "~/branding/images" AnyAdmin => branding::list;
@@ -13,6 +13,18 @@ routes! {
     POST "~/scim-tokens" ManageRealm => scim_tokens::create;
     GET "~/scim-tokens/{id}" ViewRealm => scim_tokens::read;
     DELETE "~/scim-tokens/{id}" ManageRealm => scim_tokens::revoke;
+    GET "~/clients/{client-uuid}/provisioning" ViewClients => provisioning::read;
+    PUT "~/clients/{client-uuid}/provisioning" ManageClients => provisioning::configure;
+    DELETE "~/clients/{client-uuid}/provisioning" ManageClients => provisioning::remove;
+    GET "~/clients/{client-uuid}/provisioning/messages" ViewClients => webhooks::messages;
+    GET "~/clients/{client-uuid}/provisioning/messages/count" ViewClients => webhooks::count;
+    GET "~/clients/{client-uuid}/provisioning/messages/{message-id}" ViewClients => webhooks::message;
+    POST "~/clients/{client-uuid}/provisioning/messages/{message-id}/resend" ManageClients => webhooks::resend;
+    GET "~/clients/{client-uuid}/provisioning/preview" ViewClients => provisioning::preview;
+    GET "~/clients/{client-uuid}/provisioning/reconciliation" ViewClients => provisioning::status;
+    POST "~/clients/{client-uuid}/provisioning/reconciliation" ManageClients => provisioning::reconcile;
+    POST "~/clients/{client-uuid}/provisioning/resend-failed" ManageClients => webhooks::resend_failed;
+    POST "~/clients/{client-uuid}/provisioning/test" ManageClients => provisioning::test;
     GET "~/ui-ext/authentication-management/flows" ViewRealm => ui_ext::flows;
     GET "~/ui-ext/authentication-management/required-actions" ViewRealm => ui_ext::required_actions;
     GET "~/ui-ext/authentication-management/{type}/{id}" ViewRealm => ui_ext::used;

@@ -8,6 +8,7 @@ mod client_registration;
 mod client_scopes;
 mod clients;
 mod cluster;
+mod delivery_log;
 mod events;
 mod find;
 mod groups;

@@ -207,6 +207,7 @@ impl Administration<'_> {
         actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
         if realm.webhooks.iter().any(|webhook| webhook.component_id() == *id)
             || realm.hooks.iter().any(|hook| hook.component_id() == *id)
+            || realm.provisioning.iter().any(|target| target.id == id.as_str())
         {
             return Err(Error::NotFound(EntityKind::Component));
         }

@@ -34,8 +34,10 @@ impl Input for RotationInput {
 /// An endpoint's input for its admin event. Webhooks may receive that, and a URL's path or query may be a credential.
 pub(super) fn recorded(input: &impl Input) -> Value {
     let mut fields = input.to_object();
-    if let Some(Value::String(text)) = fields.get_mut("url") {
-        *text = url::Url::parse(text).map(|url| url.origin().ascii_serialization()).unwrap_or_default();
+    for name in ["url", "tokenUrl"] {
+        if let Some(Value::String(text)) = fields.get_mut(name) {
+            *text = url::Url::parse(text).map(|url| url.origin().ascii_serialization()).unwrap_or_default();
+        }
     }
     if let Some(Value::String(secret)) = fields.get_mut("secret") {
         MASKED.clone_into(secret);

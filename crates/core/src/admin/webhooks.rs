@@ -8,7 +8,7 @@ use keyraft_model::{Operation, ResourceType};
 use keyraft_store::webhook_messages::{self, Queue};
 use serde::{Deserialize, Serialize};
 
-pub use self::messages::{Attempt, Message, MessageState, represent_message};
+pub use self::messages::{Attempt, Message, MessageState, Outbox, represent_message};
 use super::{
     Administration,
     endpoints::{RotationInput, recorded},

@@ -11,7 +11,7 @@ use serde_json::Value;
 use url::Url;
 
 pub use self::secrets::SigningSecrets;
-use super::{hooks::Hook, webhooks::Webhook};
+use super::{hooks::Hook, provisioning::Target, webhooks::Webhook};
 use crate::{
     Error,
     representation::merge::{fits, invalid},
@@ -108,9 +108,9 @@ pub fn find<'a, E: Endpoint>(endpoints: &'a [E], id: &str) -> Result<&'a E, Erro
     endpoints.iter().find(|endpoint| endpoint.id() == id).ok_or(Error::NotFound(E::ENTITY))
 }
 
-/// Whether a component is the stored form of a webhook or a hook.
+/// Whether a component is the stored form of a webhook, a hook or a provisioning target.
 pub(crate) fn is_endpoint(component: &Component) -> bool {
-    Webhook::is_stored_as(component) || Hook::is_stored_as(component)
+    Webhook::is_stored_as(component) || Hook::is_stored_as(component) || Target::is_stored_as(component)
 }
 
 /// Collects the settings that are not empty.
@@ -133,13 +133,18 @@ pub(super) fn check_id(field: &str, id: &str, max: usize) -> Result<(), Error> {
 
 /// Checks the form of a URL. The outbound guard checks its address at every attempt.
 pub(crate) fn check_url(text: &str) -> Result<(), Error> {
-    fits("url", text, MAX_URL)?;
+    check_url_in("url", text)
+}
+
+/// Like [`check_url`], for a field of any name.
+pub(super) fn check_url_in(field: &str, text: &str) -> Result<(), Error> {
+    fits(field, text, MAX_URL)?;
     let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
     let url = url.filter(|_| text.parse::<http::Uri>().is_ok_and(|uri| uri.host().is_some()));
-    let url = url.ok_or_else(|| invalid("url", "url must be an http or https URL"))?;
+    let url = url.ok_or_else(|| invalid(field, format!("{field} must be an http or https URL")))?;
     // The URL is neither sealed nor masked.
     if !url.username().is_empty() || url.password().is_some() {
-        return Err(invalid("url", "url must not contain a username or password"));
+        return Err(invalid(field, format!("{field} must not contain a username or password")));
     }
     Ok(())
 }

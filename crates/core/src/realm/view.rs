@@ -23,6 +23,7 @@ use super::{
     hooks::Hook,
     keys::KeyRing,
     organization_index::{Organizations, is_organization_scope},
+    provisioning::Target,
     role_index::Roles,
     scope_parameters::{ScopeParameter, ScopeParameters},
     user_profile::UserProfile,
@@ -53,6 +54,8 @@ pub struct RealmView {
     pub webhooks: Vec<Webhook>,
     /// Its hooks, which are stored in the same way.
     pub hooks: Vec<Hook>,
+    /// The applications that it provisions, which are stored in the same way.
+    pub provisioning: Vec<Target>,
     /// The receivers of its listener `ext-event-http`, which its attributes configure.
     pub event_senders: Vec<Webhook>,
     /// The valid workflows among [`Self::components`].
@@ -102,6 +105,7 @@ impl RealmView {
     /// Builds a view from the stored parts: parses the keys and builds the indexes.
     pub fn of(mut parts: RealmParts) -> Self {
         let webhooks = parts.components.iter().filter_map(Webhook::from_component).collect();
+        let provisioning = parts.components.iter().filter_map(Target::from_component).collect();
         let hooks = parts.components.iter().filter_map(Hook::from_component).collect();
         parts.components.retain(|component| !is_endpoint(component));
         let (groups, organization_groups) = Groups::partition(parts.groups);
@@ -122,6 +126,7 @@ impl RealmView {
             components: parts.components,
             webhooks,
             hooks,
+            provisioning,
             scopes: parts.client_scopes.into_iter().map(|scope| (scope.id.clone(), scope)).collect(),
             default_scopes: parts.default_scopes,
             optional_scopes: parts.optional_scopes,
@@ -162,6 +167,7 @@ impl RealmView {
             components: self.components.clone(),
             webhooks: self.webhooks.clone(),
             hooks: self.hooks.clone(),
+            provisioning: self.provisioning.clone(),
             event_senders: self.event_senders.clone(),
             workflows: Arc::clone(&self.workflows),
             scopes: self.scopes.clone(),

@@ -6,7 +6,6 @@
 mod connect;
 mod permits;
 mod smtp;
-mod token;
 mod transport;
 
 use std::sync::Arc;
@@ -28,11 +27,8 @@ use lettre::{
 pub use smtp::Smtp;
 use tracing::Instrument as _;
 
-use self::{
-    connect::Connector,
-    permits::Permits,
-    token::{TokenError, Tokens},
-};
+use self::{connect::Connector, permits::Permits};
+use super::access_tokens::{TokenError, Tokens};
 use crate::{
     Core, RealmView,
     error::chain,

@@ -69,7 +69,7 @@ fn signature(secrets: &[&str], id: &str, timestamp: i64, payload: &str) -> Strin
 }
 
 /// Describes an error without its causes, which may name internal addresses.
-pub(super) fn describe(error: &OutboundError) -> String {
+pub(crate) fn describe(error: &OutboundError) -> String {
     match error {
         OutboundError::Transport(cause) if cause.is_timeout() => "the request timed out".to_owned(),
         OutboundError::Transport(cause) if cause.is_connect() => {

@@ -8,7 +8,7 @@ const LAYERS: [&[&str]; 8] = [
     &["storage"],
     &["services"],
     &["identity", "authorization"],
-    &["auth", "broker", "directory", "references", "saml", "sharing"],
+    &["auth", "broker", "directory", "provisioning", "references", "saml", "sharing"],
     &["admin"],
     &["transfer"],
     &["lib", "housekeeping"],

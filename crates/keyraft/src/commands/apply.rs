@@ -22,6 +22,7 @@ mod pass;
 mod plan;
 mod policies;
 mod providers;
+mod provisioning;
 mod roles;
 mod schema;
 mod scopes;

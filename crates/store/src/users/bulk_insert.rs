@@ -103,6 +103,7 @@ pub(super) async fn insert_rows(
     let mut named = Vec::new();
     let mut counts: BTreeMap<i64, i64> = BTreeMap::new();
     for new in users {
+        tx.provision(realm, &new.user.id);
         let user = folded(new.user);
         rows.push(row(realm, &user, unique_email, ver)?);
         of_attributes.extend(attributes(realm, &user));

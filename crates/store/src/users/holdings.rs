@@ -2,10 +2,10 @@
 
 use std::collections::HashMap;
 
-use keyraft_model::{Consent, Credential, GroupId, RealmId, RoleId, User};
+use keyraft_model::{Consent, Credential, GroupId, RealmId, RoleId, User, UserId};
 
 use crate::{
-    Error, Source, credentials, doc,
+    Error, Source, UserRecord, credentials, doc,
     source::{Arg, Row},
     sql::{Sql, statements},
 };
@@ -105,6 +105,25 @@ pub async fn with_ldap_ids(on: &impl Source, realm: &RealmId, ids: &[&str]) -> R
     let owners = with_keys(on, OF_LDAP_IDS, realm, &keys).await?;
     let owners = owners.iter().map(|row| row.text(OF_LDAP_IDS, 0)).collect::<Result<Vec<_>, _>>()?;
     with_keys(on, USERS, realm, &owners).await?.iter().map(|row| doc::read(USERS, row, 0)).collect()
+}
+
+/// Returns the users with these ids, in any order, with their roles and groups only.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn records_by_id(
+    on: &impl Source,
+    realm: &RealmId,
+    ids: &[UserId],
+) -> Result<Vec<UserRecord>, Error> {
+    let ids: Vec<_> = ids.iter().map(ToString::to_string).collect();
+    let rows = with_keys(on, USERS, realm, &ids).await?;
+    let users = rows.iter().map(|row| doc::read(USERS, row, 0)).collect::<Result<Vec<User>, _>>()?;
+    let (roles, groups) = (roles(on, realm, &users).await?, groups(on, realm, &users).await?);
+    let zipped = users.into_iter().zip(roles).zip(groups);
+    Ok(zipped
+        .map(|((user, roles), groups)| UserRecord { user, roles, groups, ..UserRecord::default() })
+        .collect())
 }
 
 /// Runs a statement with `keys!` for any number of keys.

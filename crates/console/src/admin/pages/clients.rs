@@ -9,6 +9,7 @@ mod credentials;
 mod keys;
 mod kind;
 mod nodes;
+pub(super) mod provisioning;
 mod saml;
 mod scopes;
 mod settings;
@@ -49,6 +50,7 @@ pub(super) fn routes() -> Vec<Route> {
         credentials::routes(),
         keys::routes(),
         nodes::routes(),
+        provisioning::routes(),
         saml::attributes::routes(),
         saml::create::routes(),
         scopes::routes(),
@@ -147,6 +149,7 @@ pub(super) async fn frame(cx: &Context, view: &ClientView) -> Result<Page, Error
                 link("Advanced", "/advanced"),
                 link("Branding", "/branding").only_if(!is_management),
                 rare,
+                link("Provisioning", "/provisioning").only_if(!is_management),
                 link("Scope", "/scope"),
                 link("Service account", "/service-account").only_if(client.service_accounts_enabled),
                 link("Authorization", "/authorization").only_if(authorization::has_tab(

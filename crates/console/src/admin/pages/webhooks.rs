@@ -1,16 +1,22 @@
 //! Webhook endpoints: their list, settings and secrets.
 
-mod messages;
-
 use keyraft_core::{
-    admin::webhooks::MessageState,
+    admin::webhooks::Outbox,
     realm::{
         endpoints::{self, Endpoint as _},
         webhooks::Webhook,
     },
 };
 
-use crate::admin::{history, pages::signing_secrets, prelude::*, ui::number};
+use crate::admin::{
+    history,
+    pages::{
+        delivery_log::{self, Log, result_of},
+        signing_secrets,
+    },
+    prelude::*,
+    ui::number,
+};
 
 pub(super) fn routes() -> Vec<Route> {
     use Permission::{ManageEvents, ViewEvents};
@@ -25,12 +31,13 @@ pub(super) fn routes() -> Vec<Route> {
             .api(["POST webhooks/{id}/secret"]),
         Route::action("webhooks/{id}/delete", ManageEvents, delete).fresh().api(["DELETE webhooks/{id}"]),
         Route::page("webhooks/{id}/history", ViewEvents, show_history),
+        Route::action("webhooks/{id}/test", ManageEvents, send_test).api(["POST webhooks/{id}/test"]),
     ];
-    routes.extend(messages::routes());
+    routes.extend(delivery_log::routes("webhooks/{id}", ViewEvents, ManageEvents));
     routes
 }
 
-fn find(cx: &Context) -> Result<&Webhook, Error> {
+pub(super) fn find(cx: &Context) -> Result<&Webhook, Error> {
     endpoints::find(&cx.realm.webhooks, cx.parameter("id"))
 }
 
@@ -44,7 +51,7 @@ fn link(cx: &Context, webhook: &Webhook, text: &str, below: &str) -> Link {
 }
 
 /// The head and tabs of an endpoint's pages.
-fn frame(cx: &Context, webhook: &Webhook) -> Page {
+pub(super) fn frame(cx: &Context, webhook: &Webhook) -> Page {
     let lede = if webhook.enabled {
         "This endpoint receives the selected events."
     } else {
@@ -65,13 +72,13 @@ fn frame(cx: &Context, webhook: &Webhook) -> Page {
 
 /// A page below an endpoint, without its tabs.
 fn below(cx: &Context, webhook: &Webhook, title: &str, lede: impl Into<String>) -> Page {
-    Page::new(title, lede)
-        .crumb(cx.link("Webhooks", "webhooks"))
-        .crumb(cx.link(&webhook.name, &page_of(webhook)))
+    log(webhook).page(cx, title, lede)
 }
 
-async fn count_in(cx: &Context, webhook: &Webhook, state: MessageState) -> Result<i64, Error> {
-    cx.core.admin().count_webhook_messages(&cx.actor, &cx.realm, &webhook.id, state).await
+pub(super) fn log(webhook: &Webhook) -> Log {
+    let crumbs =
+        vec![("Webhooks".to_owned(), "webhooks".to_owned()), (webhook.name.clone(), page_of(webhook))];
+    Log { outbox: Outbox::Webhook(webhook.id.clone()), path: page_of(webhook), crumbs }
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {
@@ -89,8 +96,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
     }
     let mut rows = Vec::new();
     for webhook in &cx.realm.webhooks {
-        let pending = count_in(&cx, webhook, MessageState::Pending).await?;
-        let failed = count_in(&cx, webhook, MessageState::Failed).await?;
+        let (pending, failed) = log(webhook).backlog(&cx).await?;
         let row = Row::new(cx.link(&webhook.name, &page_of(webhook)))
             .cell(Text::enabled(webhook.enabled))
             .cell(Text::code(&webhook.url))
@@ -172,7 +178,7 @@ async fn rotate(cx: Context) -> Result<Reply, Error> {
 
 async fn delete(cx: Context) -> Result<Reply, Error> {
     let webhook = find(&cx)?;
-    let (name, pending) = (&webhook.name, count_in(&cx, webhook, MessageState::Pending).await?);
+    let (name, pending) = (&webhook.name, log(webhook).backlog(&cx).await?.0);
     let form = Form::destructive(format!("Delete {name}"))
         .consequence(count(pending, "pending message is", "pending messages are") + " lost.")
         .consequence("Its delivery log and its secret are deleted.")
@@ -192,4 +198,22 @@ async fn show_history(cx: Context) -> Result<Page, Error> {
     let webhook = find(&cx)?;
     let resources = [page_of(webhook)];
     history::show(&cx, frame(&cx, webhook), &resources[0], &resources).await
+}
+
+async fn send_test(cx: Context) -> Result<Reply, Error> {
+    let webhook = find(&cx)?;
+    let form = Form::action("Send test message")
+        .consequence("One signed message of the type webhook.test is sent. It is not retried.")
+        .cancel(cx.link("Cancel", &page_of(webhook)));
+    form.serve(
+        &cx,
+        below(&cx, webhook, "Send test message", "Send a message to this endpoint?"),
+        async |_| {
+            let message = cx.core.admin().test_webhook(&cx.actor, &cx.realm, &webhook.id).await?;
+            let result = message.progress.attempts.last().map(result_of).unwrap_or_default();
+            Ok(cx
+                .done(&log(webhook).path_of(&message), format!("The test ended with this result: {result}.")))
+        },
+    )
+    .await
 }

@@ -1,15 +1,18 @@
 //! Reads an endpoint's delivery log, resends messages and sends test messages.
 
-use keyraft_model::{EntityKind, Operation};
-use keyraft_store::webhook_messages;
+use keyraft_model::{ClientUuid, EntityKind, Operation};
+use keyraft_store::webhook_messages::{self, Queue};
 pub use keyraft_store::webhook_messages::{Attempt, Message, State as MessageState};
 use serde_json::{Value, json};
 
 use super::{audit, find, queue};
 use crate::{
     Error, RealmView,
-    admin::Administration,
-    identity::actor::{Actor, Resource},
+    admin::{Administration, provisioning},
+    identity::{
+        actor::{Actor, Resource},
+        audit::Audit,
+    },
     realm::admin_roles::Permission,
     representation::merge::invalid,
     services::{
@@ -23,6 +26,39 @@ use crate::{
 const MAX_LISTED: usize = 10_100;
 /// The number of messages that one transaction makes pending again.
 const REQUEUE_BATCH: i64 = 500;
+
+/// The owner of a queue and its delivery log.
+#[derive(Clone, Debug)]
+pub enum Outbox {
+    /// The webhook with this id.
+    Webhook(String),
+    /// The provisioning target of this client.
+    Provisioning(ClientUuid),
+}
+
+impl Outbox {
+    /// Checks that the actor may read or change the messages, and returns their queue.
+    fn open(&self, actor: &Actor, realm: &RealmView, writes: bool) -> Result<Queue, Error> {
+        match self {
+            Self::Webhook(id) => {
+                let permission = if writes { Permission::ManageEvents } else { Permission::ViewEvents };
+                actor.require(realm, permission, Resource::Realm)?;
+                Ok(queue(realm, find(realm, id)?))
+            }
+            Self::Provisioning(client) => {
+                let permission = if writes { Permission::ManageClients } else { Permission::ViewClients };
+                Ok(provisioning::target(actor, realm, permission, client)?.queue(realm))
+            }
+        }
+    }
+
+    fn audit(&self, actor: &Actor, realm: &RealmView, below: &str) -> Audit {
+        match self {
+            Self::Webhook(id) => audit(actor, realm, Operation::Action, &format!("{id}{below}")),
+            Self::Provisioning(client) => provisioning::audit(actor, realm, Operation::Action, client, below),
+        }
+    }
+}
 
 /// Returns a message as the admin API shows it. Only a message that was read by its id has a payload.
 pub fn represent_message(message: &Message) -> Value {
@@ -51,12 +87,11 @@ impl Administration<'_> {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        id: &str,
+        outbox: &Outbox,
         state: Option<MessageState>,
         (first, max): (usize, usize),
     ) -> Result<Vec<Message>, Error> {
-        actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
-        let queue = queue(realm, find(realm, id)?);
+        let queue = outbox.open(actor, realm, false)?;
         let end = first.saturating_add(max);
         let Some(limit) = i64::try_from(end).ok().filter(|_| end <= MAX_LISTED) else {
             return Err(invalid("first", format!("first plus max must not exceed {MAX_LISTED}")));
@@ -82,11 +117,10 @@ impl Administration<'_> {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        id: &str,
+        outbox: &Outbox,
         state: MessageState,
     ) -> Result<i64, Error> {
-        actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
-        let queue = queue(realm, find(realm, id)?);
+        let queue = outbox.open(actor, realm, false)?;
         Ok(webhook_messages::count(&self.store, &queue, state, retention::kept(state)).await?)
     }
 
@@ -98,11 +132,10 @@ impl Administration<'_> {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        id: &str,
+        outbox: &Outbox,
         message: &str,
     ) -> Result<Message, Error> {
-        actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
-        let queue = queue(realm, find(realm, id)?);
+        let queue = outbox.open(actor, realm, false)?;
         if is_unstorable(message) {
             return Err(Error::NotFound(EntityKind::Message));
         }
@@ -119,16 +152,15 @@ impl Administration<'_> {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        id: &str,
+        outbox: &Outbox,
         message: &str,
     ) -> Result<(), Error> {
-        actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
-        let queue = &queue(realm, find(realm, id)?);
+        let queue = &outbox.open(actor, realm, true)?;
         if is_unstorable(message) {
             return Err(Error::NotFound(EntityKind::Message));
         }
         let now = self.sessions.view().await?.now();
-        let audit = audit(actor, realm, Operation::Action, &format!("{id}/messages/{message}/resend"));
+        let audit = outbox.audit(actor, realm, &format!("/messages/{message}/resend"));
         self.write_audited(&audit, async |tx| {
             let mut found = webhook_messages::find(&tx, queue, message)
                 .await?
@@ -149,12 +181,11 @@ impl Administration<'_> {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        id: &str,
+        outbox: &Outbox,
     ) -> Result<u64, Error> {
-        actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
-        let queue = &queue(realm, find(realm, id)?);
+        let queue = &outbox.open(actor, realm, true)?;
         let now = self.sessions.view().await?.now();
-        let audit = audit(actor, realm, Operation::Action, &format!("{id}/resend-failed"));
+        let audit = outbox.audit(actor, realm, "/resend-failed");
         let mut total = 0;
         // Bounded, because messages can fail again while this runs.
         for _ in 0..retention::kept(MessageState::Failed) / REQUEUE_BATCH {
@@ -184,7 +215,7 @@ impl Administration<'_> {
         let of = (&realm.id, realm.name.as_str());
         let mut message = webhooks::message(of, webhook, (event.as_str(), now), "webhook.test", &data);
         let outcome = request::send(self, realm, webhook, &message, now).await;
-        request::settle(&mut message, outcome, false);
+        request::settle(&mut message, outcome, false, request::ATTEMPTS);
         let audit = audit(actor, realm, Operation::Action, &format!("{id}/test"));
         let logged = std::slice::from_ref(&message);
         self.write_audited(&audit, async |tx| webhook_messages::insert(&tx, logged).await).await?;

@@ -9,15 +9,18 @@ use super::{
     Endpoint, Hook, MAX_ENDPOINTS, Webhook,
     secrets::{EXPIRY, SECRET, new_secret},
 };
-use crate::{Error, representation::merge::invalid};
+use crate::{Error, realm::provisioning, representation::merge::invalid};
 
-/// Returns the [`Endpoint::PREFIX`] of an attribute that belongs to an endpoint.
+/// Returns the prefix of an attribute that belongs to an endpoint or a provisioning target.
 pub(crate) fn prefix_of(name: &str) -> Option<&'static str> {
-    [Webhook::PREFIX, Hook::PREFIX].into_iter().find(|prefix| name.starts_with(prefix))
+    [Webhook::PREFIX, Hook::PREFIX, provisioning::PREFIX].into_iter().find(|prefix| name.starts_with(prefix))
 }
 
 /// Whether an attribute holds an endpoint's secret.
 pub(crate) fn is_secret(name: &str) -> bool {
+    if name.starts_with(provisioning::PREFIX) {
+        return provisioning::is_secret(name);
+    }
     prefix_of(name)
         .and_then(|prefix| name[prefix.len()..].split_once('.'))
         .is_some_and(|(_, key)| key == SECRET)
@@ -88,6 +91,7 @@ fn read<E: Endpoint>(id: &str, settings: &Attributes) -> Result<E, Error> {
     Ok(endpoint)
 }
 
-fn path(name: &str) -> String {
+/// Returns the JSON path of an attribute.
+pub(crate) fn path(name: &str) -> String {
     format!("$.attributes[{name:?}]")
 }

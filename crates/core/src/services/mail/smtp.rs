@@ -16,7 +16,8 @@ use lettre::{
     },
 };
 
-use super::{Cause, MailError, Mailer, header, token::TokenClient, transport::Timeouts};
+use super::{Cause, MailError, Mailer, header, transport::Timeouts};
+use crate::services::access_tokens::TokenClient;
 
 /// An SMTP server with the sender and credentials to use.
 #[derive(Clone)]

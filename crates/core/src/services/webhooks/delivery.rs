@@ -1,4 +1,4 @@
-//! The job that delivers pending messages.
+//! The job that delivers pending messages, to webhooks and to provisioned applications.
 //!
 //! Each endpoint has a task of its own, so a slow one delays only its own messages. A message stays pending until its
 //! result is stored: if the node dies first, the next holder of the job lease sends it again.
@@ -12,10 +12,10 @@ use std::{
     time::Duration,
 };
 
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use keyraft_model::{ComponentId, DurationMs, UnixMs};
 use keyraft_store::{
-    Error as StoreError, Tx, components,
+    Error as StoreError, Tx, components, provisioning,
     webhook_messages::{self, Message, Queue, State},
 };
 use tokio::{
@@ -25,8 +25,8 @@ use tokio::{
 
 use super::request::{self, Outcome};
 use crate::{
-    Core, Error,
-    realm::{endpoints::Endpoint as _, event_senders::LISTENER, webhooks::Webhook},
+    Core, Error, RealmView,
+    realm::{endpoints::Endpoint as _, event_senders::LISTENER, provisioning::Target, webhooks::Webhook},
     services::jobs::Job,
 };
 
@@ -43,13 +43,72 @@ const LATENESS: DurationMs = DurationMs::from_secs(60);
 /// The interval of the scans that also find later ones.
 const FULL_SCAN: DurationMs = DurationMs::from_secs(30);
 
-pub(crate) fn job() -> Job {
+/// The due messages of a provisioning target.
+#[derive(Clone, Copy)]
+pub(crate) struct ProvisioningBatch<'a> {
+    pub(crate) core: &'a Core,
+    pub(crate) realm: &'a RealmView,
+    pub(crate) target: &'a Target,
+    pub(crate) messages: &'a [Message],
+    /// The permits for using the database.
+    pub(crate) connections: &'a Semaphore,
+    pub(crate) now: UnixMs,
+}
+
+/// The sender of provisioning messages, which belongs to a higher layer. It returns one result for each message.
+type Provision = for<'a> fn(ProvisioningBatch<'a>) -> BoxFuture<'a, Result<Vec<Handled>, Error>>;
+
+/// The result of handling a due message.
+pub(crate) enum Handled {
+    Attempted(Outcome),
+    /// The receiver is up to date without a request.
+    Unneeded,
+    /// The message is due again at this time, and has not failed.
+    Postponed(UnixMs),
+}
+
+impl Handled {
+    fn outcome(&self) -> Option<&Outcome> {
+        if let Self::Attempted(outcome) = self { Some(outcome) } else { None }
+    }
+}
+
+/// The enabled endpoint of a queue.
+#[derive(Clone, Copy)]
+enum Receiver<'a> {
+    Webhook(&'a Webhook),
+    Application(&'a Target),
+}
+
+impl<'a> Receiver<'a> {
+    fn of(realm: &'a RealmView, queue: &Queue) -> Option<Self> {
+        let webhook = realm.event_receivers().find(|it| it.id == queue.endpoint && it.enabled);
+        let target = realm.provisioning.iter().find(|it| it.id == queue.endpoint && it.settings.enabled);
+        webhook.map(Self::Webhook).or(target.map(Self::Application))
+    }
+
+    fn url(self) -> &'a str {
+        match self {
+            Self::Webhook(webhook) => &webhook.url,
+            Self::Application(target) => &target.settings.url,
+        }
+    }
+
+    const fn metric(self) -> &'static str {
+        match self {
+            Self::Webhook(_) => request::ATTEMPTS,
+            Self::Application(_) => "keyraft_provisioning_attempts_total",
+        }
+    }
+}
+
+pub(crate) fn job(provision: Provision) -> Job {
     let memory = Arc::<Mutex<Memory>>::default();
     Job {
         name: "webhooks",
         every: INTERVAL,
         hurries: false,
-        round: Arc::new(move |core| Box::pin(run(core, Arc::clone(&memory)))),
+        round: Arc::new(move |core| Box::pin(run(core, Arc::clone(&memory), provision))),
     }
 }
 
@@ -93,6 +152,7 @@ struct Round {
     busy: AtomicUsize,
     connections: Semaphore,
     memory: Arc<Mutex<Memory>>,
+    provision: Provision,
 }
 
 impl Round {
@@ -120,7 +180,8 @@ impl Round {
             self.memory().listener_queues = found;
         }
         let period = self.memory().cursor.period(now);
-        let mut due = webhook_messages::queues_due(&self.core.store, Webhook::PROVIDER_TYPE, period).await?;
+        let kinds = [Webhook::PROVIDER_TYPE, provisioning::PROVIDER_TYPE];
+        let mut due = webhook_messages::queues_due(&self.core.store, kinds, period).await?;
         let of_listeners = self.memory().listener_queues.clone();
         for queue in of_listeners {
             let first = webhook_messages::due(&self.core.store, &queue, period, 1).await?;
@@ -134,9 +195,14 @@ impl Round {
 }
 
 /// Runs one round, which lasts while any endpoint has messages due.
-async fn run(core: Core, memory: Arc<Mutex<Memory>>) -> Result<(), Error> {
-    let round =
-        Arc::new(Round { core, busy: AtomicUsize::new(0), connections: Semaphore::new(CONNECTIONS), memory });
+async fn run(core: Core, memory: Arc<Mutex<Memory>>, provision: Provision) -> Result<(), Error> {
+    let round = Arc::new(Round {
+        core,
+        busy: AtomicUsize::new(0),
+        connections: Semaphore::new(CONNECTIONS),
+        memory,
+        provision,
+    });
     let mut tasks: JoinSet<Result<(), Error>> = JoinSet::new();
     let mut busy: HashMap<Queue, Id> = HashMap::new();
     let mut outcome = Ok(());
@@ -171,13 +237,6 @@ async fn run(core: Core, memory: Arc<Mutex<Memory>>) -> Result<(), Error> {
 async fn drain(round: Arc<Round>, queue: Queue, mut cursor: Cursor) -> Result<(), Error> {
     let core = &round.core;
     while core.job_lease.is_held() {
-        // Read for each batch, so that a new URL or secret applies at once.
-        let Some(realm) = core.realm_unless_closed(&queue.realm).await? else { break };
-        let found = realm.event_receivers().find(|webhook| webhook.id == queue.endpoint && webhook.enabled);
-        let Some(webhook) = found else { break };
-        if round.memory().pauses.get(&queue).is_some_and(|(url, _)| *url == webhook.url) {
-            break;
-        }
         let width = (SHARED / round.busy.load(Ordering::Relaxed).max(1)).clamp(1, PER_ENDPOINT);
         let connection = round.connections.acquire().await;
         let now = core.cluster.view().await?.now();
@@ -186,18 +245,43 @@ async fn drain(round: Arc<Round>, queue: Queue, mut cursor: Cursor) -> Result<()
         drop(connection);
         let Some(oldest) = due.first().and_then(|message| message.due) else { break };
         cursor = cursor.at(oldest);
-        let requests: Vec<_> =
-            due.iter().map(|message| request::send(core, &realm, webhook, message, now)).collect();
-        let outcomes = join_all(requests).await;
-        if let Some(until) = outcomes.iter().filter_map(Outcome::pauses_until).max() {
-            round.memory().pauses.insert(queue.clone(), (webhook.url.clone(), until));
+        // Read after each batch, so that a new URL, secret or group applies to the messages that follow it.
+        let Some(realm) = core.realm_unless_closed(&queue.realm).await? else { break };
+        let Some(receiver) = Receiver::of(&realm, &queue) else { break };
+        if round.memory().pauses.get(&queue).is_some_and(|(url, _)| url == receiver.url()) {
+            break;
         }
-        if outcomes.iter().any(Outcome::is_gone) {
-            disable(&round, &queue, &webhook.url).await?;
+        let handled = match receiver {
+            Receiver::Webhook(webhook) => {
+                let requests: Vec<_> =
+                    due.iter().map(|message| request::send(core, &realm, webhook, message, now)).collect();
+                let outcomes = join_all(requests).await;
+                if outcomes.iter().any(Outcome::is_gone) {
+                    disable(&round, &queue, &webhook.url).await?;
+                }
+                outcomes.into_iter().map(Handled::Attempted).collect::<Vec<_>>()
+            }
+            Receiver::Application(target) => {
+                let connections = &round.connections;
+                (round.provision)(ProvisioningBatch {
+                    core,
+                    realm: &realm,
+                    target,
+                    messages: &due,
+                    connections,
+                    now,
+                })
+                .await?
+            }
+        };
+        if let Some(until) = handled.iter().filter_map(|it| it.outcome()?.pauses_until()).max() {
+            round.memory().pauses.insert(queue.clone(), (receiver.url().to_owned(), until));
         }
-        let attempted: Vec<_> = due.into_iter().zip(outcomes).map(settled).collect();
+        let has_failed = handled.iter().all(|it| it.outcome().is_some_and(|outcome| !outcome.is_accepted));
+        let attempted: Vec<_> =
+            due.into_iter().zip(handled).map(|(message, it)| settled(message, it, receiver)).collect();
         record(&round, &attempted).await?;
-        if !attempted.iter().any(|(message, _)| message.state == State::Delivered) {
+        if has_failed {
             break;
         }
     }
@@ -205,9 +289,15 @@ async fn drain(round: Arc<Round>, queue: Queue, mut cursor: Cursor) -> Result<()
 }
 
 /// Returns a message with its new state, and the time at which it was due.
-fn settled((mut message, outcome): (Message, Outcome)) -> (Message, Option<UnixMs>) {
+fn settled(mut message: Message, handled: Handled, receiver: Receiver<'_>) -> (Message, Option<UnixMs>) {
     let was_due = message.due;
-    request::settle(&mut message, outcome, true);
+    match handled {
+        Handled::Attempted(outcome) => request::settle(&mut message, outcome, true, receiver.metric()),
+        Handled::Unneeded => {
+            (message.state, message.due, message.progress.failures) = (State::Delivered, None, 0)
+        }
+        Handled::Postponed(until) => message.due = Some(until),
+    }
     (message, was_due)
 }
 
@@ -237,7 +327,11 @@ async fn record(round: &Round, attempted: &[(Message, Option<UnixMs>)]) -> Resul
     let _connection = round.connections.acquire().await;
     let written = round.core.write(async |tx: Tx| {
         for (message, was_due) in attempted {
-            webhook_messages::update(&tx, message, *was_due).await?;
+            if message.state == State::Delivered && message.progress.attempts.is_empty() {
+                webhook_messages::delete(&tx, message).await?;
+            } else {
+                webhook_messages::update(&tx, message, *was_due).await?;
+            }
         }
         Ok::<_, StoreError>(())
     });

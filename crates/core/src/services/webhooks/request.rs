@@ -17,6 +17,8 @@ use crate::{
     },
 };
 
+/// The counter of webhook attempts.
+pub(crate) const ATTEMPTS: &str = "keyraft_webhook_attempts_total";
 /// The time that an endpoint has to answer. The specification recommends 15 to 30 s.
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// The pause of an overloaded endpoint that sends no `Retry-After`, in seconds.
@@ -29,21 +31,27 @@ const MAX_RETRY_AFTER: i64 = 3_600;
 const LOGGED_ATTEMPTS: usize = 20;
 
 /// The result of one request.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Outcome {
-    attempt: Attempt,
+    pub(crate) attempt: Attempt,
+    pub(crate) is_accepted: bool,
     /// The pause that the endpoint asked for, in seconds.
-    retry_after: i64,
+    pub(crate) retry_after: i64,
 }
 
 impl Outcome {
+    /// A failure without a request.
+    pub(crate) fn unsent(now: UnixMs, reason: String) -> Self {
+        Self { attempt: Attempt { time: now, error: Some(reason), ..Attempt::default() }, ..Self::default() }
+    }
+
     /// Whether the endpoint declines all further messages, which the specification expresses with 410 Gone.
     pub(super) fn is_gone(&self) -> bool {
         self.attempt.status == Some(410)
     }
 
     /// The time before which the endpoint should get no other message either.
-    pub(super) fn pauses_until(&self) -> Option<UnixMs> {
+    pub(crate) fn pauses_until(&self) -> Option<UnixMs> {
         let secs = match self.attempt.status? {
             200..300 | 410 => return None,
             _ if self.retry_after > 0 => self.retry_after.min(MAX_RETRY_AFTER),
@@ -94,26 +102,32 @@ pub(crate) async fn send(
     message: &Message,
     now: UnixMs,
 ) -> Outcome {
-    let request = match signed(core, realm, webhook, message, now) {
-        Ok(request) => request,
-        Err(cause) => {
-            let attempt = Attempt { time: now, duration_ms: 0, status: None, error: Some(cause) };
-            return Outcome { attempt, retry_after: 0 };
-        }
-    };
+    match signed(core, realm, webhook, message, now) {
+        Ok(request) => exchange(core, request, now).await.0,
+        Err(reason) => Outcome::unsent(now, reason),
+    }
+}
+
+/// Sends a request through the outbound guard, and returns its outcome and the response's body.
+pub(crate) async fn exchange(core: &Core, request: Request<Vec<u8>>, now: UnixMs) -> (Outcome, Vec<u8>) {
     let start = Instant::now();
     let response = core.outbound.exchange_within(request, UrlSource::Administrator, TIMEOUT).await;
     let duration_ms = i64::try_from(start.elapsed().as_millis()).unwrap_or(i64::MAX);
-    let attempt = Attempt { time: now, duration_ms, status: None, error: None };
+    let mut attempt = Attempt { time: now, duration_ms, ..Attempt::default() };
     match response {
         Ok(response) => {
             let asked = response.headers().get(header::RETRY_AFTER).and_then(|value| value.to_str().ok());
             let end = now.plus(DurationMs(duration_ms));
             let retry_after = asked.and_then(|value| seconds_asked(value, end)).unwrap_or(0);
-            Outcome { attempt: Attempt { status: Some(response.status().as_u16()), ..attempt }, retry_after }
+            attempt.status = Some(response.status().as_u16());
+            (
+                Outcome { attempt, is_accepted: response.status().is_success(), retry_after },
+                response.into_body(),
+            )
         }
         Err(error) => {
-            Outcome { attempt: Attempt { error: Some(describe(&error)), ..attempt }, retry_after: 0 }
+            attempt.error = Some(describe(&error));
+            (Outcome { attempt, ..Outcome::default() }, Vec::new())
         }
     }
 }
@@ -126,9 +140,9 @@ fn pause(failures: usize, outcome: &Outcome, jitter: u8) -> Option<DurationMs> {
     Some(DurationMs(ms + ms * i64::from(jitter) / 2_550))
 }
 
-/// Logs an attempt in its message, and sets the message's state and next attempt.
-pub(crate) fn settle(message: &mut Message, outcome: Outcome, may_retry: bool) {
-    let is_accepted = outcome.attempt.status.is_some_and(|status| (200..300).contains(&status));
+/// Logs an attempt in its message, and sets the message's state and next attempt. `metric` counts it.
+pub(crate) fn settle(message: &mut Message, outcome: Outcome, may_retry: bool, metric: &'static str) {
+    let is_accepted = outcome.is_accepted;
     let [jitter] = random::bytes::<1>();
     let next = pause(message.progress.failures, &outcome, jitter).filter(|_| may_retry && !is_accepted);
     message.due = next.map(|pause| outcome.end().plus(pause));
@@ -138,7 +152,7 @@ pub(crate) fn settle(message: &mut Message, outcome: Outcome, may_retry: bool) {
         None => (State::Failed, 0, "failed"),
     };
     (message.state, message.progress.failures) = (state, failures);
-    metrics::counter!("keyraft_webhook_attempts_total", "outcome" => label).increment(1);
+    metrics::counter!(metric, "outcome" => label).increment(1);
     let attempts = &mut message.progress.attempts;
     attempts.push(outcome.attempt);
     if attempts.len() > LOGGED_ATTEMPTS {
@@ -162,8 +176,11 @@ mod tests {
             (202, "600", None),
         ] {
             let retry_after = seconds_asked(header, UnixMs(0)).unwrap_or(0);
-            let outcome =
-                Outcome { attempt: Attempt { status: Some(status), ..Attempt::default() }, retry_after };
+            let outcome = Outcome {
+                attempt: Attempt { status: Some(status), ..Attempt::default() },
+                is_accepted: false,
+                retry_after,
+            };
             assert_eq!(
                 outcome.pauses_until(),
                 expected.map(|secs| UnixMs(secs * 1_000)),
@@ -183,8 +200,11 @@ mod tests {
             (11, 500, 0, 0, None),
             (0, 410, 0, 0, None),
         ] {
-            let outcome =
-                Outcome { attempt: Attempt { status: Some(status), ..Attempt::default() }, retry_after };
+            let outcome = Outcome {
+                attempt: Attempt { status: Some(status), ..Attempt::default() },
+                is_accepted: false,
+                retry_after,
+            };
             assert_eq!(pause(failures, &outcome, jitter), expected.map(DurationMs), "{failures} {status}");
         }
     }

@@ -4,11 +4,11 @@ use std::{sync::Arc, time::Duration};
 
 use keyraft_model::{ComponentId, DurationMs, UnixMs};
 use keyraft_store::{
-    components,
+    Tx, components, provisioning,
     webhook_messages::{self, Queue, State},
 };
 
-use crate::{Core, Error, services::jobs::Job};
+use crate::{Core, Error, realm::provisioning::Target, services::jobs::Job};
 
 /// The age at which a message is deleted, whatever its state.
 const MAX_AGE: DurationMs = DurationMs::from_secs(30 * 86_400);
@@ -52,14 +52,19 @@ async fn is_of_listener(core: &Core, queue: &Queue) -> Result<bool, Error> {
 async fn trim(core: &Core, queue: &Queue, before: UnixMs) -> Result<(), Error> {
     // Left by a request that was running when the endpoint was deleted, or by a release without webhooks.
     let id = ComponentId::from(queue.endpoint.as_str());
-    if components::find(&core.store, &queue.realm, &id).await?.is_none()
-        && !is_of_listener(core, queue).await?
-    {
+    let endpoint = components::find(&core.store, &queue.realm, &id).await?;
+    if endpoint.is_none() && !is_of_listener(core, queue).await? {
         return Ok(webhook_messages::delete_all(&core.store, queue).await?);
     }
     for state in State::ALL {
         let deleted = webhook_messages::trim(&core.store, queue, state, kept(state), before).await?;
-        if state == State::Pending && deleted > 0 {
+        if state != State::Pending || deleted == 0 {
+            continue;
+        }
+        if endpoint.as_ref().is_some_and(|found| Target::is_stored_as(&found.value)) {
+            // Nothing is lost: a reconciliation finds the same differences.
+            core.write(async |tx: Tx| provisioning::request_reconciliation(&tx, queue).await).await?;
+        } else {
             metrics::counter!("keyraft_webhook_messages_dropped_total").increment(deleted);
             let (realm, webhook) = (queue.realm.as_str(), queue.endpoint.as_str());
             tracing::error!(

@@ -26,7 +26,7 @@ const MAX_DEPTH: usize = 64;
 pub(super) fn settings(data: &RealmData, options: Options) -> Result<JsonObject, Error> {
     let mut realm = data.parts.realm.clone();
     let clients = data.clients.iter().map(|entry| &entry.client).filter(|_| options.clients);
-    let used = crate::realm::branding::used_images(&realm, clients);
+    let used = crate::realm::branding::used_images(&realm, clients.clone());
     let images = data.images.iter().filter(|(image, _)| used.contains(&image.id));
     realm.attributes.extend(images.map(|(image, _)| image.to_attribute()));
     let is_masked = options.secrets == Secrets::Masked;
@@ -35,6 +35,7 @@ pub(super) fn settings(data: &RealmData, options: Options) -> Result<JsonObject,
         if is_masked { &[] } else { &data.scim_tokens },
     );
     realm.attributes.extend(crate::realm::endpoints::attributes::export(&data.parts.components, is_masked));
+    realm.attributes.extend(crate::realm::provisioning::export(&data.parts.components, clients, is_masked));
     if is_masked {
         realm.visit_secrets(&mut |_, text| mask(text));
     }

@@ -15,6 +15,7 @@ use crate::{
     realm::{
         endpoints::{Endpoint as _, attributes::prefix_of},
         hooks::Hook,
+        provisioning,
         webhooks::Webhook,
     },
     transfer::import::few,
@@ -46,7 +47,7 @@ const HARMLESS: [&str; 17] = [
 ];
 
 /// The effect of losing the keys that start alike. A key that lacks [`OWN_KEYS`] is reported only if it is here.
-const EFFECTS: [(&str, &str); 10] = [
+const EFFECTS: [(&str, &str); 11] = [
     ("keyraft.access.", "it admits every user"),
     (client_attribute::SECOND_FACTOR, "it requires no second factor"),
     (client_attribute::DEFAULT_MAX_AGE.key, "it accepts a sign-in of any age"),
@@ -55,6 +56,10 @@ const EFFECTS: [(&str, &str); 10] = [
     (realm_attribute::ABUSE_LIMITS_PREFIX, "it has no abuse limits"),
     (realm_attribute::ROTATE_SIGNING_KEYS_AFTER_DAYS.key, "it rotates no keys"),
     (saml_attribute::VERIFY_SIGNATURES.key, "it verifies no optional signature"),
+    (
+        provisioning::PREFIX,
+        "it provisions no applications, and shows their secrets to those who may view the realm",
+    ),
     (Hook::PREFIX, "it calls no hooks, and shows their secrets to those who may view the realm"),
     (Webhook::PREFIX, "it sends no webhooks, and shows their secrets to those who may view the realm"),
 ];

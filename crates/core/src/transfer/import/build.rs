@@ -90,6 +90,9 @@ pub(super) fn realm(
     data.scim_tokens = crate::transfer::scim_tokens::take(&mut data.parts.realm.attributes)?;
     let endpoints = endpoints::attributes::take_components(&mut data.parts.realm.attributes)?;
     data.parts.components.extend(endpoints);
+    let clients: Vec<_> = data.clients.iter().map(|entry| &entry.client).collect();
+    let targets = crate::realm::provisioning::take_components(&mut data.parts.realm.attributes, &clients)?;
+    data.parts.components.extend(targets);
     crate::admin::identity_providers::assign_ids(&mut data.parts.realm);
     crate::admin::realms::settings::derive_otp_apps(&mut data.parts.realm);
     data.parts.realm.restrict_shared_emails();

@@ -60,9 +60,13 @@ pub(super) fn in_realm(realm: &mut JsonObject, treatment: MaskedSecrets) -> Vec<
     for (name, value) in realm.get("attributes").and_then(Value::as_object).into_iter().flatten() {
         // A mask cannot sign, so an endpoint's import generates a secret even in development.
         if crate::realm::endpoints::attributes::is_secret(name) && *value == MASKED {
-            found
-                .lines
-                .push(format!("$.attributes[{name:?}]: replaced by a random secret; set the real one"));
+            let is_target = crate::realm::provisioning::is_secret(name);
+            let effect = if is_target {
+                "left out, and provisioning is disabled"
+            } else {
+                "replaced by a random secret"
+            };
+            found.lines.push(format!("$.attributes[{name:?}]: {effect}; set the real one"));
         }
     }
     for list in ["users", Realm::FEDERATED_USERS] {

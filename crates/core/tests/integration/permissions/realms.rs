@@ -11,9 +11,10 @@ use keyraft_core::{
         events::{AdminFilter, settings::EventSettingsInput},
         hooks::HookInput,
         identity_providers::{IdentityProviderInput, IdentityProviderMapperInput},
+        provisioning::{ProvisioningInput, ReconciliationInput},
         realms::{Cache, RealmDocument, RealmInput, RealmPatch},
         scim_tokens::ScimTokenInput,
-        webhooks::{MessageState, WebhookInput},
+        webhooks::{MessageState, Outbox, WebhookInput},
     },
     identity::actor::Actor,
     representation::input::AttributesInput,
@@ -103,16 +104,22 @@ async fn event_and_identity_provider_operations_deny_unprivileged_actors() {
         write rotate_hook_secret(realm, "name", &RotationInput::default());
         write delete_hook(realm, "name");
         write test_hook(realm, "name");
+        write configure_provisioning(realm, &"id".into(), &ProvisioningInput::default());
+        write delete_provisioning(realm, &"id".into());
+        write test_provisioning(realm, &"id".into(), &ProvisioningInput::default());
+        write reconcile_provisioning(realm, &"id".into(), &ReconciliationInput::default());
+        read preview_provisioning(realm, &"id".into());
+        read provisioning_status(realm, &"id".into());
         write create_webhook(realm, &WebhookInput::default());
         write update_webhook(realm, "id", &WebhookInput::default());
         write rotate_webhook_secret(realm, "id", &RotationInput::default());
         write delete_webhook(realm, "id");
         write test_webhook(realm, "id");
-        read list_webhook_messages(realm, "id", None, (0, 1));
-        read count_webhook_messages(realm, "id", MessageState::Pending);
-        read webhook_message(realm, "id", "message");
-        write resend_webhook_message(realm, "id", "message");
-        write resend_failed_webhook_messages(realm, "id");
+        read list_webhook_messages(realm, &Outbox::Webhook("id".into()), None, (0, 1));
+        read count_webhook_messages(realm, &Outbox::Webhook("id".into()), MessageState::Pending);
+        read webhook_message(realm, &Outbox::Webhook("id".into()), "message");
+        write resend_webhook_message(realm, &Outbox::Webhook("id".into()), "message");
+        write resend_failed_webhook_messages(realm, &Outbox::Webhook("id".into()));
         write update_event_settings(realm, &EventSettingsInput::default());
         write create_identity_provider(realm, &provider);
         write update_identity_provider(realm, "up", &provider);

@@ -24,18 +24,22 @@ pub(super) async fn hooks(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     reconcile::<Hook>(pass, "hooks", "HookRepresentation", |stored| &stored.name).await
 }
 
+/// The file's realm attributes, as strings.
+pub(super) fn attributes_in_file(pass: &Pass<'_>) -> Attributes {
+    let as_text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    fields(&pass.realm.file.attributes)
+        .filter(|(_, value)| !value.is_null())
+        .map(|(name, value)| (name.clone(), as_text(value)))
+        .collect()
+}
+
 async fn reconcile<E: Endpoint>(
     pass: &mut Pass<'_>,
     path: &'static str,
     class: &'static str,
     id_of: fn(&Entry) -> &str,
 ) -> anyhow::Result<()> {
-    let as_text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let mut in_file: Attributes = fields(&pass.realm.file.attributes)
-        .filter(|(_, value)| !value.is_null())
-        .map(|(name, value)| (name.clone(), as_text(value)))
-        .collect();
-    let endpoints = attributes::take::<E>(&mut in_file).context(path)?;
+    let endpoints = attributes::take::<E>(&mut attributes_in_file(pass)).context(path)?;
     // A new realm gets them with its creation.
     if endpoints.is_empty() || pass.is_new() {
         return Ok(());

@@ -10,8 +10,8 @@ use serde_json::Value;
 
 use super::{
     actions, authorization, catalog::Catalog, clients, components, desired::Desired, diff, endpoints, flows,
-    groups, localization, organizations, plan::Plan, policies, providers, roles, schema, scopes, settings,
-    users,
+    groups, localization, organizations, plan::Plan, policies, providers, provisioning, roles, schema,
+    scopes, settings, users,
 };
 use crate::commands::admin_client::{Server, has_status, segment};
 
@@ -125,6 +125,7 @@ impl<'a> Pass<'a> {
         Box::pin(components::federation(self)).await?;
         providers::reconcile(self).await?;
         Box::pin(users::reconcile(self)).await?;
+        Box::pin(provisioning::reconcile(self)).await?;
         Box::pin(organizations::reconcile(self)).await?;
         Box::pin(authorization::reconcile(self)).await
     }

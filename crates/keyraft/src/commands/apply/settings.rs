@@ -1,7 +1,7 @@
 //! Realm settings and flow bindings, which change together in one request.
 
 use anyhow::Context as _;
-use keyraft_core::realm::{endpoints::Endpoint as _, hooks::Hook, webhooks::Webhook};
+use keyraft_core::realm::{endpoints::Endpoint as _, hooks::Hook, provisioning, webhooks::Webhook};
 use keyraft_core::{admin::realms::is_smtp_credential, realm::policies::password::PasswordPolicy};
 use keyraft_model::{WebAuthnPolicy, branding::IMAGE_DATA_PREFIX, realm_attribute, setting::smtp_config};
 use serde_json::{Value, json};
@@ -188,6 +188,7 @@ fn wanted(realm: &Desired, has: &Value) -> Value {
             keyraft_model::ScimToken::ATTRIBUTE_PREFIX,
             Webhook::PREFIX,
             Hook::PREFIX,
+            provisioning::PREFIX,
             "client-policies.",
             WebAuthnPolicy::FIELD_PREFIX,
             realm_attribute::REUSABLE_OTP_CODE,

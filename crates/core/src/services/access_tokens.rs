@@ -1,4 +1,4 @@
-//! Fetches and caches the OAuth access tokens with which SMTP servers are authenticated to (XOAUTH2).
+//! Fetches and caches the OAuth access tokens for SMTP servers (XOAUTH2) and provisioned applications.
 
 use std::time::Duration;
 
@@ -24,17 +24,17 @@ const MAX_TOKEN: usize = 16 * 1024;
 
 /// The client that obtains tokens by the client credentials grant (RFC 6749 section 4.4).
 #[derive(Clone)]
-pub(super) struct TokenClient {
-    pub(super) url: String,
-    pub(super) scope: Option<String>,
-    pub(super) id: String,
-    pub(super) secret: Secret,
+pub(crate) struct TokenClient {
+    pub(crate) url: String,
+    pub(crate) scope: Option<String>,
+    pub(crate) id: String,
+    pub(crate) secret: Secret,
 }
 
 /// The reason why there is no token.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum TokenError {
-    #[error("the request for an SMTP access token failed")]
+pub(crate) enum TokenError {
+    #[error("the request for an access token failed")]
     Request(#[from] OutboundError),
     #[error("the token response has no usable access_token")]
     Unusable,
@@ -56,7 +56,7 @@ struct TokenResponse {
 }
 
 /// The tokens of all realms on this node.
-pub(super) struct Tokens {
+pub(crate) struct Tokens {
     outbound: Outbound,
     cache: Cache<[u8; 32], Token>,
 }
@@ -64,12 +64,12 @@ pub(super) struct Tokens {
 keyraft_model::redacted_debug!(Tokens);
 
 impl Tokens {
-    pub(super) fn new(outbound: Outbound) -> Self {
+    pub(crate) fn new(outbound: Outbound) -> Self {
         Self { outbound, cache: Cache::new(CAPACITY) }
     }
 
     /// Returns the cached token or a new one. Concurrent callers share one request.
-    pub(super) async fn get(&self, realm: &RealmId, client: &TokenClient) -> Result<Secret, TokenError> {
+    pub(crate) async fn get(&self, realm: &RealmId, client: &TokenClient) -> Result<Secret, TokenError> {
         let key = client.cache_key(realm);
         if self.cache.get(&key).is_some_and(|token| token.usable_until <= Instant::now()) {
             self.cache.remove(&key);
@@ -77,8 +77,8 @@ impl Tokens {
         Ok(self.cache.get_or_insert_async(&key, self.fetch(client)).await?.value)
     }
 
-    /// Drops a token that the SMTP server refused.
-    pub(super) fn forget(&self, realm: &RealmId, client: &TokenClient) {
+    /// Drops a token that its server refused.
+    pub(crate) fn forget(&self, realm: &RealmId, client: &TokenClient) {
         self.cache.remove(&client.cache_key(realm));
     }
 
@@ -123,14 +123,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn smtp_token_is_kept_until_shortly_before_it_expires() {
+    fn access_token_is_kept_until_shortly_before_it_expires() {
         let kept = [json!(3_600), json!("3600"), json!(10), Value::Null, json!(u64::MAX)];
 
         assert_eq!(kept.map(|secs| time_to_keep(&secs).as_secs()), [3_570, 3_570, 0, 30, 86_370]);
     }
 
     #[test]
-    fn smtp_token_must_be_visible_ascii_of_bounded_length() {
+    fn access_token_must_be_visible_ascii_of_bounded_length() {
         assert!(is_usable("eyJ.a-b_c~+/="));
         for token in ["", "a\u{1}user=other", "a\r\nQUIT", &"a".repeat(MAX_TOKEN + 1)] {
             assert!(!is_usable(token), "{token:?}");

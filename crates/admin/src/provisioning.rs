@@ -1,0 +1,60 @@
+//! `clients/{client-uuid}/provisioning`: the application that receives a client's users. Its messages are in `webhooks`.
+
+use keyraft_core::{
+    admin::provisioning::{ProvisioningInput, ReconciliationInput, target},
+    realm::admin_roles::Permission,
+};
+use keyraft_model::ClientUuid;
+use serde_json::json;
+
+use crate::{context::Context, error::Error, reply::Reply};
+
+async fn client(cx: &Context) -> Result<ClientUuid, Error> {
+    Ok(cx.client().await?.client.id.clone())
+}
+
+/// `GET provisioning`.
+pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
+    let target = target(&cx.actor, &cx.realm, Permission::ViewClients, &client(&cx).await?)?;
+    Ok(Reply::Json(json!(target.settings.masked())))
+}
+
+/// `PUT provisioning`.
+pub(crate) async fn configure(cx: Context) -> Result<Reply, Error> {
+    cx.core.admin().configure_provisioning(&cx.actor, &cx.realm, &client(&cx).await?, &cx.input()?).await?;
+    Ok(Reply::NoContent)
+}
+
+/// `DELETE provisioning`.
+pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
+    cx.core.admin().delete_provisioning(&cx.actor, &cx.realm, &client(&cx).await?).await?;
+    Ok(Reply::NoContent)
+}
+
+/// `POST provisioning/test`. The optional body has unsaved settings.
+pub(crate) async fn test(cx: Context) -> Result<Reply, Error> {
+    let client = client(&cx).await?;
+    let input = if cx.body.is_empty() { ProvisioningInput::default() } else { cx.input()? };
+    let attempt = cx.core.admin().test_provisioning(&cx.actor, &cx.realm, &client, &input).await?;
+    Ok(Reply::Json(json!(attempt)))
+}
+
+/// `GET provisioning/preview`.
+pub(crate) async fn preview(cx: Context) -> Result<Reply, Error> {
+    let preview = cx.core.admin().preview_provisioning(&cx.actor, &cx.realm, &client(&cx).await?).await?;
+    Ok(Reply::Json(json!(preview)))
+}
+
+/// `GET provisioning/reconciliation`.
+pub(crate) async fn status(cx: Context) -> Result<Reply, Error> {
+    let status = cx.core.admin().provisioning_status(&cx.actor, &cx.realm, &client(&cx).await?).await?;
+    Ok(Reply::Json(json!(status)))
+}
+
+/// `POST provisioning/reconciliation`. The body is optional.
+pub(crate) async fn reconcile(cx: Context) -> Result<Reply, Error> {
+    let client = client(&cx).await?;
+    let input = if cx.body.is_empty() { ReconciliationInput::default() } else { cx.input()? };
+    cx.core.admin().reconcile_provisioning(&cx.actor, &cx.realm, &client, &input).await?;
+    Ok(Reply::NoContent)
+}

@@ -1,0 +1,209 @@
+//! The provisioning of a client's application: its settings, preview and reconciliation.
+
+use keyraft_core::{
+    ClientView,
+    admin::webhooks::Outbox,
+    provisioning::{Affected, Preview},
+    realm::provisioning::Settings,
+};
+use keyraft_model::Client;
+
+use super::{below, client_path, frame, is_management, operation, title};
+use crate::admin::{
+    pages::delivery_log::{self, Log},
+    prelude::*,
+    ui::number,
+};
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::{ManageClients, ViewClients, ViewUsers};
+    let own = [
+        Route::edit(below("provisioning"), ViewClients, ManageClients, edit).fresh().api([
+            operation("GET", "provisioning"),
+            operation("PUT", "provisioning"),
+            operation("POST", "provisioning/test"),
+            operation("GET", "provisioning/reconciliation"),
+            operation("GET", "provisioning/messages/count"),
+        ]),
+        Route::page(below("provisioning/preview"), ViewClients, preview)
+            .api([operation("GET", "provisioning/preview")]),
+        Route::action(below("provisioning/reconciliation"), ManageClients, reconcile)
+            .fresh()
+            .api([operation("POST", "provisioning/reconciliation")]),
+        Route::action(below("provisioning/delete"), ManageClients, delete)
+            .fresh()
+            .api([operation("DELETE", "provisioning")]),
+    ];
+    let all = own.into_iter().chain(delivery_log::routes(&below("provisioning"), ViewClients, ManageClients));
+    all.map(|route| route.only_for(|_, actor| actor.has(ViewUsers))).collect()
+}
+
+fn page_of(client: &Client) -> String {
+    client_path(client, "/provisioning")
+}
+
+fn link(cx: &Context, client: &Client, text: &str, rest: &str) -> Link {
+    cx.link(text, &format!("{}/{rest}", page_of(client)))
+}
+
+/// The delivery log of a client's application.
+pub(in crate::admin::pages) fn log(client: &Client) -> Log {
+    let crumbs = vec![
+        ("Clients".to_owned(), "clients".to_owned()),
+        (title(client).to_owned(), client_path(client, "")),
+        ("Provisioning".to_owned(), page_of(client)),
+    ];
+    Log { outbox: Outbox::Provisioning(client.id.clone()), path: page_of(client), crumbs }
+}
+
+/// The client's tab, with the state of its target if it has one.
+async fn overview(cx: &Context, view: &ClientView) -> Result<Page, Error> {
+    let (page, client) = (frame(cx, view).await?, &view.client);
+    if cx.realm.provisioning_of(&client.id).is_none() {
+        let purpose = "Create, update and deactivate the admitted users in this application through its SCIM API. Save \
+                       without enabling it to get a preview first.";
+        return Ok(page.with(Paragraph::new(purpose)));
+    }
+    let status = cx.core.admin().provisioning_status(&cx.actor, &cx.realm, &client.id).await?;
+    let (pending, failed) = log(client).backlog(cx).await?;
+    let held = (status.held_removals > 0).then(|| {
+        let waiting = count(status.held_removals, "removal waits", "removals wait") + " for a confirmation. ";
+        Notice::warning(Text::from(waiting) + link(cx, client, "Review the changes", "preview") + ".")
+    });
+    let last = if status.running {
+        Text::from("Running")
+    } else {
+        status.finished.map_or_else(|| "Never".into(), Text::time)
+    };
+    let facts = Facts::new()
+        .with("Last reconciliation", last)
+        .with("Pending messages", number(pending))
+        .with("Failed messages", number(failed));
+    let section = Section::new("State")
+        .action(link(cx, client, "Preview", "preview").button())
+        .action(link(cx, client, "Messages", "messages").button())
+        .action(link(cx, client, "Remove provisioning…", "delete").button().dialog());
+    Ok(page.with_all(held).with(section.with(facts)))
+}
+
+fn settings_form<'a>(settings: &Settings) -> Form<'a> {
+    Form::edit(json!(settings))
+        .heading("Application")
+        .fields([
+            Field::toggle("enabled", "Enabled"),
+            Field::text("url", "SCIM base URL").hint("The part before /Users. Another URL counts as another application.").required(),
+            Field::text("secret", "Token or client secret").hint("Enter it again when a URL changes.").secret(),
+            Field::toggle("groups", "Send groups").hint("The groups whose members the client admits, with their direct members."),
+            Field::toggle("adopt", "Adopt existing accounts")
+                .hint("A user or group takes over the application's one of the same name. Leave it off if users choose their usernames."),
+            Field::integer("removalLimit", "Removal limit").hint("A reconciliation with more removals waits for a confirmation.").required(),
+        ])
+        .folded("Client credentials")
+        .fields([
+            Field::text("tokenUrl", "Token URL").hint("If empty, the secret itself is the bearer token."),
+            Field::text("tokenClientId", "Client ID"),
+            Field::text("tokenScope", "Scope"),
+        ])
+}
+
+async fn test(cx: &Context, client: &Client, submission: Submission) -> Result<Vec<Notice>, Error> {
+    let attempt =
+        cx.core.admin().test_provisioning(&cx.actor, &cx.realm, &client.id, &submission.input()?).await?;
+    Ok(vec![if attempt.error.is_some() {
+        Notice::error(format!("The test failed: {}", delivery_log::result_of(&attempt)))
+    } else {
+        Notice::success("The application accepted the credentials and answered a search.")
+    }])
+}
+
+async fn edit(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let (client, page) = (&view.client, overview(&cx, &view).await?);
+    let is_read_only = is_management(&cx, client).await?;
+    let settings =
+        cx.realm.provisioning_of(&client.id).map(|target| target.settings.masked()).unwrap_or_default();
+    let form = settings_form(&settings)
+        .read_only(is_read_only)
+        .test("Test connection", |submission| test(&cx, client, submission));
+    form.serve(&cx, page, async |submission| {
+        cx.core
+            .admin()
+            .configure_provisioning(&cx.actor, &cx.realm, &client.id, &submission.input()?)
+            .await?;
+        Ok(cx.saved())
+    })
+    .await
+}
+
+fn changes(Preview { users, groups, .. }: &Preview) -> Table {
+    let all = [
+        ("Deactivate users", &users.remove),
+        ("Delete groups", &groups.remove),
+        ("Create or adopt users", &users.create),
+        ("Create or adopt groups", &groups.create),
+        ("Update users", &users.update),
+        ("Update groups", &groups.update),
+    ];
+    let row = |(change, affected): (&str, &Affected)| {
+        let is_whole = u32::try_from(affected.names.len()) == Ok(affected.count);
+        Row::new(change)
+            .cell(number(affected.count))
+            .cell(affected.names.join(", ") + if is_whole { "" } else { ", …" })
+    };
+    Table::new("Changes", [Column::new("Change"), Column::number("Count"), Column::new("Names")])
+        .rows(all.into_iter().filter(|(_, affected)| affected.count > 0).map(row))
+        .empty("The application has received every change.")
+}
+
+async fn preview(cx: Context) -> Result<Page, Error> {
+    let view = cx.client().await?;
+    let client = &view.client;
+    let preview = cx.core.admin().preview_provisioning(&cx.actor, &cx.realm, &client.id).await?;
+    let is_enabled = cx.realm.provisioning_of(&client.id).is_some_and(|target| target.settings.enabled);
+    let partial = "The realm is too large to compare within one request, so there may be more changes.";
+    Ok(log(client)
+        .page(&cx, "Preview", format!("A reconciliation would make these changes in {}.", title(client)))
+        .action(link(&cx, client, "Reconcile…", "reconciliation").primary().only_if(is_enabled))
+        .with_all((!preview.complete).then(|| Notice::warning(partial)))
+        .with(changes(&preview)))
+}
+
+async fn reconcile(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let (client, back) = (&view.client, page_of(&view.client));
+    let held = cx.core.admin().provisioning_status(&cx.actor, &cx.realm, &client.id).await?.held_removals;
+    let form = Form::action("Reconcile")
+        .initial(json!({"confirmedRemovals": held}))
+        .fields([
+            Field::integer("confirmedRemovals", "Confirmed removals")
+                .hint("The number of users to deactivate and groups to delete. If there are more than this and the limit, all of them wait.")
+                .required(),
+            Field::toggle("resend", "Send everything again").hint("Repairs users and groups that were changed or deleted in the application."),
+        ])
+        .cancel(cx.link("Cancel", &back));
+    let page = log(client).page(&cx, "Reconcile", format!("Bring {} up to date?", title(client)));
+    form.serve(&cx, page, async |submission| {
+        cx.core
+            .admin()
+            .reconcile_provisioning(&cx.actor, &cx.realm, &client.id, &submission.input()?)
+            .await?;
+        Ok(cx.done(&back, "The reconciliation has started."))
+    })
+    .await
+}
+
+async fn delete(cx: Context) -> Result<Reply, Error> {
+    let view = cx.client().await?;
+    let (client, back) = (&view.client, page_of(&view.client));
+    let (pending, _) = log(client).backlog(&cx).await?;
+    let form = Form::destructive("Remove provisioning")
+        .consequence("The application keeps its users and groups, and learns of no further change.")
+        .consequence(count(pending, "pending message is", "pending messages are") + " lost.")
+        .cancel(cx.link("Keep it", &back));
+    let page = log(client).page(&cx, "Remove provisioning", format!("Stop provisioning {}?", title(client)));
+    form.serve(&cx, page, async |_| {
+        cx.core.admin().delete_provisioning(&cx.actor, &cx.realm, &client.id).await?;
+        Ok(cx.done(&back, "Provisioning is removed."))
+    })
+    .await
+}

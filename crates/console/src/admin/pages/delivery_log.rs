@@ -1,0 +1,170 @@
+//! The delivery log of a webhook or a provisioned application: its messages, and resending them.
+
+use keyraft_core::admin::webhooks::{Attempt, Message, MessageState, Outbox};
+use keyraft_web::time;
+
+use super::{clients::provisioning, webhooks};
+use crate::admin::prelude::*;
+
+/// The routes below `owner`, which is also a path of the admin API.
+pub(super) fn routes(owner: &str, view: Permission, manage: Permission) -> [Route; 4] {
+    let [all, one, again, failed] =
+        ["messages", "messages/{message-id}", "messages/{message-id}/resend", "resend-failed"]
+            .map(|rest| format!("{owner}/{rest}"));
+    [
+        Route::page(&all, view, list).api([format!("GET {all}")]),
+        Route::page(&one, view, show).api([format!("GET {one}")]),
+        Route::action(&again, manage, resend).api([format!("POST {again}")]),
+        Route::action(&failed, manage, resend_failed).api([format!("POST {failed}")]),
+    ]
+}
+
+/// A delivery log and its place in the console.
+pub(super) struct Log {
+    pub(super) outbox: Outbox,
+    /// The page of its owner.
+    pub(super) path: String,
+    /// The text and path of each breadcrumb, up to that page.
+    pub(super) crumbs: Vec<(String, String)>,
+}
+
+impl Log {
+    async fn of(cx: &Context) -> Result<Self, Error> {
+        if cx.parameter("client-uuid").is_empty() {
+            return webhooks::find(cx).map(webhooks::log);
+        }
+        Ok(provisioning::log(&cx.client().await?.client))
+    }
+
+    /// A page below the owner's.
+    pub(super) fn page(&self, cx: &Context, title: &str, lede: impl Into<String>) -> Page {
+        self.crumbs.iter().fold(Page::new(title, lede), |page, (text, path)| page.crumb(cx.link(text, path)))
+    }
+
+    /// Counts the pending and the failed messages.
+    pub(super) async fn backlog(&self, cx: &Context) -> Result<(i64, i64), Error> {
+        let admin = cx.core.admin();
+        let count_in = |state| admin.count_webhook_messages(&cx.actor, &cx.realm, &self.outbox, state);
+        Ok((count_in(MessageState::Pending).await?, count_in(MessageState::Failed).await?))
+    }
+
+    fn list(&self) -> String {
+        format!("{}/messages", self.path)
+    }
+
+    pub(super) fn path_of(&self, message: &Message) -> String {
+        format!("{}/{}", self.list(), path!("{}", message.id))
+    }
+}
+
+fn state_of(message: &Message) -> Text {
+    match message.state {
+        MessageState::Pending => Text::state(State::Care, "Pending"),
+        MessageState::Delivered => Text::state(State::On, "Delivered"),
+        MessageState::Failed => Text::state(State::Failed, "Failed"),
+    }
+}
+
+pub(super) fn result_of(attempt: &Attempt) -> String {
+    let requests = Some(attempt.requests.join(", ")).filter(|text| !text.is_empty());
+    let parts = [requests, attempt.status.map(|status| format!("status {status}")), attempt.error.clone()];
+    parts.into_iter().flatten().collect::<Vec<_>>().join(": ")
+}
+
+fn row(cx: &Context, log: &Log, message: &Message) -> Row {
+    let path = log.path_of(message);
+    let resend = cx.link("Resend…", &format!("{path}/resend")).dialog();
+    Row::new(cx.link(&message.kind, &path))
+        .cell(state_of(message))
+        .cell(Text::time(message.time))
+        .cell(message.progress.attempts.last().map(result_of))
+        .action(resend.about(&format!("the message of {}", time::readable(message.time))))
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let (log, paging) = (Log::of(&cx).await?, Paging::of(&cx));
+    let state = cx.query.get("state").and_then(MessageState::from_name);
+    let range = [paging.offset(), Paging::LIMIT].map(|rows| usize::try_from(rows).unwrap_or(usize::MAX));
+    let found =
+        cx.core.admin().list_webhook_messages(&cx.actor, &cx.realm, &log.outbox, state, range.into()).await?;
+    let (found, pager) = paging.queried(&cx, found);
+    let facets = [("", "All"), ("pending", "Pending"), ("delivered", "Delivered"), ("failed", "Failed")];
+    let columns = [
+        Column::new("Type"),
+        Column::new("State"),
+        Column::secondary("Time"),
+        Column::tertiary("Last result"),
+    ];
+    let table = Table::new("Messages", columns)
+        .rows(found.iter().map(|message| row(&cx, &log, message)))
+        .empty("No message matches.");
+    let page = match log.outbox {
+        Outbox::Webhook(_) => webhooks::frame(&cx, webhooks::find(&cx)?),
+        Outbox::Provisioning(_) => log.page(&cx, "Messages", "Each changed user or group has one message."),
+    };
+    Ok(page
+        .action(cx.link("Resend failed…", &format!("{}/resend-failed", log.path)).button().dialog())
+        .with(Filters::new(&cx).facets("state", facets))
+        .with(table.pager(pager)))
+}
+
+async fn read(cx: &Context, log: &Log) -> Result<Message, Error> {
+    cx.core.admin().webhook_message(&cx.actor, &cx.realm, &log.outbox, cx.parameter("message-id")).await
+}
+
+async fn show(cx: Context) -> Result<Page, Error> {
+    let log = Log::of(&cx).await?;
+    let message = read(&cx, &log).await?;
+    let facts = Facts::new()
+        .with("Id", Text::code(&message.id))
+        .with("State", state_of(&message))
+        .with("Next attempt", message.due.map(Text::time));
+    let attempts = message.progress.attempts.iter().rev().map(|attempt| {
+        Row::new(Text::time(attempt.time))
+            .cell(result_of(attempt))
+            .cell(format!("{} ms", attempt.duration_ms))
+    });
+    let columns = [Column::new("Time"), Column::new("Result"), Column::secondary("Duration")];
+    let attempts = Table::new("List of attempts", columns).rows(attempts).empty("It has not been sent yet.");
+    let payload: Value = serde_json::from_str(&message.payload).unwrap_or_default();
+    Ok(log
+        .page(&cx, "Message", format!("{} at {}.", message.kind, time::readable(message.time)))
+        .crumb(cx.link("Messages", &log.list()))
+        .action(cx.link("Resend…", &format!("{}/resend", log.path_of(&message))).button().dialog())
+        .with(facts)
+        .with(Section::new("Attempts").with(attempts))
+        .with(Section::new("Payload").with(Code::json("the payload", &payload))))
+}
+
+async fn resend(cx: Context) -> Result<Reply, Error> {
+    let log = Log::of(&cx).await?;
+    let message = read(&cx, &log).await?;
+    let path = log.path_of(&message);
+    let form = Form::action("Resend message")
+        .consequence(match log.outbox {
+            Outbox::Webhook(_) => {
+                "It keeps its id and payload, so a receiver that has handled it may ignore it."
+            }
+            Outbox::Provisioning(_) => "Only the changes that the application has not accepted yet are sent.",
+        })
+        .cancel(cx.link("Cancel", &path));
+    form.serve(&cx, log.page(&cx, "Resend message", "Send this message again?"), async |_| {
+        cx.core.admin().resend_webhook_message(&cx.actor, &cx.realm, &log.outbox, &message.id).await?;
+        Ok(cx.done(&path, "The message is queued."))
+    })
+    .await
+}
+
+async fn resend_failed(cx: Context) -> Result<Reply, Error> {
+    let log = Log::of(&cx).await?;
+    let (path, failed) = (log.list(), log.backlog(&cx).await?.1);
+    let form = Form::action("Resend failed messages")
+        .consequence(count(failed, "message gets", "messages get") + " a new series of attempts.")
+        .cancel(cx.link("Cancel", &path));
+    form.serve(&cx, log.page(&cx, "Resend failed messages", "Send all failed messages again?"), async |_| {
+        let queued =
+            cx.core.admin().resend_failed_webhook_messages(&cx.actor, &cx.realm, &log.outbox).await?;
+        Ok(cx.done(&path, count(queued, "message is", "messages are") + " queued."))
+    })
+    .await
+}

@@ -1,0 +1,108 @@
+//! Keeps applications supplied with the users and groups that their clients admit.
+//!
+//! A message in the webhooks' outbox names only a user or group. Its sender compares the current state with what the
+//! application has received, and sends the difference. A reconciliation queues the differences that no message announces.
+//! The requests themselves belong to a [`Protocol`].
+
+pub(crate) mod connection;
+pub(crate) mod converge;
+pub(crate) mod reconcile;
+pub(crate) mod scan;
+pub(crate) mod scope;
+
+use keyraft_model::{GroupId, User};
+pub use keyraft_store::provisioning::Subject;
+use serde_json::Value;
+
+pub use self::scan::{Affected, Differences, Preview};
+use crate::{Core, Error, RealmView};
+
+/// A user or group as an application receives it, without memberships.
+#[derive(Clone, Debug)]
+pub struct Document {
+    /// The name by which the application finds it.
+    pub name: String,
+    /// Its attributes.
+    pub body: Value,
+}
+
+impl Document {
+    fn digest(&self) -> String {
+        keyraft_crypto::digest::sha256_base64url(self.body.to_string().as_bytes())
+    }
+}
+
+/// A request about one user or group. All ids are the application's.
+#[derive(Clone, Copy, Debug)]
+pub enum Call<'a> {
+    /// Looks for the one with this name.
+    Find(&'a str),
+    /// Creates it.
+    Create(&'a Document),
+    /// Sets the attributes of the one with this id, and activates a user.
+    Update(&'a str, &'a Document),
+    /// Deactivates the user, or deletes the group, with this id.
+    Remove(&'a str),
+    /// Adds the user with the second id to the group with the first.
+    AddMember(&'a str, &'a str),
+    /// Removes the user with the second id from the group with the first.
+    RemoveMember(&'a str, &'a str),
+}
+
+/// A user or group of an application.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Remote {
+    /// The application's id.
+    pub id: String,
+    /// The id that its provisioning client gave it, if the application keeps that.
+    pub external_id: Option<String>,
+}
+
+/// The meaning of a response.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Answer {
+    /// The user or group that was found or created.
+    Found(Remote),
+    /// The change is made, or was made before.
+    Done,
+    /// The application has no such user or group.
+    Missing,
+}
+
+/// The wire format of provisioning, without I/O.
+pub trait Protocol: Sync {
+    /// Describes an active user.
+    fn user(&self, realm: &RealmView, user: &User) -> Document;
+
+    /// Describes a group.
+    fn group(&self, id: &GroupId, name: &str) -> Document;
+
+    /// Builds a request, without its credentials.
+    ///
+    /// # Errors
+    /// Fails if `base_url` is not a URL.
+    fn request(
+        &self,
+        base_url: &str,
+        subject: &Subject,
+        call: Call<'_>,
+    ) -> http::Result<http::Request<Vec<u8>>>;
+
+    /// Reads a response.
+    ///
+    /// # Errors
+    /// A short reason for the delivery log.
+    fn answer(&self, subject: &Subject, call: Call<'_>, status: u16, body: &[u8]) -> Result<Answer, String>;
+}
+
+impl Core {
+    /// Sets the protocol at startup. Later calls have no effect.
+    pub fn set_provisioning_protocol(&self, protocol: &'static dyn Protocol) {
+        self.provisioning_protocol.get_or_init(|| protocol);
+    }
+}
+
+fn protocol(core: &Core) -> Result<&'static dyn Protocol, Error> {
+    let missing = || Error::Internal("this process has no provisioning protocol".to_owned());
+    core.provisioning_protocol.get().copied().ok_or_else(missing)
+}

@@ -1,0 +1,409 @@
+//! Brings an application's copy of a user or group to its current state.
+//!
+//! Before each request that changes something, the link records that the result is unknown. A sender that dies in
+//! between therefore leaves a link that makes the next one look again, even if the user has changed back.
+
+use std::{
+    sync::atomic::{AtomicBool, Ordering},
+    time::Instant,
+};
+
+use futures::future::{BoxFuture, join_all};
+use keyraft_model::{DurationMs, GroupId, UnixMs, UserId};
+use keyraft_store::{
+    Error as StoreError, Tx,
+    provisioning::{self, Link, Subject},
+    webhook_messages::Message,
+};
+use tokio::sync::{Mutex, OnceCell, Semaphore};
+
+use super::{
+    Answer, Call, Document, Remote,
+    connection::Connection,
+    scope::{Scope, Wanted, invalidate},
+};
+use crate::{
+    Error, UserRecord,
+    services::webhooks::{
+        delivery::{Handled, ProvisioningBatch},
+        request::Outcome,
+    },
+};
+
+/// The time after which a removal that may not be sent yet is looked at again.
+const POSTPONEMENT: DurationMs = DurationMs::from_secs(60);
+/// The number of requests that an attempt's summary names.
+const SUMMARIZED: usize = 8;
+const VANISHED: &str = "the application has deleted the user or group";
+
+/// The state that the messages of one batch share.
+struct Shared<'a> {
+    scope: Scope<'a>,
+    connections: &'a Semaphore,
+    users: Vec<UserRecord>,
+    now: UnixMs,
+    /// Held during requests about groups, so that two members do not both create their group.
+    groups: Mutex<()>,
+    /// Whether a response has asked for a pause. No request follows it.
+    is_paused: AtomicBool,
+    rules: OnceCell<String>,
+}
+
+/// The reason why a message is not finished.
+enum Stop {
+    /// A request failed.
+    Failed(Outcome),
+    /// The application's answers do not allow the change.
+    Refused(&'static str),
+    /// The message waits for this long, without a failure.
+    Postponed(DurationMs),
+    Internal(Error),
+}
+
+impl From<Error> for Stop {
+    fn from(error: Error) -> Self {
+        Self::Internal(error)
+    }
+}
+
+impl From<StoreError> for Stop {
+    fn from(error: StoreError) -> Self {
+        Self::Internal(error.into())
+    }
+}
+
+/// Handles due messages concurrently. Each subject has only one message, so its requests are in order.
+pub(crate) fn send(batch: ProvisioningBatch<'_>) -> BoxFuture<'_, Result<Vec<Handled>, Error>> {
+    Box::pin(async move {
+        let ProvisioningBatch { core, realm, target, messages, connections, now } = batch;
+        let connection = connections.acquire().await;
+        let scope = Scope::load(core, realm, target).await?;
+        let ids: Vec<UserId> = messages.iter().filter_map(|it| Subject::from_key(&it.id)?.user()).collect();
+        let users = scope.users(&ids).await?;
+        drop(connection);
+        let (groups, is_paused, rules) = Default::default();
+        let shared = Shared { scope, connections, users, now, groups, is_paused, rules };
+        let attempts: Vec<_> = messages.iter().map(|message| handle(&shared, message)).collect();
+        Ok(join_all(attempts).await)
+    })
+}
+
+async fn handle(shared: &Shared<'_>, message: &Message) -> Handled {
+    let Some(subject) = Subject::from_key(&message.id) else { return Handled::Unneeded };
+    let (start, now) = (Instant::now(), shared.now);
+    let mut sender = Sender { shared, scope: &shared.scope, requests: Vec::new(), last: None };
+    let result = match &subject {
+        Subject::User(id) => Box::pin(sender.user(id)).await,
+        Subject::Group(id) => Box::pin(sender.group(id)).await,
+    };
+    let mut outcome = match (result, sender.last) {
+        (Ok(()), None) => return Handled::Unneeded,
+        (Ok(()), Some(last)) => Outcome { is_accepted: true, ..last },
+        (Err(Stop::Postponed(time)), _) => return Handled::Postponed(now.plus(time)),
+        (Err(Stop::Failed(last)), _) => Outcome { is_accepted: false, ..last },
+        (Err(Stop::Refused(reason)), _) => Outcome::unsent(now, reason.to_owned()),
+        (Err(Stop::Internal(error)), _) => {
+            tracing::warn!(error = crate::error::chain(&error), id = message.id, "provisioning failed");
+            Outcome::unsent(now, "internal error; see the server's log".to_owned())
+        }
+    };
+    outcome.attempt.time = now;
+    outcome.attempt.duration_ms = i64::try_from(start.elapsed().as_millis()).unwrap_or(i64::MAX);
+    outcome.attempt.requests = sender.requests;
+    Handled::Attempted(outcome)
+}
+
+/// A subject with its link.
+struct Entry {
+    subject: Subject,
+    link: Link,
+}
+
+/// One attempt at one message.
+struct Sender<'a> {
+    shared: &'a Shared<'a>,
+    scope: &'a Scope<'a>,
+    /// The first requests, for the delivery log.
+    requests: Vec<String>,
+    last: Option<Outcome>,
+}
+
+impl Sender<'_> {
+    async fn user(&mut self, id: &UserId) -> Result<(), Stop> {
+        let record = self.shared.users.iter().find(|record| record.user.id == *id);
+        let mut user = self.load(Subject::User(id.clone())).await?;
+        let wanted = self.scope.wanted_user(record).await?;
+        let member = record.filter(|_| matches!(wanted, Wanted::Present(_)));
+        // Neither a refused attribute nor a refused group may keep the user in a group that they have left.
+        let mut result = self.apply(&mut user, &wanted).await;
+        if user.link.remote_id.is_empty() || !may_continue(&result) {
+            return result;
+        }
+        let mut groups: Vec<_> =
+            self.scope.groups_to_leave(&user.link, member).into_iter().map(|id| (id, false)).collect();
+        groups.extend(member.into_iter().flat_map(|it| &it.groups).map(|id| (id.clone(), true)));
+        for (group, is_member) in groups {
+            let next = Box::pin(self.set_membership(&mut user, &group, is_member)).await;
+            if !may_continue(&next) {
+                return next;
+            }
+            result = result.and(next);
+        }
+        result?;
+        if record.is_none() {
+            self.unlink(&mut user).await?;
+        }
+        Ok(())
+    }
+
+    async fn group(&mut self, id: &GroupId) -> Result<(), Stop> {
+        let _groups = self.shared.groups.lock().await;
+        let mut group = self.load(Subject::Group(id.clone())).await?;
+        let wanted = self.scope.wanted_group(id).await?;
+        self.apply(&mut group, &wanted).await
+    }
+
+    async fn set_membership(&mut self, user: &mut Entry, id: &GroupId, is_member: bool) -> Result<(), Stop> {
+        let wanted = self.scope.wanted_group(id).await?;
+        if is_member && !matches!(wanted, Wanted::Present(_)) {
+            return Ok(());
+        }
+        let _groups = self.shared.groups.lock().await;
+        let mut group = self.load(Subject::Group(id.clone())).await?;
+        if is_member && group.link.remote_id.is_empty() {
+            self.apply(&mut group, &wanted).await?;
+        }
+        let remote_id = group.link.remote_id.clone();
+        if is_member && user.link.groups.get(id) == Some(&remote_id) {
+            return Ok(());
+        }
+        if !remote_id.is_empty() {
+            user.link.groups.insert(id.clone(), String::new());
+            self.save(user).await?;
+            let member = &user.link.remote_id;
+            let call = if is_member {
+                Call::AddMember(&remote_id, member)
+            } else {
+                Call::RemoveMember(&remote_id, member)
+            };
+            if !self.change(&mut group, call).await? && is_member {
+                return Err(Stop::Refused(VANISHED));
+            }
+        }
+        if is_member {
+            user.link.groups.insert(id.clone(), remote_id);
+        } else {
+            user.link.groups.remove(id);
+        }
+        self.save(user).await
+    }
+
+    async fn apply(&mut self, entry: &mut Entry, wanted: &Wanted) -> Result<(), Stop> {
+        match wanted {
+            Wanted::Present(document) if entry.link.digest != document.digest() => {
+                Box::pin(self.put(entry, document)).await
+            }
+            Wanted::Inactive | Wanted::Excluded if entry.link.active => {
+                if matches!(wanted, Wanted::Excluded) && !self.may_remove().await? {
+                    return Err(Stop::Postponed(POSTPONEMENT));
+                }
+                Box::pin(self.remove(entry)).await
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether a reconciliation has counted the removals of the current rules, and let them pass.
+    async fn may_remove(&self) -> Result<bool, Error> {
+        let state = &self.scope.state;
+        Ok(state.may_remove
+            && *self.shared.rules.get_or_try_init(|| self.scope.rules()).await? == state.rules)
+    }
+
+    async fn put(&mut self, entry: &mut Entry, document: &Document) -> Result<(), Stop> {
+        self.recover(entry).await?;
+        if entry.link.remote_id.is_empty() || !self.update(entry, document).await? {
+            entry.link = Link { name: document.name.clone(), active: true, ..Link::default() };
+            match self.find(entry).await? {
+                Some(remote) => self.adopt(entry, remote, document).await?,
+                None => self.create(entry, document).await?,
+            }
+        }
+        (entry.link.name, entry.link.digest) = (document.name.clone(), document.digest());
+        self.save(entry).await
+    }
+
+    async fn create(&mut self, entry: &mut Entry, document: &Document) -> Result<(), Stop> {
+        self.save(entry).await?;
+        match self.call(entry, Call::Create(document)).await {
+            Ok(Answer::Found(remote)) => entry.link.remote_id = remote.id,
+            Ok(_) => return Err(Stop::Refused(VANISHED)),
+            Err(Stop::Failed(outcome)) if matches!(outcome.attempt.status, Some(400..500)) => {
+                // Nothing was created, so an account that appears under this name is somebody else's.
+                self.unlink(entry).await?;
+                return Err(Stop::Failed(outcome));
+            }
+            Err(stop) => return Err(stop),
+        }
+        Ok(())
+    }
+
+    async fn adopt(&mut self, entry: &mut Entry, remote: Remote, document: &Document) -> Result<(), Stop> {
+        // Prevents account takeover by a user who chooses the name of an account in the application.
+        if !self.scope.settings.adopt && remote.external_id.as_deref() != Some(entry.subject.id()) {
+            return Err(Stop::Refused("the application already has this name, and adoption is off"));
+        }
+        if self.is_taken(entry, &remote).await? {
+            return Err(Stop::Refused(
+                "the application has this name for another user or group of this realm",
+            ));
+        }
+        entry.link.remote_id = remote.id;
+        if self.update(entry, document).await? { Ok(()) } else { Err(Stop::Refused(VANISHED)) }
+    }
+
+    async fn update(&mut self, entry: &mut Entry, document: &Document) -> Result<bool, Stop> {
+        (entry.link.active, entry.link.digest) = (true, String::new());
+        self.save(entry).await?;
+        let id = entry.link.remote_id.clone();
+        self.change(entry, Call::Update(&id, document)).await
+    }
+
+    async fn remove(&mut self, entry: &mut Entry) -> Result<(), Stop> {
+        self.recover(entry).await?;
+        let id = entry.link.remote_id.clone();
+        if id.is_empty() {
+            return Ok(());
+        }
+        entry.link.digest.clear();
+        self.save(entry).await?;
+        self.change(entry, Call::Remove(&id)).await?;
+        entry.link.active = false;
+        match entry.subject {
+            Subject::User(_) => self.save(entry).await,
+            Subject::Group(_) => self.unlink(entry).await,
+        }
+    }
+
+    /// Finds out whether a creation whose response was lost took effect.
+    async fn recover(&mut self, entry: &mut Entry) -> Result<(), Stop> {
+        if entry.link.name.is_empty() || !entry.link.remote_id.is_empty() {
+            return Ok(());
+        }
+        if let Some(remote) = self.find(entry).await?
+            && remote.external_id.as_deref().is_none_or(|id| id == entry.subject.id())
+            && !self.is_taken(entry, &remote).await?
+        {
+            entry.link.remote_id = remote.id;
+            return Ok(());
+        }
+        self.unlink(entry).await
+    }
+
+    /// Changes a linked copy. Returns `false` and drops the link if the application has deleted it.
+    async fn change(&mut self, entry: &mut Entry, call: Call<'_>) -> Result<bool, Stop> {
+        if self.call(entry, call).await? != Answer::Missing {
+            return Ok(true);
+        }
+        // A proxy's 404 during a deployment must not pass for a completed removal.
+        if self.find(entry).await?.is_some_and(|remote| remote.id == entry.link.remote_id) {
+            let is_done = matches!(call, Call::RemoveMember(..));
+            return if is_done {
+                Ok(true)
+            } else {
+                Err(Stop::Refused("the application answered 404 for an id that it lists"))
+            };
+        }
+        self.unlink(entry).await?;
+        if matches!(entry.subject, Subject::Group(_)) {
+            // Its other members must join the group that replaces it.
+            let queue = &self.scope.queue;
+            self.scope
+                .core
+                .write(async |tx: Tx| provisioning::request_reconciliation(&tx, queue).await)
+                .await?;
+        }
+        Ok(false)
+    }
+
+    async fn find(&mut self, entry: &Entry) -> Result<Option<Remote>, Stop> {
+        let answer = self.call(entry, Call::Find(&entry.link.name)).await?;
+        Ok(if let Answer::Found(remote) = answer { Some(remote) } else { None })
+    }
+
+    async fn call(&mut self, entry: &Entry, call: Call<'_>) -> Result<Answer, Stop> {
+        let Scope { core, realm, settings, .. } = *self.scope;
+        if self.shared.is_paused.load(Ordering::Relaxed) || !core.job_lease.is_held() {
+            return Err(Stop::Postponed(DurationMs(0)));
+        }
+        if self.requests.len() < SUMMARIZED {
+            self.requests.push(summary(entry, call));
+        }
+        let (outcome, answer) =
+            Box::pin(Connection { core, realm, settings }.send(&entry.subject, call)).await?;
+        if outcome.pauses_until().is_some() {
+            self.shared.is_paused.store(true, Ordering::Relaxed);
+        }
+        let Some(answer) = answer else { return Err(Stop::Failed(outcome)) };
+        self.last = Some(outcome);
+        Ok(answer)
+    }
+
+    async fn is_taken(&self, entry: &Entry, remote: &Remote) -> Result<bool, Error> {
+        let _connection = self.shared.connections.acquire().await;
+        let linked = provisioning::linked_to(&self.scope.core.store, &self.scope.queue, &remote.id).await?;
+        Ok(linked.iter().any(|other| other.kind() == entry.subject.kind() && *other != entry.subject))
+    }
+
+    async fn load(&self, subject: Subject) -> Result<Entry, Error> {
+        let _connection = self.shared.connections.acquire().await;
+        Ok(Entry { link: self.scope.link(&subject).await?, subject })
+    }
+
+    async fn unlink(&self, entry: &mut Entry) -> Result<(), Stop> {
+        entry.link = Link::default();
+        self.save(entry).await
+    }
+
+    async fn save(&self, entry: &Entry) -> Result<(), Stop> {
+        let (core, queue, subject) = (self.scope.core, &self.scope.queue, &entry.subject);
+        let mut link = Link { generation: self.scope.state.generation, ..entry.link.clone() };
+        let _connection = self.shared.connections.acquire().await;
+        if core.job_lease.is_held() {
+            return Ok(provisioning::put_link(&core.store, queue, subject, &link).await?);
+        }
+        // The last request may have overtaken those of the lease's next holder, who must therefore send again.
+        let mut stored = self.scope.link(subject).await?;
+        if !stored.remote_id.is_empty() {
+            stored.groups.append(&mut link.groups);
+            link = stored;
+        }
+        invalidate(&mut link);
+        provisioning::put_link(&core.store, queue, subject, &Link { active: true, ..link }).await?;
+        let (subjects, now) = (std::slice::from_ref(subject), self.shared.now);
+        core.write(async |tx: Tx| provisioning::enqueue(&tx, queue, subjects, now).await).await?;
+        Err(Stop::Postponed(DurationMs(0)))
+    }
+}
+
+/// Whether a result concerns only its own request, so that a user's other requests are still worth sending.
+fn may_continue(result: &Result<(), Stop>) -> bool {
+    match result {
+        Ok(()) | Err(Stop::Refused(_)) => true,
+        Err(Stop::Failed(outcome)) => outcome.attempt.status.is_some() && outcome.pauses_until().is_none(),
+        Err(_) => false,
+    }
+}
+
+fn summary(entry: &Entry, call: Call<'_>) -> String {
+    let verb = match (call, &entry.subject) {
+        (Call::Find(_), _) => "find",
+        (Call::Create(_), _) => "create",
+        (Call::Update(..), _) => "update",
+        (Call::Remove(_), Subject::User(_)) => "deactivate",
+        (Call::Remove(_), Subject::Group(_)) => "delete",
+        (Call::AddMember(..), _) => "join",
+        (Call::RemoveMember(..), _) => "leave",
+    };
+    format!("{verb} {}", entry.link.name)
+}

@@ -1,0 +1,195 @@
+//! The job that reconciles each target: after a change of its rules, on request, and daily.
+//!
+//! A run counts its removals before it queues anything. Its position is stored with each page's messages, so another
+//! node continues it.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use keyraft_model::{ComponentId, DurationMs, UnixMs};
+use keyraft_store::{
+    Error as StoreError, Tx, clients, components,
+    provisioning::{self, Phase, Reconciliation, Subject},
+    webhook_messages::{self, Queue, State},
+};
+
+use super::{scan::Action, scope::Scope};
+use crate::{
+    Core, Error,
+    realm::provisioning::Target,
+    services::{jobs::Job, webhooks::retention},
+};
+
+/// The time between two runs.
+const INTERVAL: DurationMs = DurationMs::from_secs(86_400);
+/// The time after which removals that wait for a confirmation are counted again.
+const RECOUNT: DurationMs = DurationMs::from_secs(900);
+/// The time that one target gets in a round.
+const TURN: Duration = Duration::from_millis(500);
+/// The number of due messages at which a run waits, so that a deactivation never queues behind a whole realm.
+const BACKLOG: u16 = 500;
+
+pub(crate) fn job() -> Job {
+    Job {
+        name: "provisioning",
+        every: Duration::from_secs(1),
+        hurries: false,
+        round: Arc::new(|core| Box::pin(run(core))),
+    }
+}
+
+/// Starts a run from its beginning. Permission to remove, and a confirmation, hold only for the rules that they were given for.
+pub(crate) fn restart(state: &mut Reconciliation, rules: &str, confirmed: u32, now: UnixMs) {
+    if state.rules != rules {
+        (state.rules, state.may_remove, state.held) = (rules.to_owned(), false, 0);
+    }
+    (state.phase, state.after, state.removals) = (Phase::Count, String::new(), 0);
+    (state.confirmed, state.due) = (confirmed, now.plus(INTERVAL));
+}
+
+/// Ends the current phase.
+fn advance(state: &mut Reconciliation, removal_limit: u32, now: UnixMs) {
+    state.after.clear();
+    state.phase = match state.phase {
+        Phase::Count => {
+            state.may_remove = state.removals <= removal_limit.max(state.confirmed);
+            state.held = 0;
+            if !state.may_remove {
+                (state.held, state.due) = (state.removals, state.due.min(now.plus(RECOUNT)));
+            }
+            Phase::Links
+        }
+        Phase::Links => Phase::Groups,
+        Phase::Groups => Phase::Users,
+        Phase::Users | Phase::Idle => {
+            state.finished = Some(now);
+            Phase::Idle
+        }
+    };
+}
+
+async fn run(core: Core) -> Result<(), Error> {
+    let mut outcome = Ok(());
+    for queue in provisioning::targets(&core.store).await? {
+        // A target that fails in every round must not block the targets after it.
+        let result = Box::pin(take_turn(&core, &queue)).await;
+        outcome = outcome.and(result);
+    }
+    outcome
+}
+
+async fn take_turn(core: &Core, queue: &Queue) -> Result<(), Error> {
+    let start = Instant::now();
+    while core.job_lease.is_held() && start.elapsed() < TURN {
+        let Some(realm) = core.realm_unless_closed(&queue.realm).await? else { break };
+        let Some(target) = realm.provisioning.iter().find(|it| it.id == queue.endpoint) else { break };
+        if core.client_by_id(&realm, &target.client).await?.is_none() {
+            return delete_orphan(core, queue, target).await;
+        }
+        if !target.settings.enabled || !step(&Scope::load(core, &realm, target).await?).await? {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Deletes the target of a deleted client.
+async fn delete_orphan(core: &Core, queue: &Queue, target: &Target) -> Result<(), Error> {
+    let id = &ComponentId::from(target.id.as_str());
+    let written = core.write(async |tx: Tx| {
+        if clients::find(&tx, &queue.realm, &target.client).await?.is_none() {
+            components::delete_without_children(&tx, &queue.realm, id).await?;
+        }
+        Ok::<_, StoreError>(())
+    });
+    Ok(written.await?)
+}
+
+/// Handles one page, and returns whether there was anything to do.
+async fn step(scope: &Scope<'_>) -> Result<bool, Error> {
+    let now = scope.core.cluster.view().await?.now();
+    let mut state = Reconciliation { versions: scope.versions(), ..scope.state.clone() };
+    let is_due = state.phase == Phase::Idle && state.due <= now;
+    if is_due || state.versions != scope.state.versions {
+        let rules = scope.rules().await?;
+        if is_due || rules != state.rules {
+            restart(&mut state, &rules, 0, now);
+        }
+    }
+    let (is_counting, mut subjects) = (state.phase == Phase::Count, Vec::new());
+    if is_counting || state.phase != Phase::Idle && has_capacity(scope, now).await? {
+        let (differences, last) = scope.page(state.phase, &state.after).await?;
+        for difference in differences {
+            let is_removal = difference.action == Action::Remove;
+            if is_counting {
+                state.removals += u32::from(is_removal);
+            } else if state.may_remove || !is_removal {
+                subjects.push(difference.subject);
+            }
+        }
+        match last {
+            Some(last) => state.after = last,
+            None => advance(&mut state, scope.settings.removal_limit, now),
+        }
+    }
+    if state == scope.state {
+        return Ok(false);
+    }
+    store(scope, &state, &subjects, now).await?;
+    if is_counting && state.phase != Phase::Count && state.held > 0 {
+        metrics::counter!("keyraft_provisioning_holds_total").increment(1);
+        let (realm, client) = (scope.realm.name.as_str(), scope.client.client.client_id.as_str());
+        tracing::warn!(
+            realm,
+            client,
+            removals = state.held,
+            "provisioning removals exceed the limit and need a confirmation"
+        );
+    }
+    Ok(true)
+}
+
+async fn has_capacity(scope: &Scope<'_>, now: UnixMs) -> Result<bool, Error> {
+    let (db, most) = (&scope.core.store, retention::kept(State::Pending) / 2);
+    let due = webhook_messages::due(db, &scope.queue, (UnixMs(0), now), BACKLOG.into()).await?;
+    Ok(due.len() < usize::from(BACKLOG)
+        && webhook_messages::count(db, &scope.queue, State::Pending, most).await? < most)
+}
+
+/// Stores the result of a step, unless an administrator or another node has changed the state since it was read.
+async fn store(
+    scope: &Scope<'_>,
+    state: &Reconciliation,
+    subjects: &[Subject],
+    now: UnixMs,
+) -> Result<(), Error> {
+    let (queue, read) = (&scope.queue, &scope.state);
+    let written = scope.core.write(async |tx: Tx| {
+        if provisioning::reconciliation(&tx, queue).await? == *read {
+            provisioning::put_reconciliation(&tx, queue, state).await?;
+            provisioning::enqueue(&tx, queue, subjects, now).await?;
+        }
+        Ok::<_, StoreError>(())
+    });
+    Ok(written.await?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn provisioning_holds_removals_beyond_both_the_limit_and_the_confirmation() {
+        for (removals, limit, confirmed, held) in
+            [(0, 0, 0, 0), (10, 10, 0, 0), (11, 10, 0, 11), (11, 10, 11, 0), (12, 10, 11, 12)]
+        {
+            let mut state = Reconciliation { removals, confirmed, ..Reconciliation::default() };
+
+            advance(&mut state, limit, UnixMs(0));
+
+            assert_eq!((state.held, state.may_remove), (held, held == 0), "{removals} {limit} {confirmed}");
+        }
+    }
+}

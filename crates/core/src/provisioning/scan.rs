@@ -1,0 +1,202 @@
+//! Compares the realm with a target's links, page by page. It sends no request.
+
+use std::{
+    collections::HashMap,
+    time::{Duration, Instant},
+};
+
+use keyraft_model::{GroupId, UserId};
+use keyraft_store::provisioning::{self, Link, Phase, Subject};
+use serde::Serialize;
+
+use super::scope::{Scope, Wanted};
+use crate::{Error, UserRecord};
+
+/// The number of users or groups in a page.
+const PAGE: u16 = 256;
+/// The time after which a preview reads no further page.
+const PREVIEW_TIME: Duration = Duration::from_secs(10);
+/// The number of names that a preview lists for each action.
+const LISTED: usize = 50;
+
+/// The effect of a reconciliation on a user or group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Action {
+    Create,
+    Update,
+    Remove,
+}
+
+pub(super) struct Difference {
+    pub(super) subject: Subject,
+    pub(super) action: Action,
+    name: String,
+}
+
+/// The differences in a page, and its last key; `None` after the last page.
+pub(super) type Page = (Vec<Difference>, Option<String>);
+
+/// The users or groups with the same difference.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Affected {
+    /// Their number.
+    pub count: u32,
+    /// The names of the first ones.
+    pub names: Vec<String>,
+}
+
+/// The differences among users, or among groups.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Differences {
+    /// Those to create or adopt.
+    pub create: Affected,
+    /// Those whose attributes or memberships differ.
+    pub update: Affected,
+    /// The users to deactivate, or the groups to delete.
+    pub remove: Affected,
+}
+
+/// The changes that a reconciliation would make.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct Preview {
+    /// The changes of users.
+    pub users: Differences,
+    /// The changes of groups.
+    pub groups: Differences,
+    /// Whether the whole realm was compared in time. Otherwise the counts are lower bounds.
+    pub complete: bool,
+}
+
+impl Preview {
+    fn add(&mut self, difference: Difference) {
+        let of_kind = match difference.subject {
+            Subject::User(_) => &mut self.users,
+            Subject::Group(_) => &mut self.groups,
+        };
+        let affected = match difference.action {
+            Action::Create => &mut of_kind.create,
+            Action::Update => &mut of_kind.update,
+            Action::Remove => &mut of_kind.remove,
+        };
+        affected.count += 1;
+        if affected.names.len() < LISTED {
+            affected.names.push(difference.name);
+        }
+    }
+}
+
+fn compare(subject: Subject, wanted: Wanted, link: Link, differs_otherwise: bool) -> Option<Difference> {
+    let (action, name) = match wanted {
+        Wanted::Present(document) if link.remote_id.is_empty() => (Action::Create, document.name),
+        Wanted::Present(document) if differs_otherwise || link.digest != document.digest() => {
+            (Action::Update, document.name)
+        }
+        Wanted::Inactive | Wanted::Excluded if link.active => (Action::Remove, link.name),
+        Wanted::Inactive | Wanted::Excluded if differs_otherwise => (Action::Update, link.name),
+        _ => return None,
+    };
+    Some(Difference { subject, action, name })
+}
+
+impl Scope<'_> {
+    pub(crate) async fn preview(&self) -> Result<Preview, Error> {
+        let (start, mut preview) = (Instant::now(), Preview::default());
+        for phase in [Phase::Links, Phase::Groups, Phase::Users] {
+            let mut next = Some(String::new());
+            while let Some(after) = next {
+                if start.elapsed() > PREVIEW_TIME {
+                    return Ok(preview);
+                }
+                let (differences, last) = self.page(phase, &after).await?;
+                for difference in differences {
+                    preview.add(difference);
+                }
+                next = last;
+            }
+        }
+        Ok(Preview { complete: true, ..preview })
+    }
+
+    pub(super) async fn page(&self, phase: Phase, after: &str) -> Result<Page, Error> {
+        match phase {
+            Phase::Count | Phase::Links => Box::pin(self.linked(after)).await,
+            Phase::Groups if self.settings.groups => Box::pin(self.new_groups(after)).await,
+            Phase::Users => Box::pin(self.new_users(after)).await,
+            Phase::Groups | Phase::Idle => Ok(Page::default()),
+        }
+    }
+
+    async fn linked(&self, after: &str) -> Result<Page, Error> {
+        let links = provisioning::links_after(&self.core.store, &self.queue, after, PAGE.into()).await?;
+        let last = links.last().map(|(subject, _)| subject.key());
+        let ids: Vec<UserId> = links.iter().filter_map(|(subject, _)| subject.user()).collect();
+        let records = self.users(&ids).await?;
+        let (mut found, mut remote_ids) = (Vec::new(), HashMap::new());
+        for (subject, link) in links {
+            let link = self.in_generation(link);
+            let (wanted, differs_otherwise) = match &subject {
+                Subject::Group(id) => (self.wanted_group(id).await?, false),
+                Subject::User(id) => {
+                    let record = records.iter().find(|record| record.user.id == *id);
+                    let wanted = self.wanted_user(record).await?;
+                    let member = record.filter(|_| matches!(wanted, Wanted::Present(_)));
+                    // The link of a deleted user must go, even if they are deactivated already.
+                    (wanted, record.is_none() || self.has_other_groups(&link, member, &mut remote_ids).await?)
+                }
+            };
+            found.extend(compare(subject, wanted, link, differs_otherwise));
+        }
+        Ok((found, last))
+    }
+
+    /// Whether a user must join or leave a group. `remote_ids` caches the groups, with `None` for one that is not sent.
+    async fn has_other_groups(
+        &self,
+        link: &Link,
+        member: Option<&UserRecord>,
+        remote_ids: &mut HashMap<GroupId, Option<String>>,
+    ) -> Result<bool, Error> {
+        for id in member.map(|record| record.groups.as_slice()).unwrap_or_default() {
+            if !remote_ids.contains_key(id) {
+                let remote_id = match self.wanted_group(id).await? {
+                    Wanted::Present(_) => Some(self.link(&Subject::Group(id.clone())).await?.remote_id),
+                    _ => None,
+                };
+                remote_ids.insert(id.clone(), remote_id);
+            }
+            if remote_ids[id]
+                .as_ref()
+                .is_some_and(|remote| remote.is_empty() || link.groups.get(id) != Some(remote))
+            {
+                return Ok(true);
+            }
+        }
+        Ok(!self.groups_to_leave(link, member).is_empty())
+    }
+
+    async fn new_groups(&self, after: &str) -> Result<Page, Error> {
+        let mut ids: Vec<_> =
+            self.realm.groups.iter().map(|group| &group.id).filter(|id| id.as_str() > after).collect();
+        ids.sort_unstable();
+        ids.truncate(PAGE.into());
+        let (mut found, last) = (Vec::new(), ids.last().map(ToString::to_string));
+        for id in ids {
+            let (subject, wanted) = (Subject::Group(id.clone()), self.wanted_group(id).await?);
+            if matches!(wanted, Wanted::Present(_)) && self.link(&subject).await?.name.is_empty() {
+                found.extend(compare(subject, wanted, Link::default(), false));
+            }
+        }
+        Ok((found, last))
+    }
+
+    async fn new_users(&self, after: &str) -> Result<Page, Error> {
+        let users = provisioning::users_after(&self.core.store, &self.queue, after, PAGE.into()).await?;
+        let (mut found, last) = (Vec::new(), users.last().map(|(id, _)| id.to_string()));
+        let ids: Vec<_> = users.into_iter().filter(|(_, is_linked)| !is_linked).map(|(id, _)| id).collect();
+        for record in self.users(&ids).await? {
+            let wanted = self.wanted_user(Some(&record)).await?;
+            found.extend(compare(Subject::User(record.user.id), wanted, Link::default(), false));
+        }
+        Ok((found, last))
+    }
+}

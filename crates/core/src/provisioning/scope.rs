@@ -1,0 +1,156 @@
+//! Decides which users, groups and memberships an application should have.
+
+use std::sync::Arc;
+
+use keyraft_crypto::digest;
+use keyraft_model::{EntityKind, GroupId, UserId};
+use keyraft_store::{
+    provisioning::{self, Link, Reconciliation, Subject},
+    users::holdings,
+    webhook_messages::Queue,
+};
+use serde_json::json;
+
+use super::{Document, Protocol};
+use crate::{
+    ClientView, Core, Error, RealmView, UserRecord,
+    auth::client_access::is_restricted,
+    realm::provisioning::{Settings, Target},
+};
+
+/// A target with its realm, client and reconciliation, as of one moment.
+pub(crate) struct Scope<'a> {
+    pub(super) core: &'a Core,
+    pub(super) realm: &'a RealmView,
+    pub(super) client: Arc<ClientView>,
+    pub(super) settings: &'a Settings,
+    pub(super) queue: Queue,
+    pub(crate) state: Reconciliation,
+    pub(super) protocol: &'static dyn Protocol,
+}
+
+/// The state that a user or group should have in the application.
+pub(super) enum Wanted {
+    Present(Document),
+    /// The user is disabled or deleted.
+    Inactive,
+    /// The client does not admit it, or the group is deleted. One change can cause this for many.
+    Excluded,
+    /// The target receives no groups.
+    Untouched,
+}
+
+/// Marks a copy as unknown, so that all of it is sent again.
+pub(super) fn invalidate(link: &mut Link) {
+    link.digest.clear();
+    link.groups.values_mut().for_each(String::clear);
+}
+
+impl<'a> Scope<'a> {
+    /// Fails with [`Error::NotFound`] if the client is deleted.
+    pub(crate) async fn load(
+        core: &'a Core,
+        realm: &'a RealmView,
+        target: &'a Target,
+    ) -> Result<Self, Error> {
+        let client =
+            core.client_by_id(realm, &target.client).await?.ok_or(Error::NotFound(EntityKind::Client))?;
+        let queue = target.queue(realm);
+        let state = provisioning::reconciliation(&core.store, &queue).await?;
+        Ok(Self {
+            core,
+            realm,
+            client,
+            settings: &target.settings,
+            queue,
+            state,
+            protocol: super::protocol(core)?,
+        })
+    }
+
+    /// The versions of the realm and the client. [`Self::rules`] changes only with them.
+    pub(crate) fn versions(&self) -> (i64, i64) {
+        (self.realm.ver, self.client.ver)
+    }
+
+    /// Reads users from the database. A cache may still lack a change whose message is already due.
+    pub(super) async fn users(&self, ids: &[UserId]) -> Result<Vec<UserRecord>, Error> {
+        let of = &self.realm.id;
+        Ok(self.core.store.read(async |tx| holdings::records_by_id(&tx, of, ids).await).await?)
+    }
+
+    pub(super) async fn link(&self, subject: &Subject) -> Result<Link, Error> {
+        Ok(self.in_generation(provisioning::link(&self.core.store, &self.queue, subject).await?))
+    }
+
+    /// Invalidates a link that was written before an administrator had everything sent again.
+    pub(super) fn in_generation(&self, mut link: Link) -> Link {
+        if link.generation != self.state.generation {
+            invalidate(&mut link);
+        }
+        link
+    }
+
+    async fn admits(&self, user: &UserRecord) -> Result<bool, Error> {
+        Ok(self.core.check_client_access(self.realm, &self.client.client, user).await?.is_ok())
+    }
+
+    /// Whether being a member of a group is enough to be admitted.
+    async fn admits_members(&self, id: &GroupId) -> Result<bool, Error> {
+        let member = UserRecord { groups: vec![id.clone()], ..UserRecord::default() };
+        Ok(self.realm.groups.find(id).is_some() && self.admits(&member).await?)
+    }
+
+    pub(super) async fn wanted_user(&self, record: Option<&UserRecord>) -> Result<Wanted, Error> {
+        let person = record.filter(|it| it.user.enabled && it.user.service_account_client.is_none());
+        let Some(record) = person else { return Ok(Wanted::Inactive) };
+        if !self.admits(record).await? {
+            return Ok(Wanted::Excluded);
+        }
+        Ok(Wanted::Present(self.protocol.user(self.realm, &record.user)))
+    }
+
+    pub(super) async fn wanted_group(&self, id: &GroupId) -> Result<Wanted, Error> {
+        if !self.settings.groups {
+            return Ok(Wanted::Untouched);
+        }
+        if !self.admits_members(id).await? {
+            return Ok(Wanted::Excluded);
+        }
+        let path = self.realm.groups.path(id);
+        Ok(Wanted::Present(self.protocol.group(id, path.strip_prefix('/').unwrap_or(&path))))
+    }
+
+    /// Returns the groups that a user must leave in the application; all of them without a record.
+    ///
+    /// A deleted or excluded group keeps its members, because its own removal may wait for a confirmation.
+    pub(super) fn groups_to_leave(&self, link: &Link, record: Option<&UserRecord>) -> Vec<GroupId> {
+        let has_left = |id: &GroupId| {
+            record.is_none_or(|it| !it.groups.contains(id) && self.realm.groups.find(id).is_some())
+        };
+        link.groups.keys().filter(|id| self.settings.groups && has_left(id)).cloned().collect()
+    }
+
+    /// Returns a digest of everything that affects many users without changing any of them.
+    pub(crate) async fn rules(&self) -> Result<String, Error> {
+        let is_restricted = is_restricted(&self.client.client);
+        let mut admitting = Vec::new();
+        if is_restricted {
+            for role in self.realm.roles.iter() {
+                if self.admits(&UserRecord { roles: vec![role.id.clone()], ..UserRecord::default() }).await? {
+                    admitting.push((role.id.as_str(), String::new()));
+                }
+            }
+        }
+        if is_restricted || self.settings.groups {
+            for group in self.realm.groups.iter() {
+                if self.admits_members(&group.id).await? {
+                    admitting.push((group.id.as_str(), self.realm.groups.path(&group.id)));
+                }
+            }
+        }
+        admitting.sort_unstable();
+        let rules = json!([is_restricted, self.settings.groups, admitting, self.realm.profile().attributes]);
+        Ok(digest::sha256_base64url(rules.to_string().as_bytes()))
+    }
+}

@@ -1,0 +1,296 @@
+//! Stores what applications have received of a realm's users and groups, and queues those that changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use keyraft_model::{Component, GroupId, RealmId, UnixMs, UserId};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::{
+    Db, Error, Source, Tx, clock, doc,
+    source::args,
+    sql::statements,
+    webhook_messages::{self, Message, Progress, Queue, State},
+};
+
+statements! {
+    TARGETS = "SELECT realm_id, id FROM component WHERE kind = $1";
+    TARGETS_OF_REALM = "SELECT id, doc FROM component WHERE realm_id = $1 AND kind = $2";
+    FIND = "SELECT doc FROM provisioning_link WHERE realm_id = $1 AND target_id = $2 AND subject = $3";
+    LINKED_TO = "SELECT subject FROM provisioning_link WHERE realm_id = $1 AND target_id = $2 AND remote_id = $3";
+    AFTER = "SELECT subject, doc FROM provisioning_link WHERE realm_id = $1 AND target_id = $2 AND subject > $3 \
+             ORDER BY subject LIMIT $4";
+    USERS_AFTER = "SELECT u.id, (SELECT count(*) FROM provisioning_link l WHERE l.realm_id = $1 AND l.target_id = $2 \
+                   AND l.subject = ('user.' || u.id)) FROM usr u WHERE u.realm_id = $1 AND u.id > $3 \
+                   ORDER BY u.id LIMIT $4";
+    PUT = "INSERT INTO provisioning_link (realm_id, target_id, subject, remote_id, doc) VALUES ($1, $2, $3, $4, $5) \
+           ON CONFLICT (realm_id, target_id, subject) DO UPDATE SET remote_id = excluded.remote_id, doc = excluded.doc";
+    DELETE = "DELETE FROM provisioning_link WHERE realm_id = $1 AND target_id = $2 AND subject = $3";
+    /// `z` sorts after every subject, so this steps over a target without reading its links.
+    NEXT_TARGET = "SELECT realm_id, target_id FROM provisioning_link WHERE (realm_id, target_id, subject) > ($1, $2, 'z') \
+                   ORDER BY realm_id, target_id, subject LIMIT 1";
+    DELETE_SOME = "DELETE FROM provisioning_link WHERE (realm_id, target_id, subject) IN (SELECT realm_id, target_id, \
+                   subject FROM provisioning_link WHERE realm_id = $1 AND target_id = $2 ORDER BY subject LIMIT 500)";
+}
+
+/// The `providerType` of a target's component.
+pub const PROVIDER_TYPE: &str = "keyraft.provisioning";
+
+/// A user or group of the realm.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Subject {
+    /// A user.
+    User(UserId),
+    /// A group.
+    Group(GroupId),
+}
+
+impl Subject {
+    /// `user` or `group`.
+    pub const fn kind(&self) -> &'static str {
+        match self {
+            Self::User(_) => "user",
+            Self::Group(_) => "group",
+        }
+    }
+
+    /// Its id in the realm.
+    pub fn id(&self) -> &str {
+        match self {
+            Self::User(id) => id.as_str(),
+            Self::Group(id) => id.as_str(),
+        }
+    }
+
+    /// Its id, if it is a user.
+    pub fn user(&self) -> Option<UserId> {
+        if let Self::User(id) = self { Some(id.clone()) } else { None }
+    }
+
+    /// The id of its link and of its message.
+    pub fn key(&self) -> String {
+        format!("{}.{}", self.kind(), self.id())
+    }
+
+    /// Reads the result of [`Self::key`].
+    pub fn from_key(key: &str) -> Option<Self> {
+        match key.split_once('.')? {
+            ("user", id) => Some(Self::User(id.into())),
+            ("group", id) => Some(Self::Group(id.into())),
+            _ => None,
+        }
+    }
+}
+
+/// An application's copy of a user or group. The default stands for none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Link {
+    /// The application's id; empty while the result of the creation is unknown.
+    pub remote_id: String,
+    /// The name in the application.
+    pub name: String,
+    /// Whether the copy may be active.
+    pub active: bool,
+    /// The digest of the copy; empty if it is unknown.
+    pub digest: String,
+    /// A user's groups, each with its remote id, or with an empty one if the membership is unknown.
+    pub groups: BTreeMap<GroupId, String>,
+    /// The [`Reconciliation::generation`] in which it was written.
+    pub generation: u32,
+}
+
+/// The steps of a reconciliation, in order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Phase {
+    /// Counts the removals.
+    #[default]
+    Count,
+    /// Queues the linked users and groups that differ.
+    Links,
+    /// Queues new groups.
+    Groups,
+    /// Queues new users.
+    Users,
+    /// Waits for the next reconciliation.
+    Idle,
+}
+
+/// The state of a target's reconciliation.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Reconciliation {
+    /// The digest of the rules that it applies.
+    pub rules: String,
+    /// The versions of the realm and the client at which the rules were last compared.
+    pub versions: (i64, i64),
+    /// The current step.
+    pub phase: Phase,
+    /// The last key that the step has read.
+    pub after: String,
+    /// The removals counted so far.
+    pub removals: u32,
+    /// The number of removals that an administrator has confirmed for this run.
+    pub confirmed: u32,
+    /// Whether the removals that follow from the rules may be sent.
+    pub may_remove: bool,
+    /// The number of removals that wait for a confirmation.
+    pub held: u32,
+    /// The number of times that an administrator has had everything sent again.
+    pub generation: u32,
+    /// The start of the next run.
+    pub due: UnixMs,
+    /// The end of the last run.
+    pub finished: Option<UnixMs>,
+}
+
+/// Returns the targets of all realms.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn targets(on: &impl Source) -> Result<Vec<Queue>, Error> {
+    let rows = on.rows(TARGETS, args![PROVIDER_TYPE]).await?;
+    rows.iter().map(|row| webhook_messages::queue_from_row(TARGETS, row)).collect()
+}
+
+/// Makes the message of each subject due. No subject may be listed twice.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn enqueue(tx: &Tx, target: &Queue, subjects: &[Subject], now: UnixMs) -> Result<(), Error> {
+    let message = |subject: &Subject| Message {
+        queue: target.clone(),
+        id: subject.key(),
+        kind: subject.kind().to_owned(),
+        state: State::Pending,
+        time: now,
+        due: Some(now),
+        progress: Progress::default(),
+        payload: json!({"type": subject.kind(), "id": subject.id()}).to_string(),
+    };
+    let messages: Vec<_> = subjects.iter().map(message).collect();
+    webhook_messages::renew(tx, &messages).await
+}
+
+/// Queues the users that a transaction has changed for each enabled target of their realm.
+pub(crate) async fn enqueue_changed(tx: &Tx, realm: &RealmId, users: BTreeSet<UserId>) -> Result<(), Error> {
+    let users: Vec<_> = users.into_iter().map(Subject::User).collect();
+    let sql = TARGETS_OF_REALM;
+    for row in tx.rows(sql, args![realm.as_str(), PROVIDER_TYPE]).await? {
+        if doc::read::<Component>(sql, &row, 1)?.config("enabled") == Some("true") {
+            let target = Queue { realm: realm.clone(), endpoint: row.text(sql, 0)? };
+            enqueue(tx, &target, &users, UnixMs(clock::now_ms())).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns a subject's link, or the default.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn link(on: &impl Source, target: &Queue, subject: &Subject) -> Result<Link, Error> {
+    let row = on.row(FIND, args![target.realm.as_str(), &target.endpoint, subject.key()]).await?;
+    Ok(row.map(|row| doc::read(FIND, &row, 0)).transpose()?.unwrap_or_default())
+}
+
+/// Stores a link, or deletes it if it has no name.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn put_link(db: &Db, target: &Queue, subject: &Subject, link: &Link) -> Result<(), Error> {
+    let mut args = args![target.realm.as_str(), &target.endpoint, subject.key()];
+    if link.name.is_empty() {
+        return db.exec_autocommit(DELETE, args).await.map(drop);
+    }
+    args.extend(args![&link.remote_id, doc::write(link)?]);
+    db.exec_autocommit(PUT, args).await.map(drop)
+}
+
+/// Returns the subjects that have a remote id. An application may number its users and its groups separately.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn linked_to(on: &impl Source, target: &Queue, remote_id: &str) -> Result<Vec<Subject>, Error> {
+    let rows =
+        on.rows(LINKED_TO.uncached(), args![target.realm.as_str(), &target.endpoint, remote_id]).await?;
+    rows.iter()
+        .filter_map(|row| row.text(LINKED_TO, 0).map(|key| Subject::from_key(&key)).transpose())
+        .collect()
+}
+
+/// Returns the links whose keys follow `after`, in order.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn links_after(
+    on: &impl Source,
+    target: &Queue,
+    after: &str,
+    limit: i64,
+) -> Result<Vec<(Subject, Link)>, Error> {
+    let mut links = Vec::new();
+    for row in on.rows(AFTER.uncached(), args![target.realm.as_str(), &target.endpoint, after, limit]).await?
+    {
+        links.extend(Subject::from_key(&row.text(AFTER, 0)?).zip(Some(doc::read(AFTER, &row, 1)?)));
+    }
+    Ok(links)
+}
+
+/// Returns the realm's user ids that follow `after`, in order, each with whether it has a link.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn users_after(
+    on: &impl Source,
+    target: &Queue,
+    after: &str,
+    limit: i64,
+) -> Result<Vec<(UserId, bool)>, Error> {
+    let rows =
+        on.rows(USERS_AFTER.uncached(), args![target.realm.as_str(), &target.endpoint, after, limit]).await?;
+    rows.iter().map(|row| Ok((row.id(USERS_AFTER, 0)?, row.int(USERS_AFTER, 1)? > 0))).collect()
+}
+
+/// Returns the state of a target's reconciliation, or the default before the first one.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn reconciliation(on: &impl Source, target: &Queue) -> Result<Reconciliation, Error> {
+    let row = on.row(FIND, args![target.realm.as_str(), &target.endpoint, ""]).await?;
+    Ok(row.map(|row| doc::read(FIND, &row, 0)).transpose()?.unwrap_or_default())
+}
+
+/// Stores the state of a target's reconciliation.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn put_reconciliation(tx: &Tx, target: &Queue, state: &Reconciliation) -> Result<(), Error> {
+    tx.exec(PUT, args![target.realm.as_str(), &target.endpoint, "", "", doc::write(state)?]).await.map(drop)
+}
+
+/// Makes a reconciliation due. One that is running finishes first.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn request_reconciliation(tx: &Tx, target: &Queue) -> Result<(), Error> {
+    let state = reconciliation(tx, target).await?;
+    put_reconciliation(tx, target, &Reconciliation { due: UnixMs(0), ..state }).await
+}
+
+/// Deletes the links of deleted targets, in batches.
+///
+/// # Errors
+/// [`Error::Unavailable`]; the next call deletes the remaining rows.
+pub async fn sweep(db: &Db) -> Result<(), Error> {
+    let key = |target: &Queue| args![target.realm.as_str(), &target.endpoint];
+    let mut last = Queue::default();
+    while let Some(row) = db.row(NEXT_TARGET.uncached(), key(&last)).await? {
+        last = webhook_messages::queue_from_row(NEXT_TARGET, &row)?;
+        if crate::components::find(db, &last.realm, &last.endpoint.as_str().into()).await?.is_none() {
+            while db.exec_autocommit(DELETE_SOME.uncached(), key(&last)).await? > 0 {}
+        }
+    }
+    Ok(())
+}
