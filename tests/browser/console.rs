@@ -2,6 +2,7 @@
 
 mod day;
 mod every_page;
+mod scim;
 mod scripts;
 mod tasks;
 #[path = "../fixtures/console_tour.rs"]

@@ -50,6 +50,7 @@ mod recovery_codes;
 mod refusals;
 mod saml_libraries;
 mod saml_names;
+mod scim_tokens;
 mod shop;
 mod sms;
 mod upgrade;

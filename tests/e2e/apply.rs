@@ -122,6 +122,22 @@ async fn secret_rotation_in_a_file_settles_in_one_run() -> Result<()> {
 }
 
 #[tokio::test]
+async fn scim_tokens_of_an_existing_realm_are_neither_created_nor_pruned() -> Result<()> {
+    let keyraft = crate::keyraft().await?;
+    let realm = keyraft.realm("applied-tokens", json!({})).await?;
+    let kept = realm.create("/scim-tokens", json!({"name": "kept"})).await?;
+    let token = json!({"id": "old", "name": "revoked", "digest": "a".repeat(43), "createdAt": 1});
+    let wanted = json!({"realm": realm.name(), "attributes": {"keyraft.scim-token.old": token.to_string()}});
+
+    let (said, good) = apply(&keyraft, &wanted, &["--prune"]).await?;
+
+    assert!(good && said.trim() == "Nothing to change.", "{said}");
+    let stored = keyraft.read(&realm.path("/scim-tokens")).await?;
+    assert!(stored[0]["id"] == kept && stored[1].is_null(), "{stored}");
+    Ok(())
+}
+
+#[tokio::test]
 async fn hooks_in_a_file_are_created_changed_and_pruned() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("applied-hooks", json!({})).await?;

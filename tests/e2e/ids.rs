@@ -75,6 +75,7 @@ impl Entities {
         things.insert("image", upload(realm, image).await?);
         Self::lay_out_webhook(realm, &mut things).await?;
         let job = json!({ "action": { "type": "disable" }, "dryRun": true, "userIds": [user.id] });
+        things.insert("SCIM token", realm.create("/scim-tokens", json!({ "name": "one" })).await?);
         things.insert("user job", realm.create("/user-jobs", job).await?);
         things.extend([("user", user.id), ("client", shop.uuid), ("scope", scope)]);
         Ok(Self(things))
@@ -215,6 +216,7 @@ fn named(path: &str, before: &str, variable: &str) -> Result<Result<&'static str
         (_, "group-id" | "groupId") => "group",
         (_, "org-id") => "organization",
         ("images", "id") => "image",
+        ("scim-tokens", "id") => "SCIM token",
         ("user-jobs", "id") => "user job",
         ("hooks", "name") => "hook",
         ("webhooks", "id") => "webhook",
@@ -321,6 +323,7 @@ async fn all_of(realm: &Realm<'_>, things: &Entities) -> Result<Vec<Value>> {
     let (flow, provider) = (things.get("flow name")?, things.get("provider")?);
     for path in [
         "/authentication/flows".to_owned(),
+        "/scim-tokens".to_owned(),
         "/hooks".to_owned(),
         "/webhooks".to_owned(),
         format!("/webhooks/{}/messages", things.get("webhook")?),

@@ -115,6 +115,7 @@ mod reset_links;
 mod restore;
 mod restrictions;
 mod saml;
+mod scim_tokens;
 mod scripts;
 mod second_factor;
 mod self_registered;

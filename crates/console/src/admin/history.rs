@@ -74,7 +74,7 @@ pub(super) async fn show(
     }
     let mut authors = Authors::default();
     for event in events.iter().take(size + 1) {
-        entries.push(Entry::of_event(cx, event, authors.name(cx, &event.auth_details).await?).await?);
+        entries.push(Entry::of_event(cx, event, authors.name(cx, event).await?).await?);
     }
     entries.sort_by_key(|entry| Reverse(entry.time));
     let times: Vec<_> = entries.iter().map(|entry| entry.time).collect();

@@ -44,6 +44,7 @@ impl Navigation {
                     link("Authentication", "authentication"),
                     link("Identity providers", "identity-providers"),
                     link("User federation", "user-federation"),
+                    link("SCIM", "scim"),
                     link("Hooks", "hooks"),
                     link("Realm settings", "settings"),
                 ],

@@ -25,6 +25,7 @@ mod refusals;
 mod role_mappings;
 pub(super) mod roles;
 mod saml;
+mod scim;
 mod server;
 mod sessions;
 mod settings;
@@ -60,6 +61,7 @@ pub(super) fn routes() -> Vec<Route> {
         realms::routes(),
         refusals::routes(),
         roles::routes(),
+        scim::routes(),
         server::routes(),
         sessions::routes(),
         settings::routes(),

@@ -161,6 +161,7 @@ fn representation(class: &str, name: &str) -> Option<Value> {
             "username": name, "email": "u$N@example.com", "enabled": true, "attributes": {"a": ["$N"]},
             "credentials": [password],
         }),
+        "ScimTokenRepresentation" => json!({"name": name}),
         "HookRepresentation" => hook(name),
         "WebhookRepresentation" => webhook(name),
         "WebhookRotationRepresentation" => json!({"gracePeriod": 0}),

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use keyraft_core::admin::revisions::{Author, FieldChange, Revision};
-use keyraft_model::{AdminEvent, AuthDetails, RealmId, UnixMs, UserId};
+use keyraft_model::{AdminEvent, RealmId, UnixMs, UserId};
 use keyraft_web::time::rfc3339;
 
 use super::{names, paths};
@@ -53,7 +53,7 @@ impl Entry {
     pub(super) async fn of_event(cx: &Context, event: &AdminEvent, author: Text) -> Result<Self, Error> {
         // A bulk action of the console has its revision elsewhere.
         let is_console = event.auth_details.client_id == cx.principal().client.client.id;
-        let origin = if is_console { "Admin event" } else { "Admin API" };
+        let origin = if is_console || names::token_of(event).is_some() { "Admin event" } else { "Admin API" };
         Ok(Self {
             time: event.time,
             sentence: author + " " + names::of_event(cx, event).await? + ".",
@@ -111,7 +111,11 @@ pub(super) struct Authors(HashMap<(RealmId, UserId), Text>);
 
 impl Authors {
     /// Returns the username if the caller may view that user, and otherwise the id.
-    pub(super) async fn name(&mut self, cx: &Context, by: &AuthDetails) -> Result<Text, Error> {
+    pub(super) async fn name(&mut self, cx: &Context, event: &AdminEvent) -> Result<Text, Error> {
+        if let Some(token) = names::token_of(event) {
+            return Ok(token);
+        }
+        let by = &event.auth_details;
         let key = (by.realm_id.clone(), by.user_id.clone());
         if let Some(name) = self.0.get(&key) {
             return Ok(name.clone());

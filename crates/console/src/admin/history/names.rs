@@ -1,7 +1,7 @@
 //! Names the objects of changes, as far as the caller may view them.
 
 use keyraft_core::admin::revisions::Revision;
-use keyraft_model::{AdminEvent, Operation};
+use keyraft_model::{AdminEvent, Operation, ScimToken};
 
 use super::phrase::Phrase;
 use crate::admin::{pages::roles::role_path, prelude::*};
@@ -11,6 +11,11 @@ const MAX_ROLES: usize = 5;
 
 /// The length at which a recorded name is cut, in characters.
 const MAX_NAME: usize = 120;
+
+/// Names the SCIM token that caused an admin event, if one did.
+pub(in crate::admin) fn token_of(event: &AdminEvent) -> Option<Text> {
+    event.details.get(ScimToken::EVENT_DETAIL).map(|name| Text::from("The SCIM token ") + strong(name))
+}
 
 /// Returns what an admin event did, such as "set the password of the user bob".
 pub(in crate::admin) async fn of_event(cx: &Context, event: &AdminEvent) -> Result<Text, Error> {
@@ -29,6 +34,7 @@ pub(in crate::admin) async fn of_event(cx: &Context, event: &AdminEvent) -> Resu
     {
         let name = match (kind, phrase.ids.iter().find(|(own, _)| *own == kind)) {
             ("roles", _) => Some(roles(&recorded)),
+            ("token", _) => event.details.get("name").map(|name| strong(name)),
             (_, None) => recorded_name(&recorded),
             ("name", Some((_, name))) => Some(strong(name)),
             (_, Some((_, id))) => {

@@ -99,6 +99,7 @@ pub(super) fn frame(cx: &Context, organization: &Organization) -> Page {
     let tab = |text: &str, path: &str| cx.link(text, &format!("{base}/{path}"));
     question(cx, organization, lede)
         .detail(Text::enabled(organization.enabled) + " · " + Text::id(&organization.id))
+        .action(cx.link("SCIM tokens", &path!("scim/tokens?organization={}", organization.id)).button())
         .action(tab("Delete…", "delete").button().dialog())
         .tabs([
             cx.link("Settings", &base),

@@ -178,7 +178,7 @@ async fn patch(cx: &Context, submission: &Submission) -> Result<(), Error> {
 }
 
 /// Shows or saves a form of [`form`].
-async fn serve(cx: &Context, page: Page, form: Form<'_>) -> Result<Reply, Error> {
+pub(super) async fn serve(cx: &Context, page: Page, form: Form<'_>) -> Result<Reply, Error> {
     form.serve(cx, page, async |submission| {
         patch(cx, &submission).await?;
         Ok(cx.saved())

@@ -9,6 +9,7 @@ use keyraft_core::realm::user_profile::{Attribute, Editor, Unmanaged, UserProfil
 use keyraft_model::text;
 use serde::de::DeserializeOwned;
 
+pub(super) use self::attributes::page_of as attribute_page;
 use super::settings;
 use crate::admin::{history, prelude::*};
 

@@ -104,7 +104,10 @@ impl Names {
             let kind = event.details.get("run").map(|kind| Text::meta(shortened(kind)));
             return Ok(Text::code("keyraft migrate run") + " copied the realm from Keycloak." + kind);
         }
-        let subject = self.subject(&by.realm_id, by.user_id.as_str(), "The administrator ").await?;
+        let subject = match history::names::token_of(event) {
+            Some(token) => token,
+            None => self.subject(&by.realm_id, by.user_id.as_str(), "The administrator ").await?,
+        };
         let error = event.error.as_ref().map(|error| Text::from(" ") + Text::state(State::Failed, error));
         let predicate = history::names::of_event(&self.cx, event).await?;
         Ok(subject + " " + predicate + "." + error)

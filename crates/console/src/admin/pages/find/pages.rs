@@ -25,6 +25,7 @@ const MAIN: &[Entry] = &[
     ("Identity providers", "identity-providers", "broker social"),
     ("Hooks", "hooks", "extensions http"),
     ("User federation", "user-federation", "ldap"),
+    ("SCIM", "scim", "provisioning entra okta"),
     ("Realm settings", "settings", "general ssl"),
     ("Token inspector", "inspector", "jwt decode evaluate"),
     ("Test sign-in", "test-sign-in", "try login"),

@@ -5,6 +5,7 @@ use keyraft_model::{
     EntityKind,
     user_attribute::{EMAIL, USERNAME},
 };
+use keyraft_scim::mapping::ANNOTATION;
 
 use super::{
     BASE, action_route, annotations_field, check_name, document, edit_route, editors, parse_entry, save,
@@ -14,6 +15,9 @@ use crate::admin::{history, prelude::*};
 
 /// The form's summary of `required`, whose absence and whose empty list of roles mean opposite things.
 const REQUIRED_FOR: &str = "requiredFor";
+
+/// The form's field for the annotation that maps a SCIM attribute.
+const SCIM_ATTRIBUTE: &str = "scimAttribute";
 
 /// The maximum number of client scopes that are offered as checkboxes.
 const MAX_OFFERED: usize = 50;
@@ -30,7 +34,7 @@ pub(super) fn routes() -> [Route; 6] {
 }
 
 /// The path of an attribute's page.
-pub(super) fn page_of(name: &str) -> String {
+pub(in crate::admin::pages) fn page_of(name: &str) -> String {
     BASE.to_owned() + &path!("/attributes/{}", name)
 }
 
@@ -85,6 +89,8 @@ fn with_fields<'a>(cx: &Context, form: Form<'a>, is_new: bool) -> Form<'a> {
         Field::text("defaultValue", "Default value").hint("New users get it if no value is given.").when_empty(Value::Null),
         Field::select("group", "Attribute group", std::iter::once(Choice::new("", "None")).chain(groups))
             .when_empty(Value::Null),
+        Field::text(SCIM_ATTRIBUTE, "SCIM attribute")
+            .hint("The SCIM value that it stores, such as title or name.middleName. The SCIM page lists them."),
         annotations_field(),
     ])
     .heading("Permissions")
@@ -124,6 +130,9 @@ fn required_for(attribute: &Attribute) -> &'static str {
 /// Turns the form's body into an attribute. The stored roles stay unless another option was chosen.
 fn from_form(body: &Value, stored: &Attribute) -> Result<Attribute, Error> {
     let mut attribute: Attribute = parse_entry(body)?;
+    if let Some(path) = body[SCIM_ATTRIBUTE].as_str().filter(|path| !path.is_empty()) {
+        attribute.annotations.insert(ANNOTATION.to_owned(), path.into());
+    }
     match body[REQUIRED_FOR].as_str().unwrap_or("none") {
         "none" => {
             let scopes = attribute.required.take().unwrap_or_default().scopes;
@@ -179,6 +188,9 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
     let attribute = find(&cx)?;
     let mut current = json!(attribute);
     current[REQUIRED_FOR] = required_for(attribute).into();
+    if attribute.annotations.get(ANNOTATION).is_some_and(Value::is_string) {
+        current[SCIM_ATTRIBUTE] = take(&mut current["annotations"], ANNOTATION).unwrap_or_default();
+    }
     let form = with_fields(&cx, Form::edit(current), false).map_body(|body| {
         check_name(&attribute.name, false)?;
         with_attribute(&cx, from_form(&body, attribute)?)

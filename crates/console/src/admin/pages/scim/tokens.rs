@@ -1,0 +1,165 @@
+//! The long-lived tokens of the SCIM server.
+
+use keyraft_core::admin::scim_tokens::is_suspended;
+use keyraft_model::{EntityKind, Organization, ScimToken};
+
+use super::{base_url, frame, off_notice, steps};
+use crate::admin::{pages::organizations::may_view, prelude::*};
+
+pub(super) const LIST: &str = "scim/tokens";
+
+/// The query parameter with the id of the organization that a page is about.
+const ORGANIZATION: &str = "organization";
+
+/// The most organizations that the form offers.
+const MAX_OFFERED: usize = 200;
+
+pub(super) fn routes() -> [Route; 3] {
+    use Permission::{ManageRealm, ViewRealm};
+    [
+        Route::page(LIST, ViewRealm, list).api(["GET scim-tokens", "GET scim-tokens/{id}"]),
+        Route::action(format!("{LIST}/new"), ManageRealm, create)
+            .only_for(|_, actor| actor.has(Permission::ManageUsers))
+            .fresh()
+            .api(["POST scim-tokens"]),
+        Route::action(format!("{LIST}/{{id}}/revoke"), ManageRealm, revoke)
+            .fresh()
+            .api(["DELETE scim-tokens/{id}"]),
+    ]
+}
+
+/// The organization in the query. An unknown one is an error, or its form would issue a token for the whole realm.
+fn chosen(cx: &Context) -> Result<Option<&Organization>, Error> {
+    let Some(id) = cx.query.get(ORGANIZATION) else { return Ok(None) };
+    let found = cx.realm.organizations.find(&id.into()).filter(|found| may_view(cx, found));
+    found.map(Some).ok_or(Error::NotFound(EntityKind::Organization))
+}
+
+pub(super) fn create_link(cx: &Context) -> Link {
+    let query = cx.query.get(ORGANIZATION).map(|id| format!("?{ORGANIZATION}={}", path!("{}", id)));
+    cx.link("Create token", &format!("{LIST}/new{}", query.unwrap_or_default()))
+}
+
+fn page(cx: &Context, title: &str, lede: &str) -> Page {
+    Page::new(title, lede).crumb(cx.link("SCIM", "scim")).crumb(cx.link("Tokens", LIST))
+}
+
+fn reach(cx: &Context, token: &ScimToken) -> Text {
+    let Some(id) = &token.organization_id else { return "Whole realm".into() };
+    match cx.realm.organizations.find(id).filter(|found| may_view(cx, found)) {
+        Some(organization) => cx.link(&organization.name, &path!("organizations/{}", id)).into(),
+        None => Text::from("Organization ") + Text::id(id),
+    }
+}
+
+fn row(cx: &Context, token: &ScimToken) -> Row {
+    let state = if token.is_expired(cx.now()) {
+        Text::state(State::Off, "Expired")
+    } else if is_suspended(&cx.realm, token) {
+        Text::state(State::Care, "Organization disabled")
+    } else {
+        Text::state(State::On, "Valid")
+    };
+    let [used, expires] =
+        [token.last_used_at, token.expires_at].map(|time| time.map_or_else(|| "Never".into(), Text::time));
+    Row::new(&token.name)
+        .cell(state)
+        .cell(reach(cx, token))
+        .cell(used)
+        .cell(expires)
+        .cell(Text::time(token.created_at))
+        .action(
+            cx.link("Revoke…", &format!("{LIST}/{}/revoke", path!("{}", token.id)))
+                .dialog()
+                .about(&token.name),
+        )
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let organization = chosen(&cx)?;
+    let mut tokens = cx.core.admin().list_scim_tokens(&cx.actor, &cx.realm).await?;
+    tokens.retain(|token| organization.is_none_or(|own| token.organization_id.as_ref() == Some(&own.id)));
+    let owner = organization.map_or("This realm", |own| own.name.as_str());
+    let page = frame(&cx, format!("{owner} has {}.", count(tokens.len(), "token", "tokens")))
+        .with_all(off_notice(&cx));
+    if tokens.is_empty() {
+        let mut body = json!({"name": "Entra ID"});
+        if let Some(own) = organization {
+            body["organizationId"] = json!(own.id);
+        }
+        let command = ApiCall::new("POST", "scim-tokens").json(&body).command(&cx);
+        let purpose = "A token lets a directory such as Entra ID or Okta provision users and groups.";
+        return Ok(page.with(Empty::new(purpose, create_link(&cx), command)));
+    }
+    let (tokens, pager) = Paging::of(&cx).slice(&cx, tokens);
+    let columns = [
+        Column::new("Name"),
+        Column::new("State"),
+        Column::secondary("Provisions"),
+        Column::secondary("Last used"),
+        Column::secondary("Expires"),
+        Column::tertiary("Created"),
+    ];
+    let table = Table::new("SCIM tokens", columns).rows(tokens.iter().map(|token| row(&cx, token)));
+    Ok(page.action(create_link(&cx).primary()).with(table.pager(pager)))
+}
+
+fn organization_field(cx: &Context, chosen: Option<&Organization>) -> Field {
+    let choice = |one: &Organization| Choice::new(one.id.as_str(), &one.name);
+    let field = |choices: Vec<Choice>| Field::select("organizationId", "Provisions", choices);
+    let hint = "An organization's token reaches only its managed members and its groups.";
+    if let Some(own) = chosen {
+        return field(vec![choice(own)]).default(own.id.as_str()).required().hint(hint);
+    }
+    let offered = cx.realm.organizations.iter().filter(|one| one.enabled).take(MAX_OFFERED).map(choice);
+    let more = if cx.realm.organizations.count() > MAX_OFFERED {
+        " If one is not listed, start from its page."
+    } else {
+        ""
+    };
+    field(std::iter::once(Choice::new("", "Whole realm")).chain(offered).collect())
+        .hint(format!("{hint}{more}"))
+}
+
+async fn create(cx: Context) -> Result<Reply, Error> {
+    let organization = chosen(&cx)?;
+    let has_choice = cx.realm.organizations_enabled() || organization.is_some();
+    let form = Form::action("Create SCIM token")
+        .field(Field::text("name", "Name").hint("Admin events show it beside each change.").required())
+        .fields(has_choice.then(|| organization_field(&cx, organization)))
+        .field(Field::duration("expiration", "Expires after").hint("Such as 365 days. Empty for never."))
+        .cancel(cx.link("Cancel", LIST));
+    form.serve(
+        &cx,
+        page(&cx, "Create token", "Let a directory provision users and groups."),
+        async |submission| {
+            let (token, secret) =
+                cx.core.admin().create_scim_token(&cx.actor, &cx.realm, &submission.input()?).await?;
+            let page = page(&cx, "SCIM token", "Copy the token now. It is not shown again.")
+                .named()
+                .action(cx.link("Done", LIST).primary())
+                .with_all(off_notice(&cx))
+                .with(Code::new("the token", secret.expose()))
+                .with(base_url(&cx).with("Provisions", reach(&cx, &token)))
+                .with(steps());
+            Ok(page.into())
+        },
+    )
+    .await
+}
+
+async fn revoke(cx: Context) -> Result<Reply, Error> {
+    let token = cx.core.admin().scim_token(&cx.actor, &cx.realm, cx.parameter("id")).await?;
+    let name = &token.name;
+    let form = Form::destructive(format!("Revoke {name}"))
+        .consequence(
+            "Its directory is refused from the next request on, and cannot deactivate users who leave.",
+        )
+        .consequence("The users and groups that it created stay.")
+        .cancel(cx.link("Keep it", LIST));
+    form.serve(&cx, page(&cx, "Revoke token", &format!("Revoke the token {name}?")), async |_| {
+        cx.core.admin().revoke_scim_token(&cx.actor, &cx.realm, &token.id).await?;
+        Ok(cx.done(LIST, format!("The token {name} is revoked.")))
+    })
+    .await
+}
