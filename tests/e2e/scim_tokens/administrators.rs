@@ -69,7 +69,8 @@ async fn token_cannot_change_or_create_the_holder_of_a_fine_grained_permission()
     let keyraft = in_process(&[]).await?;
     let settings = json!({
         "adminPermissionsEnabled": true,
-        "groups": [{"id": "desk", "name": "desk"}, {"id": "plain", "name": "plain"}],
+        "groups": [{"id": "it", "name": "it", "subGroups": [{"id": "ops", "name": "ops"}]},
+            {"id": "desk", "name": "desk"}, {"id": "plain", "name": "plain"}],
         "users": [
             user("ann", &json!({})),
             user("named", &json!({})),
@@ -81,7 +82,7 @@ async fn token_cannot_change_or_create_the_holder_of_a_fine_grained_permission()
     let (directory, policies) = (Directory::connect(&realm, json!({})).await?, Policies::of(&realm).await?);
     for (kind, mut policy, scope) in [
         ("user", json!({"users": ["named"]}), "view"),
-        ("group", json!({"groups": [{"id": "desk"}]}), "manage"),
+        ("group", json!({"groups": [{"id": "desk"}, {"id": "ops"}]}), "manage"),
         ("regex", json!({"targetClaim": "preferred_username", "pattern": "ops-.*"}), "impersonate"),
     ] {
         policy["name"] = kind.into();
@@ -90,6 +91,8 @@ async fn token_cannot_change_or_create_the_holder_of_a_fine_grained_permission()
     }
 
     assert_protected(&directory, &["named", "member", "ops-1"], &["desk"]).await?;
+    assert!(directory.change_member("add", "it", "ann").await? < 300);
+    assert_eq!(directory.delete("Groups/it").await?, 403);
     assert_eq!(directory.post("User", json!({"userName": "ops-2"})).await?.status, 403);
     assert_eq!(directory.patch("Users/ann", "replace", "userName", json!("ops-2")).await?, 403);
     directory.create("User", json!({"userName": "dev-1"})).await?;

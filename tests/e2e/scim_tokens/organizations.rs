@@ -135,6 +135,19 @@ async fn confined_token_reaches_only_the_groups_of_its_organization() -> Result<
 }
 
 #[tokio::test]
+async fn confined_token_creates_at_most_5000_groups() -> Result<()> {
+    let (keyraft, mut settings) = (in_process(&[]).await?, tenants());
+    settings["organizations"][0]["groups"] = (1..5_000).map(|n| json!({"name": n.to_string()})).collect();
+    let realm = scim_realm(&keyraft, "crowded", settings).await?;
+    let acme = Directory::connect(&realm, json!({"organizationId": "acme"})).await?;
+
+    for (name, status) in [("last", 201), ("surplus", 400)] {
+        assert_eq!(acme.post("Group", json!({"displayName": name})).await?.status, status);
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn confined_token_stops_with_its_organization() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = scim_realm(&keyraft, "stopping", tenants()).await?;

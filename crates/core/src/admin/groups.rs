@@ -134,6 +134,7 @@ impl Administration<'_> {
     ) -> Result<Group, Error> {
         let tree = Tree::of(realm, parent);
         tree.require(actor, realm, parent)?;
+        actor.require_room_for_group(realm)?;
         let name = name_of(input)?;
         // Prevents privilege escalation: a directory gives the members of its group of that name the parent's roles.
         if tree == Tree::Realm
@@ -363,7 +364,7 @@ pub fn visible_defaults<'a>(realm: &'a RealmView, actor: &Actor) -> Vec<&'a Grou
 /// Prevents privilege escalation through fine-grained permissions, which subgroups inherit: a group that gets a new parent,
 /// or is deleted, must not change who has such a permission, nor put its members within the caller's reach.
 fn check_move(realm: &RealmView, id: &GroupId, parent: Option<&GroupId>, actor: &Actor) -> Result<(), Error> {
-    if !actor.has_grants() {
+    if !actor.has_grants() && !actor.is_provisioner() {
         return Ok(());
     }
     let mut moved = realm.tree_of(id).with_descendants(id).into_iter();

@@ -18,6 +18,9 @@ use crate::{
     representation::merge::invalid,
 };
 
+/// The most top-level groups up to which an organization's token creates more.
+const MAX_GROUPS: usize = 5_000;
+
 /// A verified token, with the facts about its realm that limit it.
 #[derive(Debug)]
 pub(super) struct Provisioner {
@@ -71,6 +74,20 @@ impl Actor {
         self.organization().map(|id| id.as_str().into())
     }
 
+    /// Prevents memory exhaustion by one organization: every node holds all groups of a realm.
+    pub(crate) fn require_room_for_group(&self, realm: &RealmView) -> Result<(), Error> {
+        if self
+            .group_root()
+            .is_some_and(|root| realm.organization_groups.children(Some(&root)).len() >= MAX_GROUPS)
+        {
+            return Err(invalid(
+                "name",
+                format!("An organization can provision at most {MAX_GROUPS} groups"),
+            ));
+        }
+        Ok(())
+    }
+
     /// Decides every permission of a provisioner.
     pub(super) fn may_provision(
         &self,
@@ -89,13 +106,9 @@ impl Actor {
                 self.controls(realm, record)
             }
             (P::ViewGroups | P::ViewUsers, R::Group(id)) => self.reaches_group(realm, id),
-            (P::ManageGroupMembership, R::Group(id)) => {
+            (P::ManageUsers, R::Group(id)) if self.group_root().as_ref() == Some(id) => true,
+            (P::ManageUsers | P::ManageGroupMembership, R::Group(id)) => {
                 self.reaches_group(realm, id) && may_join(realm, id, self)
-            }
-            (P::ManageUsers, R::Group(id)) => {
-                self.group_root().as_ref() == Some(id)
-                    || (self.reaches_group(realm, id)
-                        && realm.tree_of(id).subtree(id).iter().all(|below| may_join(realm, below, self)))
             }
             _ => false,
         }
