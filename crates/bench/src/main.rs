@@ -15,6 +15,7 @@ mod growth;
 mod http;
 mod import;
 mod ldap_sync;
+mod lineup;
 mod measure;
 mod migrate;
 mod overload;
@@ -23,6 +24,7 @@ mod process;
 mod realms;
 mod saml;
 mod scenario;
+mod scim;
 mod script_mapper;
 mod server;
 mod servers;
@@ -66,11 +68,13 @@ enum Benchmark {
     Overload(overload::Options),
     /// Measure start, memory and the list of realms with many realms.
     Realms(realms::Options),
-    /// Measure SAML single sign-on.
+    /// Measure SAML single sign-on, in the realm `bench-saml`.
     Saml(saml::Options),
-    /// Measure a token with and without a script mapper.
+    /// Measure provisioning by SCIM, and lookups with few and with many users.
+    Scim(scim::Options),
+    /// Measure a token with and without a script mapper, in the realm `bench-script`.
     ScriptMapper(script_mapper::Options),
-    /// Measure the UMA grant with few and with many resources.
+    /// Measure the UMA grant with few and with many resources, in the realm `bench-uma`.
     Uma(uma::Options),
     /// Measure an import of users and bulk actions, with logins beside them.
     UserJobs(user_jobs::Options),
@@ -88,21 +92,7 @@ fn main() -> Result<()> {
     // The load generator shares the machine with the server, so it gets one thread. A node is itself being measured.
     let mut runtime = match cli.verb {
         Some(Benchmark::Node(_)) => tokio::runtime::Builder::new_multi_thread(),
-        Some(
-            Benchmark::Cluster(_)
-            | Benchmark::ForwardAuth(_)
-            | Benchmark::Growth(_)
-            | Benchmark::Import(_)
-            | Benchmark::LdapSync(_)
-            | Benchmark::Migrate(_)
-            | Benchmark::Overload(_)
-            | Benchmark::Realms(_)
-            | Benchmark::Saml(_)
-            | Benchmark::ScriptMapper(_)
-            | Benchmark::Uma(_)
-            | Benchmark::UserJobs(_),
-        )
-        | None => tokio::runtime::Builder::new_current_thread(),
+        _ => tokio::runtime::Builder::new_current_thread(),
     };
     let runtime = runtime.enable_all().build()?;
     match cli.verb {
@@ -119,6 +109,7 @@ fn main() -> Result<()> {
         Some(Benchmark::Overload(options)) => runtime.block_on(overload::run(&options)),
         Some(Benchmark::Realms(options)) => runtime.block_on(realms::run(&options)),
         Some(Benchmark::Saml(options)) => runtime.block_on(saml::run(&options)),
+        Some(Benchmark::Scim(options)) => runtime.block_on(scim::run(&options)),
         Some(Benchmark::ScriptMapper(options)) => runtime.block_on(script_mapper::run(&options)),
         Some(Benchmark::Uma(options)) => runtime.block_on(uma::run(&options)),
         Some(Benchmark::UserJobs(options)) => runtime.block_on(user_jobs::run(&options)),

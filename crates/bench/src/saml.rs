@@ -1,6 +1,6 @@
 //! Measures SAML single sign-on: an `AuthnRequest` by redirect from a signed-in browser, and the signed response.
 
-use std::{io::Write as _, path::PathBuf, time::Duration};
+use std::io::Write as _;
 
 use anyhow::{Context as _, Result, ensure};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
@@ -11,11 +11,11 @@ use serde_json::json;
 use crate::{
     browser::Browser,
     http::Http,
-    measure::{self, Contender, RunSettings},
+    lineup::{CONNECTIONS, Lineup, table_head},
+    measure::{self, Contender},
     peer::Peer,
-    print_line, process,
+    print_line,
     scenario::Scenario,
-    server::Server,
     setup::{self, AdminClient, CALLBACK, Target},
     table::count,
 };
@@ -27,42 +27,17 @@ const RSA_SHA256: &str = "\"http://www.w3.org/2001/04/xmldsig-more#rsa-sha256\""
 
 #[derive(Args, Debug)]
 pub(crate) struct Options {
-    /// Keyraft's binary, which is started, measured first, and stopped.
-    #[arg(long)]
-    server: Option<PathBuf>,
-    /// `NAME=URL,PID`: a running server with Keycloak's admin API, where the realm `bench-saml` is replaced.
-    #[arg(long = "peer")]
-    peers: Vec<Peer>,
-    /// Seconds per round.
-    #[arg(long, default_value_t = 2.0)]
-    seconds: f64,
+    #[command(flatten)]
+    lineup: Lineup,
     /// Seconds of warm-up.
     #[arg(long, default_value_t = 30.0)]
     warm_up: f64,
-    /// Admin username.
-    #[arg(long, default_value = "admin")]
-    admin: String,
-    /// Admin password.
-    #[arg(long, default_value = "admin")]
-    password: String,
 }
 
 /// Prints the logins per CPU-second of each server.
 pub(crate) async fn run(options: &Options) -> Result<()> {
-    print_line(&format!("{}; load {}", process::machine(), process::load()));
-    let admin = (options.admin.as_str(), options.password.as_str());
-    let server = match &options.server {
-        Some(binary) => Some(Server::start(binary, admin).await?.0),
-        None => None,
-    };
-    let peers: Vec<Peer> = server.iter().map(Server::peer).chain(options.peers.iter().cloned()).collect();
-    ensure!(!peers.is_empty(), "nothing to measure: name a --server or a --peer");
-    let settings = RunSettings {
-        connections: 16,
-        warm_up: Duration::from_secs_f64(options.warm_up),
-        round: Duration::from_secs_f64(options.seconds),
-        rounds: 3,
-    };
+    let (_server, peers) = options.lineup.start(&[]).await?;
+    let (admin, settings) = (options.lineup.admin(), options.lineup.settings(CONNECTIONS, options.warm_up));
     let mut contenders = Vec::new();
     for peer in &peers {
         contenders.push(Contender { targets: vec![prepare(peer, admin).await?], pids: vec![peer.pid] });
@@ -71,8 +46,7 @@ pub(crate) async fn run(options: &Options) -> Result<()> {
     for measured in measure::run(Scenario::SAML, &contenders, settings).await {
         rates.push(count(measured?.per_cpu_second));
     }
-    let names: Vec<&str> = peers.iter().map(|peer| peer.name.as_str()).collect();
-    print_line(&format!("| Per CPU-second | {} |\n|---|{}", names.join(" | "), "---:|".repeat(names.len())));
+    print_line(&table_head(&["Per CPU-second"], &peers));
     print_line(&format!("| {} | {} |", Scenario::SAML.name, rates.join(" | ")));
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! Measures a token with and without a script mapper. The CPU time of script workers counts as the server's.
 
-use std::{fmt::Write as _, path::PathBuf, time::Duration};
+use std::fmt::Write as _;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
@@ -9,11 +9,11 @@ use serde_json::json;
 
 use crate::{
     http::{Http, HttpRequest},
-    measure::{self, Contender, RunSettings},
+    lineup::{CONNECTIONS, Lineup, table_head},
+    measure::{self, Contender},
     peer::Peer,
-    print_line, process,
+    print_line,
     scenario::Scenario,
-    server::Server,
     setup::{self, AdminClient, Target},
     table::count,
 };
@@ -23,52 +23,25 @@ const SCENARIO: Scenario = Scenario::SCRIPT_MAPPER;
 
 #[derive(Args, Debug)]
 pub(crate) struct Options {
-    /// Keyraft's binary, which is started, measured first, and stopped.
-    #[arg(long)]
-    server: Option<PathBuf>,
-    /// The providers folder of that server.
+    #[command(flatten)]
+    lineup: Lineup,
+    /// Keyraft's providers folder. A peer needs the same script.
     #[arg(long, default_value = "tests/fixtures/bench-providers")]
     providers: String,
-    /// `NAME=URL,PID`: a running server with the same script deployed, where the realm `bench-script` is replaced.
-    #[arg(long = "peer")]
-    peers: Vec<Peer>,
     /// Requests in flight.
-    #[arg(long, default_value_t = 16)]
+    #[arg(long, default_value_t = CONNECTIONS)]
     connections: usize,
-    /// Seconds per round.
-    #[arg(long, default_value_t = 2.0)]
-    seconds: f64,
     /// Seconds of warm-up per row.
     #[arg(long, default_value_t = 60.0)]
     warm_up: f64,
-    /// Admin username.
-    #[arg(long, default_value = "admin")]
-    admin: String,
-    /// Admin password.
-    #[arg(long, default_value = "admin")]
-    password: String,
 }
 
 /// Prints the tokens per CPU-second of each server.
 pub(crate) async fn run(options: &Options) -> Result<()> {
-    print_line(&format!("{}; load {}", process::machine(), process::load()));
-    let admin = (options.admin.as_str(), options.password.as_str());
     let variables = [("KC_FEATURES", "scripts"), ("KEYRAFT_PROVIDERS_DIR", options.providers.as_str())];
-    let server = match &options.server {
-        Some(binary) => Some(Server::start_twice(binary, "start-dev", &variables, admin).await?.0),
-        None => None,
-    };
-    let peers: Vec<Peer> = server.iter().map(Server::peer).chain(options.peers.iter().cloned()).collect();
-    ensure!(!peers.is_empty(), "nothing to measure: name a --server or a --peer");
-    let settings = RunSettings {
-        connections: options.connections,
-        warm_up: Duration::from_secs_f64(options.warm_up),
-        round: Duration::from_secs_f64(options.seconds),
-        rounds: 3,
-    };
-    let names: Vec<&str> = peers.iter().map(|peer| peer.name.as_str()).collect();
-    let mut table =
-        format!("| Per CPU-second | {} |\n|---|{}", names.join(" | "), "---:|".repeat(names.len()));
+    let (_server, peers) = options.lineup.start(&variables).await?;
+    let (admin, settings) = (options.lineup.admin(), options.lineup.settings(options.connections, options.warm_up));
+    let mut table = table_head(&["Per CPU-second"], &peers);
     for (row, has_script) in [(SCENARIO.name, false), ("The same with a script mapper", true)] {
         let mut contenders = Vec::new();
         for peer in &peers {

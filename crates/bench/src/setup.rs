@@ -191,7 +191,7 @@ impl AdminClient {
     }
 
     /// Creates the realm with the clients, replacing any realm of that name.
-    async fn create_realm(&mut self, name: &str, realm: Value) -> Result<()> {
+    pub(crate) async fn create_realm(&mut self, name: &str, realm: Value) -> Result<()> {
         let old = self.send(Method::DELETE, &format!("realms/{name}"), None).await?.status;
         ensure!(old.is_success() || old == 404, "cannot delete the old realm {name}: {old}");
         self.post("realms", realm).await?;

@@ -1,17 +1,17 @@
 //! Measures the UMA grant for one resource, on resource servers of different sizes.
 
-use std::{fmt::Write as _, path::PathBuf, time::Duration};
+use std::fmt::Write as _;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use clap::Args;
 use serde_json::{Value, json};
 
 use crate::{
-    measure::{self, Contender, RunSettings},
+    lineup::{CONNECTIONS, Lineup, table_head},
+    measure::{self, Contender},
     peer::Peer,
-    print_line, process,
+    print_line,
     scenario::Scenario,
-    server::Server,
     setup::{self, AdminClient, Target, USER},
     table::count,
 };
@@ -28,51 +28,21 @@ const BATCH: usize = 200;
 
 #[derive(Args, Debug)]
 pub(crate) struct Options {
-    /// Keyraft's binary, which is started, measured first, and stopped.
-    #[arg(long)]
-    server: Option<PathBuf>,
-    /// `NAME=URL,PID`: a running server with Keycloak's admin API, where the realm `bench-uma` is replaced.
-    #[arg(long = "peer")]
-    peers: Vec<Peer>,
+    #[command(flatten)]
+    lineup: Lineup,
     /// The numbers of resources.
     #[arg(long, value_delimiter = ',', default_value = "10,100000", value_parser = clap::value_parser!(u32).range(1..))]
     resources: Vec<u32>,
-    /// Seconds per round.
-    #[arg(long, default_value_t = 2.0)]
-    seconds: f64,
     /// Seconds of warm-up per scenario.
     #[arg(long, default_value_t = 10.0)]
     warm_up: f64,
-    /// Admin username.
-    #[arg(long, default_value = "admin")]
-    admin: String,
-    /// Admin password.
-    #[arg(long, default_value = "admin")]
-    password: String,
 }
 
 /// Prints the operations per CPU-second of each server.
 pub(crate) async fn run(options: &Options) -> Result<()> {
-    print_line(&format!("{}; load {}", process::machine(), process::load()));
-    let admin = (options.admin.as_str(), options.password.as_str());
-    let server = match &options.server {
-        Some(binary) => Some(Server::start(binary, admin).await?.0),
-        None => None,
-    };
-    let peers: Vec<Peer> = server.iter().map(Server::peer).chain(options.peers.iter().cloned()).collect();
-    ensure!(!peers.is_empty(), "nothing to measure: name a --server or a --peer");
-    let settings = RunSettings {
-        connections: 16,
-        warm_up: Duration::from_secs_f64(options.warm_up),
-        round: Duration::from_secs_f64(options.seconds),
-        rounds: 3,
-    };
-    let names: Vec<&str> = peers.iter().map(|peer| peer.name.as_str()).collect();
-    let mut table = format!(
-        "| Per CPU-second | Resources | {} |\n|---|---:|{}",
-        names.join(" | "),
-        "---:|".repeat(names.len())
-    );
+    let (_server, peers) = options.lineup.start(&[]).await?;
+    let (admin, settings) = (options.lineup.admin(), options.lineup.settings(CONNECTIONS, options.warm_up));
+    let mut table = table_head(&["Per CPU-second", "Resources"], &peers);
     for &resources in &options.resources {
         let mut contenders = Vec::new();
         for peer in &peers {
