@@ -55,6 +55,7 @@ impl Lineup {
 
 /// Returns the head of a Markdown table with these columns, and then one for each server.
 pub(crate) fn table_head(columns: &[&str], peers: &[Peer]) -> String {
-    let names: Vec<&str> = columns.iter().copied().chain(peers.iter().map(|peer| peer.name.as_str())).collect();
+    let names: Vec<&str> =
+        columns.iter().copied().chain(peers.iter().map(|peer| peer.name.as_str())).collect();
     format!("| {} |\n|---|{}", names.join(" | "), "---:|".repeat(names.len() - 1))
 }

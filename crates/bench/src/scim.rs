@@ -75,7 +75,9 @@ async fn measure(options: &Options, peer: &Peer) -> Result<()> {
             wall += began.elapsed().as_secs_f64();
             cpu += process::cpu_seconds(peer.pid)? - spent;
             let (users, rate) = (count(size as f64), count(size as f64 / wall));
-            print_line(&format!("  {users} users: created in {wall:.1} s, {rate}/s, server CPU time {cpu:.1} s"));
+            print_line(&format!(
+                "  {users} users: created in {wall:.1} s, {rate}/s, server CPU time {cpu:.1} s"
+            ));
         } else {
             client.import(present..size).await?;
         }
@@ -126,7 +128,10 @@ async fn print_latencies(client: &mut Client, size: u64, settings: RunSettings) 
         took.sort_unstable();
         let [p50, p99] = [50, 99].map(|percent| percentile(&took, percent).as_secs_f64() * 1e3);
         let users = count(size as f64);
-        print_line(&format!("  {users} users: {operation}: p50 {p50:.2} ms, p99 {p99:.2} ms of {}", took.len()));
+        print_line(&format!(
+            "  {users} users: {operation}: p50 {p50:.2} ms, p99 {p99:.2} ms of {}",
+            took.len()
+        ));
     }
     Ok(())
 }

@@ -49,7 +49,8 @@ impl Client {
         }));
         api.put(&path, profile).await?;
 
-        let (mut http, url) = (Http::default(), Url::parse(&format!("{issuer}/protocol/openid-connect/token"))?);
+        let (mut http, url) =
+            (Http::default(), Url::parse(&format!("{issuer}/protocol/openid-connect/token"))?);
         let form = [("grant_type", "client_credentials"), ("client_id", CLIENT), ("client_secret", CLIENT)];
         let tokens = http.post(&url, HttpRequest::form(&form)).await?.ok()?.json()?;
         let authorization = format!("Bearer {}", tokens["access_token"].as_str().context("no access token")?);
@@ -58,7 +59,8 @@ impl Client {
     }
 
     pub(super) fn with_own_connection(&self) -> Self {
-        let (base, import, authorization) = (self.base.clone(), self.import.clone(), self.authorization.clone());
+        let (base, import, authorization) =
+            (self.base.clone(), self.import.clone(), self.authorization.clone());
         Self { http: Http::default(), base, import, authorization }
     }
 
@@ -76,7 +78,8 @@ impl Client {
     /// Adds users by partial imports. Those with odd numbers are members of the group, so that it grows too.
     pub(super) async fn import(&mut self, numbers: Range<u64>) -> Result<()> {
         let user = |number: u64| {
-            let (name, (first, last)) = (numbered_username(number), user_search::names(usize::try_from(number)?));
+            let (name, (first, last)) =
+                (numbered_username(number), user_search::names(usize::try_from(number)?));
             let groups = if number % 2 == 1 { vec![format!("/{GROUP}")] } else { Vec::new() };
             anyhow::Ok(json!({
                 "username": name, "email": format!("{name}@example.com"), "firstName": first, "lastName": last,
@@ -84,7 +87,8 @@ impl Client {
             }))
         };
         for first in numbers.clone().step_by(USERS_PER_IMPORT.into()) {
-            let users = (first..numbers.end).take(USERS_PER_IMPORT.into()).map(user).collect::<Result<Vec<_>>>()?;
+            let users =
+                (first..numbers.end).take(USERS_PER_IMPORT.into()).map(user).collect::<Result<Vec<_>>>()?;
             let request = HttpRequest::json(&json!({ "ifResourceExists": "FAIL", "users": users }));
             self.http.post(&self.import, request.authorized(&self.authorization)).await?.ok()?;
         }

@@ -3,6 +3,7 @@
 mod authorization;
 mod clients;
 mod coverage;
+mod filters;
 mod fine_grained;
 mod flows;
 mod groups;

@@ -3,6 +3,8 @@
 //! The default is 40,000 users. `KEYRAFT_TEST_USERS` sets another number (a million takes a few minutes) and prints the
 //! time of each kind of read. On a machine without PostgreSQL these tests are skipped.
 
+mod provisioning;
+
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -83,8 +85,8 @@ async fn fill(connection: &mut PgConnection, number: i64) {
     }
 }
 
-/// Returns the number of sequential scans of each large table, once all other connections have ended.
-async fn sequential_scans(connection: &mut PgConnection) -> Vec<(String, i64)> {
+/// Waits until all other connections have ended.
+async fn wait_for_statistics(connection: &mut PgConnection) {
     // A session's statistics are reported when it ends, or after about ten seconds of idleness.
     let others = "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() \
                   AND backend_type = 'client backend' AND pid <> pg_backend_pid()";
@@ -94,6 +96,11 @@ async fn sequential_scans(connection: &mut PgConnection) -> Vec<(String, i64)> {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     connection.execute("SELECT pg_stat_clear_snapshot()").await.expect("clears");
+}
+
+/// Returns the number of sequential scans of each large table, once all other connections have ended.
+async fn sequential_scans(connection: &mut PgConnection) -> Vec<(String, i64)> {
+    wait_for_statistics(connection).await;
     let sql = "SELECT relname::text, seq_scan FROM pg_stat_user_tables ORDER BY relname";
     let rows = sqlx::query(sql).fetch_all(connection).await.expect("reads");
     let all = rows.iter().map(|row| (row.get::<String, _>(0), row.get::<i64, _>(1)));

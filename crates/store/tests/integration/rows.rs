@@ -1,5 +1,6 @@
 //! Tests the operations on each kind of entity, on every database.
 
+mod filter;
 mod prefix_cache;
 mod records;
 mod search;

@@ -218,3 +218,26 @@ async fn batched_deletes_find_their_rows_by_index_on_sqlite() {
         assert!(!plan.iter().any(reads_all), "{}: {plan:?}", sql.name);
     }
 }
+
+#[tokio::test]
+async fn filter_lookups_read_only_by_user_or_by_value_on_sqlite() {
+    let fresh = support::sqlite().await;
+    let mut connection = SqliteConnection::connect(&fresh.url).await.expect("connects");
+    let is_lookup = |name: &str| {
+        ["filter::FIND", "holdings::GROUPS", "holdings::ROLES"].iter().any(|one| name.contains(one))
+    };
+    let lookups: Vec<_> = statements().into_iter().filter(|sql| is_lookup(sql.name)).collect();
+    assert!(lookups.len() > 30);
+    for sql in lookups {
+        let text = sqlx::AssertSqlSafe(format!("EXPLAIN QUERY PLAN {}", sql.text));
+        let rows = sqlx::query(text).fetch_all(&mut connection).await.expect("explains");
+        let plan: Vec<String> = rows.iter().map(|row| sqlx::Row::get(row, 3)).collect();
+        let keys = [" id=?", "usr_id=?", "username=?", "email_key=?", "value_key=?", "value_lc=?"];
+        let reads_many = |line: &String| {
+            let table = line.split(' ').nth(1).unwrap_or_default();
+            (table.starts_with("usr") || ["a", "m", "o"].contains(&table))
+                && !keys.iter().any(|key| line.contains(key))
+        };
+        assert!(!plan.iter().any(reads_many), "{}: {plan:?}", sql.name);
+    }
+}
