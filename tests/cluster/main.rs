@@ -51,6 +51,7 @@ mod refusals;
 mod saml_libraries;
 mod saml_names;
 mod scim_tokens;
+mod scim;
 mod shop;
 mod sms;
 mod upgrade;

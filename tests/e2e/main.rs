@@ -116,6 +116,7 @@ mod restore;
 mod restrictions;
 mod saml;
 mod scim_tokens;
+mod scim;
 mod scripts;
 mod second_factor;
 mod self_registered;
