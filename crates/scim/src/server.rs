@@ -76,8 +76,14 @@ async fn handle(
         search = Search::of_body(&body)?;
     }
     let base_url = crate::base_url(&origin.issuer(&realm.settings));
-    Box::pin(route(&Context { core: oidc.core.clone(), realm, actor, base_url, search, method, body }, &path))
-        .await
+    let cx = Context { core: oidc.core.clone(), realm, actor, base_url, search, method, body };
+    match Box::pin(route(&cx, &path)).await {
+        // Keycloak gives no reason. A SCIM token lacks no other permission, and its operator must act on this one.
+        Err(error) if error.status == StatusCode::FORBIDDEN && cx.actor.is_provisioner() => {
+            Err(Error::new(error.status, "A SCIM token cannot create or change administrators or their groups"))
+        }
+        other => other,
+    }
 }
 
 async fn route(cx: &Context, path: &[&str]) -> Result<Response, Error> {

@@ -16,6 +16,7 @@ pub(crate) fn realm(view: &RealmView, viewer: Option<&Actor>) -> Value {
     // Permission to view the settings must not reveal credentials for other systems, or data that needs another
     // permission.
     let mut realm = view.without_identity_providers();
+    realm.mirror_scim_switch();
     realm.extra.shift_remove(Realm::FEDERATED_USERS);
     realm.visit_secrets(&mut |_, text| mask(text));
     let mut output = plain(&realm);

@@ -27,6 +27,9 @@ use crate::{
     },
 };
 
+/// The maximum length in bytes of an external id. Every node holds all groups in memory.
+const MAX_EXTERNAL_ID: usize = 1024;
+
 /// Users whose membership changes, and whether each joins.
 type Movers = Vec<(Arc<UserRecord>, bool)>;
 
@@ -131,6 +134,9 @@ fn edited(group: &Group, changes: &Changes<'_>) -> Result<Group, Error> {
     changes.apply(&mut values)?;
     let name = first(&values, GROUP_NAME).filter(|name| !name.trim().is_empty());
     let name = name.ok_or_else(|| Error::syntax("Display name is required"))?.to_owned();
+    if first(&values, GROUP_EXTERNAL_ID).is_some_and(|id| id.len() > MAX_EXTERNAL_ID) {
+        return Err(Error::value(GROUP_EXTERNAL_ID, &format!("at most {MAX_EXTERNAL_ID} bytes long")));
+    }
     let mut group = Group { name, ..group.clone() };
     set(&mut group.attributes, GROUP_EXTERNAL_ID, values.shift_remove(GROUP_EXTERNAL_ID).unwrap_or_default());
     Ok(group)

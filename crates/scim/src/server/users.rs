@@ -116,6 +116,10 @@ fn membership_changes<'a>(
 ) -> Result<Vec<MembershipChange<'a>>, Error> {
     let mut changes = Vec::new();
     for (id, &joins) in &wanted.named {
+        // A client may delete a group first and its memberships afterwards.
+        if !joins && cx.group(&id.as_str().into()).is_none() {
+            continue;
+        }
         let group = joinable(cx, id)?;
         if joins != record.groups.contains(&group.id) {
             changes.push(MembershipChange { record, group, joins });
