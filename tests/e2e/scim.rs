@@ -60,7 +60,8 @@ impl<'a> Scim<'a> {
     async fn with_role(realm: &'a Realm<'a>, role: &str) -> Result<Self> {
         let settings = json!({"serviceAccountsEnabled": true, "protocolMappers": audience(realm)});
         let client = Shop::open_with(realm, role, settings).await?;
-        let token = client.token(&[("grant_type", "client_credentials")]).await?.text("access_token")?.to_owned();
+        let token =
+            client.token(&[("grant_type", "client_credentials")]).await?.text("access_token")?.to_owned();
         let account = crate::shop::claims(&token)?["sub"].as_str().unwrap_or_default().to_owned();
         grant(realm, &format!("users/{account}"), role).await?;
         Ok(Self { realm, account, token })
@@ -103,7 +104,8 @@ impl<'a> Scim<'a> {
     }
 
     async fn try_patch(&self, path: &str, operations: Value) -> Result<Reply> {
-        let body = json!({"schemas": ["urn:ietf:params:scim:api:messages:2.0:PatchOp"], "Operations": operations});
+        let body =
+            json!({"schemas": ["urn:ietf:params:scim:api:messages:2.0:PatchOp"], "Operations": operations});
         self.send(Method::PATCH, path, &body).await
     }
 
@@ -125,7 +127,9 @@ fn op(op: &str, path: &str, value: impl Into<Value>) -> Value {
 async fn declare(realm: &Realm<'_>, attributes: &[Value]) -> Result<()> {
     let path = realm.path("/users/profile");
     let mut profile = realm.keyraft().read(&path).await?;
-    let new = attributes.iter().map(|attribute| overridden(json!({"permissions": {"edit": ["admin"]}}), attribute));
-    profile["attributes"] = profile["attributes"].as_array().into_iter().flatten().cloned().chain(new).collect();
+    let new =
+        attributes.iter().map(|attribute| overridden(json!({"permissions": {"edit": ["admin"]}}), attribute));
+    profile["attributes"] =
+        profile["attributes"].as_array().into_iter().flatten().cloned().chain(new).collect();
     realm.keyraft().admin(Method::PUT, &path, Some(profile)).await.map(drop)
 }

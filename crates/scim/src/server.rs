@@ -79,9 +79,10 @@ async fn handle(
     let cx = Context { core: oidc.core.clone(), realm, actor, base_url, search, method, body };
     match Box::pin(route(&cx, &path)).await {
         // Keycloak gives no reason. A SCIM token lacks no other permission, and its operator must act on this one.
-        Err(error) if error.status == StatusCode::FORBIDDEN && cx.actor.is_provisioner() => {
-            Err(Error::new(error.status, "A SCIM token cannot create or change administrators or their groups"))
-        }
+        Err(error) if error.status == StatusCode::FORBIDDEN && cx.actor.is_provisioner() => Err(Error::new(
+            error.status,
+            "A SCIM token cannot create or change administrators or their groups",
+        )),
         other => other,
     }
 }

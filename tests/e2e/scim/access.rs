@@ -56,7 +56,9 @@ async fn admin_roles_decide_on_reads_and_writes() -> Result<()> {
             for path in [list, one, "Schemas"] {
                 assert_eq!(scim.status(Method::GET, path).await?, read, "{role} {path}");
             }
-            for (method, path) in [(Method::POST, list), (Method::PUT, one), (Method::PATCH, one), (Method::DELETE, one)] {
+            for (method, path) in
+                [(Method::POST, list), (Method::PUT, one), (Method::PATCH, one), (Method::DELETE, one)]
+            {
                 assert_eq!(scim.send(method, path, &body).await?.status, 403, "{role} {path}");
             }
         }
@@ -69,15 +71,24 @@ async fn fine_grained_permissions_limit_lists_and_writes() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, json!({"adminPermissionsEnabled": true})).await?;
     let scim = Scim::with_role(&realm, "query-users").await?;
-    let server = realm.path(&format!("/clients/{}/authz/resource-server", client_uuid(&realm, "admin-permissions").await?));
+    let server = realm
+        .path(&format!("/clients/{}/authz/resource-server", client_uuid(&realm, "admin-permissions").await?));
     let permission = json!({"name": "ada", "resourceType": "Users", "resources": ["ada"], "scopes": ["view", "manage"], "policies": ["scim"]});
-    for (path, body) in [("policy/user", json!({"name": "scim", "users": [scim.account]})), ("permission/scope", permission)] {
+    for (path, body) in
+        [("policy/user", json!({"name": "scim", "users": [scim.account]})), ("permission/scope", permission)]
+    {
         keyraft.admin(Method::POST, &format!("{server}/{path}"), Some(body)).await?;
     }
 
     assert_eq!(scim.find("Users", "").await?, json!(["ada"]));
-    for (user, path, status) in [("Users/ada", "title", 200), ("Users/bob", "title", 403), ("Users/ada", "groups", 400)] {
-        assert_eq!(scim.try_patch(user, json!([op("add", path, "staff")])).await?.status, status, "{user} {path}");
+    for (user, path, status) in
+        [("Users/ada", "title", 200), ("Users/bob", "title", 403), ("Users/ada", "groups", 400)]
+    {
+        assert_eq!(
+            scim.try_patch(user, json!([op("add", path, "staff")])).await?.status,
+            status,
+            "{user} {path}"
+        );
     }
     Ok(())
 }
@@ -94,12 +105,18 @@ async fn administrators_and_their_groups_are_out_of_reach_even_for_realm_admin()
 
     for (path, name) in [("Users/ada", "userName"), (&group, "displayName")] {
         let shown = scim.get(path).await?;
-        assert_eq!(shown.as_object().into_iter().flat_map(serde_json::Map::keys).collect::<Vec<_>>(), ["schemas", "id", "meta", name]);
+        assert_eq!(
+            shown.as_object().into_iter().flat_map(serde_json::Map::keys).collect::<Vec<_>>(),
+            ["schemas", "id", "meta", name]
+        );
         assert_eq!(scim.try_patch(path, json!([op("replace", name, "mine")])).await?.status, 403);
         assert_eq!(scim.status(Method::DELETE, path).await?, 403);
     }
     for (method, path) in [(Method::POST, "Users"), (Method::PUT, "Users/bob")] {
-        assert_eq!(scim.send(method, path, &json!({"userName": "new", "groups": [{"value": id}]})).await?.status, 403);
+        assert_eq!(
+            scim.send(method, path, &json!({"userName": "new", "groups": [{"value": id}]})).await?.status,
+            403
+        );
     }
     assert_eq!(scim.status(Method::DELETE, "Groups/staff").await?, 403);
     assert_eq!(scim.status(Method::GET, &format!("Users/{}", scim.account)).await?, 404);

@@ -5,7 +5,10 @@ use http::Method;
 use serde_json::json;
 
 use super::{ENTERPRISE, Scim, declare, each, op, realm_with};
-use crate::{in_process, shop::{Shop, reply}};
+use crate::{
+    in_process,
+    shop::{Shop, reply},
+};
 
 const SITE: &str = "urn:example:site:1.0:User";
 
@@ -17,10 +20,16 @@ async fn annotations_map_standard_and_custom_attributes() -> Result<()> {
     let mapped = |name: &str, path: &str| json!({"name": name, "multivalued": name == "doors", "annotations": {"kc.scim.schema.attribute": path}});
     let mut locked = mapped("grade", "title");
     locked["permissions"] = json!({"view": ["admin"], "edit": []});
-    let (unit, doors) = (mapped("unit", &format!("{ENTERPRISE}:department")), mapped("doors", &format!("{SITE}:doors")));
-    declare(&realm, &[unit, doors, locked, mapped("mobile", r#"phoneNumbers[type eq "mobile"].value"#)]).await?;
+    let (unit, doors) =
+        (mapped("unit", &format!("{ENTERPRISE}:department")), mapped("doors", &format!("{SITE}:doors")));
+    declare(&realm, &[unit, doors, locked, mapped("mobile", r#"phoneNumbers[type eq "mobile"].value"#)])
+        .await?;
     let phones = json!([{"type": "work", "value": "1"}, {"type": "mobile", "value": "2"}]);
-    scim.put("Users/ada", &json!({"phoneNumbers": phones, ENTERPRISE: {"department": "Lab"}, SITE: {"doors": ["a"]}})).await?;
+    scim.put(
+        "Users/ada",
+        &json!({"phoneNumbers": phones, ENTERPRISE: {"department": "Lab"}, SITE: {"doors": ["a"]}}),
+    )
+    .await?;
     scim.patch("Users/ada", json!([op("add", &format!("{SITE}:doors"), "b")])).await?;
 
     let mut stored = keyraft.read(&realm.path("/users/ada")).await?;
@@ -49,12 +58,15 @@ async fn unmapped_attributes_outlast_other_updates_and_are_hidden_from_their_use
 
     let tokens = Shop::open(&realm, "shop").await?.sign_in(&person).await?;
     let (url, token) = (format!("{}/account", realm.issuer()), tokens.text("access_token")?);
-    let account = |method| keyraft.http().request(method, &url).bearer_auth(token).header("accept", "application/json");
+    let account =
+        |method| keyraft.http().request(method, &url).bearer_auth(token).header("accept", "application/json");
     let mut own = reply(account(Method::GET)).await?.body;
     assert!(!own.to_string().contains("externalId"), "{own}");
     own["attributes"] = json!({"keyraft.scim.externalId": ["another"]});
     assert_eq!(reply(account(Method::POST).json(&own)).await?.status, 204);
-    keyraft.admin(Method::PUT, &realm.path(&format!("/users/{}", person.id)), Some(json!({"attributes": {}}))).await?;
+    keyraft
+        .admin(Method::PUT, &realm.path(&format!("/users/{}", person.id)), Some(json!({"attributes": {}})))
+        .await?;
     assert_eq!(scim.find("Users", r#"externalId eq "own""#).await?, json!([person.id]));
     Ok(())
 }
@@ -64,7 +76,11 @@ async fn searches_filter_page_and_select_attributes() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, json!({})).await?;
     let scim = Scim::manager(&realm).await?;
-    scim.put("Users/bob", &json!({"active": false, "title": "it's", "emails": ["b@corp.test"], "groups": ["staff"]})).await?;
+    scim.put(
+        "Users/bob",
+        &json!({"active": false, "title": "it's", "emails": ["b@corp.test"], "groups": ["staff"]}),
+    )
+    .await?;
     for (filter, expected) in [
         ("", json!(["ada", "bob"])),
         ("active ne false", json!(["ada"])),

@@ -5,7 +5,7 @@ use http::Method;
 use serde_json::json;
 
 use super::{ENTERPRISE, Scim, op, realm_with};
-use crate::{in_process};
+use crate::in_process;
 
 #[tokio::test]
 async fn entra_creates_moves_and_removes_a_user() -> Result<()> {
@@ -25,7 +25,11 @@ async fn entra_creates_moves_and_removes_a_user() -> Result<()> {
     for (name, value) in sent.as_object().into_iter().flatten() {
         assert_eq!(read[name], *value, "{name}");
     }
-    for filter in ["externalId eq mlind", r#"userName eq "MIA.lind@corp.test""#, r#"emails[type eq "work"].value eq "Mia@Corp.test""#] {
+    for filter in [
+        "externalId eq mlind",
+        r#"userName eq "MIA.lind@corp.test""#,
+        r#"emails[type eq "work"].value eq "Mia@Corp.test""#,
+    ] {
         assert_eq!(scim.find("Users", filter).await?, json!([id]), "{filter}");
     }
 
@@ -59,14 +63,30 @@ async fn entra_maintains_a_group() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, json!({})).await?;
     let scim = Scim::manager(&realm).await?;
-    let id = scim.create("Groups", &json!({"externalId": "g-1", "displayName": "Crew", "meta": {"resourceType": "Group"}})).await?;
+    let id = scim
+        .create(
+            "Groups",
+            &json!({"externalId": "g-1", "displayName": "Crew", "meta": {"resourceType": "Group"}}),
+        )
+        .await?;
     let (path, member) = (format!("Groups/{id}"), |id: &str| json!([{"$ref": null, "value": id}]));
-    let operations = json!([op("Add", "members", member("ada")), op("Add", "members", member("bob")), op("Replace", "displayName", "Band")]);
+    let operations = json!([
+        op("Add", "members", member("ada")),
+        op("Add", "members", member("bob")),
+        op("Replace", "displayName", "Band")
+    ]);
     assert!(scim.patch(&path, operations).await?["members"].is_null());
     assert!(scim.get(&format!("{path}?excludedAttributes=members")).await?["members"].is_null());
-    assert_eq!(scim.find("Groups", r#"displayName eq "Band" and externalId eq "g-1" and members eq "ada""#).await?, json!([id]));
+    assert_eq!(
+        scim.find("Groups", r#"displayName eq "Band" and externalId eq "g-1" and members eq "ada""#).await?,
+        json!([id])
+    );
 
-    scim.patch(&path, json!([op("Remove", "members", member("ada")), op("Remove", "members", member("deleted"))])).await?;
+    scim.patch(
+        &path,
+        json!([op("Remove", "members", member("ada")), op("Remove", "members", member("deleted"))]),
+    )
+    .await?;
     assert_eq!(scim.members(&path).await?, json!(["bob"]));
     scim.patch(&path, json!([{"op": "remove", "path": r#"members[value eq "bob"]"#}])).await?;
     assert_eq!(scim.members(&path).await?, json!([]));
@@ -86,7 +106,8 @@ async fn okta_updates_users_and_groups_with_put() -> Result<()> {
     let id = scim.create("Users", &sent).await?;
     assert_eq!(scim.send(Method::POST, "Users", &sent).await?.body["scimType"], "uniqueness");
     assert_eq!(keyraft.read(&realm.path(&format!("/users/{id}/credentials"))).await?, json!([]));
-    let group_id = scim.create("Groups", &json!({"displayName": "Crew", "members": [{"value": "ada"}]})).await?;
+    let group_id =
+        scim.create("Groups", &json!({"displayName": "Crew", "members": [{"value": "ada"}]})).await?;
     let (user, group) = (format!("Users/{id}"), format!("Groups/{group_id}"));
     assert_eq!(scim.members(&group).await?, json!(["ada"]));
     scim.put(&group, &json!({"displayName": "Crew", "members": [{"value": id, "display": "kai"}]})).await?;
@@ -95,7 +116,10 @@ async fn okta_updates_users_and_groups_with_put() -> Result<()> {
     (read["name"]["givenName"], read["groups"]) = (json!("Kaia"), json!([]));
     read.as_object_mut().and_then(|fields| fields.shift_remove("title"));
     let updated = scim.put(&user, &read).await?;
-    assert_eq!(json!([updated["name"]["formatted"], updated["title"], updated["locale"]]), json!(["Kaia Moor", null, "en-US"]));
+    assert_eq!(
+        json!([updated["name"]["formatted"], updated["title"], updated["locale"]]),
+        json!(["Kaia Moor", null, "en-US"])
+    );
     assert_eq!(scim.members(&group).await?, json!([id]));
 
     let rename = json!({"op": "replace", "value": {"id": group_id, "displayName": "Band"}});
@@ -103,6 +127,9 @@ async fn okta_updates_users_and_groups_with_put() -> Result<()> {
     assert_eq!(scim.members(&group).await?, json!(["bob"]));
     scim.put(&group, &json!({"displayName": "Band", "members": []})).await?;
     assert_eq!(scim.members(&group).await?, json!([]));
-    assert_eq!(scim.patch(&user, json!([{"op": "replace", "value": {"active": false}}])).await?["active"], false);
+    assert_eq!(
+        scim.patch(&user, json!([{"op": "replace", "value": {"active": false}}])).await?["active"],
+        false
+    );
     Ok(())
 }

@@ -16,7 +16,12 @@ async fn deactivation_ends_online_and_offline_sessions_for_good() -> Result<()> 
     let shop = Shop::open_with(&realm, "shop", json!({"directAccessGrantsEnabled": true})).await?;
     let mut tokens = Vec::new();
     for scope in ["openid", "offline_access"] {
-        let form = [("grant_type", "password"), ("username", "leaver"), ("password", &person.password), ("scope", scope)];
+        let form = [
+            ("grant_type", "password"),
+            ("username", "leaver"),
+            ("password", &person.password),
+            ("scope", scope),
+        ];
         let first = shop.token(&form).await?;
         tokens.push(shop.refresh(first.text("refresh_token")?).await?.text("refresh_token")?.to_owned());
     }
@@ -24,7 +29,8 @@ async fn deactivation_ends_online_and_offline_sessions_for_good() -> Result<()> 
     declare(&realm, &[json!({"name": "badge", "required": {"roles": ["admin"]}})]).await?;
 
     for active in [false, true] {
-        let user = scim.patch(&format!("Users/{}", person.id), json!([op("replace", "active", active)])).await?;
+        let user =
+            scim.patch(&format!("Users/{}", person.id), json!([op("replace", "active", active)])).await?;
         assert_eq!(user["active"], active);
         for token in &tokens {
             assert_eq!(shop.refresh(token).await?.refusal(), (400, "invalid_grant"));
@@ -51,11 +57,18 @@ async fn refused_request_changes_nothing() -> Result<()> {
         (op("add", "roles", vec!["role"; 101]), "tooMany"),
         (op("add", "groups", "unknown"), "invalidSyntax"),
     ] {
-        let refused = scim.try_patch("Users/ada", json!([op("add", "title", "Boss"), op("add", "groups", "staff"), wrong])).await?;
+        let refused = scim
+            .try_patch("Users/ada", json!([op("add", "title", "Boss"), op("add", "groups", "staff"), wrong]))
+            .await?;
         assert_eq!(refused.body["scimType"], scim_type, "{refused:?}");
     }
-    for (wrong, status) in [(op("add", "members", "unknown"), 400), (op("replace", "displayName", "taken"), 409)] {
-        assert_eq!(scim.try_patch("Groups/staff", json!([op("add", "members", "ada"), wrong])).await?.status, status);
+    for (wrong, status) in
+        [(op("add", "members", "unknown"), 400), (op("replace", "displayName", "taken"), 409)]
+    {
+        assert_eq!(
+            scim.try_patch("Groups/staff", json!([op("add", "members", "ada"), wrong])).await?.status,
+            status
+        );
     }
     let group = json!({"displayName": "new", "members": [{"value": "unknown"}]});
     assert_eq!(scim.send(Method::POST, "Groups", &group).await?.status, 400);
@@ -78,7 +91,10 @@ async fn concurrent_patches_lose_nothing() -> Result<()> {
 
     assert_eq!(scim.get("Users/ada").await?["phoneNumbers"].as_array().map(Vec::len), Some(5));
     let group = scim.get("Groups/staff").await?;
-    assert_eq!(json!([group["displayName"], group["externalId"], each(&group["members"], "value")]), json!(["crew", "7", ["ada", "bob"]]));
+    assert_eq!(
+        json!([group["displayName"], group["externalId"], each(&group["members"], "value")]),
+        json!(["crew", "7", ["ada", "bob"]])
+    );
     Ok(())
 }
 
@@ -93,8 +109,12 @@ async fn writes_cause_the_admin_events_of_the_admin_api() -> Result<()> {
         scim.patch("Groups/staff", json!([op("add", "members", id.as_str())])).await?;
     }
 
-    for (kind, path) in [("USER", format!("users/{id}")), ("GROUP_MEMBERSHIP", format!("users/{id}/groups/staff"))] {
-        let events = keyraft.read(&realm.path(&format!("/admin-events?resourceTypes={kind}&authUser={}", scim.account))).await?;
+    for (kind, path) in
+        [("USER", format!("users/{id}")), ("GROUP_MEMBERSHIP", format!("users/{id}/groups/staff"))]
+    {
+        let events = keyraft
+            .read(&realm.path(&format!("/admin-events?resourceTypes={kind}&authUser={}", scim.account)))
+            .await?;
         assert_eq!(each(&events, "resourcePath"), json!([path]));
         assert!(!events.to_string().contains("never recorded"));
     }
