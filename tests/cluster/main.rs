@@ -44,6 +44,7 @@ mod operators;
 mod outage;
 mod overload;
 mod partitions;
+mod provisioning;
 mod passkeys;
 mod races;
 mod recovery_codes;

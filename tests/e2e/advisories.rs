@@ -14,7 +14,7 @@ use anyhow::{Context as _, Result};
 use crate::{console::administrator, eligibility::password_grant, shop::Shop};
 
 /// The access token of a new user with these admin roles.
-async fn token_of(shop: &Shop<'_>, name: &str, roles: &[&str]) -> Result<String> {
+pub(crate) async fn token_of(shop: &Shop<'_>, name: &str, roles: &[&str]) -> Result<String> {
     let person = administrator(shop.realm, name, roles).await?;
     Ok(password_grant(shop, &person, "openid").await?.text("access_token")?.to_owned())
 }

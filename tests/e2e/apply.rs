@@ -66,7 +66,7 @@ fn file(realm: &Realm<'_>) -> Value {
 }
 
 /// Applies a file. Returns the output and whether the command succeeded.
-async fn apply(keyraft: &Keyraft, file: &Value, more: &[&str]) -> Result<(String, bool)> {
+pub(crate) async fn apply(keyraft: &Keyraft, file: &Value, more: &[&str]) -> Result<(String, bool)> {
     let run = Tool::start(keyraft.url()).await?.apply(file, more).await?;
     for secret in ["kept by the shop", "between us", "long walks", "another secret"] {
         assert!(!run.output.contains(secret), "{}", run.output);

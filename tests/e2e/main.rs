@@ -93,6 +93,7 @@ mod organizations;
 mod outage;
 mod outbound;
 mod overload;
+mod provisioning;
 mod parameterized_scopes;
 mod passkeys;
 mod password_blacklist;

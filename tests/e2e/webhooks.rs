@@ -195,6 +195,10 @@ async fn webhook_to_loopback_is_refused_by_the_guard_in_production() -> Result<(
     assert_eq!(tested["state"], "failed");
     assert_eq!(tested["attempts"][0]["error"], "the host's IP address is not allowed for outbound requests");
 
+    let path = format!("/clients/{}/provisioning/test", realm.client("app", json!({})).await?);
+    let refused = call(&realm, Method::POST, &path, &json!({"url": url(&realm), "secret": "s"})).await?;
+    assert_eq!(refused.body["error"], tested["attempts"][0]["error"]);
+
     realm.create("/hooks", json!({"name": "own", "kind": "login", "url": url(&realm)})).await?;
     let tested = call(&realm, Method::POST, "/hooks/own/test", &Value::Null).await?;
     assert!(tested.text("error")?.ends_with("is not allowed for outbound requests"), "{tested:?}");

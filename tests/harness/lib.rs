@@ -34,6 +34,7 @@ mod otp;
 mod pgbouncer;
 mod pool;
 pub mod provider;
+pub mod provisioning;
 mod proxied;
 mod realm;
 mod realm_keys;

@@ -13,7 +13,7 @@ use self::cases::Case;
 use super::{read, write};
 
 /// The fields whose values are random or the current time.
-const VOLATILE: [&str; 12] = [
+const VOLATILE: [&str; 14] = [
     "previousSecretExpires",
     "rpt",
     "createdTimestamp",
@@ -24,6 +24,8 @@ const VOLATILE: [&str; 12] = [
     "client.secret.creation.time",
     "node",
     "kid",
+    "time",
+    "durationMs",
     "jwt.credential.certificate",
     "jwt.credential.private.key",
 ];
@@ -54,6 +56,7 @@ impl<'a> Twin<'a> {
             ("$HOOK", realm.create("/hooks", cases::hook("probe")).await?),
             ("$WEBHOOK", realm.create("/webhooks", cases::webhook("probe")).await?),
             ("$CLIENT_ROLE", role),
+            ("$SERVER", keyraft.url().to_owned()),
             ("$REALM", name.to_owned()),
         ];
         Ok(Self { realm, variables })
