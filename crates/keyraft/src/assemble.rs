@@ -311,6 +311,7 @@ pub(crate) fn build_core(
         tracing::info!(count = config.features.deployed_scripts.all().len(), "loaded script providers");
         core.set_script_runner(std::sync::Arc::new(pool));
     }
+    core.set_provisioning_protocol(&keyraft_scim::client::ScimClient);
     core.set_operator_settings(config.operator_settings());
     core.admin().set_document_limits(config.cimd.limits());
     Ok(core)

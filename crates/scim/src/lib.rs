@@ -1,6 +1,7 @@
 //! SCIM 2.0 (RFC 7643, RFC 7644): the server through which a realm is provisioned, and the client that provisions
 //! applications. Both use one [`mapping`] of attributes.
 
+pub mod client;
 mod error;
 mod filter;
 mod json;
