@@ -30,7 +30,8 @@ async fn provision_through_crashes(app: &Application) -> Result<()> {
     app.until("ann staff=ann").await?;
 
     app.set(Mode::Hang);
-    let bob = realm.create("/users", json!({"username": "bob", "enabled": true, "groups": ["/staff"]})).await?;
+    let bob =
+        realm.create("/users", json!({"username": "bob", "enabled": true, "groups": ["/staff"]})).await?;
     app.until("ann bob staff=ann").await?;
     let renamed = Some(json!({"username": "bert"}));
     nodes.server(1)?.admin(Method::PUT, &realm.path(&format!("/users/{bob}")), renamed).await?;
@@ -44,7 +45,10 @@ async fn provision_through_crashes(app: &Application) -> Result<()> {
     nodes.until(0, "all are healthy", is_healthy).await?;
     app.set(Mode::Hang);
     for enabled in [false, true] {
-        nodes.server(2)?.admin(Method::PUT, &realm.path("/users/ann"), Some(json!({"enabled": enabled}))).await?;
+        nodes
+            .server(2)?
+            .admin(Method::PUT, &realm.path("/users/ann"), Some(json!({"enabled": enabled})))
+            .await?;
         app.until("(ann) bert staff=ann,bert").await?;
     }
     let mut sender = None;

@@ -81,7 +81,10 @@ impl<'a> Sending<'a> {
     async fn logs(&self, user: &str, text: &str) -> Result<()> {
         self.until("/reconciliation", |state| state["running"] == false).await?;
         let last = |message: &Value| Some(message["attempts"].as_array()?.last()?.to_string());
-        self.until(&format!("/messages/user.{user}"), |message| last(message).is_some_and(|it| it.contains(text))).await
+        self.until(&format!("/messages/user.{user}"), |message| {
+            last(message).is_some_and(|it| it.contains(text))
+        })
+        .await
     }
 
     async fn settles_at(&self, contents: &str) -> Result<()> {
@@ -132,7 +135,9 @@ async fn provisioning_follows_joiners_movers_and_leavers() -> Result<()> {
 async fn provisioning_holds_a_mass_removal_until_it_is_confirmed() -> Result<()> {
     let keyraft = keyraft().await?;
     let it = Sending::provisioned(&keyraft).await?;
-    let holds = async |count: u32| it.until("/reconciliation", |state| state["running"] == false && state["heldRemovals"] == count).await;
+    let holds = async |count: u32| {
+        it.until("/reconciliation", |state| state["running"] == false && state["heldRemovals"] == count).await
+    };
     let rule = |role: &str| json!({"attributes": {"keyraft.access.realm-roles": role}});
     it.put(TARGET, json!({"removalLimit": 1})).await?;
 
@@ -171,7 +176,8 @@ async fn provisioning_adopts_an_account_only_if_allowed_and_never_that_of_anothe
     assert_eq!(it.first_received("/users").await?["id"], own);
 
     it.put("/users/ann", json!({"username": "former", "enabled": false})).await?;
-    let successor = it.realm.create("/users", json!({"username": "ann", "enabled": true, "groups": ["/staff"]})).await?;
+    let successor =
+        it.realm.create("/users", json!({"username": "ann", "enabled": true, "groups": ["/staff"]})).await?;
     it.logs(&successor, "another user").await?;
     it.app.until("(ann) bob staff=bob").await
 }

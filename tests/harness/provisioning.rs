@@ -98,8 +98,10 @@ impl Application {
         let config = json!({"included.custom.audience": url, "access.token.claim": "true"});
         let mapper = json!({"name": "scim", "protocol": "openid-connect", "protocolMapper": "oidc-audience-mapper", "config": config});
         realm.create("/clients/directory/protocol-mappers/models", mapper).await?;
-        let request = keyraft.http().post(realm.endpoint("token")).basic_auth("directory", Some(CLIENT_SECRET));
-        let tokens: Value = request.form(&[("grant_type", "client_credentials")]).send().await?.json().await?;
+        let request =
+            keyraft.http().post(realm.endpoint("token")).basic_auth("directory", Some(CLIENT_SECRET));
+        let tokens: Value =
+            request.form(&[("grant_type", "client_credentials")]).send().await?.json().await?;
         Ok((Self::at(&url, tokens["access_token"].as_str().context("no access token")?).await?, realm))
     }
 
@@ -137,8 +139,11 @@ impl Application {
             names.insert(text(&user["id"]), name);
         }
         for group in items(&self.read("Groups?count=100").await?["Resources"]) {
-            let members = items(&self.read(&format!("Groups/{}?attributes=members", text(&group["id"]))).await?["members"]);
-            let mut members: Vec<_> = members.iter().filter_map(|it| names.get(&text(&it["value"])).cloned()).collect();
+            let members = items(
+                &self.read(&format!("Groups/{}?attributes=members", text(&group["id"]))).await?["members"],
+            );
+            let mut members: Vec<_> =
+                members.iter().filter_map(|it| names.get(&text(&it["value"])).cloned()).collect();
             members.sort();
             parts.push(format!("{}={}", text(&group["displayName"]), members.join(",")));
         }
@@ -157,7 +162,10 @@ impl Application {
             if found.as_ref().is_ok_and(|found| found == expected) {
                 return Ok(());
             }
-            ensure!(began.elapsed() < Duration::from_mins(1), "the application has {found:?}, not {expected:?}");
+            ensure!(
+                began.elapsed() < Duration::from_mins(1),
+                "the application has {found:?}, not {expected:?}"
+            );
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }
@@ -169,7 +177,13 @@ impl Drop for Application {
     }
 }
 
-async fn pass_on(State(relay): State<Arc<Relay>>, method: Method, uri: Uri, mut headers: HeaderMap, body: Bytes) -> Response {
+async fn pass_on(
+    State(relay): State<Arc<Relay>>,
+    method: Method,
+    uri: Uri,
+    mut headers: HeaderMap,
+    body: Bytes,
+) -> Response {
     let (mode, is_write) = (relay.traffic().mode, method != Method::GET);
     relay.traffic().requests.push((method.clone(), Instant::now()));
     if let Mode::Refuse(status) = mode {

@@ -38,14 +38,23 @@ impl Protocol for ScimClient {
     }
 
     fn group(&self, id: &GroupId, name: &str) -> Document {
-        Document { name: name.to_owned(), body: json!({"schemas": [urn::GROUP], "displayName": name, "externalId": id}) }
+        Document {
+            name: name.to_owned(),
+            body: json!({"schemas": [urn::GROUP], "displayName": name, "externalId": id}),
+        }
     }
 
     fn request(&self, base_url: &str, subject: &Subject, call: Call<'_>) -> http::Result<Request<Vec<u8>>> {
         let is_user = matches!(subject, Subject::User(_));
         // A response with all members of a large group would exceed the size limit.
-        let (endpoint, name, excluded) = if is_user { ("Users", "userName", "") } else { ("Groups", "displayName", "excludedAttributes=members") };
-        let with_excluded = |start: String, separator: &str| if is_user { start } else { [&start, separator, excluded].concat() };
+        let (endpoint, name, excluded) = if is_user {
+            ("Users", "userName", "")
+        } else {
+            ("Groups", "displayName", "excludedAttributes=members")
+        };
+        let with_excluded = |start: String, separator: &str| {
+            if is_user { start } else { [&start, separator, excluded].concat() }
+        };
         let path = |id: &str| format!("/{}", utf8_percent_encode(id, RESERVED));
         let patch = |id: &str, operation: Value| {
             let body = json!({"schemas": [urn::PATCH], "Operations": [operation]});
@@ -58,18 +67,28 @@ impl Protocol for ScimClient {
             }
             Call::Create(document) => (Method::POST, String::new(), Some(document.body.clone())),
             Call::Update(id, document) if is_user => (Method::PUT, path(id), Some(replacement(id, document))),
-            Call::Update(id, document) => patch(id, json!({"op": "replace", "path": name, "value": document.name})),
-            Call::Remove(id) if is_user => patch(id, json!({"op": "replace", "path": "active", "value": false})),
+            Call::Update(id, document) => {
+                patch(id, json!({"op": "replace", "path": name, "value": document.name}))
+            }
+            Call::Remove(id) if is_user => {
+                patch(id, json!({"op": "replace", "path": "active", "value": false}))
+            }
             Call::Remove(id) => (Method::DELETE, path(id), None),
-            Call::AddMember(id, user) => patch(id, json!({"op": "add", "path": "members", "value": [{"value": user}]})),
-            Call::RemoveMember(id, user) => patch(id, json!({"op": "remove", "path": format!("members[{}]", equals("value", user))})),
+            Call::AddMember(id, user) => {
+                patch(id, json!({"op": "add", "path": "members", "value": [{"value": user}]}))
+            }
+            Call::RemoveMember(id, user) => {
+                patch(id, json!({"op": "remove", "path": format!("members[{}]", equals("value", user))}))
+            }
         };
         let request = Request::builder()
             .method(method)
             .uri(format!("{}/{endpoint}{rest}", base_url.trim_end_matches('/')))
             .header(header::ACCEPT, format!("{MEDIA_TYPE}, application/json"));
         match body {
-            Some(body) => request.header(header::CONTENT_TYPE, MEDIA_TYPE).body(body.to_string().into_bytes()),
+            Some(body) => {
+                request.header(header::CONTENT_TYPE, MEDIA_TYPE).body(body.to_string().into_bytes())
+            }
             None => request.body(Vec::new()),
         }
     }

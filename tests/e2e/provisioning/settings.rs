@@ -34,7 +34,10 @@ async fn provisioning_refuses_invalid_settings_and_keeps_its_secret_from_another
     ] {
         for (method, below) in [(Method::PUT, ""), (Method::POST, "/test")] {
             let refused = call(&it.realm, method, &format!("{TARGET}{below}"), &input).await?;
-            assert!(refused.status == 400 && refused.body.to_string().contains(message), "{message}: {refused:?}");
+            assert!(
+                refused.status == 400 && refused.body.to_string().contains(message),
+                "{message}: {refused:?}"
+            );
         }
     }
     assert_eq!(it.read("").await?, stored);
@@ -57,7 +60,8 @@ async fn provisioning_requires_the_right_to_read_all_users_on_every_path() -> Re
     let settings = json!({"url": it.app.url, "secret": "s"});
 
     let attributes = json!({"attributes": {"keyraft.provisioning.my.app.url": it.app.url}});
-    let component = json!({"name": "app", "providerId": "scim", "providerType": "keyraft.provisioning", "parentId": ""});
+    let component =
+        json!({"name": "app", "providerId": "scim", "providerType": "keyraft.provisioning", "parentId": ""});
     assert_eq!(status(&blind, Method::PUT, "", &attributes).await?, 204);
     assert_eq!(status(&blind, Method::POST, "/components", &component).await?, 400);
     assert_eq!(status(&both, Method::GET, TARGET, &settings).await?, 404);
@@ -93,13 +97,17 @@ async fn provisioning_is_applied_exported_and_imported_without_revealing_its_sec
     }
     it.settles_at(ALL).await?;
 
-    let export = call(&it.realm, Method::POST, "/partial-export?exportClients=true", &Value::Null).await?.body;
+    let export =
+        call(&it.realm, Method::POST, "/partial-export?exportClients=true", &Value::Null).await?.body;
     let mut shown = vec![export.clone()];
     for path in ["", TARGET, "/components", "/admin-events"] {
         shown.push(keyraft.read(&it.realm.path(path)).await?);
     }
     assert!(!json!(shown).to_string().contains(&it.app.token));
-    assert!(!export["components"].to_string().contains("provisioning"), "Keycloak refuses unknown components");
+    assert!(
+        !export["components"].to_string().contains("provisioning"),
+        "Keycloak refuses unknown components"
+    );
 
     let mut file = json!({"attributes": export["attributes"]});
     assert!(keyraft.realm("without-client", file.clone()).await.is_err());
@@ -117,7 +125,9 @@ async fn provisioning_is_tested_previewed_enabled_and_removed_in_the_console() -
     let it = Sending::new(&keyraft).await?;
     let (mut console, page) = (Console::of(&it.realm).await?, &TARGET[1..]);
     for (secret, expected) in [("wrong", "status 401"), (it.app.token.as_str(), "accepted the credentials")] {
-        let tested = console.try_submit(page, &[("url", &it.app.url), ("secret", secret), ("_test", "Test connection")]).await?;
+        let tested = console
+            .try_submit(page, &[("url", &it.app.url), ("secret", secret), ("_test", "Test connection")])
+            .await?;
         assert!(tested.text().contains(expected), "{}", tested.text());
     }
 

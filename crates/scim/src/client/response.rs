@@ -43,9 +43,13 @@ pub(super) fn read(subject: &Subject, call: Call<'_>, status: u16, body: &[u8]) 
         return refusal(call, status, body);
     }
     let answer = match call {
-        Call::Find(name) => serde_json::from_slice(body).or(Err(NOT_SCIM)).and_then(|list| only_match(subject, name, list)),
+        Call::Find(name) => {
+            serde_json::from_slice(body).or(Err(NOT_SCIM)).and_then(|list| only_match(subject, name, list))
+        }
         Call::Create(_) => serde_json::from_slice(body).or(Err(NOT_SCIM)).and_then(found),
-        _ if body.trim_ascii().is_empty() || serde_json::from_slice::<IgnoredAny>(body).is_ok() => Ok(Answer::Done),
+        _ if body.trim_ascii().is_empty() || serde_json::from_slice::<IgnoredAny>(body).is_ok() => {
+            Ok(Answer::Done)
+        }
         // A maintenance page must not pass for a deactivation.
         _ => Err(NOT_SCIM),
     };
@@ -54,10 +58,14 @@ pub(super) fn read(subject: &Subject, call: Call<'_>, status: u16, body: &[u8]) 
 
 fn refusal(call: Call<'_>, status: u16, body: &[u8]) -> Result<Answer, String> {
     // Only a SCIM error is quoted, so that the log does not reveal the responses of other internal services.
-    let problem = serde_json::from_slice::<Problem>(body).ok().filter(|it| it.schemas.iter().any(|schema| schema == urn::ERROR));
+    let problem = serde_json::from_slice::<Problem>(body)
+        .ok()
+        .filter(|it| it.schemas.iter().any(|schema| schema == urn::ERROR));
     let Problem { scim_type, detail, .. } = problem.unwrap_or_default();
     match (call, status, scim_type.as_deref()) {
-        (Call::AddMember(..), 409, Some("uniqueness")) | (Call::RemoveMember(..), 400, Some("noTarget")) => Ok(Answer::Done),
+        (Call::AddMember(..), 409, Some("uniqueness")) | (Call::RemoveMember(..), 400, Some("noTarget")) => {
+            Ok(Answer::Done)
+        }
         (_, 404, _) if !matches!(call, Call::Find(_) | Call::Create(_)) => Ok(Answer::Missing),
         _ => {
             let reason = detail.as_deref().unwrap_or("the application refused the request");
@@ -106,11 +114,19 @@ mod tests {
 
     #[test]
     fn client_accepts_only_an_answer_to_its_request() {
-        let list = |id: Value, name: &str| json!({"totalResults": 1, "Resources": [{"id": id, "userName": name}]}).to_string();
-        let problem = json!({"schemas": [urn::ERROR], "scimType": "noTarget", "detail": "no\nne"}).to_string();
+        let list = |id: Value, name: &str| {
+            json!({"totalResults": 1, "Resources": [{"id": id, "userName": name}]}).to_string()
+        };
+        let problem =
+            json!({"schemas": [urn::ERROR], "scimType": "noTarget", "detail": "no\nne"}).to_string();
         let (find, remove) = (Call::Find("ann"), Call::Remove("7"));
         for (call, status, body, expected) in [
-            (find, 200, list(json!(7), "Ann"), Ok(Answer::Found(Remote { id: "7".into(), external_id: None }))),
+            (
+                find,
+                200,
+                list(json!(7), "Ann"),
+                Ok(Answer::Found(Remote { id: "7".into(), external_id: None })),
+            ),
             (find, 200, list(json!("7"), "bob"), Err("the search for a name returned another one")),
             (find, 200, list(json!(".."), "ann"), Err("the answer has no usable id")),
             (find, 200, r#"{"totalResults": 0}"#.into(), Ok(Answer::Missing)),
