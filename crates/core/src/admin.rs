@@ -48,6 +48,7 @@ pub mod user_jobs;
 mod user_profile;
 pub mod users;
 pub mod webhooks;
+pub mod workflow_runs;
 
 use crate::Core;
 

@@ -102,6 +102,8 @@ pub struct Parts {
     pub(crate) job_lease: JobLease,
     /// Wakes this node's worker for user jobs.
     pub(crate) user_job_submitted: tokio::sync::Notify,
+    /// The link between this node's transactions and its workflow runner.
+    pub(crate) workflow_watcher: Arc<services::workflow_events::WorkflowWatcher>,
     /// This node's side of the abuse limit counters.
     pub(crate) abuse_counters: auth::abuse_limits::Counters,
     /// The failed passwords that this node has counted against an abuse limit.
@@ -150,6 +152,7 @@ impl Core {
         let sessions = Sessions::new(cluster.clone()).with_store(store.clone());
         cluster.serve_cache(Arc::new(disk_cache.clone()));
         Self(ErasedArc::new(Parts {
+            workflow_watcher: services::workflow_events::WorkflowWatcher::new(&caches, &cluster),
             store,
             sessions,
             cluster: cluster.clone(),

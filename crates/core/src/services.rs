@@ -15,3 +15,4 @@ pub mod outbound;
 pub mod scripts;
 pub(crate) mod signed_requests;
 pub(crate) mod webhooks;
+pub(crate) mod workflow_events;

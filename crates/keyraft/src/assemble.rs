@@ -108,7 +108,7 @@ pub(crate) async fn open(
     spawn_task(&loops, "disk cache", &core, keyraft_core::storage::disk_cache::fill::run);
     spawn_task(&loops, "events", &core, keyraft_core::services::events::write_behind);
     spawn_event_mail(&loops, config, &core);
-    spawn_user_jobs(&loops, &core);
+    spawn_admin_workers(&loops, config, &core);
     if core.vault.is_configured() {
         spawn_task(&loops, "vault", &core, keyraft_core::realm::vault::follow);
     }
@@ -152,13 +152,21 @@ fn spawn_event_mail(loops: &SupervisedTasks, config: &Config, core: &Core) {
     });
 }
 
-/// Starts this node's worker for imports of users and bulk actions.
-fn spawn_user_jobs(loops: &SupervisedTasks, core: &Core) {
-    use keyraft_core::admin::user_jobs::worker::{self, Texts};
+/// Starts this node's workers for workflows, imports of users and bulk actions.
+fn spawn_admin_workers(loops: &SupervisedTasks, config: &Config, core: &Core) {
+    use keyraft_core::admin::{
+        user_jobs::worker::{self, Texts},
+        workflow_runs::runner,
+    };
     let texts = Texts {
         email: keyraft_oidc::emails::without_request,
         describe: keyraft_console::admin::describe_row,
     };
+    if core.features().workflows {
+        let (core, interval) = (core.clone(), config.workflows.interval);
+        runner::record_events(&core);
+        loops.start("workflows", move |pulse| runner::run(core.clone(), texts, interval, pulse));
+    }
     let core = core.clone();
     loops.start("user jobs", move |pulse| worker::run(core.clone(), texts, pulse));
 }

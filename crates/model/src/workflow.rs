@@ -3,6 +3,7 @@
 mod duration;
 mod expression;
 mod names;
+mod notification;
 mod parse;
 #[cfg(test)]
 mod tests;
@@ -11,6 +12,7 @@ pub use self::{
     duration::parse_duration,
     expression::{Call, Expression},
     names::{NameKind, rewrite_names},
+    notification::{MessagePart, Notification},
     parse::steps_of,
 };
 use crate::{ComponentId, DurationMs, MultiAttributes, names::named_enum};

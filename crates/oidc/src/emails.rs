@@ -74,6 +74,7 @@ fn render(
         EmailContent::Invitation(link, organization) => {
             RenderedEmail::invitation(&head, &organization.name, mailed(link))
         }
+        EmailContent::Workflow(notification) => RenderedEmail::workflow(&head, notification),
         EmailContent::Test => RenderedEmail::test(&head),
     };
     Message { to: to.to_owned(), subject: rendered.subject, text: rendered.text, html: rendered.html }

@@ -11,6 +11,7 @@ statements! {
     SEIZE = "INSERT INTO lease (name, holder, fence, until_ms) VALUES ($1, '', 1, 0) \
              ON CONFLICT (name) DO UPDATE SET fence = lease.fence + 1 RETURNING fence";
     HOLD = "UPDATE lease SET until_ms = 0 WHERE name = $1 AND fence = $2";
+    DELETE = "DELETE FROM lease WHERE name = $1 AND holder = $2";
     GIVE_BACK = "UPDATE lease SET until_ms = 0 WHERE name = $1 AND holder = $2";
 }
 
@@ -30,6 +31,14 @@ pub async fn take(db: &Db, name: &str, holder: &str, span_ms: i64) -> Result<Opt
 /// [`Error::Unavailable`].
 pub async fn release(db: &Db, name: &str, holder: &str) -> Result<(), Error> {
     db.exec_autocommit(GIVE_BACK, args![name, holder]).await.map(|_| ())
+}
+
+/// Releases a lease whose fencing token is not used, and leaves no row behind.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete(db: &Db, name: &str, holder: &str) -> Result<(), Error> {
+    db.exec_autocommit(DELETE, args![name, holder]).await.map(drop)
 }
 
 /// Takes a lease from its current holder, until the next caller does the same. Returns its fencing token.

@@ -7,6 +7,7 @@ mod custom;
 mod event;
 mod letterhead;
 pub(crate) mod overrides;
+mod workflow;
 
 use askama::Template;
 use keyraft_model::DurationMs;

@@ -2,7 +2,9 @@
 //!
 //! These operations return a failed delivery as their inner error, because each has its own response for it.
 
-use keyraft_model::{Attributes, Client, DurationMs, Operation, Organization, Realm, User, action_id};
+use keyraft_model::{
+    Attributes, Client, DurationMs, Operation, Organization, Realm, User, action_id, workflow::Notification,
+};
 
 use super::{Administration, realms::MASKED};
 use crate::{
@@ -44,6 +46,8 @@ pub enum EmailContent<'a> {
     ExecuteActions(EmailLink<'a>, &'a [String]),
     /// An organization invitation's id.
     Invitation(EmailLink<'a>, &'a Organization),
+    /// The email of a workflow's step.
+    Workflow(&'a Notification<'a>),
     /// A test of SMTP settings.
     Test,
 }

@@ -3,7 +3,7 @@
 //! `submit` stores a job with the rows that `plan` lists. The `worker` of any node claims it for a `turn`, in which each
 //! row goes through `import` or `bulk` to the operations of the admin API, with the current permissions of its `author`.
 
-mod author;
+pub(super) mod author;
 mod bulk;
 mod import;
 mod input;

@@ -8,8 +8,9 @@ use keyraft_crypto::Secret;
 use keyraft_federation::identity::BrokeredIdentity;
 use keyraft_model::{
     Conflict, Credential, EntityKind, IdentityProvider, Invitation, User, credential_type::PASSWORD,
+    workflow::EventKind,
 };
-use keyraft_store::{Tx, credentials, invitations, organizations, role_lists, users};
+use keyraft_store::{Tx, credentials, invitations, organizations, role_lists, users, workflows};
 
 use crate::{
     Core, Error, RealmView, RolesOf, UserRecord,
@@ -129,6 +130,11 @@ impl Core {
         let user = &new.0.user;
         let written = self.write_audited(audit, async |tx| {
             origin.claim(&tx, realm, user).await?;
+            // As in Keycloak, a user who is copied from a directory is not new.
+            if !matches!(origin, Origin::Directory) {
+                workflows::events::record(&tx, &realm.id, EventKind::UserCreated, user.id.as_str(), "")
+                    .await?;
+            }
             new.insert(&tx, realm, &held).await
         });
         let written = match written.await {

@@ -17,7 +17,7 @@ use keyraft_model::{AdminEvent, Attributes, JsonObject, Operation, Realm, RealmI
 use keyraft_store::{Error as StoreError, Tx, admin_events, revisions, webhook_messages};
 use serde_json::Value;
 
-use self::stage::Stage;
+use self::stage::{Companion, Stage};
 use crate::{
     Core, Error, RealmView,
     identity::actor::Actor,
@@ -104,7 +104,7 @@ impl Actor {
         };
         let path = self.request().resource_path.clone().unwrap_or_else(|| path.to_string());
         let token = self.token_name().map(|name| (ScimToken::EVENT_DETAIL.to_owned(), name.to_owned()));
-        let event = AdminEvent {
+        let mut event = AdminEvent {
             id: keyraft_crypto::random::uuid(),
             realm_id: realm.id.clone(),
             auth_details,
@@ -114,6 +114,9 @@ impl Actor {
             details: token.into_iter().collect(),
             ..AdminEvent::default()
         };
+        if let Some((name, value)) = self.stage.lock().companion.as_deref().map(Companion::detail) {
+            event.details.insert(name.to_owned(), value.to_owned());
+        }
         Audit {
             events: vec![event],
             with_representation: settings.with_representation || receivers.want_representation(),
@@ -304,10 +307,18 @@ impl Core {
         let (events, messages) = (stored.as_slice(), messages.as_slice());
         let taken = audit.stage.as_ref().and_then(|(_, stage)| stage.take(events));
         let revision = audit.stage.as_ref().map(|(realm, _)| realm).zip(taken.as_ref());
+        let companion = audit.stage.as_ref().and_then(|(_, stage)| stage.lock().companion.clone());
+        let companion = companion.as_ref();
         let with_events = |tx: Tx| {
             let work = body(tx.clone());
             async move {
+                if let Some(companion) = companion {
+                    companion.before(&tx).await?;
+                }
                 let value = work.await?;
+                if let Some(companion) = companion {
+                    companion.after(&tx).await?;
+                }
                 for event in events {
                     admin_events::insert(&tx, event).await?;
                 }

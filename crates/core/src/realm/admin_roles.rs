@@ -28,7 +28,7 @@ pub const MASTER: &str = "master";
 pub const REALM_MANAGEMENT: &str = "realm-management";
 
 /// The admin roles among the realm roles of `master`.
-const ADMIN: &str = "admin";
+pub(crate) const ADMIN: &str = "admin";
 const CREATE_REALM: &str = "create-realm";
 
 /// The admin roles of one version of a realm. In `master` they cover every realm.

@@ -112,11 +112,14 @@ impl Events {
         }
     }
 
-    /// Whether a webhook receives that type, or the realm is not cached and so one might.
+    /// Whether a webhook or workflow receives that type, or the realm is not cached and so one might.
     fn may_be_sent(&self, realm: &Realm, kind: &str) -> bool {
         let Some(caches) = self.caches.get() else { return false };
         let known = caches.realm_by_id(&realm.id);
-        known.is_none_or(|view| view.event_receivers().any(|webhook| webhook.wants_user_type(kind)))
+        known.is_none_or(|view| {
+            view.event_receivers().any(|webhook| webhook.wants_user_type(kind))
+                || super::workflow_events::wanted(&view, kind).is_some()
+        })
     }
 
     /// Queues an event for writing and for email, unless its realm is known neither to store nor to send it.

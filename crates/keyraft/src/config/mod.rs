@@ -36,6 +36,7 @@ pub(crate) mod traces;
 mod truststore;
 mod unknown;
 mod vault;
+mod workflows;
 
 use std::sync::Arc;
 
@@ -69,6 +70,7 @@ pub(crate) use self::{
     traces::{Telemetry, Tracing},
     truststore::Truststore,
     vault::Vault,
+    workflows::Workflows,
 };
 use self::{section::Section, sources::Values};
 use crate::{dev::TemporaryFolder, features::Feature};
@@ -113,6 +115,8 @@ pub(crate) struct Config {
     pub cimd: Cimd,
     /// The event listeners.
     pub events: Events,
+    /// The runner of workflows.
+    pub workflows: Workflows,
     /// The theme folders.
     pub themes: Themes,
     /// The folder of theme and script JARs.
@@ -178,6 +182,7 @@ pub(crate) fn sections() -> [&'static Section; 23] {
         Vault::SECTION,
         Cimd::SECTION,
         Events::SECTION,
+        Workflows::SECTION,
         Themes::SECTION,
         Providers::SECTION,
         Scripts::SECTION,
@@ -237,6 +242,7 @@ impl Config {
             vault: Vault::read(v, mode, p),
             cimd: Cimd::read(v, mode, p),
             events: Events::read(v, mode, p),
+            workflows: Workflows::read(v, mode, p),
             themes: Themes::read(v, mode, p),
             providers: Providers::read(v, mode, p),
             scripts: Scripts::read(v, mode, p),

@@ -60,17 +60,23 @@ impl RenderedEmail {
         let text = head.t.fill_custom(key, arguments, str::to_owned);
         let html = head.t.fill_custom(html_key, arguments, |text| Html::escaped(text).into_string());
         if let Some(body) = html.or_else(|| Some(paragraphs(text.as_deref()?, href))) {
-            // An email is not served from our origin, and its author also chooses the mail server.
-            let page = CustomBody { head, subject: &self.subject, body: Html::trusted(body) };
-            self.html = page.render().unwrap_or_default();
+            self = self.with_html(head, body);
         }
         self.text = text.unwrap_or(self.text);
+        self
+    }
+
+    /// Replaces the HTML body by an administrator's markup.
+    pub(super) fn with_html(mut self, head: &Letterhead, body: String) -> Self {
+        // An email is not served from our origin, and its author also chooses the mail server.
+        let page = CustomBody { head, subject: &self.subject, body: Html::trusted(body) };
+        self.html = page.render().unwrap_or_default();
         self
     }
 }
 
 /// Converts a text body to HTML, in which its link can be followed.
-fn paragraphs(text: &str, href: &str) -> String {
+pub(super) fn paragraphs(text: &str, href: &str) -> String {
     let (mut html, href) = (Html::escaped(text.trim()).into_string(), Html::escaped(href).into_string());
     if !href.is_empty() {
         html = html.replace(&href, &format!(r#"<a href="{href}" rel="nofollow">{href}</a>"#));

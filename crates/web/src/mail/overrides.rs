@@ -9,7 +9,7 @@ use crate::Html;
 pub(crate) const BOUNDARY: &str = "<!--keyraft-content-->";
 
 /// The names of the emails. They are those of Keycloak's templates where it has one.
-pub(crate) const EMAIL_IDS: [&str; 10] = [
+pub(crate) const EMAIL_IDS: [&str; 11] = [
     "email-test",
     "email-update-confirmation",
     "email-verification",
@@ -20,6 +20,7 @@ pub(crate) const EMAIL_IDS: [&str; 10] = [
     "password-reset",
     "sign-in-code",
     "sign-in-link",
+    "workflow-notification",
 ];
 
 impl Letterhead {

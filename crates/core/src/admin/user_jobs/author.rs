@@ -1,4 +1,4 @@
-//! The administrator in whose name a job runs.
+//! The administrator in whose name a job or a workflow runs.
 //!
 //! A job stores who they are, never what they may do. Otherwise an administrator could keep their permissions after a
 //! dismissal by starting long jobs before it.
@@ -20,7 +20,7 @@ use crate::{
 /// The ids of a [`Principal`], and the facts of their request.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Author {
+pub(in crate::admin) struct Author {
     realm: RealmId,
     user: UserId,
     client: ClientUuid,
@@ -30,8 +30,8 @@ pub(super) struct Author {
     is_delegated: bool,
     ip: String,
     issuer: Option<String>,
-    pub(super) username: String,
-    pub(super) base_url: String,
+    pub(in crate::admin) username: String,
+    pub(in crate::admin) base_url: String,
 }
 
 /// Returns the owner of the actor's jobs and files. User ids are unique only within a realm.
@@ -48,7 +48,7 @@ pub(super) fn require_manager(actor: &Actor, realm: &RealmView) -> Result<String
 }
 
 impl Author {
-    pub(super) fn new(
+    pub(in crate::admin) fn new(
         actor: &Actor,
         Submitter { principal, base_url }: Submitter<'_>,
     ) -> Result<Self, Error> {
@@ -78,19 +78,30 @@ impl Author {
         core: &Core,
         target: &RealmView,
     ) -> Result<Result<Actor, String>, Error> {
+        Ok(self.current(core, target, "job").await?.and_then(|actor| {
+            let lost_role = !self.is_delegated && !actor.has(Permission::ManageUsers);
+            if lost_role || require_manager(&actor, target).is_err() {
+                return Err("The author of this job may no longer manage users.".to_owned());
+            }
+            Ok(actor)
+        }))
+    }
+
+    /// Returns the author if they can still sign in. `work` names their job or workflow in the inner error.
+    pub(in crate::admin) async fn current(
+        &self,
+        core: &Core,
+        target: &RealmView,
+        work: &str,
+    ) -> Result<Result<Actor, String>, Error> {
         let Some(principal) = self.principal(core).await? else {
-            return Ok(Err("The account or the client that started this job was deleted.".to_owned()));
+            return Ok(Err(format!("The account or the client that started this {work} was deleted.")));
         };
         if let Err(cause) = eligibility::check(&principal.realm, &principal.client, &principal.user) {
-            return Ok(Err(format!("The author of this job can no longer sign in: {cause}.")));
+            return Ok(Err(format!("The author of this {work} can no longer sign in: {cause}.")));
         }
         let request = RequestInfo { ip: self.ip.clone(), issuer: self.issuer.clone(), resource_path: None };
-        let actor = core.administrator(&principal, target).await?.with_request(request);
-        let lost_role = !self.is_delegated && !actor.has(Permission::ManageUsers);
-        if lost_role || require_manager(&actor, target).is_err() {
-            return Ok(Err("The author of this job may no longer manage users.".to_owned()));
-        }
-        Ok(Ok(actor))
+        Ok(Ok(core.administrator(&principal, target).await?.with_request(request)))
     }
 
     async fn principal(&self, core: &Core) -> Result<Option<Principal>, Error> {

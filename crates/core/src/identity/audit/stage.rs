@@ -1,9 +1,10 @@
-//! Holds the revision of a console change until the transaction that makes the change writes it.
+//! Holds the revision of a console change, or the progress of a workflow, until the transaction that makes the change writes it.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use futures::future::BoxFuture;
 use keyraft_model::AdminEvent;
-use keyraft_store::revisions::Revision;
+use keyraft_store::{Error as StoreError, Tx, revisions::Revision};
 
 use crate::identity::actor::Actor;
 
@@ -15,6 +16,18 @@ pub const MAX_TEXT: usize = 500;
 
 /// The maximum number of admin events that a revision names.
 const MAX_EVENTS: usize = 200;
+
+/// Statements that join the next audited transaction of an actor, and can refuse it.
+pub(crate) trait Companion: std::fmt::Debug + Send + Sync {
+    /// An entry for the `details` of the admin event.
+    fn detail(&self) -> (&'static str, &str);
+
+    /// Runs before the change.
+    fn before<'a>(&'a self, tx: &'a Tx) -> BoxFuture<'a, Result<(), StoreError>>;
+
+    /// Runs after the change.
+    fn after<'a>(&'a self, tx: &'a Tx) -> BoxFuture<'a, Result<(), StoreError>>;
+}
 
 /// The revision of an actor's request. The actor's clones and audits share it.
 #[derive(Clone, Debug, Default)]
@@ -37,6 +50,7 @@ impl Stage {
         staged.written = taken.or(staged.written.take());
         staged.events.extend(ids(events));
         staged.events.truncate(MAX_EVENTS);
+        staged.companion = None;
     }
 
     /// Returns the revision of a failed transaction.
@@ -55,6 +69,8 @@ pub(crate) struct Staged {
     pub(crate) written: Option<Revision>,
     /// The ids of the admin events that were committed since it was staged.
     pub(crate) events: Vec<String>,
+    /// The companion, until a transaction has committed with it.
+    pub(crate) companion: Option<Arc<dyn Companion>>,
 }
 
 fn ids(events: &[AdminEvent]) -> impl Iterator<Item = String> {

@@ -11,7 +11,11 @@ use keyraft_store::{
 };
 use tokio::time::Instant;
 
-use crate::{Core, Error, RealmView, runtime::supervised_tasks::TaskHeartbeat, services::webhooks};
+use crate::{
+    Core, Error, RealmView,
+    runtime::supervised_tasks::TaskHeartbeat,
+    services::{webhooks, workflow_events},
+};
 
 /// The number of events per transaction.
 const BATCH: usize = 200;
@@ -25,9 +29,11 @@ pub(super) fn is_stored(realm: &Realm, kind: &str) -> bool {
     realm.events_enabled && realm.event_settings().enabled_event_types.contains(&kind)
 }
 
-/// Whether an event is stored, or sent to a webhook.
+/// Whether an event is stored, or passed to a webhook or workflow.
 pub(super) fn is_written(realm: &RealmView, event: &Event) -> bool {
-    is_stored(&realm.settings, &event.kind) || webhooks::is_wanted(realm, event)
+    is_stored(&realm.settings, &event.kind)
+        || webhooks::is_wanted(realm, event)
+        || workflow_events::wanted(realm, &event.kind).is_some()
 }
 
 /// The rows of one event.
@@ -35,6 +41,7 @@ struct Rows {
     /// The event, if its realm stores it.
     stored: Option<Stored>,
     messages: Vec<Message>,
+    sign_in: Option<workflow_events::SignIn>,
 }
 
 impl Core {
@@ -86,8 +93,14 @@ async fn insert(core: &Core, batch: &[Rows], heartbeat: &TaskHeartbeat) -> Resul
     use keyraft_store::Error::{OutcomeUnknown, Unavailable};
     let stored: Vec<Stored> = batch.iter().filter_map(|rows| rows.stored.clone()).collect();
     let messages: Vec<Message> = batch.iter().flat_map(|rows| rows.messages.clone()).collect();
+    let mut sign_ins: indexmap::IndexSet<_> = batch.iter().filter_map(|rows| rows.sign_in.as_ref()).collect();
     while !batch.is_empty() && !core.store.is_closed() {
-        match events::insert(&core.store, &stored, &messages).await {
+        let mut written = workflow_events::record(&core.store, &sign_ins).await;
+        if written.is_ok() && !(stored.is_empty() && messages.is_empty()) {
+            sign_ins.clear();
+            written = events::insert(&core.store, &stored, &messages).await;
+        }
+        match written {
             Err(error @ (Unavailable { .. } | OutcomeUnknown)) => {
                 tracing::debug!(%error, "failed to store events; will retry");
             }
@@ -110,10 +123,11 @@ async fn prepare_batch(core: &Core, next: Vec<(Instant, Event)>) -> Result<Vec<R
                 let waited = i64::try_from(came.elapsed().as_millis()).unwrap_or(i64::MAX);
                 event.time = UnixMs(now.0.saturating_sub(waited));
             }
+            let sign_in = workflow_events::sign_in_of(core, &view, &event).await?;
             let is_kept = is_stored(&view.settings, &event.kind);
             let stored = Stored { id: keyraft_crypto::random::uuid(), event };
             let messages = webhooks::of_user_event(&view, &stored);
-            batch.push(Rows { stored: is_kept.then_some(stored), messages });
+            batch.push(Rows { stored: is_kept.then_some(stored), messages, sign_in });
         }
     }
     Ok(batch)

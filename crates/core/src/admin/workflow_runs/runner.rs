@@ -1,0 +1,224 @@
+//! Looks for realms whose workflows have work, and takes turns in them. Every node runs this task.
+//!
+//! A lease keeps the nodes from trying the same work. No write relies on it: each checks the row that it is based on.
+
+use std::{collections::HashMap, sync::Arc, time::Duration};
+
+use futures::future::BoxFuture;
+use keyraft_model::{DurationMs, RealmId, UnixMs};
+use keyraft_store::{
+    leases,
+    workflows::{
+        self, State,
+        events::{self, Watcher},
+        runs,
+    },
+};
+use tokio::{sync::Semaphore, task::JoinSet, time::Instant};
+
+use super::{approval::Approved, attempt::Attempt, search, triggers};
+use crate::{
+    Core, Error, RealmView, admin::user_jobs::worker::Texts, runtime::supervised_tasks::TaskHeartbeat,
+};
+
+/// The most realms in which a node works at a time, each on one transaction.
+const CONCURRENT: usize = 4;
+/// The time after which another node takes over from a dead one.
+const LEASE: DurationMs = DurationMs::from_secs(6);
+/// The time after which a workflow yields to the others in its realm, and a realm to the other realms.
+const SLICE: Duration = Duration::from_secs(1);
+/// The number of due runs that are read together.
+const PAGE: i64 = 100;
+/// The time after which a stopped workflow is looked at again.
+const PAUSE: DurationMs = DurationMs::from_secs(60);
+
+/// Makes this node's transactions record events for workflows. Call it before requests are served.
+pub fn record_events(core: &Core) {
+    let watcher: Arc<dyn Watcher> = core.workflow_watcher.clone();
+    core.store.watch_workflows(&watcher);
+}
+
+/// Runs workflows until the store is closed.
+///
+/// It looks for due steps at `interval`, but at least once a minute. An event wakes its own node at once.
+pub fn run(core: Core, texts: Texts, interval: Duration, heartbeat: TaskHeartbeat) -> BoxFuture<'static, ()> {
+    let interval = interval.clamp(Duration::from_millis(100), Duration::from_mins(1));
+    Box::pin(async move {
+        let (mut turns, mut busy, permits) = (
+            JoinSet::<bool>::new(),
+            HashMap::<RealmId, tokio::task::Id>::new(),
+            Arc::new(Semaphore::new(CONCURRENT)),
+        );
+        let mut ticks = tokio::time::interval(interval);
+        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        while !core.store.is_closed() {
+            tokio::select! {
+                _ = ticks.tick() => {}
+                () = core.workflow_watcher.has_work.notified() => {}
+                Some(ended) = turns.join_next_with_id() => {
+                    let (task, has_worked) = ended.unwrap_or_else(|panic| (panic.id(), false));
+                    busy.retain(|_, running| *running != task);
+                    if !has_worked {
+                        continue;
+                    }
+                }
+            }
+            let found = workflows::busy_realms(&core.store, core.workflow_watcher.now()).await;
+            let found =
+                found.inspect_err(|error| tracing::debug!(%error, "failed to look for workflow steps"));
+            for realm in found.unwrap_or_default() {
+                let turn = Turn { core: core.clone(), texts, realm: realm.clone() };
+                busy.entry(realm).or_insert_with(|| turns.spawn(turn.take(Arc::clone(&permits))).id());
+            }
+            heartbeat.tick();
+        }
+    })
+}
+
+/// A short spell of work in one realm. Its methods return whether they made progress.
+struct Turn {
+    core: Core,
+    texts: Texts,
+    realm: RealmId,
+}
+
+impl Turn {
+    async fn take(self, permits: Arc<Semaphore>) -> bool {
+        let _permit = permits.acquire().await;
+        let (db, name, holder) =
+            (&self.core.store, format!("workflows/{}", self.realm), keyraft_crypto::random::uuid());
+        if !matches!(leases::take(db, &name, &holder, LEASE.0).await, Ok(Some(_))) {
+            return false;
+        }
+        let renew = async {
+            loop {
+                tokio::time::sleep(LEASE.to_std() / 3).await;
+                let _ = leases::take(db, &name, &holder, LEASE.0).await;
+            }
+        };
+        let result = tokio::select! {
+            result = Box::pin(self.rounds()) => result,
+            never = renew => never,
+        };
+        // A lease that stays behind expires.
+        let _ = leases::delete(db, &name, &holder).await;
+        result.unwrap_or_else(|error| {
+            tracing::debug!(realm = %self.realm, %error, "failed to run workflows; will retry");
+            false
+        })
+    }
+
+    async fn rounds(&self) -> Result<bool, Error> {
+        let (end, mut has_worked) = (Instant::now() + SLICE, false);
+        while Instant::now() < end && self.round().await? {
+            has_worked = true;
+        }
+        Ok(has_worked)
+    }
+
+    async fn round(&self) -> Result<bool, Error> {
+        let core = &self.core;
+        let resources = events::waiting_resources(&core.store, &self.realm).await?;
+        let realm = core.realm_by_id(&self.realm).await?;
+        let states = workflows::list(&core.store, &self.realm).await?;
+        // A view that lacks the latest change would take a new workflow for a deleted one.
+        if states.iter().any(|state| state.realm_ver > realm.as_ref().map_or(0, |view| view.ver)) {
+            return Ok(false);
+        }
+        let Some(realm) = &realm else {
+            for state in &states {
+                self.purge(state).await?;
+            }
+            return Ok(!states.is_empty());
+        };
+        let mut approved = Vec::new();
+        for state in &states {
+            approved.extend(Approved::of(core, realm, state).await?);
+        }
+        for resource in &resources {
+            if !self.is_current(realm).await? {
+                return Ok(true);
+            }
+            triggers::apply(core, realm, &approved, resource).await?;
+        }
+        let mut has_worked = !resources.is_empty();
+        for state in &states {
+            if realm.components.iter().any(|component| component.id == state.id) {
+                let own = approved.iter().find(|approved| approved.resolved.workflow.id == state.id);
+                has_worked |= self.attend(realm, state, own).await?;
+            } else {
+                self.purge(state).await?;
+                has_worked = true;
+            }
+        }
+        Ok(has_worked)
+    }
+
+    /// Performs the due steps of one workflow, and continues its schedule.
+    async fn attend(
+        &self,
+        realm: &Arc<RealmView>,
+        state: &State,
+        approved: Option<&Approved<'_>>,
+    ) -> Result<bool, Error> {
+        let (core, now, end) = (&self.core, self.now().await?, Instant::now() + SLICE);
+        if state.paused_until > now {
+            return Ok(false);
+        }
+        let due = runs::due_by(&core.store, &realm.id, &state.id, now, (0, PAGE)).await?;
+        let mut has_worked = state.search.at <= now;
+        if due.is_empty() && !has_worked {
+            return Ok(false);
+        }
+        let Some(approved) = approved.filter(|approved| approved.resolved.workflow.enabled) else {
+            return self.pause(state).await;
+        };
+        if has_worked {
+            search::proceed(core, &approved.resolved, state, now).await?;
+        }
+        let workflow = approved.resolved.workflow;
+        for run in due {
+            if (has_worked && Instant::now() > end) || !self.is_current(realm).await? {
+                return Ok(true);
+            }
+            let actor = &match approved.actor(core).await? {
+                Ok(actor) => actor,
+                Err(reason) => {
+                    metrics::counter!("keyraft_workflow_stops_total").increment(1);
+                    tracing::warn!(
+                        realm = realm.name,
+                        workflow = workflow.name,
+                        reason,
+                        "workflow is stopped"
+                    );
+                    return self.pause(state).await;
+                }
+            };
+            // A waiting event may restart or cancel the run.
+            if !(workflow.is_interruptible() && events::exist(&core.store, &realm.id, &run.resource).await?) {
+                Attempt { core, texts: self.texts, realm, approved, actor, now: self.now().await?, run }
+                    .make()
+                    .await?;
+            }
+            has_worked = true;
+        }
+        Ok(has_worked)
+    }
+
+    async fn pause(&self, state: &State) -> Result<bool, Error> {
+        workflows::pause(&self.core.store, &self.realm, state, self.now().await?.plus(PAUSE)).await?;
+        Ok(false)
+    }
+
+    async fn purge(&self, state: &State) -> Result<(), Error> {
+        Ok(self.core.write(async |tx| workflows::purge(&tx, &self.realm, state).await).await?)
+    }
+
+    async fn is_current(&self, realm: &RealmView) -> Result<bool, Error> {
+        Ok(self.core.realm_by_id(&self.realm).await?.is_some_and(|view| view.ver == realm.ver))
+    }
+
+    async fn now(&self) -> Result<UnixMs, Error> {
+        Ok(self.core.sessions.view().await?.now())
+    }
+}
