@@ -191,6 +191,10 @@ async fn members(cx: &Context, group: &Group, max: usize) -> Result<Option<Vec<U
         return Ok(Some(Vec::new()));
     }
     let filter = Filter::Is(UserCondition::Group(TextTest::equals(group.id.as_str())));
+    // Counting is much cheaper than sorting a group that turns out to be too large.
+    if cx.core.admin().filter_users(&cx.actor, &cx.realm, &filter, 0, 0).await?.total > max {
+        return Ok(None);
+    }
     let page = cx.core.admin().filter_users(&cx.actor, &cx.realm, &filter, 0, max).await?;
     Ok((page.total <= max).then_some(page.items))
 }
