@@ -10,6 +10,7 @@ mod fixture;
 mod manifest;
 mod migration;
 mod revisions;
+mod scim;
 mod single_use;
 mod state;
 mod user_jobs;
@@ -56,6 +57,7 @@ async fn use_everything(fixture: &Fixture) -> Result<()> {
     authorization::check(fixture).await.context("a resource server")?;
     migration::check(fixture).await.context("migrated sessions")?;
     user_jobs::check(fixture).await.context("user jobs")?;
+    scim::check(fixture).await.context("a SCIM token and a workflow")?;
     revisions::check(fixture).await.context("console revisions")?;
     check_writes_survive_restarts(fixture).await
 }

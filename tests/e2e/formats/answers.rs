@@ -7,7 +7,7 @@ use super::fixture::{Disk, Fixture};
 
 /// Whether a list may have more elements than were recorded.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Lists {
+pub(super) enum Lists {
     /// A later release may add built-in clients, roles, scopes or flows to an existing realm.
     MayGrow,
     SameLength,
@@ -53,7 +53,7 @@ pub(super) fn check_exports(fixture: &Fixture) -> Result<()> {
 }
 
 /// The first part of `recorded` that `current` lacks. New fields are allowed; lists keep their order.
-fn difference(recorded: &Value, current: &Value, lists: Lists) -> Option<String> {
+pub(super) fn difference(recorded: &Value, current: &Value, lists: Lists) -> Option<String> {
     match (recorded, current) {
         (Value::Object(fields), Value::Object(_)) => fields.iter().find_map(|(name, value)| {
             difference(value, &current[name], lists).map(|found| format!(".{name}{found}"))

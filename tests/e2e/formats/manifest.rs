@@ -26,11 +26,21 @@ pub(super) struct Manifest {
     /// The predicted outcomes of user jobs by path; empty before format 8.
     #[serde(default)]
     pub(super) dry_runs: BTreeMap<String, Vec<String>>,
+    /// `None` before format 9.
+    pub(super) scim: Option<Scim>,
     pub(super) states: Vec<State>,
     /// Response bodies by path.
     pub(super) admin_answers: BTreeMap<String, Value>,
     /// The output of `keyraft export` by realm.
     pub(super) exports: BTreeMap<String, Value>,
+}
+
+/// An organization's SCIM token in the realm `joiners`.
+#[derive(Deserialize)]
+pub(super) struct Scim {
+    pub(super) token: String,
+    /// Response bodies by path below the base URL.
+    pub(super) answers: BTreeMap<String, Value>,
 }
 
 /// A login to the realm `broker` through its identity provider `up`.

@@ -1,0 +1,34 @@
+//! Reads and writes with the recorded SCIM token. Its new user starts the recorded workflow, whose approval is sealed.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail};
+use serde_json::json;
+
+use super::{
+    answers::{Lists, difference},
+    fixture::Fixture,
+};
+use crate::shop::reply;
+
+pub(super) async fn check(fixture: &Fixture) -> Result<()> {
+    let (Some(scim), keyraft) = (&fixture.manifest.scim, &fixture.keyraft) else { return Ok(()) };
+    let url = |path: &str| format!("{}/realms/joiners/scim/v2/{path}", keyraft.url());
+    for (path, recorded) in &scim.answers {
+        let current = reply(keyraft.http().get(url(path)).bearer_auth(&scim.token)).await?.body;
+        if let Some(found) = difference(recorded, &current, Lists::SameLength) {
+            bail!("GET {path} {found}");
+        }
+    }
+    let request = keyraft.http().post(url("Users")).bearer_auth(&scim.token);
+    let created = reply(request.json(&json!({"userName": "bob", "active": true}))).await?;
+    let id = created.body["id"].as_str().with_context(|| format!("{created:?}"))?;
+    let path = format!("/admin/realms/joiners/users/{id}");
+    for _ in 0..600 {
+        if keyraft.read(&path).await?["requiredActions"][0] == "UPDATE_PASSWORD" {
+            return Ok(());
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    bail!("the workflow did not run its first step")
+}
