@@ -8,6 +8,7 @@ mod interruptions;
 mod property;
 mod realms;
 mod tool;
+mod workflows;
 
 use anyhow::{Context as _, Result};
 use keyraft_harness::{Keyraft, Realm};

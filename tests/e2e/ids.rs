@@ -81,12 +81,14 @@ impl Entities {
         Ok(Self(things))
     }
 
-    /// A hook, and a disabled webhook with a test message, which the server has sent to itself.
+    /// A workflow, a hook, and a disabled webhook with a test message, which the server has sent to itself.
     async fn lay_out_webhook(realm: &Realm<'_>, things: &mut BTreeMap<&'static str, String>) -> Result<()> {
         let url = format!("{}/no-receiver", realm.keyraft().url());
         let webhook = json!({ "name": "one", "url": url, "types": ["*"], "enabled": false });
         let id = realm.create("/webhooks", webhook).await?;
         let hook = json!({ "name": id[..8], "kind": "login", "url": url });
+        let workflow = json!({ "name": "one", "steps": [{ "uses": "notify-user", "after": "1d" }] });
+        things.insert("workflow", realm.create("/workflows", workflow).await?);
         things.insert("hook", realm.create("/hooks", hook).await?);
         let sent =
             realm.keyraft().admin(Method::POST, &realm.path(&format!("/webhooks/{id}/test")), None).await?;
@@ -197,6 +199,9 @@ fn text(value: &Value, member: &str) -> Result<String> {
 fn named(path: &str, before: &str, variable: &str) -> Result<Result<&'static str, &'static str>> {
     let is_of_client = path.starts_with("~/clients/");
     Ok(Ok(match (before, variable) {
+        ("scheduled", "resource-id") | (_, "resourceId") => "user",
+        ("activate" | "deactivate", "type") => return Ok(Err("USERS")),
+        ("workflows", "id") => "workflow",
         (_, "resource-id") => "resource",
         (_, "scope-id") => "authz scope",
         (_, "type") if path.contains("/authz/") && path.contains("{id}") => return Ok(Err("time")),

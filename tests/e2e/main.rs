@@ -142,6 +142,7 @@ mod user_profile;
 mod vault;
 mod verifier;
 mod webhooks;
+mod workflow_definitions;
 mod x509;
 
 use server::{fresh_keyraft, in_process, keyraft};

@@ -1,8 +1,9 @@
 //! `components`: a realm's configured providers, including key providers.
 
+use http::StatusCode;
 use keyraft_core::{
     Error as CoreError, Field,
-    admin::components::{self, AdaptedProvider, AdaptedSetting, ComponentInput},
+    admin::{components::{self, AdaptedProvider, AdaptedSetting, ComponentInput}, workflows::is_internal},
     realm::{federation, settings::directories::synchronized_by},
 };
 use keyraft_model::{Component, ComponentId, Setting};
@@ -21,6 +22,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
             (None, None) => true,
         };
         is_below
+            && !is_internal(&component.provider_type)
             && is("type", Some(&component.provider_type))
             && is("providerId", Some(&component.provider_id))
             && is("name", component.name.as_deref())
@@ -28,9 +30,27 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::Json(found.map(represent).collect::<Value>()))
 }
 
+fn stored(cx: &Context) -> Option<&Component> {
+    cx.realm.components.iter().find(|component| component.id.as_str() == cx.parameter("id"))
+}
+
 fn find_component(cx: &Context) -> Result<&Component, Error> {
-    let found = cx.realm.components.iter().find(|component| component.id.as_str() == cx.parameter("id"));
+    let found = stored(cx).filter(|component| !is_internal(&component.provider_type));
     found.ok_or_else(|| Error::not_found("Could not find component"))
+}
+
+/// Gives Keycloak's answer to a write of a workflow or step, which `core` refuses too.
+fn refuse_internal(provider_type: Option<&str>) -> Result<(), Error> {
+    let message = "Components managed through internal APIs cannot be managed through the component endpoint";
+    if provider_type.is_some_and(is_internal) {
+        return Err(Error::Plain(StatusCode::FORBIDDEN, message.to_owned()));
+    }
+    Ok(())
+}
+
+fn writable_id(cx: &Context) -> Result<ComponentId, Error> {
+    refuse_internal(stored(cx).map(|component| component.provider_type.as_str()))?;
+    Ok(find_component(cx)?.id.clone())
 }
 
 /// `GET components/{id}`.
@@ -49,6 +69,7 @@ fn read_body(cx: &Context) -> Result<ComponentInput, Error> {
 /// `POST components`.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let representation = read_body(&cx)?;
+    refuse_internal(representation.provider_type.as_deref())?;
     let component = cx
         .core
         .admin()
@@ -60,7 +81,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
 
 /// `PUT components/{id}`.
 pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
-    let id: ComponentId = find_component(&cx)?.id.clone();
+    let id = writable_id(&cx)?;
     let representation = read_body(&cx)?;
     if representation.provider_id.is_none() || representation.provider_type.is_none() {
         return Err(Error::malformed());
@@ -75,7 +96,7 @@ pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
 
 /// `DELETE components/{id}`.
 pub(crate) async fn delete(cx: Context) -> Result<Reply, Error> {
-    let id = find_component(&cx)?.id.clone();
+    let id = writable_id(&cx)?;
     cx.core.admin().delete_component(&cx.actor, &cx.realm, &id).await?;
     Ok(Reply::NoContent)
 }

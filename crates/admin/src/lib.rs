@@ -74,6 +74,7 @@ mod user_sessions;
 mod user_storage;
 mod users;
 mod webhooks;
+mod workflows;
 
 use axum::{
     Router,

@@ -198,7 +198,7 @@ const UNCACHED: [(&str, &str); 50] = [
 ];
 
 /// The reads whose responses lack `Cache-Control: no-cache`.
-const CACHED: [&str; 19] = [
+const CACHED: [&str; 21] = [
     "~/clients-initial-access",
     "~/organizations/{org-id}/invitations",
     "~/organizations/{org-id}/invitations/{id}",
@@ -213,6 +213,8 @@ const CACHED: [&str; 19] = [
     "~/ui-ext/sessions",
     "~/ui-ext/sessions/client",
     "~/workflows",
+    "~/workflows/{id}",
+    "~/workflows/scheduled/{resource-id}",
     "~/localization",
     "~/localization/{locale}",
     "~/localization/{locale}/{key}",

@@ -131,7 +131,7 @@ pub(crate) async fn cancel(cx: Context) -> Result<Reply, Error> {
     Ok(Reply::NoContent)
 }
 
-fn submitter(cx: &Context) -> Submitter<'_> {
+pub(crate) fn submitter(cx: &Context) -> Submitter<'_> {
     Submitter { principal: &cx.principal, base_url: cx.origin.realm_base(&cx.realm.settings) }
 }
 

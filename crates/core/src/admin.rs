@@ -49,6 +49,7 @@ mod user_profile;
 pub mod users;
 pub mod webhooks;
 pub mod workflow_runs;
+pub mod workflows;
 
 use crate::Core;
 

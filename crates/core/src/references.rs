@@ -14,6 +14,7 @@ use std::{collections::HashSet, fmt};
 use keyraft_model::{
     ClientUuid, FlowId, HookKind, ScopeId,
     setting::{Effect, Target},
+    workflow,
 };
 use keyraft_store::clients;
 
@@ -33,6 +34,8 @@ use crate::{
 enum Kind {
     /// `role` or `clientId.role`.
     Role,
+    /// `role` or `clientId/role`.
+    WorkflowRole,
     /// An entry of a list of admitted users, or of those who need a second factor.
     Listed(AccessList),
     /// A path.
@@ -95,6 +98,8 @@ pub enum Owner {
     Directory(String, String),
     /// The required action with this alias.
     RequiredAction(String),
+    /// The workflow with this id and name.
+    Workflow(String, String),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -120,6 +125,7 @@ impl fmt::Display for Owner {
             Self::ProviderMapper(alias) => write!(f, "a mapper of the identity provider '{alias}'"),
             Self::Directory(_, name) => write!(f, "the user federation provider '{name}'"),
             Self::RequiredAction(alias) => write!(f, "the required action '{alias}'"),
+            Self::Workflow(_, name) => write!(f, "the workflow '{name}'"),
             Self::DirectoryMapper(_, name) => write!(f, "the LDAP mapper '{name}'"),
         }
     }
@@ -134,6 +140,7 @@ impl Owner {
             Self::IdentityProvider(_) | Self::ProviderMapper(_) => {
                 actor.may(realm, Permission::ViewIdentityProviders, Resource::Realm)
             }
+            Self::Workflow(..) => actor.may(realm, Permission::RealmAdmin, Resource::Realm),
             _ => actor.may(realm, Permission::ViewRealm, Resource::Realm),
         }
     }
@@ -278,6 +285,12 @@ impl Core {
                 if counts(Site { owner: &owner, kind: Kind::Id, effect }) && !owners.contains(&owner) {
                     owners.push(owner);
                 }
+            }
+        }
+        for owner in &mut owners {
+            if let Owner::Workflow(id, name) = owner {
+                let workflow = realm.components.iter().find(|workflow| workflow.id.as_str() == id.as_str());
+                name.extend(workflow.and_then(|workflow| workflow.config(workflow::key::NAME)));
             }
         }
         Ok(owners)

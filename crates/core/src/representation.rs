@@ -6,3 +6,4 @@ pub(crate) mod java_order;
 pub mod json;
 pub(crate) mod merge;
 pub(crate) mod merge_patch;
+pub mod yaml;

@@ -27,11 +27,13 @@ pub(crate) enum Feature {
     Impersonation,
     /// The SCIM server.
     ScimApi,
+    /// Workflows.
+    Workflows,
 }
 
 impl Feature {
     /// Every feature.
-    pub(crate) const ALL: [Self; 7] = [
+    pub(crate) const ALL: [Self; 8] = [
         Self::Account,
         Self::AccountApi,
         Self::Admin,
@@ -39,6 +41,7 @@ impl Feature {
         Self::DeviceFlow,
         Self::Impersonation,
         Self::ScimApi,
+Self::Workflows,
     ];
 
     /// Returns the name in Keycloak's options.
@@ -51,6 +54,7 @@ impl Feature {
             Self::DeviceFlow => "device-flow",
             Self::Impersonation => "impersonation",
             Self::ScimApi => "scim-api",
+Self::Workflows => "workflows",
         }
     }
 
@@ -62,6 +66,7 @@ impl Feature {
             | (Self::Admin, ["admin"] | ["admin", "manual", ..])
             | (Self::ScimApi, ["realms", _, "scim", ..])
             | (Self::AdminApi, ["admin", ..])
+| (Self::Workflows, ["admin", "realms", _, "workflows", ..] | ["admin", _, "console", _, "workflows", ..])
             | (
                 Self::DeviceFlow,
                 ["realms", _, "device", ..] | ["realms", _, "protocol", _, "auth", "device", ..],

@@ -80,6 +80,7 @@ named_enum! {
         Users = "users",
         Validator = "validator",
         Webhook = "webhook",
+        Workflow = "workflow",
     }
 }
 

@@ -10,10 +10,10 @@ mod tests;
 
 pub use self::{
     duration::parse_duration,
-    expression::{Call, Expression},
+    expression::{Call, Expression, escape},
     names::{NameKind, rewrite_names},
     notification::{MessagePart, Notification},
-    parse::steps_of,
+    parse::{MAX_BATCH, steps_of},
 };
 use crate::{ComponentId, DurationMs, MultiAttributes, names::named_enum};
 

@@ -3,7 +3,7 @@
 //! Providers are read from the registries that the server itself uses.
 
 use keyraft_core::{
-    admin::{components, events::settings::LISTENERS, identity_providers},
+    admin::{components, events::settings::LISTENERS, identity_providers, workflows},
     features::{AdminPermissions, Features},
     realm::{
         client_policies,
@@ -21,7 +21,7 @@ use keyraft_crypto::{
     jose::jwe::{ContentEncryption, KeyManagement},
     keys::Algorithm,
 };
-use keyraft_model::{ProviderDescriptor, component::USER_PROFILE_PROVIDER, script};
+use keyraft_model::{ProviderDescriptor, component::USER_PROFILE_PROVIDER, script, workflow};
 
 use crate::grants::GrantType;
 
@@ -163,6 +163,10 @@ pub fn providers() -> Vec<Spi> {
         Spi::of("storage", DIRECTORIES),
         Spi::of("userProfile", components::of_type(USER_PROFILE_PROVIDER).unwrap_or_default()),
         validators,
+        Spi::running("workflow", [workflows::PROVIDER_ID]),
+        Spi::running("workflow-condition", workflow::ConditionKind::ALL.iter().map(|kind| kind.as_str())),
+        Spi::running("workflow-event", workflow::EventKind::ALL.iter().map(|kind| kind.as_str())),
+        Spi::running("workflow-step", workflow::StepKind::ALL.iter().map(|kind| kind.as_str())),
     ]
 }
 

@@ -19,6 +19,7 @@ use crate::{
 
 pub mod events;
 pub mod invitations;
+pub mod workflows;
 pub mod left_behind;
 pub mod provider_tokens;
 pub mod registration;
@@ -46,6 +47,7 @@ pub fn statements() -> Vec<Sql> {
         revocations::ALL,
         events::ALL,
         invitations::ALL,
+workflows::ALL,
         left_behind::ALL,
         provider_tokens::ALL,
         registration::ALL,

@@ -19,6 +19,23 @@ pub fn prefers_json(headers: &HeaderMap) -> bool {
     best.is_some_and(|(kind, _)| kind == "application/json" || kind == "application/*")
 }
 
+/// Chooses among media types: by weight, then a named type before a wildcard, then in the order of `offered`.
+///
+/// Returns `None` if the request accepts none of them.
+pub fn best<'a>(headers: &HeaderMap, offered: &[&'a str]) -> Option<&'a str> {
+    let ranges = ranges(headers);
+    if ranges.is_empty() {
+        return offered.first().copied();
+    }
+    let rank = |kind: &str| {
+        let covers = |range: &str| range == "*/*" || range.strip_suffix('*').is_some_and(|start| kind.starts_with(start));
+        let named = ranges.iter().find(|(range, _)| range == kind);
+        let (_, weight) = named.or_else(|| ranges.iter().find(|(range, _)| covers(range)))?;
+        (*weight > 0).then_some((*weight, named.is_some()))
+    };
+    offered.iter().rev().copied().filter(|kind| rank(kind).is_some()).max_by_key(|kind| rank(kind))
+}
+
 /// Whether an encoding is accepted: listed with a nonzero weight, or covered by `*`.
 pub fn encoding(headers: &HeaderMap, name: &str) -> bool {
     let ranges = weighted(headers, header::ACCEPT_ENCODING);

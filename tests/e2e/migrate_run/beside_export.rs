@@ -6,6 +6,7 @@ use keyraft_crypto::seal::MasterKeys;
 use keyraft_store::{Settings, admin_events, broker_tokens, events, realms};
 use serde_json::json;
 
+use crate::workflow_definitions::{WORKFLOW, components};
 use super::{Move, NOW};
 use crate::{console::Console, server::in_process_on, starting::Folder};
 
@@ -59,6 +60,7 @@ async fn rows_that_cannot_move_are_counted_and_too_many_are_refused() -> Result<
           SELECT 'up', $shop, 'f:gone:' || n, '{}' FROM generate_series(1, 201) n;
          INSERT INTO org_invitation (id, organization_id, email, created_at)
           SELECT 'older', organization_id, upper(email), 1 FROM org_invitation LIMIT 1;
+         INSERT INTO login_failure (realm_id, user_id) VALUES ($shop, $mia);
          INSERT INTO workflow_state (execution_id, resource_id, workflow_id)
           SELECT 'e', $mia, min(id) FROM component WHERE realm_id = $shop",
     )?;
@@ -71,7 +73,8 @@ async fn rows_that_cannot_move_are_counted_and_too_many_are_refused() -> Result<
         json!({"unreadable or too large": 1, "unknown user or link": 201})
     );
     assert_eq!(skipped("invitations"), json!({"duplicate email address": 1}));
-    assert_eq!(skipped("other"), json!({"scheduled workflow steps": 1}));
+    assert_eq!(skipped("workflow steps"), json!({"invalid workflow or unknown step": 1}));
+    assert_eq!(skipped("other"), json!({"login failure counters": 1}));
 
     moving.sql(
         "INSERT INTO client_initial_access SELECT n, $shop, 1, 0, 1, 1 FROM generate_series(1, 1000) n",
@@ -188,6 +191,29 @@ async fn each_finished_run_has_an_admin_event_and_the_console_shows_the_last() -
             "{page}"
         );
         assert!(console.open("events/admin").await?.text().contains("copied the realm from Keycloak."));
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn scheduled_workflow_steps_move_with_their_times() -> Result<()> {
+    let Some(moving) = Move::from_database().await? else { return Ok(()) };
+    moving.edit_export(|realm| realm["components"][WORKFLOW] = components()[WORKFLOW].clone())?;
+    let inserted = "INSERT INTO component (id, realm_id) VALUES ('leavers', $shop);
+        INSERT INTO workflow_state (execution_id, resource_id, workflow_id, scheduled_step_id, scheduled_step_timestamp)
+         VALUES ('e', $mia, 'leavers', 'first', 4000000000000)";
+
+    for (change, expected, next) in [
+        (inserted, [1, 0, 0], Some("first")),
+        ("UPDATE workflow_state SET scheduled_step_id = 'second'", [1, 0, 0], Some("second")),
+        ("DELETE FROM workflow_state", [0, 0, 0], None),
+    ] {
+        moving.sql(change)?;
+        assert_eq!(counts(&moving.run().await?, "workflow steps"), expected, "{change}");
+        let (realm, mia) = (moving.realm_id().await?, moving.sql("SELECT $mia")?.concat());
+let stored = keyraft_store::workflows::runs::of_resource(&moving.db, &realm, &mia).await?;
+        let stored = stored.first().map(|run| (run.step.as_str(), run.due.0));
+        assert_eq!(stored, next.map(|step| (step, 4_000_000_000_000)));
     }
     Ok(())
 }

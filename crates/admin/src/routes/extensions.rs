@@ -2,7 +2,7 @@
 //! SCIM tokens, user jobs, provisioning, hooks and webhooks.
 
 use super::{Route, routes};
-use crate::{branding, hooks, provisioning, scim_tokens, ui_ext, user_jobs, user_storage, webhooks};
+use crate::{branding, hooks, provisioning, scim_tokens, ui_ext, user_jobs, user_storage, webhooks, workflows};
 
 routes! {
     GET "~/branding/images" AnyAdmin => branding::list;
@@ -68,13 +68,13 @@ routes! {
     POST "~/webhooks/{id}/resend-failed" ManageEvents => webhooks::resend_failed;
     POST "~/webhooks/{id}/secret" ManageEvents => webhooks::rotate;
     POST "~/webhooks/{id}/test" ManageEvents => webhooks::test;
-    GET "~/workflows" RealmAdmin;
-    POST "~/workflows" RealmAdmin;
-    POST "~/workflows/migrate" RealmAdmin;
-    GET "~/workflows/scheduled/{resource-id}" RealmAdmin;
-    GET "~/workflows/{id}" RealmAdmin;
-    PUT "~/workflows/{id}" RealmAdmin;
-    DELETE "~/workflows/{id}" RealmAdmin;
-    POST "~/workflows/{id}/activate/{type}/{resourceId}" RealmAdmin;
-    POST "~/workflows/{id}/deactivate/{type}/{resourceId}" RealmAdmin;
+    GET "~/workflows" RealmAdmin => workflows::list;
+    POST "~/workflows" RealmAdmin => workflows::create;
+    POST "~/workflows/migrate" RealmAdmin => workflows::migrate;
+    GET "~/workflows/scheduled/{resource-id}" RealmAdmin => workflows::scheduled;
+    GET "~/workflows/{id}" RealmAdmin => workflows::read;
+    PUT "~/workflows/{id}" RealmAdmin => workflows::update;
+    DELETE "~/workflows/{id}" RealmAdmin => workflows::remove;
+    POST "~/workflows/{id}/activate/{type}/{resourceId}" RealmAdmin => workflows::activate;
+    POST "~/workflows/{id}/deactivate/{type}/{resourceId}" RealmAdmin => workflows::deactivate;
 }

@@ -121,6 +121,7 @@ fn every_write_is_classified_for_privilege_escalation() {
         let row = format!("{} {}", route.method, route.path);
         match judged.remove(row.as_str()) {
             Some("manage-realm") => assert_eq!(route.permission, Permission::ManageRealm, "{row}"),
+            Some("realm-admin") => assert_eq!(route.permission, Permission::RealmAdmin, "{row}"),
             Some("gives" | "gives nothing") => {}
             other => panic!("{row} is not classified: {other:?}"),
         }

@@ -1,11 +1,11 @@
 //! The providers that `serverinfo` lists. Tools look a provider up before they configure it.
 
 use keyraft_core::{
-    admin::{components, identity_providers},
+    admin::{components, identity_providers, workflows},
     features::Features,
     realm::flows::{catalog as steps, providers::Provider},
 };
-use keyraft_model::Setting;
+use keyraft_model::{Setting, workflow};
 use keyraft_oidc::{
     installation,
     server_info::{self, identity_providers, running_steps},
@@ -58,6 +58,9 @@ pub(super) fn component_types() -> Value {
     let mappers =
         identity_providers::mapper_types().iter().map(|mapper| describe(mapper.id, mapper.settings));
     types.insert("org.keycloak.broker.provider.IdentityProviderMapper".to_owned(), mappers.collect());
+    let kinds = workflow::StepKind::ALL.iter().map(|kind| describe(kind.as_str(), &[]));
+    types.insert(workflow::STEP_PROVIDER.to_owned(), kinds.collect());
+    types.insert(workflow::WORKFLOW_PROVIDER.to_owned(), json!([describe(workflows::PROVIDER_ID, &[])]));
     types.into()
 }
 

@@ -16,7 +16,7 @@ use keyraft_store::components;
 pub use providers::{AdaptedProvider, AdaptedSetting, of_type, provider, takes, types};
 use serde::{Deserialize, Serialize};
 
-use super::{Administration, linked_users::Users};
+use super::{Administration, linked_users::Users, workflows};
 use crate::{
     Error, Field, RealmView,
     auth::cut_off::keys::{Arrival, brings_key},
@@ -49,6 +49,14 @@ const SECRET_DESTINATIONS: [&str; 5] =
 /// Returns Keycloak's error for an unknown provider type or id.
 fn unknown() -> Error {
     invalid(Field::ProviderId, "Invalid provider type or no such provider")
+}
+
+/// Prevents privilege escalation: `manage-realm` must not change a workflow, which only a realm administrator may.
+fn refuse_internal(provider_type: &str) -> Result<(), Error> {
+    if workflows::is_internal(provider_type) {
+        return Err(Error::Denied("a workflow cannot be changed as a component"));
+    }
+    Ok(())
 }
 
 /// The input for creating or changing a component.
@@ -148,6 +156,7 @@ impl Administration<'_> {
         let found = found.filter(|found| !is_endpoint(&found.value));
         let found = found.ok_or(Error::NotFound(EntityKind::Component))?;
         let was = found.value;
+        refuse_internal(&was.provider_type)?;
         let mut component = changed(&was, input)?;
         let is_known = provider(&component.provider_type, &component.provider_id).is_some();
         let arrival = &if is_known || component != was {
@@ -211,6 +220,9 @@ impl Administration<'_> {
         {
             return Err(Error::NotFound(EntityKind::Component));
         }
+        if let Some(found) = realm.components.iter().find(|found| found.id == *id) {
+            refuse_internal(&found.provider_type)?;
+        }
         if realm
             .components
             .iter()
@@ -241,6 +253,10 @@ impl Administration<'_> {
         was: Option<&Component>,
     ) -> Result<Option<Arrival>, Error> {
         fits("id", component.id.as_str(), 36)?;
+        // Deleting a component deletes those below its id. With the realm's id, that would be all workflows and keys.
+        if was.is_none() && component.id.as_str() == realm.id.as_str() {
+            return Err(Error::Conflict { what: Conflict::Component, name: component.id.to_string() });
+        }
         fits("name", component.name.as_deref().unwrap_or_default(), 255)?;
         fits("parentId", &component.parent_id, 36)?;
         match component.provider_type.as_str() {

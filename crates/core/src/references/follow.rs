@@ -98,11 +98,11 @@ impl Rename<'_> {
                     .filter(fits)
                     .any(|group| !is_own(group.id.as_str()) && organization(group) == own))
             }
-            Kind::Role | Kind::Listed(AccessList::ClientRoles) => {
-                let mut readings = Vec::from_iter((kind == Kind::Role).then_some((None, name)));
-                for (dot, _) in name.match_indices('.') {
-                    let client = clients::find_by_client_id(tx, of, &name[..dot]).await?;
-                    readings.extend(client.map(|found| (Some(found.value.id), &name[dot + 1..])));
+            Kind::Role | Kind::WorkflowRole | Kind::Listed(AccessList::ClientRoles) => {
+                let mut readings = Vec::from_iter((!matches!(kind, Kind::Listed(_))).then_some((None, name)));
+                for (at, _) in name.match_indices(if kind == Kind::WorkflowRole { '/' } else { '.' }) {
+                    let client = clients::find_by_client_id(tx, of, &name[..at]).await?;
+                    readings.extend(client.map(|found| (Some(found.value.id), &name[at + 1..])));
                 }
                 let mut all = roles::list(tx, of).await?.into_iter().map(|found| found.value);
                 Ok(all.any(|role| {
@@ -162,7 +162,7 @@ impl Rename<'_> {
             (Effect::Describes, _) => return Ok(()),
             (Effect::Grants, _) => (
                 self.may_grant,
-                "a mapper gives users what has this name, and it carries permissions that the caller lacks",
+                "a mapper or workflow gives users what has this name, and it carries permissions that the caller lacks",
             ),
             (Effect::Admits | Effect::Restricts, Owner::Client(..)) => (
                 self.actor.has(Permission::ManageClients),

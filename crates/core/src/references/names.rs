@@ -126,10 +126,11 @@ impl Names {
     }
 }
 
-fn role_names(client_id: Option<&str>, role: &Role) -> [(Kind, String); 2] {
+fn role_names(client_id: Option<&str>, role: &Role) -> [(Kind, String); 3] {
     let (list, name) = match client_id {
         Some(client_id) => (AccessList::ClientRoles, client_role_name(client_id, &role.name)),
         None => (AccessList::RealmRoles, role.name.clone()),
     };
-    [(Kind::Role, name.clone()), (Kind::Listed(list), name)]
+    let in_workflows = client_id.map_or_else(|| role.name.clone(), |client_id| format!("{client_id}/{}", role.name));
+    [(Kind::Role, name.clone()), (Kind::Listed(list), name), (Kind::WorkflowRole, in_workflows)]
 }

@@ -5,11 +5,12 @@ use keyraft_model::{
     ProviderDescriptor, Realm, RequiredAction, Setting,
     component::USER_PROFILE_PROVIDER,
     setting::{action_config, broker_mapper_config, flow_config, mapper_config, user_store_config},
+    workflow::{self, NameKind},
 };
 use serde_json::Value;
 
 use super::{
-    Effect::{Admits, Describes, Grants, Restricts},
+    Effect::{self, Admits, Describes, Grants, Restricts},
     Kind, Owner, Site,
 };
 use crate::{
@@ -91,6 +92,11 @@ impl Document for RequiredAction {
 
 impl Document for Component {
     fn visit(&mut self, visit: &mut Visit<'_>) {
+        match self.provider_type.as_str() {
+            workflow::WORKFLOW_PROVIDER => return in_workflow(self.id.to_string(), Admits, self, visit),
+            workflow::STEP_PROVIDER => return in_workflow(self.parent_id.clone(), Grants, self, visit),
+            _ => {}
+        }
         if self.provider_type == USER_PROFILE_PROVIDER {
             for text in self.config.get_mut(user_profile::CONFIG).into_iter().flatten() {
                 in_user_profile(text, visit);
@@ -157,6 +163,21 @@ fn in_mappers(owner: &Owner, mappers: &mut [ProtocolMapper], visit: &mut Visit<'
     for mapper in mappers {
         in_config(owner, mapper_config::ALL, &mut mapper.config, visit);
     }
+}
+
+/// Visits a workflow or one of its steps. A step does not know the workflow's name, so the owner has none yet.
+fn in_workflow(id: String, effect: Effect, component: &mut Component, visit: &mut Visit<'_>) {
+    let owner = &Owner::Workflow(id, String::new());
+    workflow::rewrite_names(component, &mut |kind, stored| {
+        let kind = match kind {
+            NameKind::Role => Kind::WorkflowRole,
+            NameKind::Group => Kind::Group,
+            NameKind::Client => Kind::Client,
+        };
+        let mut name = stored.to_owned();
+        visit(Site { owner, kind, effect }, &mut name);
+        (name != stored).then_some(name)
+    });
 }
 
 fn in_requirement(owner: &Owner, attributes: &mut Attributes, visit: &mut Visit<'_>) {

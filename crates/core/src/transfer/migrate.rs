@@ -8,6 +8,7 @@ mod events;
 mod finish;
 mod guards;
 mod invitations;
+mod workflows;
 mod left_behind;
 mod plan;
 mod progress;

@@ -11,6 +11,7 @@ mod organizations;
 mod realms;
 mod roles;
 mod user_jobs;
+mod workflow_definitions;
 mod users;
 
 use std::sync::Arc;

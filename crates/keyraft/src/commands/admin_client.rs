@@ -205,7 +205,9 @@ impl Server {
             None => format!("{}/admin/realms/{}/{path}", self.base, segment(&self.realm)),
         };
         let at = at.trim_end_matches('/');
-        let mut request = self.http.request(method.clone(), at).bearer_auth(token);
+        // Without this preference, workflows come as YAML.
+        let accept = "application/json, */*;q=0.5";
+        let mut request = self.http.request(method.clone(), at).bearer_auth(token).header("accept", accept);
         if let Some(body) = body {
             request = request.json(body);
         }

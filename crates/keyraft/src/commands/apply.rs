@@ -30,6 +30,7 @@ mod scripts;
 mod settings;
 mod users;
 mod validation;
+mod workflows;
 
 use anyhow::{Context as _, ensure};
 use keyraft_core::{

@@ -85,7 +85,7 @@ impl<K: Copy + PartialEq> Expression<K> {
 }
 
 /// Returns a parameter as it is written in an expression.
-pub(super) fn escape(parameter: &str) -> String {
+pub fn escape(parameter: &str) -> String {
     parameter.replace('\\', "\\\\").replace(')', "\\)")
 }
 

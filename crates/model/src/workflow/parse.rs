@@ -13,7 +13,8 @@ const MAX_VALUES: usize = 100;
 /// The most bytes in the configuration of a workflow and its steps.
 const MAX_SIZE: usize = 64 * 1024;
 const DEFAULT_BATCH: i64 = 100;
-const MAX_BATCH: i64 = 10_000;
+/// The largest `batch-size` of a schedule.
+pub const MAX_BATCH: i64 = 10_000;
 
 /// Returns the steps of a workflow among `all` components, in order.
 pub fn steps_of<'a>(workflow: &Component, all: &'a [Component]) -> Vec<&'a Component> {

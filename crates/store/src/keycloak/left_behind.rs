@@ -7,7 +7,6 @@ use crate::{Error, Sql, source::args, sql::statements};
 
 statements! {
     HAS_TABLE = "SELECT to_regclass($1) IS NOT NULL";
-    WORKFLOWS = "SELECT count(*) FROM workflow_state w JOIN component c ON c.id = w.workflow_id WHERE c.realm_id = $1";
     LOGIN_FAILURES = "SELECT count(*) FROM login_failure WHERE realm_id = $1";
     OUTBOX = "SELECT count(*) FROM outbox_entry WHERE realm_id = $1";
     GRANTED = "SELECT count(*) FROM user_ver_credential v JOIN user_entity u ON u.id = v.user_id WHERE u.realm_id = $1";
@@ -17,8 +16,7 @@ statements! {
 }
 
 /// The tables, which older releases lack, each with its statement and its contents in words.
-const TABLES: [(&str, Sql, &str); 7] = [
-    ("workflow_state", WORKFLOWS, "scheduled workflow steps"),
+const TABLES: [(&str, Sql, &str); 6] = [
     ("login_failure", LOGIN_FAILURES, "login failure counters"),
     ("outbox_entry", OUTBOX, "queued outgoing messages"),
     ("user_ver_credential", GRANTED, "verifiable credentials"),

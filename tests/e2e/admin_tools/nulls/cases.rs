@@ -165,6 +165,7 @@ fn representation(class: &str, name: &str) -> Option<Value> {
         "HookRepresentation" => hook(name),
         "ProvisioningRepresentation" => json!({"url": "$SERVER/no-receiver", "secret": "s", "enabled": true}),
         "ReconciliationRepresentation" => json!({"confirmedRemovals": 1}),
+        "WorkflowRepresentation" => workflow(name),
         "WebhookRepresentation" => webhook(name),
         "WebhookRotationRepresentation" => json!({"gracePeriod": 0}),
         _ => return None,
@@ -174,6 +175,12 @@ fn representation(class: &str, name: &str) -> Option<Value> {
 /// A hook that nothing calls.
 pub(super) fn hook(name: &str) -> Value {
     json!({"name": name, "kind": "login", "url": "https://hooks.example.test/in"})
+}
+
+/// A workflow that nothing starts.
+pub(super) fn workflow(name: &str) -> Value {
+    let steps = json!([{"uses": "notify-user", "after": "1d", "with": {"subject": "Hello"}}]);
+    json!({"name": name, "enabled": false, "schedule": {"after": "1d"}, "steps": steps})
 }
 
 /// A disabled webhook.
@@ -231,6 +238,7 @@ fn path_of(template: &str) -> String {
         "{type}" => "roles",
         "{org-id}" => "org",
         "{name}" if within("/hooks/") => "$HOOK",
+        "{id}" if within("/workflows/") => "$WORKFLOW",
         "{id}" if within("/webhooks/") => "$WEBHOOK",
         "{group-id}" if within("/organizations/") => "$ORG_GROUP",
         "{alias}" if within("/required-actions/") => "UPDATE_PASSWORD",

@@ -50,6 +50,7 @@ fn path_of(cx: &Context, owner: &Owner) -> String {
         Owner::IdentityProvider(alias) => alias_path(cx, alias),
         Owner::ProviderMapper(alias) => alias_path(cx, alias) + "/mappers",
         Owner::Directory(provider, _) => path!("user-federation/{}", provider),
+        Owner::Workflow(id, _) => path!("workflows/{}", id),
         Owner::RequiredAction(_) => "authentication/required-actions".to_owned(),
         Owner::DirectoryMapper(provider, _) => path!("user-federation/{}/mappers", provider),
     }

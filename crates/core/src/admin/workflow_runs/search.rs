@@ -2,7 +2,7 @@
 
 use keyraft_model::{
     UnixMs, User, UserId,
-    workflow::{StepKind, Workflow},
+    workflow::{NameKind, StepKind, Workflow},
 };
 use keyraft_store::{
     sessions::last_sign_ins,
@@ -31,6 +31,8 @@ pub struct Preview {
     pub is_complete: bool,
     /// The first 20 by name.
     pub first: Vec<Affected>,
+    /// The names in the workflow that nothing in the realm has.
+    pub missing: Vec<(NameKind, String)>,
 }
 
 /// A user or client in a [`Preview`].
@@ -133,6 +135,11 @@ impl Administration<'_> {
         require_workflow_admin(actor, realm)?;
         let resolved = Resolved::of(self, realm, workflow).await?;
         let (mut preview, mut after, mut left) = (Preview::default(), String::new(), MAX_EXAMINED);
+        for (name, id) in workflow.names.iter().zip(&resolved.ids) {
+            if id.is_none() && !preview.missing.contains(name) {
+                preview.missing.push(name.clone());
+            }
+        }
         loop {
             let mut page = candidates::after(&self.store, &realm.id, workflow, &after).await?;
             preview.is_complete = page.is_empty();

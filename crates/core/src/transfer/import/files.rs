@@ -11,7 +11,6 @@ mod source;
 mod split;
 #[cfg(test)]
 mod tests;
-mod yaml;
 
 use std::{
     collections::HashSet,
@@ -34,11 +33,14 @@ use super::{Progress, shape::invalid_at};
 pub use crate::representation::json::without_bom;
 use crate::{
     Error,
-    representation::json::{file, shape::Shape},
+    representation::{json::{file, shape::Shape}, yaml},
     transfer::realm_data::Representation,
 };
 
 const EXTENSIONS: [&str; 3] = ["json", "yaml", "yml"];
+
+/// The largest YAML file, in bytes. It is read whole.
+const MAX_YAML_SIZE: usize = 32 << 20;
 
 /// The number of users, and their bytes, that one import prepares before its transaction. More are streamed.
 const PRELOADED: (usize, u64) = (2_000, 4 << 20);
@@ -164,9 +166,14 @@ fn documents(path: &Path, progress: &Progress) -> Result<Vec<Document>, Error> {
     if !is_yaml(&input).map_err(|error| input.failed(&error))? {
         return split::documents(&input, 1, progress);
     }
-    let text = input.open(0).and_then(|reader| input::read_at_most(reader, yaml::MAX_SIZE));
+    let text = input.open(0).and_then(|reader| input::read_at_most(reader, MAX_YAML_SIZE));
     let mut documents = Vec::new();
-    for (line, json) in yaml::to_json(path, &text.map_err(|error| input.failed(&error))?)? {
+    let converted = yaml::to_json(&text.map_err(|error| input.failed(&error))?, yaml::Source::File);
+    let converted = converted.map_err(|fault| match fault.line {
+        Some(line) => invalid_at(&format!("{}, line {line}", path.display()), &fault.cause),
+        None => of_file(path, &fault.cause),
+    })?;
+    for (line, json) in converted {
         documents.extend(split::documents(&Arc::new(Input::of_yaml(path, json)), line, progress)?);
     }
     Ok(documents)

@@ -12,7 +12,7 @@ pub(super) async fn count(cx: &Context<'_>) -> Result<Counts, Error> {
         cx.note(
             "Only Keycloak's database has these, so they were not moved: registration and initial access tokens, \
              stored provider tokens, invitations, permission tickets, user-managed permissions, the ids of \
-             authorization resources, and events.",
+             authorization resources, scheduled workflow steps, and events.",
         );
         return Ok(counts);
     };

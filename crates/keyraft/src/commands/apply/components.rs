@@ -2,7 +2,7 @@
 
 use anyhow::ensure;
 use keyraft_core::{
-    admin::components::{provider, takes},
+    admin::{components::{provider, takes}, workflows::is_internal},
     realm::{
         federation::USER_STORAGE, settings::registration_policies::PROVIDER_TYPE as REGISTRATION_POLICY,
     },
@@ -54,7 +54,7 @@ async fn families(pass: &mut Pass<'_>, is_federation: bool) -> anyhow::Result<()
     let (realm, current) = (pass.realm, pass.read::<Realm>("").await?);
     let parent = current.id.as_deref().unwrap_or(PLANNED);
     for (kind, wanted) in realm.full.components.iter() {
-        if (kind == USER_STORAGE) != is_federation {
+        if (kind == USER_STORAGE) != is_federation || is_internal(kind) {
             continue;
         }
         let (in_file, stock) =

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::{
     actions, authorization, catalog::Catalog, clients, components, desired::Desired, diff, endpoints, flows,
     groups, localization, organizations, plan::Plan, policies, providers, provisioning, roles, schema,
-    scopes, settings, users,
+    scopes, settings, users, workflows,
 };
 use crate::commands::admin_client::{Server, has_status, segment};
 
@@ -127,7 +127,9 @@ impl<'a> Pass<'a> {
         Box::pin(users::reconcile(self)).await?;
         Box::pin(provisioning::reconcile(self)).await?;
         Box::pin(organizations::reconcile(self)).await?;
-        Box::pin(authorization::reconcile(self)).await
+        Box::pin(authorization::reconcile(self)).await?;
+        // Last, so that the roles and groups that they name exist.
+        Box::pin(workflows::reconcile(self)).await
     }
 
     pub(super) fn writes(&self) -> bool {

@@ -28,9 +28,8 @@ const FEDERATED_CLIENTS: &str = "client-auth-federated";
 const KUBERNETES: &str = "kubernetes-service-accounts";
 const SCRIPTS: &str = "scripts";
 const SPIFFE: &str = "spiffe";
-const WORKFLOWS: &str = "workflows";
 /// The features that change what operations do, as opposed to those that only have endpoints.
-const OF_CORE: [&str; 14] = [
+const OF_CORE: [&str; 13] = [
     SCRIPTS,
     JWT_GRANT,
     CIBA,
@@ -44,7 +43,6 @@ const OF_CORE: [&str; 14] = [
     ADMIN_PERMISSIONS,
     LEGACY_EXCHANGE,
     STANDARD_EXCHANGE,
-    WORKFLOWS,
 ];
 
 /// Returns the option that switches a feature on (`true`) or off, if there is one.
@@ -98,7 +96,7 @@ pub(crate) fn of_core(options: &[Ignored]) -> Features {
         device_flow: serves(Feature::DeviceFlow),
         impersonation: serves(Feature::Impersonation),
         scim_api: serves(Feature::ScimApi),
-        workflows: state(WORKFLOWS).unwrap_or(true),
+        workflows: serves(Feature::Workflows),
         scripts: state(SCRIPTS).unwrap_or(is_preview),
         deployed_scripts: Catalog::default(),
     }
@@ -120,7 +118,6 @@ pub(crate) fn options_of(features: Features) -> Vec<String> {
         (CIBA, "disabled", !features.ciba),
         (FEDERATED_CLIENTS, "disabled", !features.federated_client_authentication),
         (KUBERNETES, "disabled", !features.kubernetes_service_accounts),
-        (WORKFLOWS, "disabled", !features.workflows),
         (SPIFFE, "enabled", features.spiffe),
         (SCRIPTS, "enabled", features.scripts),
     ];

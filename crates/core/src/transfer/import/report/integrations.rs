@@ -6,7 +6,7 @@ use keyraft_federation::{
     upstream::{self, AssertionUse},
 };
 use keyraft_model::{
-    HasSettings as _, IdentityProvider, Realm, Setting, component::KEY_PROVIDER, setting::broker_config,
+    HasSettings as _, IdentityProvider, Realm, Setting, component::KEY_PROVIDER, setting::broker_config, workflow::Workflow,
 };
 
 use super::{
@@ -14,7 +14,7 @@ use super::{
     users::{Sample, Samples},
 };
 use crate::{
-    admin::events::settings::LISTENERS,
+    admin::{events::settings::LISTENERS, workflows},
     broker::defects,
     directory,
     realm::{
@@ -24,9 +24,6 @@ use crate::{
     },
     transfer::realm_data::RealmData,
 };
-
-/// The type of the components in which Keycloak stores workflows.
-const WORKFLOW: &str = "org.keycloak.models.workflow.WorkflowProvider";
 
 /// The effect of a federation provider that is not built.
 const DIRECTORY: &str = "its users sign in only with a password stored here, and get no password reset email";
@@ -162,9 +159,16 @@ pub(super) fn keys_and_listeners(data: &RealmData, ignored: &mut Vec<String>) {
     ignored.extend(defects.map(|defect| format!("the attribute {defect}; its receiver gets no events")));
 }
 
+/// Workflows run with the permissions of their author, and a file names none.
 pub(super) fn workflows(data: &RealmData, ignored: &mut Vec<String>) {
-    for workflow in data.parts.components.iter().filter(|component| component.provider_type == WORKFLOW) {
-        let name = workflow.name.as_deref().or_else(|| workflow.config("name")).unwrap_or_default();
-        ignored.push(format!("workflow {name:?} is not built; its steps never run"));
+    let all = &data.parts.components;
+    for workflow in workflows::among(all) {
+        let effect = match Workflow::parse(workflow, all) {
+            Ok(parsed) if !parsed.enabled => continue,
+            Ok(_) => "is stopped until a realm administrator enables it in the console or saves it".to_owned(),
+            Err(_) if workflow.config.is_empty() => "never runs: Keycloak's partial export omits its definition".to_owned(),
+            Err(rule) => format!("never runs: {}", rule.replace(char::is_control, " ")),
+        };
+        ignored.push(format!("workflow {:?} {effect}", workflows::name_of(workflow)));
     }
 }

@@ -1,33 +1,41 @@
 //! Converts YAML to JSON in which every value stands on its original line, so that one reader serves both.
 
-use std::{fmt, path::Path};
+mod write;
+
+use std::fmt;
 
 use serde::de::{self, Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::Value;
 use serde_saphyr::{Budget, NonFiniteFloatPolicy, Options, Spanned};
 
-use super::input::of_file;
-use crate::{Error, transfer::import::shape::invalid_at};
+pub use self::write::document;
 
-/// The largest YAML file, in bytes. It is read whole.
-pub(super) const MAX_SIZE: usize = 32 << 20;
+/// The origin of a text, which decides its limits.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Source {
+    /// The operator's realm file.
+    File,
+    /// A request body: at most 16 levels, 20,000 nodes, 100 aliases and 1 MiB of text, with its aliases expanded.
+    Request,
+}
 
-/// Converts each document that is not empty, and returns it with its first line.
-///
-/// # Errors
-/// [`Error::Invalid`] with the line of a syntax error, a duplicate key or an exceeded limit.
-pub(super) fn to_json(path: &Path, bytes: &[u8]) -> Result<Vec<(usize, String)>, Error> {
-    let at_line = |line: u64, cause: &str| invalid_at(&format!("{}, line {line}", path.display()), cause);
-    let yaml = std::str::from_utf8(bytes).map_err(|error| {
-        let line = 1 + super::split::line_breaks(&bytes[..error.valid_up_to()]) as u64;
-        at_line(line, "expected text in UTF-8; save the file in that encoding")
+/// A syntax error, a duplicate key or an exceeded limit.
+#[derive(Debug)]
+pub(crate) struct Fault {
+    pub(crate) line: Option<u64>,
+    pub(crate) cause: String,
+}
+
+/// Converts each document that is not empty, and returns it with its first line. The JSON has trailing commas.
+pub(crate) fn to_json(bytes: &[u8], source: Source) -> Result<Vec<(usize, String)>, Fault> {
+    let yaml = std::str::from_utf8(bytes).map_err(|error| Fault {
+        line: Some(bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count() as u64),
+        cause: "expected text in UTF-8; save the file in that encoding".to_owned(),
     })?;
     let documents: Vec<Spanned<Node>> =
-        serde_saphyr::from_multiple_with_options(yaml, options()).map_err(|error| {
-            let cause = format!("invalid YAML: {error}");
-            error
-                .location()
-                .map_or_else(|| of_file(path, &cause), |location| at_line(location.line(), &cause))
+        serde_saphyr::from_multiple_with_options(yaml, options(source)).map_err(|error| Fault {
+            line: error.location().map(|location| location.line()),
+            cause: format!("invalid YAML: {error}"),
         })?;
     let converted =
         documents.iter().filter(|document| !matches!(document.value, Node::Null)).map(|document| {
@@ -39,12 +47,20 @@ pub(super) fn to_json(path: &Path, bytes: &[u8]) -> Result<Vec<(usize, String)>,
     Ok(converted.collect())
 }
 
-fn options() -> Options {
-    // The limits on aliases and depth stay at their defaults: they stop "billion laughs" and stack exhaustion.
+fn options(source: Source) -> Options {
+    // The limits on aliases and depth, which have defaults, stop "billion laughs" and stack exhaustion.
     let mut budget = Budget::default();
-    (budget.max_nodes, budget.max_events) = (4_000_000, 8_000_000);
-    // One anchor that every user refers to is ordinary in a realm.
-    budget.enforce_alias_anchor_ratio = false;
+    match source {
+        Source::File => {
+            (budget.max_nodes, budget.max_events) = (4_000_000, 8_000_000);
+            // One anchor that every user refers to is ordinary in a realm.
+            budget.enforce_alias_anchor_ratio = false;
+        }
+        Source::Request => {
+            (budget.max_depth, budget.max_nodes, budget.max_aliases) = (16, 20_000, 100);
+            budget.max_total_scalar_bytes = 1 << 20;
+        }
+    }
     let mut options = Options::default();
     options.budget = Some(budget);
     // Otherwise the locale `no` would be `false`.

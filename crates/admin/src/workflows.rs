@@ -1,0 +1,174 @@
+//! `workflows`: their definitions in JSON or YAML, and their scheduled steps.
+
+use http::StatusCode;
+use keyraft_core::{
+    Error as CoreError,
+    admin::workflows::{self, Definition, Unreadable},
+    representation::yaml,
+};
+use keyraft_model::{
+    ComponentId, text,
+    workflow::{ResourceKind, STEP_PROVIDER, WORKFLOW_PROVIDER, Workflow},
+};
+use keyraft_web::accept;
+use serde_json::Value;
+
+use crate::{
+    context::Context,
+    error::Error,
+    json::{self, Fault},
+    reply::Reply,
+    user_jobs::submitter,
+};
+
+const JSON: &str = "application/json";
+const YAML: &str = "application/yaml";
+
+/// The length of a list without `max`.
+const DEFAULT_MAX: usize = 10;
+
+/// `GET workflows`, sorted by name.
+pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
+    let search = cx.query.get("search").filter(|search| !search.trim().is_empty());
+    let mut found: Vec<_> = workflows::among(&cx.realm.components).collect();
+    found.retain(|workflow| match (search, workflows::name_of(workflow)) {
+        (None, _) => true,
+        (Some(search), name) if cx.query.flag("exact") == Some(true) => name == search,
+        (Some(search), name) => text::lower(name).contains(&text::lower(search)),
+    });
+    found.sort_by_key(|&workflow| workflows::name_of(workflow));
+    let (page, mut shown) = (cx.query.page(Some(DEFAULT_MAX))?.of(found), Vec::new());
+    for workflow in page {
+        shown.push(cx.core.admin().read_workflow(&cx.actor, &cx.realm, &workflow.id).await?.to_json());
+    }
+    Ok(negotiated(&cx, shown.into()))
+}
+
+/// `POST workflows`.
+pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
+    let definition = read_body(&cx)?;
+    let id = cx.core.admin().create_workflow(&cx.actor, &cx.realm, submitter(&cx), &definition).await?;
+    Ok(cx.created(id.as_str()))
+}
+
+/// `GET workflows/{id}`.
+pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
+    let found = cx.core.admin().read_workflow(&cx.actor, &cx.realm, workflow_id(&cx)?).await?;
+    let shown = if cx.query.flag("includeId") == Some(false) { found.without_ids() } else { found };
+    Ok(negotiated(&cx, shown.to_json()))
+}
+
+/// `PUT workflows/{id}`.
+pub(crate) async fn update(cx: Context) -> Result<Reply, Error> {
+    let (id, definition) = (workflow_id(&cx)?, read_body(&cx)?);
+    cx.core.admin().update_workflow(&cx.actor, &cx.realm, submitter(&cx), id, &definition).await?;
+    Ok(Reply::NoContent)
+}
+
+/// `DELETE workflows/{id}`.
+pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
+    cx.core.admin().delete_workflow(&cx.actor, &cx.realm, workflow_id(&cx)?).await?;
+    Ok(Reply::NoContent)
+}
+
+/// `POST workflows/{id}/activate/{type}/{resourceId}`.
+pub(crate) async fn activate(cx: Context) -> Result<Reply, Error> {
+    let ((workflow, kind), resource) = (target(&cx)?, cx.parameter("resourceId"));
+    cx.core
+        .admin()
+        .activate_workflow(&cx.actor, &cx.realm, workflow, kind, resource, cx.query.filled("notBefore"))
+        .await
+        .map_err(as_plain)?;
+    Ok(Reply::NoContent)
+}
+
+/// `POST workflows/{id}/deactivate/{type}/{resourceId}`.
+pub(crate) async fn deactivate(cx: Context) -> Result<Reply, Error> {
+    let ((workflow, kind), resource) = (target(&cx)?, cx.parameter("resourceId"));
+    cx.core.admin().deactivate_workflow(&cx.actor, &cx.realm, workflow, kind, resource).await.map_err(as_plain)?;
+    Ok(Reply::NoContent)
+}
+
+/// `POST workflows/migrate`: moves the resources that wait for one step to another.
+pub(crate) async fn migrate(cx: Context) -> Result<Reply, Error> {
+    let Some((from, to)) = cx.query.filled("from").zip(cx.query.filled("to")) else {
+        return Err(Error::message("Both 'from' and 'to' step ids must be provided for migration."));
+    };
+    if from != to {
+        let (from, to) = (existing(&cx, STEP_PROVIDER, from)?, existing(&cx, STEP_PROVIDER, to)?);
+        cx.core.admin().migrate_workflow_runs(&cx.actor, &cx.realm, from, to).await?;
+    }
+    Ok(Reply::NoContent)
+}
+
+/// `GET workflows/scheduled/{resource-id}`: the workflows in progress for a user or client. It has no YAML form.
+pub(crate) async fn scheduled(cx: Context) -> Result<Reply, Error> {
+    if accept::best(&cx.headers, &[JSON]).is_none() {
+        return Err(Error::Plain(StatusCode::NOT_ACCEPTABLE, "HTTP 406 Not Acceptable".to_owned()));
+    }
+    let runs = cx.core.admin().workflow_runs_of(&cx.actor, &cx.realm, cx.parameter("resource-id")).await?;
+    let all = &cx.realm.components;
+    let shown = runs.iter().filter_map(|run| {
+        Some(Definition::of(workflows::find(all, &run.workflow).ok()?, all).with_progress(run).to_json())
+    });
+    Ok(Reply::Json(shown.collect()))
+}
+
+/// Returns the id of a workflow or step. Keycloak answers 400, not 404, for an unknown one.
+fn existing<'a>(cx: &'a Context, provider_type: &str, id: &str) -> Result<&'a ComponentId, Error> {
+    let mut all = cx.realm.components.iter();
+    let found = all.find(|found| found.provider_type == provider_type && found.id.as_str() == id);
+    found.map(|found| &found.id).ok_or_else(|| Error::plain(format!("Not a valid workflow resource: {id}")))
+}
+
+fn workflow_id(cx: &Context) -> Result<&ComponentId, Error> {
+    existing(cx, WORKFLOW_PROVIDER, cx.parameter("id"))
+}
+
+/// Returns the workflow and the type of resource in the path.
+fn target(cx: &Context) -> Result<(&Workflow, ResourceKind), Error> {
+    let workflow = cx.realm.workflow(workflow_id(cx)?);
+    let workflow = workflow.ok_or_else(|| Error::plain("The workflow is invalid; see its state.errors"))?;
+    Ok((workflow, ResourceKind::from_name(cx.parameter("type")).ok_or_else(Error::no_path)?))
+}
+
+fn as_plain(error: CoreError) -> Error {
+    match error {
+        CoreError::Invalid { rule, .. } => Error::plain(rule),
+        other => other.into(),
+    }
+}
+
+/// Reads the body. For YAML, an error describes the fault, where Keycloak says that it cannot parse the JSON.
+fn read_body(cx: &Context) -> Result<Definition, Error> {
+    let is_json = cx.require_media_type(JSON).is_ok();
+    let read = if is_json {
+        // The reader of definitions also accepts the comments and trailing commas of files.
+        json::object(&cx.body, "{*}").map_err(|fault| Error::from(fault).on_empty_body(Error::malformed))?;
+        Definition::from_json(&cx.body)
+    } else {
+        cx.require_media_type(YAML)?;
+        Definition::from_yaml(&cx.body)
+    };
+    read.map_err(|fault| match fault {
+        Unreadable::Syntax(cause) => Error::Described(StatusCode::BAD_REQUEST, "invalid_request", cause),
+        Unreadable::Mismatch(_) if is_json => match json::object(&cx.body, "WorkflowRepresentation") {
+            // Keycloak names an unknown field only in the classes that refuse all of them.
+            Err(Fault::Unrecognized { class, .. })
+                if matches!(class.as_str(), "WorkflowRepresentation" | "WorkflowStepRepresentation") =>
+            {
+                Fault::Mismatch.into()
+            }
+            strict => strict.err().unwrap_or(Fault::Mismatch).into(),
+        },
+        Unreadable::Mismatch(cause) => Error::Described(StatusCode::BAD_REQUEST, "unknown_error", cause),
+    })
+}
+
+/// Answers in YAML, as Keycloak does, unless the caller prefers JSON.
+fn negotiated(cx: &Context, value: Value) -> Reply {
+    if accept::best(&cx.headers, &[YAML, JSON]) == Some(JSON) {
+        return Reply::Json(value);
+    }
+    Reply::Typed("application/yaml;charset=UTF-8", yaml::document(&value).into_bytes())
+}

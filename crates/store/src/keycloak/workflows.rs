@@ -1,0 +1,51 @@
+//! Reads the scheduled steps of workflows.
+
+use keyraft_model::{ComponentId, RealmId, UnixMs};
+
+use super::{Snapshot, Version};
+use crate::{Error, source::args, sql::statements};
+
+statements! {
+    LIST = "SELECT w.workflow_id, w.resource_id, COALESCE(w.scheduled_step_id, ''), \
+        COALESCE(w.scheduled_step_timestamp, 0) \
+        FROM workflow_state w JOIN component c ON c.id = w.workflow_id WHERE c.realm_id = $1 \
+        ORDER BY w.execution_id LIMIT $2";
+}
+
+/// The first release that has workflows.
+const SINCE: Version = Version(26, 4);
+/// The most scheduled steps of a realm. They are held in memory.
+const MAX_STEPS: usize = 5_000_000;
+
+/// The next step of a workflow for one resource.
+#[derive(Debug)]
+pub struct ScheduledStep {
+    /// The workflow.
+    pub workflow: ComponentId,
+    /// The id of the user or client.
+    pub resource: String,
+    /// The step.
+    pub step: ComponentId,
+    /// The time at which it runs.
+    pub due: UnixMs,
+}
+
+/// Returns a realm's scheduled steps.
+///
+/// # Errors
+/// [`Error::Refused`], also if there are more than 5,000,000.
+pub async fn list(snapshot: &Snapshot, realm: &RealmId) -> Result<Vec<ScheduledStep>, Error> {
+    if snapshot.version() < SINCE {
+        return Ok(Vec::new());
+    }
+    let rows = snapshot.at_most(LIST, args![realm.as_str()], MAX_STEPS, "scheduled workflow steps in one realm").await?;
+    let steps = rows.into_iter().map(|row| {
+        Ok(ScheduledStep {
+            workflow: row.id(LIST, 0)?,
+            resource: row.text(LIST, 1)?,
+            step: row.id(LIST, 2)?,
+            due: UnixMs(row.int(LIST, 3)?),
+        })
+    });
+    steps.collect()
+}
