@@ -33,6 +33,7 @@ mod tour;
 mod user_profile;
 mod users;
 mod webauthn_policy;
+mod workflows;
 
 use anyhow::Result;
 use keyraft_harness::{Person, Realm};

@@ -36,6 +36,7 @@ mod user_federation;
 mod user_profile;
 mod users;
 mod webhooks;
+mod workflows;
 
 use super::route::Route;
 
@@ -70,6 +71,7 @@ pub(super) fn routes() -> Vec<Route> {
         user_profile::routes(),
         users::routes(),
         webhooks::routes(),
+workflows::routes(),
         hooks::routes(),
         super::picker::routes(),
     ];

@@ -1,11 +1,11 @@
-//! Creating and unlocking a user, and what users do for themselves.
+//! Creating and unlocking a user, a workflow, and what users do for themselves.
 
 use anyhow::Result;
 use keyraft_harness::{Agent, App, Keyraft, Mailbox, Person};
 use serde_json::json;
 
 use super::Task;
-use crate::KEYRAFT;
+use crate::{KEYRAFT, page::accessible};
 
 #[tokio::test]
 async fn locked_out_user_is_found_and_unlocked() -> Result<()> {
@@ -100,4 +100,28 @@ async fn user_confirms_the_address_and_opens_an_application() -> Result<()> {
 
     task.browser.go(&format!("{}/account/applications", realm.issuer())).await?;
     task.see("GMT+9").await
+}
+
+#[tokio::test]
+async fn workflow_for_inactive_users_is_previewed_and_scheduled() -> Result<()> {
+    let keyraft = Keyraft::start_with(KEYRAFT, &["start-dev"], &[]).await?;
+    let realm = keyraft.realm("acme", json!({})).await?;
+    realm.person("alice").await?;
+    let Some(mut task) = Task::start(&keyraft, "acme").await? else { return Ok(()) };
+
+    task.press("Workflows").await?;
+    task.press("Disable inactive users").await?;
+    task.press("Show who is affected").await?;
+    task.see("By name: alice.").await?;
+    accessible(&task.browser).await?;
+    task.press("Create workflow").await?;
+    task.took(4, 0)?;
+
+    task.press("Start for…").await?;
+    task.fill("Username", "alice").await?;
+    task.press("Start workflow").await?;
+    accessible(&task.browser).await?;
+    task.press("alice").await?;
+    task.see("1. disable-user").await?;
+    accessible(&task.browser).await
 }

@@ -108,6 +108,7 @@ fn may_view(cx: &Context, kind: &str) -> bool {
         "group" => Permission::ViewGroups,
         "client" | "owner" | "scope" => Permission::ViewClients,
         "organization" => Permission::ViewOrganizations,
+        "workflow" => Permission::RealmAdmin,
         "id" => Permission::ViewEvents,
         _ => Permission::ViewRealm,
     })
@@ -158,6 +159,9 @@ async fn stored_name(cx: &Context, kind: &str, id: &str) -> Result<Option<(Strin
             let component = realm.components.iter().find(|component| component.id.as_str() == id);
             component.and_then(|component| component.name.as_deref()).map(plain)
         }
+        "workflow" => realm
+            .workflow(&id.into())
+            .map(|workflow| linked(&workflow.name, path!("workflows/{}", id))),
         "webhook" => {
             let webhook = realm.webhooks.iter().find(|webhook| webhook.id == id);
             let link = webhook

@@ -13,7 +13,7 @@ mod groups;
 mod impersonation;
 mod import;
 mod invitation;
-mod jobs;
+pub(super) mod jobs;
 mod list;
 mod lockout;
 mod overview;

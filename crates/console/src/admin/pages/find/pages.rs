@@ -24,6 +24,7 @@ const MAIN: &[Entry] = &[
     ("Authentication", "authentication", "flows"),
     ("Identity providers", "identity-providers", "broker social"),
     ("Hooks", "hooks", "extensions http"),
+    ("Workflows", "workflows", "inactive onboarding offboarding schedule"),
     ("User federation", "user-federation", "ldap"),
     ("SCIM", "scim", "provisioning entra okta"),
     ("Realm settings", "settings", "general ssl"),

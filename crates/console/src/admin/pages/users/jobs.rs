@@ -60,7 +60,7 @@ pub(super) fn start_call(body: &Value) -> ApiCall {
     ApiCall::new("POST", "user-jobs").json(body)
 }
 
-fn submitter(cx: &Context) -> Submitter<'_> {
+pub(in crate::admin) fn submitter(cx: &Context) -> Submitter<'_> {
     Submitter { principal: cx.principal(), base_url: cx.origin.realm_base(&cx.realm.settings) }
 }
 

@@ -7,7 +7,7 @@ use keyraft_model::{Credential, UnixMs, User, credential_type};
 use keyraft_web::device;
 
 use super::{credentials, lockout::Lockout, user_path};
-use crate::admin::{pages::refusals, prelude::*};
+use crate::admin::{pages::{refusals, workflows}, prelude::*};
 
 /// The number of sessions and of second factors that are named.
 const MAX_NAMED: usize = 3;
@@ -19,6 +19,7 @@ pub(super) async fn add_to(cx: &Context, page: Page, user: &User) -> Result<Page
     }
     Ok(page
         .with(Columns::halves().first(sign_in(cx, user).await?).second(sessions(cx, user).await?))
+        .with_all(workflows::scheduled::of_user(cx, user).await?)
         .with_all(refusals::of_user(cx, user).await?))
 }
 

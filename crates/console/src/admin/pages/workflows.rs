@@ -1,0 +1,255 @@
+//! Workflows: their list, their definitions in YAML, and enabling and deleting them.
+
+mod affected;
+pub(super) mod scheduled;
+mod templates;
+
+use keyraft_core::{
+    admin::workflows::{self, DEFINITION, Definition},
+    representation::yaml,
+};
+use keyraft_model::{ComponentId, workflow::Workflow};
+
+use crate::admin::{history, pages::users::jobs::submitter, prelude::*};
+
+const EXAMPLE: &str = "\
+name: Remind new users
+on: user-created
+steps:
+- uses: add-required-action
+  after: 7d
+  with:
+    action: UPDATE_PROFILE";
+
+pub(super) fn routes() -> Vec<Route> {
+    use Permission::RealmAdmin;
+    const CREATE: &str = "POST workflows";
+    const UPDATE: &str = "PUT workflows/{id}";
+    vec![
+        Route::page("workflows", RealmAdmin, list).api(["GET workflows"]),
+        Route::action("workflows/new", RealmAdmin, create).fresh().api([CREATE]),
+        Route::action("workflows/new/{template}", RealmAdmin, templates::create).fresh().api([CREATE]),
+        Route::page("workflows/{id}", RealmAdmin, scheduled::of_workflow)
+            .api(["GET workflows/scheduled/{resource-id}"]),
+        Route::edit("workflows/{id}/definition", RealmAdmin, RealmAdmin, edit)
+            .fresh()
+            .api(["GET workflows/{id}", UPDATE]),
+        Route::page("workflows/{id}/affected", RealmAdmin, affected::show),
+        Route::action("workflows/{id}/enable", RealmAdmin, |cx| switch(cx, true)).fresh().api([UPDATE]),
+        Route::action("workflows/{id}/disable", RealmAdmin, |cx| switch(cx, false)).fresh().api([UPDATE]),
+        Route::action("workflows/{id}/start", RealmAdmin, scheduled::start)
+            .fresh()
+            .api(["POST workflows/{id}/activate/{type}/{resourceId}"]),
+        Route::action("workflows/{id}/cancel/{resourceId}", RealmAdmin, scheduled::cancel)
+            .fresh()
+            .api(["POST workflows/{id}/deactivate/{type}/{resourceId}"]),
+        Route::action("workflows/{id}/move/{from}", RealmAdmin, scheduled::migrate)
+            .fresh()
+            .api(["POST workflows/migrate"]),
+        Route::action("workflows/{id}/delete", RealmAdmin, delete).fresh().api(["DELETE workflows/{id}"]),
+        Route::page("workflows/{id}/history", RealmAdmin, show_history),
+    ]
+}
+
+/// A stored workflow, which an import may have left invalid.
+struct Stored {
+    id: ComponentId,
+    name: String,
+    /// The definition, without ids and state.
+    definition: Definition,
+    /// The reason why it does not run.
+    error: Option<String>,
+}
+
+impl Stored {
+    async fn in_path(cx: &Context) -> Result<Self, Error> {
+        Self::read(cx, cx.parameter("id").into()).await
+    }
+
+    async fn read(cx: &Context, id: ComponentId) -> Result<Self, Error> {
+        let mut definition = cx.core.admin().read_workflow(&cx.actor, &cx.realm, &id).await?.without_ids();
+        let name = workflows::name_of(workflows::find(&cx.realm.components, &id)?).to_owned();
+        let error = definition.state.take().map(|state| state.errors.join(" "));
+        Ok(Self { id, name, definition, error })
+    }
+
+    fn valid<'a>(&self, cx: &'a Context) -> Result<&'a Workflow, Error> {
+        cx.realm.workflow(&self.id).ok_or_else(|| invalid("", "Correct the workflow's definition first."))
+    }
+
+    fn is_enabled(&self) -> bool {
+        self.definition.enabled != Some(false)
+    }
+
+    fn runs(&self) -> bool {
+        self.is_enabled() && self.error.is_none()
+    }
+
+    fn path(&self) -> String {
+        path!("workflows/{}", self.id)
+    }
+
+    fn link(&self, cx: &Context, text: &str, below: &str) -> Link {
+        cx.link(text, &format!("{}/{below}", self.path()))
+    }
+
+    fn yaml(&self) -> String {
+        yaml::document(&self.definition.to_json()).trim_start_matches("---\n").to_owned()
+    }
+
+    /// The head and tabs of its pages.
+    fn frame(&self, cx: &Context) -> Page {
+        let lede = match (self.is_enabled(), &self.error) {
+            (false, _) => "This workflow is disabled.",
+            (true, Some(_)) => "This workflow is stopped.",
+            (true, None) => "This workflow is enabled.",
+        };
+        let is_valid = self.valid(cx).is_ok();
+        Page::new(&self.name, lede)
+            .crumb(cx.link("Workflows", "workflows"))
+            .action(self.link(cx, "Enable…", "enable").button().only_if(is_valid && !self.runs()))
+            .action(self.link(cx, "Start for…", "start").button().only_if(self.runs()))
+            .action(self.link(cx, "Disable…", "disable").button().dialog().only_if(is_valid && self.is_enabled()))
+            .action(self.link(cx, "Delete…", "delete").button().dialog())
+            .tabs([
+                cx.link("Steps", &self.path()),
+                self.link(cx, "Who is affected", "affected").only_if(is_valid),
+                self.link(cx, "Definition", "definition"),
+                self.link(cx, "History", "history"),
+            ])
+            .with_all(self.error.as_ref().map(Notice::warning))
+    }
+
+    /// A page below it, without its tabs.
+    fn below(&self, cx: &Context, title: &str, lede: &str) -> Page {
+        Page::new(title, lede).crumb(cx.link("Workflows", "workflows")).crumb(cx.link(&self.name, &self.path()))
+    }
+
+    async fn update(&self, cx: &Context, definition: &Definition) -> Result<(), Error> {
+        cx.core.admin().update_workflow(&cx.actor, &cx.realm, submitter(cx), &self.id, definition).await
+    }
+}
+
+/// Describes the occasions on which a workflow starts.
+fn occasions(definition: &Definition) -> Text {
+    let event = definition.on.as_ref().filter(|on| !on.trim().is_empty());
+    let interval = definition.schedule.as_ref().and_then(|schedule| schedule.after.as_ref());
+    let all = [("on ", event), ("every ", interval)];
+    let all = all.into_iter().filter_map(|(word, value)| Some(Text::from(word) + Text::code(value?)));
+    if event.or(interval).is_some() { Text::join(all, " and ") } else { "only on request".into() }
+}
+
+async fn list(cx: Context) -> Result<Page, Error> {
+    let mut all: Vec<_> = workflows::among(&cx.realm.components).collect();
+    all.sort_by_key(|&workflow| workflows::name_of(workflow));
+    let lede = count(all.len(), "workflow acts", "workflows act") + " on this realm's users and clients.";
+    let mut rows = Vec::new();
+    for workflow in all {
+        let stored = Stored::read(&cx, workflow.id.clone()).await?;
+        let (waiting, failing) = scheduled::totals(&cx, &stored).await?;
+        let state = match &stored.error {
+            _ if !stored.is_enabled() => Text::enabled(false),
+            Some(error) => Text::state(State::Failed, "Stopped") + Text::meta(error),
+            None if failing > 0 => Text::state(State::Care, count(failing, "step fails", "steps fail")),
+            None => Text::enabled(true),
+        };
+        let row = Row::new(cx.link(&stored.name, &stored.path())).cell(state);
+        rows.push(row.cell(occasions(&stored.definition)).cell(crate::admin::ui::number(waiting)));
+    }
+    let columns =
+        [Column::new("Name"), Column::new("State"), Column::secondary("Starts"), Column::number("Scheduled")];
+    let purpose = "A workflow runs steps after an event or on a schedule, at once or days later.";
+    Ok(Page::new("Workflows", lede)
+        .action(cx.link("Write a workflow", "workflows/new").primary())
+        .with(Table::new("Workflows", columns).rows(rows).empty(purpose))
+        .with(templates::section(&cx)))
+}
+
+/// Adds the editor to a form, whose submission then is a definition.
+fn with_editor(form: Form<'_>) -> Form<'_> {
+    let hint = "Keycloak's format, in YAML or JSON. Comments are not stored. It runs with your permissions.";
+    form.field(Field::paragraph(DEFINITION, "Definition").hint(hint).required()).map_body(|body| {
+        let read = Definition::from_yaml(body[DEFINITION].as_str().unwrap_or_default().as_bytes());
+        let definition = read.map_err(|fault| invalid(DEFINITION, fault.to_string()))?;
+        // A misspelled `if` would select everybody, and a misspelled `after` would run its step at once.
+        let mut unknown = definition.extra.keys().chain(definition.steps.iter().flat_map(|step| step.extra.keys()));
+        match unknown.next() {
+            Some(name) => Err(invalid(DEFINITION, format!("A workflow has no field {name} at that place."))),
+            None => Ok(definition.to_json()),
+        }
+    })
+}
+
+async fn create(cx: Context) -> Result<Reply, Error> {
+    let form = with_editor(Form::action("Create workflow").initial(json!({DEFINITION: EXAMPLE})));
+    serve_new(&cx, form, Page::new("Write a workflow", "Say when it starts, for whom, and what it does.")).await
+}
+
+/// Serves a form whose submission is the definition of a new workflow.
+async fn serve_new<'a>(cx: &'a Context, form: Form<'a>, page: Page) -> Result<Reply, Error> {
+    let form = affected::with_preview(cx, form).cancel(cx.link("Cancel", "workflows"));
+    form.serve(cx, page.crumb(cx.link("Workflows", "workflows")), move |submission| async move {
+        let definition: Definition = submission.input()?;
+        if !cx.parameter("template").is_empty() {
+            affected::require_known_names(cx, &definition).await?;
+        }
+        let id = cx.core.admin().create_workflow(&cx.actor, &cx.realm, submitter(cx), &definition).await?;
+        Ok(cx.done(&path!("workflows/{}", id), format!("The workflow {} is created.", definition.name)))
+    })
+    .await
+}
+
+async fn edit(cx: Context) -> Result<Reply, Error> {
+    let stored = Stored::in_path(&cx).await?;
+    let form = affected::with_preview(&cx, with_editor(Form::edit(json!({DEFINITION: stored.yaml()}))));
+    form.serve(&cx, stored.frame(&cx), async |submission| {
+        stored.update(&cx, &submission.input()?).await?;
+        Ok(cx.saved())
+    })
+    .await
+}
+
+async fn switch(cx: Context, is_on: bool) -> Result<Reply, Error> {
+    let stored = Stored::in_path(&cx).await?;
+    let (verb, done, consequence) = if is_on {
+        ("Enable", "enabled", "It runs with your permissions. Scheduled steps that are overdue run at once.")
+    } else {
+        ("Disable", "disabled", "It starts for nobody, and its scheduled steps wait until it is enabled.")
+    };
+    let title = format!("{verb} workflow");
+    let mut page = stored.below(&cx, &title, &format!("{verb} the workflow {}?", stored.name));
+    if is_on {
+        let notices = affected::notices(&cx, &stored.definition).await?;
+        page = page.with_all(notices).with(Code::new("the definition", stored.yaml()));
+    }
+    let changed = Definition { enabled: Some(is_on), ..stored.definition.clone() };
+    let form = Form::action(title)
+        .initial(changed.to_json())
+        .consequence(consequence)
+        .cancel(cx.link("Cancel", &stored.path()));
+    form.serve(&cx, page, async |_| {
+        stored.update(&cx, &changed).await?;
+        Ok(cx.done(&stored.path(), format!("The workflow {} is {done}.", stored.name)))
+    })
+    .await
+}
+
+async fn delete(cx: Context) -> Result<Reply, Error> {
+    let stored = Stored::in_path(&cx).await?;
+    let (name, (waiting, _)) = (&stored.name, scheduled::totals(&cx, &stored).await?);
+    let form = Form::destructive(format!("Delete {name}"))
+        .consequence(count(waiting, "scheduled step is", "scheduled steps are") + " cancelled.")
+        .consequence("The steps that have run are not undone.")
+        .cancel(cx.link("Keep it", &stored.path()));
+    form.serve(&cx, stored.below(&cx, "Delete workflow", &format!("Delete the workflow {name}?")), async |_| {
+        cx.core.admin().delete_workflow(&cx.actor, &cx.realm, &stored.id).await?;
+        Ok(cx.done("workflows", format!("The workflow {name} is deleted.")))
+    })
+    .await
+}
+
+async fn show_history(cx: Context) -> Result<Page, Error> {
+    let stored = Stored::in_path(&cx).await?;
+    let resources = [stored.path()];
+    history::show(&cx, stored.frame(&cx), &resources[0], &resources).await
+}

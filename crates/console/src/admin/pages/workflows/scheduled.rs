@@ -1,0 +1,184 @@
+//! The scheduled steps of a workflow or a user, and the forms that start, cancel and move them.
+
+use keyraft_core::admin::workflow_runs::Run;
+use keyraft_model::{
+    ComponentId, EntityKind, User,
+    workflow::{ResourceKind, Step, Workflow, key},
+};
+
+use super::{Stored, occasions};
+use crate::admin::{form::duration, prelude::*, ui::number};
+
+/// The singular and plural of the resources that a workflow acts on.
+pub(super) fn nouns(workflow: &Workflow) -> (&'static str, &'static str) {
+    match workflow.supports {
+        ResourceKind::Users => ("user", "users"),
+        ResourceKind::Clients => ("client", "clients"),
+    }
+}
+
+pub(super) fn resource_link(cx: &Context, workflow: &Workflow, id: &str, name: &str) -> Link {
+    cx.link(name, &path!("{}/{}", nouns(workflow).1, id))
+}
+
+/// The wait before a step, in words.
+pub(super) fn delay(step: &Step) -> String {
+    match step.after.0 / 1000 {
+        0 => "at once".to_owned(),
+        seconds => format!("after {}", duration::format(seconds)),
+    }
+}
+
+/// Names a step by its position and kind.
+fn step_name(workflow: &Workflow, id: &ComponentId) -> Option<String> {
+    let at = workflow.steps.iter().position(|step| step.id == *id)?;
+    Some(format!("{}. {}", at + 1, workflow.steps[at].kind))
+}
+
+/// Counts a workflow's scheduled steps, and those of them that have failed.
+pub(super) async fn totals(cx: &Context, stored: &Stored) -> Result<(i64, i64), Error> {
+    let Some(workflow) = cx.realm.workflow(&stored.id) else { return Ok((0, 0)) };
+    let counts = cx.core.admin().count_workflow_runs(&cx.actor, &cx.realm, workflow).await?;
+    Ok((counts.iter().map(|step| step.waiting).sum(), counts.iter().map(|step| step.failing).sum()))
+}
+
+fn table(first_column: &str) -> Table {
+    Table::new("Scheduled steps", [Column::new(first_column), Column::new("Next step"), Column::new("Due")])
+}
+
+fn row(cx: &Context, header: Link, workflow: &Workflow, run: &Run) -> Row {
+    let failure = (!run.error.is_empty()).then(|| {
+        let attempts = count(run.attempts, "attempt failed", "attempts failed");
+        Text::line_break() + Text::state(State::Failed, attempts) + Text::meta(&run.error)
+    });
+    let path = path!("workflows/{}/cancel/{}", workflow.id, run.resource);
+    let cancel = cx.link("Cancel…", &path).dialog().about(header.text());
+    Row::new(header)
+        .cell(Text::from(step_name(workflow, &run.step)) + failure)
+        .cell(Text::time(run.due) + (!workflow.enabled).then(|| Text::meta("Waits while the workflow is disabled")))
+        .action(cancel)
+}
+
+pub(super) async fn of_workflow(cx: Context) -> Result<Page, Error> {
+    let stored = Stored::in_path(&cx).await?;
+    let facts = Facts::new()
+        .with("Starts", occasions(&stored.definition))
+        .with("Condition", stored.definition.condition.as_ref().map(Text::code));
+    let page = stored.frame(&cx).with(facts);
+    let Some(workflow) = cx.realm.workflow(&stored.id) else { return Ok(page) };
+    let (admin, paging) = (cx.core.admin(), Paging::of(&cx));
+    let counts = admin.count_workflow_runs(&cx.actor, &cx.realm, workflow).await?;
+    let runs = admin.list_workflow_runs(&cx.actor, &cx.realm, workflow, paging.offset(), Paging::LIMIT).await?;
+
+    let steps = workflow.steps.iter().map(|step| {
+        let waiting = counts.iter().find(|of| of.step == step.id).map_or(0, |of| of.waiting);
+        let name = step_name(workflow, &step.id).unwrap_or_default();
+        let with = step.config.iter().filter(|(name, _)| ![key::AFTER, key::PRIORITY].contains(&name.as_str()));
+        let with = with.map(|(name, values)| Text::meta(format!("{name}: {}", values.join(", "))));
+        let link = stored.link(&cx, "Move…", &path!("move/{}", step.id)).about(&name).only_if(waiting > 0);
+        Row::new(Text::from(name) + Text::join(with, "")).cell(delay(step)).cell(number(waiting)).action(link)
+    });
+    let steps = Table::new("Steps", [Column::new("Step"), Column::new("Runs"), Column::number("Waiting")]).rows(steps);
+    let (runs, neighbors) = paging.queried(&cx, runs);
+    let rows = runs.iter().map(|(run, name)| row(&cx, resource_link(&cx, workflow, &run.resource, name), workflow, run));
+    let scheduled = table("Name").rows(rows).empty("No step is scheduled.").pager(neighbors);
+    Ok(page.with(Section::new("Steps").with(steps)).with(Section::new("Scheduled").with(scheduled)))
+}
+
+/// The section of a user's page, if steps are scheduled and the administrator may see them.
+pub(in crate::admin) async fn of_user(cx: &Context, user: &User) -> Result<Option<Section>, Error> {
+    if cx.realm.workflows.is_empty() || !cx.core.features().workflows || !cx.has(Permission::RealmAdmin) {
+        return Ok(None);
+    }
+    let runs = cx.core.admin().workflow_runs_of(&cx.actor, &cx.realm, user.id.as_str()).await?;
+    let rows = runs.iter().filter_map(|run| {
+        let workflow = cx.realm.workflow(&run.workflow)?;
+        Some(row(cx, cx.link(&workflow.name, &path!("workflows/{}", workflow.id)), workflow, run))
+    });
+    Ok((!runs.is_empty()).then(|| Section::new("Workflows").with(table("Workflow").rows(rows))))
+}
+
+/// The call of `activate` or `deactivate`.
+fn api_call(workflow: &Workflow, verb: &str, resource: &str) -> Vec<ApiCall> {
+    vec![ApiCall::new("POST", path!("workflows/{}/{}/{}/{}", workflow.id, verb, workflow.supports, resource))]
+}
+
+async fn id_of(cx: &Context, workflow: &Workflow, name: &str) -> Result<String, Error> {
+    let id = match workflow.supports {
+        ResourceKind::Users => cx.core.find_user(&cx.realm, name).await?.map(|found| found.user.id.to_string()),
+        ResourceKind::Clients => cx.core.client(&cx.realm, name).await?.map(|found| found.client.id.to_string()),
+    };
+    id.ok_or_else(|| invalid("name", format!("There is no such {}.", nouns(workflow).0)))
+}
+
+pub(super) async fn start(cx: Context) -> Result<Reply, Error> {
+    let stored = Stored::in_path(&cx).await?;
+    let workflow = stored.valid(&cx)?;
+    let field = match workflow.supports {
+        ResourceKind::Users => Field::text("name", "Username").picker(Picker::User),
+        ResourceKind::Clients => Field::text("name", "Client ID").picker(Picker::Client),
+    };
+    let form = Form::action("Start workflow")
+        .field(field.required())
+        .consequence("Steps without a delay run at once.")
+        .api_calls(|_| api_call(workflow, "activate", "RESOURCE_ID"))
+        .cancel(cx.link("Cancel", &stored.path()));
+    let page = stored.below(&cx, "Start workflow", &format!("Start it for one {}.", nouns(workflow).0));
+    form.serve(&cx, page, async |submission| {
+        let name = submission.text("name");
+        let id = id_of(&cx, workflow, name).await?;
+        if !cx.core.admin().activate_workflow(&cx.actor, &cx.realm, workflow, workflow.supports, &id, None).await? {
+            return Err(invalid("name", "The workflow is disabled, is in progress already, or its condition is not met."));
+        }
+        Ok(cx.done(&stored.path(), format!("The workflow has started for {name}.")))
+    })
+    .await
+}
+
+pub(super) async fn cancel(cx: Context) -> Result<Reply, Error> {
+    let stored = Stored::in_path(&cx).await?;
+    let (workflow, id) = (stored.valid(&cx)?, cx.parameter("resourceId"));
+    let name = match workflow.supports {
+        ResourceKind::Users => cx.core.user(&cx.realm, &id.into()).await?.map(|found| found.user.username.clone()),
+        ResourceKind::Clients => {
+            cx.core.client_by_id(&cx.realm, &id.into()).await?.map(|found| found.client.client_id.clone())
+        }
+    };
+    let name = name.ok_or(Error::NotFound(EntityKind::Page))?;
+    let form = Form::action("Cancel the steps")
+        .consequence("The workflow's events or its schedule can start it again, from the first step.")
+        .api_calls(|_| api_call(workflow, "deactivate", id))
+        .cancel(cx.link("Keep them", &stored.path()));
+    let page = stored.below(&cx, "Cancel steps", &format!("Cancel the remaining steps for {name}?"));
+    form.serve(&cx, page, async |_| {
+        cx.core.admin().deactivate_workflow(&cx.actor, &cx.realm, workflow, workflow.supports, id).await?;
+        Ok(cx.done(&stored.path(), format!("The steps for {name} are cancelled.")))
+    })
+    .await
+}
+
+pub(super) async fn migrate(cx: Context) -> Result<Reply, Error> {
+    let stored = Stored::in_path(&cx).await?;
+    let (workflow, from) = (stored.valid(&cx)?, ComponentId::from(cx.parameter("from")));
+    let name = step_name(workflow, &from).ok_or(Error::NotFound(EntityKind::Page))?;
+    let mut choices = vec![Choice::new("", "Choose a step")];
+    for other in cx.realm.workflows.iter().filter(|other| other.supports == workflow.supports) {
+        choices.extend(other.steps.iter().filter(|step| step.id != from).filter_map(|step| {
+            let label = format!("{}: {}, {}", other.name, step_name(other, &step.id)?, delay(step));
+            Some(Choice::new(step.id.as_str(), label))
+        }));
+    }
+    let form = Form::action("Move to this step")
+        .field(Field::select("to", "New step", choices).hint("Its delay counts from the move.").required())
+        .api_calls(|body| {
+            let to = body["to"].as_str().unwrap_or_default();
+            vec![ApiCall::new("POST", path!("workflows/migrate?from={}&to={}", from, to))]
+        })
+        .cancel(cx.link("Cancel", &stored.path()));
+    let lede = format!("Move all {} that wait for step {name}.", nouns(workflow).1);
+    form.serve(&cx, stored.below(&cx, "Move scheduled steps", &lede), async |submission| {
+        cx.core.admin().migrate_workflow_runs(&cx.actor, &cx.realm, &from, &submission.text("to").into()).await?;
+        Ok(cx.done(&stored.path(), "The scheduled steps are moved."))
+    })
+    .await
+}
