@@ -82,7 +82,8 @@ async fn invalid_or_oversized_workflow_yaml_is_refused_with_its_cause() -> Resul
     let keyraft = keyraft().await?;
     let realm = shop(&keyraft, "workflow-limits").await?;
     let ten = |name: &str| format!("*{name},").repeat(10);
-    let laughs = format!("a: &a [{}]\nb: &b [{}]\nc: &c [{}]\nd: [{}]", "x,".repeat(50), ten("a"), ten("b"), ten("c"));
+    let laughs =
+        format!("a: &a [{}]\nb: &b [{}]\nc: &c [{}]\nd: [{}]", "x,".repeat(50), ten("a"), ten("b"), ten("c"));
     for (rest, cause) in [
         ("name: again".to_owned(), "Line 3"),
         ("enabled: perhaps".to_owned(), "Line 3: $.enabled: expected true or false"),
@@ -96,7 +97,8 @@ async fn invalid_or_oversized_workflow_yaml_is_refused_with_its_cause() -> Resul
         (format!("a: &a {}\nb: [{}]", "x".repeat(200_000), ten("a")), "invalid YAML"),
         (laughs, "invalid YAML"),
     ] {
-        let (status, body) = post_yaml(&realm, &format!("name: w\nsteps: [{{uses: disable-user}}]\n{rest}")).await?;
+        let (status, body) =
+            post_yaml(&realm, &format!("name: w\nsteps: [{{uses: disable-user}}]\n{rest}")).await?;
         assert!(status == 400 && body.contains(cause), "{rest:.40}: {status} {body}");
     }
     assert_eq!(read(&realm, "").await?, json!([]));
@@ -188,7 +190,10 @@ async fn imported_workflow_is_stopped_until_it_is_saved_and_is_exported_in_keycl
     let realm = keyraft.realm("workflow-file", json!({"components": components()})).await?;
 
     let imported = read(&realm, "/leavers").await?;
-    assert!(imported["state"]["errors"][0].is_string() && imported["steps"][0]["id"] == "first", "{imported}");
+    assert!(
+        imported["state"]["errors"][0].is_string() && imported["steps"][0]["id"] == "first",
+        "{imported}"
+    );
     assert_eq!(call(&realm, Method::PUT, "/workflows/leavers", &imported).await?.status, 204);
     assert_eq!(read(&realm, "/leavers").await?["state"], Value::Null);
 

@@ -3,7 +3,10 @@
 use http::StatusCode;
 use keyraft_core::{
     Error as CoreError, Field,
-    admin::{components::{self, AdaptedProvider, AdaptedSetting, ComponentInput}, workflows::is_internal},
+    admin::{
+        components::{self, AdaptedProvider, AdaptedSetting, ComponentInput},
+        workflows::is_internal,
+    },
     realm::{federation, settings::directories::synchronized_by},
 };
 use keyraft_model::{Component, ComponentId, Setting};

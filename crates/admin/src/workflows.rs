@@ -85,7 +85,11 @@ pub(crate) async fn activate(cx: Context) -> Result<Reply, Error> {
 /// `POST workflows/{id}/deactivate/{type}/{resourceId}`.
 pub(crate) async fn deactivate(cx: Context) -> Result<Reply, Error> {
     let ((workflow, kind), resource) = (target(&cx)?, cx.parameter("resourceId"));
-    cx.core.admin().deactivate_workflow(&cx.actor, &cx.realm, workflow, kind, resource).await.map_err(as_plain)?;
+    cx.core
+        .admin()
+        .deactivate_workflow(&cx.actor, &cx.realm, workflow, kind, resource)
+        .await
+        .map_err(as_plain)?;
     Ok(Reply::NoContent)
 }
 

@@ -41,7 +41,7 @@ impl Feature {
         Self::DeviceFlow,
         Self::Impersonation,
         Self::ScimApi,
-Self::Workflows,
+        Self::Workflows,
     ];
 
     /// Returns the name in Keycloak's options.
@@ -54,7 +54,7 @@ Self::Workflows,
             Self::DeviceFlow => "device-flow",
             Self::Impersonation => "impersonation",
             Self::ScimApi => "scim-api",
-Self::Workflows => "workflows",
+            Self::Workflows => "workflows",
         }
     }
 
@@ -66,7 +66,10 @@ Self::Workflows => "workflows",
             | (Self::Admin, ["admin"] | ["admin", "manual", ..])
             | (Self::ScimApi, ["realms", _, "scim", ..])
             | (Self::AdminApi, ["admin", ..])
-| (Self::Workflows, ["admin", "realms", _, "workflows", ..] | ["admin", _, "console", _, "workflows", ..])
+            | (
+                Self::Workflows,
+                ["admin", "realms", _, "workflows", ..] | ["admin", _, "console", _, "workflows", ..],
+            )
             | (
                 Self::DeviceFlow,
                 ["realms", _, "device", ..] | ["realms", _, "protocol", _, "auth", "device", ..],

@@ -19,7 +19,6 @@ use crate::{
 
 pub mod events;
 pub mod invitations;
-pub mod workflows;
 pub mod left_behind;
 pub mod provider_tokens;
 pub mod registration;
@@ -29,6 +28,7 @@ pub mod server;
 pub mod sessions;
 pub mod settings;
 pub mod users;
+pub mod workflows;
 
 pub use server::Version;
 
@@ -47,7 +47,7 @@ pub fn statements() -> Vec<Sql> {
         revocations::ALL,
         events::ALL,
         invitations::ALL,
-workflows::ALL,
+        workflows::ALL,
         left_behind::ALL,
         provider_tokens::ALL,
         registration::ALL,

@@ -28,7 +28,9 @@ pub fn best<'a>(headers: &HeaderMap, offered: &[&'a str]) -> Option<&'a str> {
         return offered.first().copied();
     }
     let rank = |kind: &str| {
-        let covers = |range: &str| range == "*/*" || range.strip_suffix('*').is_some_and(|start| kind.starts_with(start));
+        let covers = |range: &str| {
+            range == "*/*" || range.strip_suffix('*').is_some_and(|start| kind.starts_with(start))
+        };
         let named = ranges.iter().find(|(range, _)| range == kind);
         let (_, weight) = named.or_else(|| ranges.iter().find(|(range, _)| covers(range)))?;
         (*weight > 0).then_some((*weight, named.is_some()))

@@ -55,7 +55,7 @@ impl<'a> Twin<'a> {
             ("$ORG_GROUP", group),
             ("$HOOK", realm.create("/hooks", cases::hook("probe")).await?),
             ("$WEBHOOK", realm.create("/webhooks", cases::webhook("probe")).await?),
-("$WORKFLOW", realm.create("/workflows", cases::workflow("probe")).await?),
+            ("$WORKFLOW", realm.create("/workflows", cases::workflow("probe")).await?),
             ("$CLIENT_ROLE", role),
             ("$SERVER", keyraft.url().to_owned()),
             ("$REALM", name.to_owned()),
@@ -83,8 +83,16 @@ impl<'a> Twin<'a> {
             response.headers().get("location").and_then(|url| url.to_str().ok()).map(str::to_owned);
         let answer: Value = response.json().await.unwrap_or_default();
         let state = case.state.as_deref().map(url).or(location).unwrap_or_else(|| url(&case.path));
-        let state: Value =
-            keyraft.http().get(state).header("accept", "application/json").bearer_auth(&token).send().await?.json().await.unwrap_or_default();
+        let state: Value = keyraft
+            .http()
+            .get(state)
+            .header("accept", "application/json")
+            .bearer_auth(&token)
+            .send()
+            .await?
+            .json()
+            .await
+            .unwrap_or_default();
         Ok(json!({"status": status, "answer": self.comparable(answer), "state": self.comparable(state)}))
     }
 

@@ -17,7 +17,8 @@ async fn workflow_templates_show_who_is_affected_before_they_are_saved() -> Resu
     let realm = shop(&keyraft, "workflow-templates").await?;
     let mut console = Console::of(&realm).await?;
 
-    let preview = console.try_submit("workflows/new/temporary-role", &[("role", "trial"), PREVIEW]).await?.text();
+    let preview =
+        console.try_submit("workflows/new/temporary-role", &[("role", "trial"), PREVIEW]).await?.text();
     assert!(preview.contains("applies to 1 user.") && preview.contains("By name: mia."), "{preview}");
     let preview = console.try_submit("workflows/new/inactive", &[PREVIEW]).await?.text();
     assert!(preview.contains("Administrators among these"), "{preview}");
@@ -72,14 +73,17 @@ async fn workflow_editor_keeps_the_text_on_an_error() -> Result<()> {
 #[tokio::test]
 async fn imported_workflow_is_enabled_and_its_steps_are_started_moved_and_cancelled() -> Result<()> {
     let keyraft = keyraft().await?;
-    let file = json!({"components": components(), "users": [{"id": "mia", "username": "mia", "enabled": true}]});
+    let file =
+        json!({"components": components(), "users": [{"id": "mia", "username": "mia", "enabled": true}]});
     let realm = keyraft.realm("workflow-steps", file).await?;
     let mut console = Console::of(&realm).await?;
     let manager = administrator(&realm, "manager", &["manage-users", "manage-realm"]).await?;
     let mut manager = Console::as_user(&realm, &manager).await?;
 
     assert!(console.open("workflows").await?.text().contains("Stopped"));
-    assert!(console.submit("workflows/leavers/enable", &[]).await?.text().contains("This workflow is enabled."));
+    assert!(
+        console.submit("workflows/leavers/enable", &[]).await?.text().contains("This workflow is enabled.")
+    );
     console.submit("workflows/leavers/start", &[("name", "mia")]).await?;
     assert!(console.open("users/mia").await?.text().contains("1. disable-user"));
     assert!(!manager.open("users/mia").await?.text().contains("disable-user"));

@@ -6,8 +6,8 @@ use keyraft_crypto::seal::MasterKeys;
 use keyraft_store::{Settings, admin_events, broker_tokens, events, realms};
 use serde_json::json;
 
-use crate::workflow_definitions::{WORKFLOW, components};
 use super::{Move, NOW};
+use crate::workflow_definitions::{WORKFLOW, components};
 use crate::{console::Console, server::in_process_on, starting::Folder};
 
 const STEPS: [&str; 4] = ["registration tokens", "initial access tokens", "provider tokens", "invitations"];
@@ -211,7 +211,7 @@ async fn scheduled_workflow_steps_move_with_their_times() -> Result<()> {
         moving.sql(change)?;
         assert_eq!(counts(&moving.run().await?, "workflow steps"), expected, "{change}");
         let (realm, mia) = (moving.realm_id().await?, moving.sql("SELECT $mia")?.concat());
-let stored = keyraft_store::workflows::runs::of_resource(&moving.db, &realm, &mia).await?;
+        let stored = keyraft_store::workflows::runs::of_resource(&moving.db, &realm, &mia).await?;
         let stored = stored.first().map(|run| (run.step.as_str(), run.due.0));
         assert_eq!(stored, next.map(|step| (step, 4_000_000_000_000)));
     }

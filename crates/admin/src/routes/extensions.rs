@@ -2,7 +2,9 @@
 //! SCIM tokens, user jobs, provisioning, hooks and webhooks.
 
 use super::{Route, routes};
-use crate::{branding, hooks, provisioning, scim_tokens, ui_ext, user_jobs, user_storage, webhooks, workflows};
+use crate::{
+    branding, hooks, provisioning, scim_tokens, ui_ext, user_jobs, user_storage, webhooks, workflows,
+};
 
 routes! {
     GET "~/branding/images" AnyAdmin => branding::list;

@@ -33,7 +33,7 @@ impl Navigation {
                     link("Realm roles", "roles").count(realm.roles.count_of(None)),
                     link("Permissions", "permissions").only_if(cx.core.admin_permissions_enabled(realm)),
                     link("Help desk", "help-desk"),
-link("Workflows", "workflows").only_if(cx.core.features().workflows),
+                    link("Workflows", "workflows").only_if(cx.core.features().workflows),
                     link("Sessions", "sessions"),
                     link("Events", "events"),
                     link("Webhooks", "webhooks"),

@@ -71,7 +71,7 @@ pub(super) fn routes() -> Vec<Route> {
         user_profile::routes(),
         users::routes(),
         webhooks::routes(),
-workflows::routes(),
+        workflows::routes(),
         hooks::routes(),
         super::picker::routes(),
     ];

@@ -105,12 +105,16 @@ impl Draft {
     fn require_same_course(&self, stored: &Component, all: &[Component]) -> Result<(), Error> {
         let change = if stored.config(key::ON) != self.component.config(key::ON) {
             "update 'on' configuration"
-        } else if steps_of(stored, all).iter().map(|step| &step.id).ne(self.steps.iter().map(|step| &step.id)) {
+        } else if steps_of(stored, all).iter().map(|step| &step.id).ne(self.steps.iter().map(|step| &step.id))
+        {
             "change the number or order of steps"
         } else {
             return Ok(());
         };
-        Err(invalid(DEFINITION, format!("Cannot {change} when there are scheduled resources for the workflow.")))
+        Err(invalid(
+            DEFINITION,
+            format!("Cannot {change} when there are scheduled resources for the workflow."),
+        ))
     }
 }
 
@@ -130,7 +134,10 @@ fn new_id(definition: &Definition) -> Result<ComponentId, Error> {
     };
     let is_plain = id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
     if !is_plain || id.len() > 36 || id == "new" {
-        return Err(invalid(DEFINITION, "A workflow's id has up to 36 letters, digits, - or _, and is not 'new'."));
+        return Err(invalid(
+            DEFINITION,
+            "A workflow's id has up to 36 letters, digits, - or _, and is not 'new'.",
+        ));
     }
     Ok(id.into())
 }
@@ -190,7 +197,12 @@ impl Administration<'_> {
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::NotFound`].
-    pub async fn delete_workflow(&self, actor: &Actor, realm: &RealmView, id: &ComponentId) -> Result<(), Error> {
+    pub async fn delete_workflow(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &ComponentId,
+    ) -> Result<(), Error> {
         require_workflow_admin(actor, realm)?;
         let stored = Definition::of(find(&realm.components, id)?, &realm.components);
         let audit = actor.audit(realm, Operation::Delete, ResourceType::Workflow, format!("workflows/{id}"));

@@ -131,6 +131,7 @@ fn role_names(client_id: Option<&str>, role: &Role) -> [(Kind, String); 3] {
         Some(client_id) => (AccessList::ClientRoles, client_role_name(client_id, &role.name)),
         None => (AccessList::RealmRoles, role.name.clone()),
     };
-    let in_workflows = client_id.map_or_else(|| role.name.clone(), |client_id| format!("{client_id}/{}", role.name));
+    let in_workflows =
+        client_id.map_or_else(|| role.name.clone(), |client_id| format!("{client_id}/{}", role.name));
     [(Kind::Role, name.clone()), (Kind::Listed(list), name), (Kind::WorkflowRole, in_workflows)]
 }

@@ -32,8 +32,8 @@ pub(crate) fn to_json(bytes: &[u8], source: Source) -> Result<Vec<(usize, String
         line: Some(bytes[..error.valid_up_to()].split(|byte| *byte == b'\n').count() as u64),
         cause: "expected text in UTF-8; save the file in that encoding".to_owned(),
     })?;
-    let documents: Vec<Spanned<Node>> =
-        serde_saphyr::from_multiple_with_options(yaml, options(source)).map_err(|error| Fault {
+    let documents: Vec<Spanned<Node>> = serde_saphyr::from_multiple_with_options(yaml, options(source))
+        .map_err(|error| Fault {
             line: error.location().map(|location| location.line()),
             cause: format!("invalid YAML: {error}"),
         })?;

@@ -8,7 +8,6 @@ mod events;
 mod finish;
 mod guards;
 mod invitations;
-mod workflows;
 mod left_behind;
 mod plan;
 mod progress;
@@ -21,6 +20,7 @@ pub mod sessions;
 mod settings;
 mod staleness;
 mod users;
+mod workflows;
 
 use std::path::Path;
 

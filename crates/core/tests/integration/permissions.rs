@@ -11,8 +11,8 @@ mod organizations;
 mod realms;
 mod roles;
 mod user_jobs;
-mod workflow_definitions;
 mod users;
+mod workflow_definitions;
 
 use std::sync::Arc;
 

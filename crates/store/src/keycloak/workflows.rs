@@ -38,7 +38,9 @@ pub async fn list(snapshot: &Snapshot, realm: &RealmId) -> Result<Vec<ScheduledS
     if snapshot.version() < SINCE {
         return Ok(Vec::new());
     }
-    let rows = snapshot.at_most(LIST, args![realm.as_str()], MAX_STEPS, "scheduled workflow steps in one realm").await?;
+    let rows = snapshot
+        .at_most(LIST, args![realm.as_str()], MAX_STEPS, "scheduled workflow steps in one realm")
+        .await?;
     let steps = rows.into_iter().map(|row| {
         Ok(ScheduledStep {
             workflow: row.id(LIST, 0)?,

@@ -159,9 +159,9 @@ async fn stored_name(cx: &Context, kind: &str, id: &str) -> Result<Option<(Strin
             let component = realm.components.iter().find(|component| component.id.as_str() == id);
             component.and_then(|component| component.name.as_deref()).map(plain)
         }
-        "workflow" => realm
-            .workflow(&id.into())
-            .map(|workflow| linked(&workflow.name, path!("workflows/{}", id))),
+        "workflow" => {
+            realm.workflow(&id.into()).map(|workflow| linked(&workflow.name, path!("workflows/{}", id)))
+        }
         "webhook" => {
             let webhook = realm.webhooks.iter().find(|webhook| webhook.id == id);
             let link = webhook

@@ -109,7 +109,9 @@ impl Stored {
             .crumb(cx.link("Workflows", "workflows"))
             .action(self.link(cx, "Enable…", "enable").button().only_if(is_valid && !self.runs()))
             .action(self.link(cx, "Start for…", "start").button().only_if(self.runs()))
-            .action(self.link(cx, "Disable…", "disable").button().dialog().only_if(is_valid && self.is_enabled()))
+            .action(
+                self.link(cx, "Disable…", "disable").button().dialog().only_if(is_valid && self.is_enabled()),
+            )
             .action(self.link(cx, "Delete…", "delete").button().dialog())
             .tabs([
                 cx.link("Steps", &self.path()),
@@ -122,7 +124,9 @@ impl Stored {
 
     /// A page below it, without its tabs.
     fn below(&self, cx: &Context, title: &str, lede: &str) -> Page {
-        Page::new(title, lede).crumb(cx.link("Workflows", "workflows")).crumb(cx.link(&self.name, &self.path()))
+        Page::new(title, lede)
+            .crumb(cx.link("Workflows", "workflows"))
+            .crumb(cx.link(&self.name, &self.path()))
     }
 
     async fn update(&self, cx: &Context, definition: &Definition) -> Result<(), Error> {
@@ -172,7 +176,8 @@ fn with_editor(form: Form<'_>) -> Form<'_> {
         let read = Definition::from_yaml(body[DEFINITION].as_str().unwrap_or_default().as_bytes());
         let definition = read.map_err(|fault| invalid(DEFINITION, fault.to_string()))?;
         // A misspelled `if` would select everybody, and a misspelled `after` would run its step at once.
-        let mut unknown = definition.extra.keys().chain(definition.steps.iter().flat_map(|step| step.extra.keys()));
+        let mut unknown =
+            definition.extra.keys().chain(definition.steps.iter().flat_map(|step| step.extra.keys()));
         match unknown.next() {
             Some(name) => Err(invalid(DEFINITION, format!("A workflow has no field {name} at that place."))),
             None => Ok(definition.to_json()),
@@ -182,7 +187,8 @@ fn with_editor(form: Form<'_>) -> Form<'_> {
 
 async fn create(cx: Context) -> Result<Reply, Error> {
     let form = with_editor(Form::action("Create workflow").initial(json!({DEFINITION: EXAMPLE})));
-    serve_new(&cx, form, Page::new("Write a workflow", "Say when it starts, for whom, and what it does.")).await
+    serve_new(&cx, form, Page::new("Write a workflow", "Say when it starts, for whom, and what it does."))
+        .await
 }
 
 /// Serves a form whose submission is the definition of a new workflow.
@@ -241,10 +247,14 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         .consequence(count(waiting, "scheduled step is", "scheduled steps are") + " cancelled.")
         .consequence("The steps that have run are not undone.")
         .cancel(cx.link("Keep it", &stored.path()));
-    form.serve(&cx, stored.below(&cx, "Delete workflow", &format!("Delete the workflow {name}?")), async |_| {
-        cx.core.admin().delete_workflow(&cx.actor, &cx.realm, &stored.id).await?;
-        Ok(cx.done("workflows", format!("The workflow {name} is deleted.")))
-    })
+    form.serve(
+        &cx,
+        stored.below(&cx, "Delete workflow", &format!("Delete the workflow {name}?")),
+        async |_| {
+            cx.core.admin().delete_workflow(&cx.actor, &cx.realm, &stored.id).await?;
+            Ok(cx.done("workflows", format!("The workflow {name} is deleted.")))
+        },
+    )
     .await
 }
 

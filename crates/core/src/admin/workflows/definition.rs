@@ -174,7 +174,8 @@ impl Definition {
 
 impl Step {
     fn of(step: &Component) -> Self {
-        let with = step.config.iter().filter(|(name, _)| ![key::AFTER, key::PRIORITY].contains(&name.as_str()));
+        let with =
+            step.config.iter().filter(|(name, _)| ![key::AFTER, key::PRIORITY].contains(&name.as_str()));
         let with = with.map(|(name, values)| {
             let value = match values.as_slice() {
                 [one] => one.parse().map_or_else(|_| Value::from(one.as_str()), Value::Bool),

@@ -33,7 +33,10 @@ use super::{Progress, shape::invalid_at};
 pub use crate::representation::json::without_bom;
 use crate::{
     Error,
-    representation::{json::{file, shape::Shape}, yaml},
+    representation::{
+        json::{file, shape::Shape},
+        yaml,
+    },
     transfer::realm_data::Representation,
 };
 

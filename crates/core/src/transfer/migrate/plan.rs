@@ -7,8 +7,8 @@ use indexmap::IndexMap;
 use keyraft_store::keycloak::Snapshot;
 
 use super::{
-    Context, Counts, Migration, RealmReport, events, guards, invitations, workflows, left_behind, provider_tokens,
-    registration, resource_servers, revocations, sessions, settings, staleness, users,
+    Context, Counts, Migration, RealmReport, events, guards, invitations, left_behind, provider_tokens,
+    registration, resource_servers, revocations, sessions, settings, staleness, users, workflows,
 };
 use crate::{
     Error, RealmView,
@@ -116,7 +116,7 @@ fn steps_after_users<'a>(cx: &'a Context<'_>, options: &'a Migration<'_>) -> Vec
         ("initial access tokens", Box::pin(registration::sync_initial_access(cx))),
         ("provider tokens", Box::pin(provider_tokens::sync(cx))),
         ("invitations", Box::pin(invitations::sync(cx))),
-("workflow steps", Box::pin(workflows::copy(cx))),
+        ("workflow steps", Box::pin(workflows::copy(cx))),
     ];
     if options.events {
         steps.push(("events", Box::pin(events::sync_user(cx))));

@@ -2,7 +2,10 @@
 
 use anyhow::ensure;
 use keyraft_core::{
-    admin::{components::{provider, takes}, workflows::is_internal},
+    admin::{
+        components::{provider, takes},
+        workflows::is_internal,
+    },
     realm::{
         federation::USER_STORAGE, settings::registration_policies::PROVIDER_TYPE as REGISTRATION_POLICY,
     },

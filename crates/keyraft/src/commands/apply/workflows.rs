@@ -16,7 +16,8 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let Some(in_file) = realm.file.components.get(WORKFLOW_PROVIDER).as_option() else { return Ok(()) };
     let listed = pass.list::<Definition>(PATH).await;
     if pass.is_new() && has_status(&listed, StatusCode::FORBIDDEN) {
-        pass.plan.warn("the workflows are imported, but only a realm administrator can start them".to_owned());
+        pass.plan
+            .warn("the workflows are imported, but only a realm administrator can start them".to_owned());
         return Ok(());
     }
     let (mut unmatched, mut is_complete) = (listed?, true);

@@ -7,7 +7,10 @@ use keyraft_model::{Credential, UnixMs, User, credential_type};
 use keyraft_web::device;
 
 use super::{credentials, lockout::Lockout, user_path};
-use crate::admin::{pages::{refusals, workflows}, prelude::*};
+use crate::admin::{
+    pages::{refusals, workflows},
+    prelude::*,
+};
 
 /// The number of sessions and of second factors that are named.
 const MAX_NAMED: usize = 3;

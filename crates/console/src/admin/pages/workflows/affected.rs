@@ -14,7 +14,10 @@ use crate::admin::prelude::*;
 
 /// Adds the button that shows who is affected to a form whose submission is a definition.
 pub(super) fn with_preview<'a>(cx: &'a Context, form: Form<'a>) -> Form<'a> {
-    form.test("Show who is affected", move |submission| async move { notices(cx, &submission.input()?).await })
+    form.test(
+        "Show who is affected",
+        move |submission| async move { notices(cx, &submission.input()?).await },
+    )
 }
 
 async fn examine(cx: &Context, definition: &Definition) -> Result<(Workflow, Preview), Error> {
@@ -50,10 +53,12 @@ pub(super) async fn notices(cx: &Context, definition: &Definition) -> Result<Vec
         (!names.is_empty()).then(|| names.join(", "))
     };
     let start = if preview.count > preview.first.len() { "The first are" } else { "By name" };
-    let all = summary(definition, &workflow, &preview) + names(false).map(|names| format!(" {start}: {names}."));
-    let administrators = names(true).map(|names| Notice::warning(format!("Administrators among these: {names}.")));
+    let all =
+        summary(definition, &workflow, &preview) + names(false).map(|names| format!(" {start}: {names}."));
+    let administrators =
+        names(true).map(|names| Notice::warning(format!("Administrators among these: {names}.")));
     let warnings = missing(&preview).map(|(_, sentence)| Notice::warning(sentence));
-Ok(warnings.chain([Notice::success(all)]).chain(administrators).collect())
+    Ok(warnings.chain([Notice::success(all)]).chain(administrators).collect())
 }
 
 fn summary(definition: &Definition, workflow: &Workflow, preview: &Preview) -> Text {

@@ -55,7 +55,10 @@ fn row(cx: &Context, header: Link, workflow: &Workflow, run: &Run) -> Row {
     let cancel = cx.link("Cancel…", &path).dialog().about(header.text());
     Row::new(header)
         .cell(Text::from(step_name(workflow, &run.step)) + failure)
-        .cell(Text::time(run.due) + (!workflow.enabled).then(|| Text::meta("Waits while the workflow is disabled")))
+        .cell(
+            Text::time(run.due)
+                + (!workflow.enabled).then(|| Text::meta("Waits while the workflow is disabled")),
+        )
         .action(cancel)
 }
 
@@ -68,19 +71,24 @@ pub(super) async fn of_workflow(cx: Context) -> Result<Page, Error> {
     let Some(workflow) = cx.realm.workflow(&stored.id) else { return Ok(page) };
     let (admin, paging) = (cx.core.admin(), Paging::of(&cx));
     let counts = admin.count_workflow_runs(&cx.actor, &cx.realm, workflow).await?;
-    let runs = admin.list_workflow_runs(&cx.actor, &cx.realm, workflow, paging.offset(), Paging::LIMIT).await?;
+    let runs =
+        admin.list_workflow_runs(&cx.actor, &cx.realm, workflow, paging.offset(), Paging::LIMIT).await?;
 
     let steps = workflow.steps.iter().map(|step| {
         let waiting = counts.iter().find(|of| of.step == step.id).map_or(0, |of| of.waiting);
         let name = step_name(workflow, &step.id).unwrap_or_default();
-        let with = step.config.iter().filter(|(name, _)| ![key::AFTER, key::PRIORITY].contains(&name.as_str()));
+        let with =
+            step.config.iter().filter(|(name, _)| ![key::AFTER, key::PRIORITY].contains(&name.as_str()));
         let with = with.map(|(name, values)| Text::meta(format!("{name}: {}", values.join(", "))));
         let link = stored.link(&cx, "Move…", &path!("move/{}", step.id)).about(&name).only_if(waiting > 0);
         Row::new(Text::from(name) + Text::join(with, "")).cell(delay(step)).cell(number(waiting)).action(link)
     });
-    let steps = Table::new("Steps", [Column::new("Step"), Column::new("Runs"), Column::number("Waiting")]).rows(steps);
+    let steps = Table::new("Steps", [Column::new("Step"), Column::new("Runs"), Column::number("Waiting")])
+        .rows(steps);
     let (runs, neighbors) = paging.queried(&cx, runs);
-    let rows = runs.iter().map(|(run, name)| row(&cx, resource_link(&cx, workflow, &run.resource, name), workflow, run));
+    let rows = runs
+        .iter()
+        .map(|(run, name)| row(&cx, resource_link(&cx, workflow, &run.resource, name), workflow, run));
     let scheduled = table("Name").rows(rows).empty("No step is scheduled.").pager(neighbors);
     Ok(page.with(Section::new("Steps").with(steps)).with(Section::new("Scheduled").with(scheduled)))
 }
@@ -105,8 +113,12 @@ fn api_call(workflow: &Workflow, verb: &str, resource: &str) -> Vec<ApiCall> {
 
 async fn id_of(cx: &Context, workflow: &Workflow, name: &str) -> Result<String, Error> {
     let id = match workflow.supports {
-        ResourceKind::Users => cx.core.find_user(&cx.realm, name).await?.map(|found| found.user.id.to_string()),
-        ResourceKind::Clients => cx.core.client(&cx.realm, name).await?.map(|found| found.client.id.to_string()),
+        ResourceKind::Users => {
+            cx.core.find_user(&cx.realm, name).await?.map(|found| found.user.id.to_string())
+        }
+        ResourceKind::Clients => {
+            cx.core.client(&cx.realm, name).await?.map(|found| found.client.id.to_string())
+        }
     };
     id.ok_or_else(|| invalid("name", format!("There is no such {}.", nouns(workflow).0)))
 }
@@ -127,8 +139,16 @@ pub(super) async fn start(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let name = submission.text("name");
         let id = id_of(&cx, workflow, name).await?;
-        if !cx.core.admin().activate_workflow(&cx.actor, &cx.realm, workflow, workflow.supports, &id, None).await? {
-            return Err(invalid("name", "The workflow is disabled, is in progress already, or its condition is not met."));
+        if !cx
+            .core
+            .admin()
+            .activate_workflow(&cx.actor, &cx.realm, workflow, workflow.supports, &id, None)
+            .await?
+        {
+            return Err(invalid(
+                "name",
+                "The workflow is disabled, is in progress already, or its condition is not met.",
+            ));
         }
         Ok(cx.done(&stored.path(), format!("The workflow has started for {name}.")))
     })
@@ -139,7 +159,9 @@ pub(super) async fn cancel(cx: Context) -> Result<Reply, Error> {
     let stored = Stored::in_path(&cx).await?;
     let (workflow, id) = (stored.valid(&cx)?, cx.parameter("resourceId"));
     let name = match workflow.supports {
-        ResourceKind::Users => cx.core.user(&cx.realm, &id.into()).await?.map(|found| found.user.username.clone()),
+        ResourceKind::Users => {
+            cx.core.user(&cx.realm, &id.into()).await?.map(|found| found.user.username.clone())
+        }
         ResourceKind::Clients => {
             cx.core.client_by_id(&cx.realm, &id.into()).await?.map(|found| found.client.client_id.clone())
         }
@@ -177,7 +199,10 @@ pub(super) async fn migrate(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", &stored.path()));
     let lede = format!("Move all {} that wait for step {name}.", nouns(workflow).1);
     form.serve(&cx, stored.below(&cx, "Move scheduled steps", &lede), async |submission| {
-        cx.core.admin().migrate_workflow_runs(&cx.actor, &cx.realm, &from, &submission.text("to").into()).await?;
+        cx.core
+            .admin()
+            .migrate_workflow_runs(&cx.actor, &cx.realm, &from, &submission.text("to").into())
+            .await?;
         Ok(cx.done(&stored.path(), "The scheduled steps are moved."))
     })
     .await

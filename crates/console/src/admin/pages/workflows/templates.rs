@@ -1,6 +1,9 @@
 //! Small forms that write common workflows.
 
-use keyraft_model::{EntityKind, workflow::{MAX_BATCH, escape}};
+use keyraft_model::{
+    EntityKind,
+    workflow::{MAX_BATCH, escape},
+};
 
 use crate::admin::prelude::*;
 
@@ -96,7 +99,8 @@ fn temporary_role_fields() -> Vec<Field> {
             .picker(Picker::PolicyRole)
             .required(),
         Field::integer("days", "Days until it is removed").default("30").required(),
-        Field::toggle("holders", "Include the users who have the role already").hint("Their days count from today."),
+        Field::toggle("holders", "Include the users who have the role already")
+            .hint("Their days count from today."),
     ]
 }
 
@@ -117,14 +121,17 @@ fn welcome_fields() -> Vec<Field> {
         Field::text("group", "Add them to").hint("The path of a group.").picker(Picker::Group),
         Field::text("subject", "Subject").default("Welcome").required(),
         Field::paragraph("message", "Message")
-            .hint("Leave it empty to send no email. It may contain ${user.firstName} and ${realm.displayName}.")
+            .hint(
+                "Leave it empty to send no email. It may contain ${user.firstName} and ${realm.displayName}.",
+            )
             .default("Your account ${user.username} is ready."),
     ]
 }
 
 fn welcome(answers: &Answers) -> Result<Value, Error> {
     let join = answers.group.as_ref().map(|group| json!({"uses": "join-group", "with": {"group": group}}));
-    let email = |message| json!({"uses": "notify-user", "with": {"subject": answers.subject, "message": message}});
+    let email =
+        |message| json!({"uses": "notify-user", "with": {"subject": answers.subject, "message": message}});
     let steps: Vec<_> = join.into_iter().chain(answers.message.as_deref().map(email)).collect();
     if steps.is_empty() {
         return Err(invalid("message", "Write a message, or choose a group."));

@@ -6,7 +6,8 @@ use keyraft_federation::{
     upstream::{self, AssertionUse},
 };
 use keyraft_model::{
-    HasSettings as _, IdentityProvider, Realm, Setting, component::KEY_PROVIDER, setting::broker_config, workflow::Workflow,
+    HasSettings as _, IdentityProvider, Realm, Setting, component::KEY_PROVIDER, setting::broker_config,
+    workflow::Workflow,
 };
 
 use super::{
@@ -165,8 +166,12 @@ pub(super) fn workflows(data: &RealmData, ignored: &mut Vec<String>) {
     for workflow in workflows::among(all) {
         let effect = match Workflow::parse(workflow, all) {
             Ok(parsed) if !parsed.enabled => continue,
-            Ok(_) => "is stopped until a realm administrator enables it in the console or saves it".to_owned(),
-            Err(_) if workflow.config.is_empty() => "never runs: Keycloak's partial export omits its definition".to_owned(),
+            Ok(_) => {
+                "is stopped until a realm administrator enables it in the console or saves it".to_owned()
+            }
+            Err(_) if workflow.config.is_empty() => {
+                "never runs: Keycloak's partial export omits its definition".to_owned()
+            }
             Err(rule) => format!("never runs: {}", rule.replace(char::is_control, " ")),
         };
         ignored.push(format!("workflow {:?} {effect}", workflows::name_of(workflow)));
