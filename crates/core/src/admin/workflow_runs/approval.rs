@@ -18,7 +18,7 @@ use crate::{
     identity::actor::Actor,
 };
 
-const NOT_APPROVED: &str =
+pub(super) const NOT_APPROVED: &str =
     "This workflow was imported or changed elsewhere. It runs once an administrator saves it.";
 
 /// The sealed document of an approval.

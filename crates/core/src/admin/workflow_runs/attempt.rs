@@ -30,6 +30,8 @@ use crate::{
 
 /// The delay from which a step begins a new chain of runs. A cycle that slow is a routine, such as a yearly review.
 const NEW_CHAIN: DurationMs = DurationMs::from_secs(3_600);
+/// The lateness from which a run that has not begun must meet the condition again.
+const LATE: DurationMs = DurationMs::from_secs(60);
 /// The least time that a `restart` step takes, which bounds the rate of its loop.
 const MIN_RESTART: DurationMs = DurationMs::from_secs(1);
 /// The most by which a stored sign-in time can follow the time of its event, which another node may have read.
@@ -93,7 +95,9 @@ impl Attempt<'_> {
         }
         let id = UserId::from(self.run.resource.as_str());
         let record = users::load(&self.core.store, &self.realm.id, &id).await?.map(|found| found.value);
-        if self.run.is_delayed && !resolved.admits(record.as_ref()) {
+        // Only at the first step, because the run's own changes may have made the condition false by a later one.
+let starts_late = step.id == resolved.workflow.steps[0].id && (self.run.attempts > 0 || self.now.since(self.run.due) > LATE);
+if (self.run.is_delayed || starts_late) && !resolved.admits(record.as_ref()) {
             return self.skip_to(None).await;
         }
         if let Some((reaction, at)) = self.missed_sign_in(id).await? {

@@ -1,7 +1,7 @@
 //! Turns a step into operations of the admin API. Those that would change nothing are left out.
 
 use keyraft_model::{
-    Group, JsonObject, Operation, Role, User,
+    Group, JsonObject, MultiAttributes, Operation, Role, User,
     workflow::{Step, StepKind, key},
 };
 use serde_json::{Value, json};
@@ -13,14 +13,21 @@ use crate::{
     identity::actor::Actor,
     realm::{
         federation,
-        user_profile::{self, Editor, Unmanaged},
+        user_profile::{self, Editor},
     },
 };
+
+const ACTION: &str = "action";
+const ATTRIBUTE: &str = "attribute";
+const IDP: &str = "idp";
 
 /// One operation on a user, which is one transaction.
 pub(super) enum Change<'a> {
     /// A field of a merge patch.
     Patch(&'static str, Value),
+    /// Sets attributes that the user profile does not offer to administrators, as Keycloak's step does. No value removes one.
+ Unmanaged(MultiAttributes),
+ Disable,
     Grant(&'a Role),
     Revoke(&'a Role),
     Join(&'a Group),
@@ -37,6 +44,7 @@ pub(super) fn plan<'a>(
     step: &Step,
     record: &UserRecord,
 ) -> Result<Vec<Change<'a>>, String> {
+if let Some(name) = required_key(step.kind).filter(|name| step.value(name).is_none()) { return Err(format!("The step needs '{name}' under 'with'.")); }
     let (realm, user) = (resolved.realm, &record.user);
     let roles = step.values(key::ROLE).iter().map(|name| resolved.role(name));
     let groups = step.values(key::GROUP).iter().map(|path| resolved.group(path));
@@ -57,11 +65,11 @@ pub(super) fn plan<'a>(
             Vec::from_iter(actions(realm, step, user)?)
         }
         StepKind::SetUserAttribute | StepKind::RemoveUserAttribute => {
-            Vec::from_iter(attributes(realm, step, user)?)
+            attributes(realm, step, user)
         }
         StepKind::UnlinkUser => {
             let is_named = |alias: &String| {
-                step.values("idp").iter().any(|name| ["*", alias.as_str()].contains(&name.trim()))
+                step.values(IDP).iter().any(|name| ["*", alias.as_str()].contains(&name.trim()))
             };
             user.federated_identities()
                 .map(|link| link.identity_provider)
@@ -70,7 +78,7 @@ pub(super) fn plan<'a>(
                 .collect()
         }
         StepKind::DisableUser => {
-            Vec::from_iter(user.enabled.then_some(Change::Patch("enabled", Value::Bool(false))))
+            Vec::from_iter(user.enabled.then_some(Change::Disable))
         }
         StepKind::DeleteUser => {
             let propagates =
@@ -87,9 +95,13 @@ pub(super) fn plan<'a>(
     })
 }
 
+fn required_key(kind: StepKind) -> Option<&'static str> { match kind {
+StepKind::GrantRole | StepKind::RevokeRole => Some(key::ROLE), StepKind::JoinGroup | StepKind::LeaveGroup => Some(key::GROUP),
+StepKind::AddRequiredAction | StepKind::RemoveRequiredAction => Some(ACTION), StepKind::RemoveUserAttribute => Some(ATTRIBUTE), StepKind::UnlinkUser => Some(IDP), _ => None } }
+
 fn actions(realm: &RealmView, step: &Step, user: &User) -> Result<Option<Change<'static>>, String> {
     let mut due = user.required_actions.clone();
-    for name in step.values("action") {
+    for name in step.values(ACTION) {
         let is_named = |alias: &str| alias == name || alias.eq_ignore_ascii_case(&name.replace('-', "_"));
         if step.kind == StepKind::RemoveRequiredAction {
             due.retain(|alias| !is_named(alias));
@@ -104,30 +116,18 @@ fn actions(realm: &RealmView, step: &Step, user: &User) -> Result<Option<Change<
     Ok((due != user.required_actions).then(|| Change::Patch("requiredActions", json!(due))))
 }
 
-fn attributes(realm: &RealmView, step: &Step, user: &User) -> Result<Option<Change<'static>>, String> {
-    let stored = user_profile::values_of(user);
-    let patch: JsonObject = if step.kind == StepKind::SetUserAttribute {
-        let wanted =
-            step.config.iter().filter(|(name, _)| ![key::AFTER, key::PRIORITY].contains(&name.as_str()));
-        let changed = wanted.filter(|(name, values)| stored.get(*name) != Some(*values));
-        changed.map(|(name, values)| (name.clone(), json!(values))).collect()
-    } else {
-        let present = step.values("attribute").iter().filter(|name| stored.contains_key(*name));
-        present.map(|name| (name.clone(), Value::Null)).collect()
-    };
-    // The admin API drops these changes without an error.
-    let profile = realm.profile_of(user);
-    let is_editable = |name: &str| match profile.attribute(name) {
-        Some(attribute) => attribute.may_edit(Editor::Admin),
-        None => {
-            profile.may_view(name, Editor::Admin)
-                && !matches!(profile.unmanaged_attribute_policy, Some(Unmanaged::AdminView))
-        }
-    };
-    if let Some(name) = patch.keys().find(|name| !is_editable(name)) {
-        return Err(format!("The user profile does not let administrators edit the attribute '{name}'."));
-    }
-    Ok((!patch.is_empty()).then(|| Change::Patch("attributes", patch.into())))
+fn attributes(realm: &RealmView, step: &Step, user: &User) -> Vec<Change<'static>> {
+let (stored, profile) = (user_profile::values_of(user), realm.profile_of(user));
+let mut wanted: MultiAttributes = if step.kind == StepKind::SetUserAttribute {
+let mut config = step.config.clone();
+config.retain(|name, _| name != key::AFTER && name != key::PRIORITY);
+config
+} else { step.values(ATTRIBUTE).iter().map(|name| (name.clone(), Vec::new())).collect() };
+wanted.retain(|name, values| stored.get(name).map_or(!values.is_empty(), |held| *held != *values));
+let (declared, hidden): (MultiAttributes, MultiAttributes) = wanted.into_iter().partition(|(name, _)| {
+user_profile::ROOT.contains(&name.as_str()) || profile.attribute(name).is_some_and(|attribute| attribute.may_edit(Editor::Admin)) });
+let patch = (!declared.is_empty()).then(|| Change::Patch("attributes", json!(declared)));
+patch.into_iter().chain((!hidden.is_empty()).then_some(Change::Unmanaged(hidden))).collect()
 }
 
 /// Returns a merge patch of one field.
@@ -138,12 +138,12 @@ pub(super) fn patch_of(field: &str, value: Value) -> JsonObject {
 impl Change<'_> {
     pub(super) fn loss(&self) -> Option<Loss> {
         match self {
-            Self::Patch("enabled", _) | Self::Unlink(_) | Self::Delete | Self::DeleteCopy => {
+            Self::Disable | Self::Unlink(_) | Self::Delete | Self::DeleteCopy => {
                 Some(Loss::Access)
             }
             Self::Revoke(role) => Some(Loss::Role(role.id.clone())),
             Self::Leave(group) => Some(Loss::Group(group.id.clone())),
-            Self::Patch(..) | Self::Grant(_) | Self::Join(_) => None,
+            Self::Patch(..) | Self::Unmanaged(_) | Self::Grant(_) | Self::Join(_) => None,
         }
     }
 
@@ -155,11 +155,21 @@ impl Change<'_> {
         record: &UserRecord,
     ) -> Result<(), Error> {
         let id = &record.user.id;
+let update = |patch: Value| actor.audit_user(realm, Operation::Update, id, "").verbatim(|| patch);
         match self {
             Self::Patch(field, value) => {
                 admin.patch_user(actor, realm, record, &UserPatch(patch_of(field, value.clone()))).await
             }
-            Self::Grant(role) | Self::Revoke(role) => {
+            Self::Unmanaged(attributes) => {
+let change = |user: &mut User| { user.attributes.extend(attributes.clone()); user.attributes.retain(|_, values| !values.is_empty()); };
+admin.change_user_audited(&update(json!({"attributes": attributes})), realm, id, change).await }
+Self::Disable => match admin.patch_user(actor, realm, record, &UserPatch(patch_of("enabled", false.into()))).await {
+// An invalid profile, which the user may have caused, must not keep the account open.
+Err(Error::Profile(_)) => {
+admin.change_user_audited(&update(json!({"enabled": false})), realm, id, |user| user.enabled = false).await?;
+admin.log_out_disabled_user(actor, realm, id).await }
+other => other },
+Self::Grant(role) | Self::Revoke(role) => {
                 let list = RoleList { holder: RolesOf::User(id), client: role.client.as_ref() };
                 let roles = [RoleInput {
                     id: Some(role.id.to_string()),

@@ -8,6 +8,9 @@ use keyraft_store::{Source, users, workflows::events::Event};
 
 use crate::{Core, Error, RealmView, UserRecord, realm::user_profile};
 
+/// The most slashes in a role's name that are tried as the end of a client id.
+const MAX_SLASHES: usize = 25;
+
 /// A workflow in one version of its realm.
 pub(super) struct Resolved<'a> {
     pub(super) realm: &'a RealmView,
@@ -112,16 +115,13 @@ impl<'a> Resolved<'a> {
     }
 }
 
-/// Resolves a realm role's name, or else `clientId/name`. A client id may contain slashes.
+/// Resolves a realm role's name, or else `clientId/name`. Both parts may contain slashes.
 async fn role_named<'a>(core: &Core, realm: &'a RealmView, name: &str) -> Result<Option<&'a Role>, Error> {
-    let of_realm = realm.roles.find_by_name(None, name);
-    let Some((client, role)) = name.rsplit_once('/').filter(|_| of_realm.is_none()) else {
-        return Ok(of_realm);
-    };
-    Ok(core
-        .client(realm, client)
-        .await?
-        .and_then(|view| realm.roles.find_by_name(Some(&view.client.id), role)))
+let mut found = realm.roles.find_by_name(None, name);
+for (slash, _) in name.rmatch_indices('/').take(MAX_SLASHES) {
+if found.is_none() && let Some(view) = core.client(realm, &name[..slash]).await? {
+found = realm.roles.find_by_name(Some(&view.client.id), &name[slash + 1..]); } }
+Ok(found)
 }
 
 /// Whether a user has any value for `name`, or exactly the values of `name:one,two`.
