@@ -61,6 +61,7 @@ mod user_store;
 mod vault;
 mod versions;
 mod webhooks;
+mod workflows;
 
 use std::{
     collections::BTreeSet,

@@ -143,6 +143,7 @@ mod vault;
 mod verifier;
 mod webhooks;
 mod workflow_definitions;
+mod workflow_runs;
 mod x509;
 
 use server::{fresh_keyraft, in_process, keyraft};

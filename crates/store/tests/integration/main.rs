@@ -22,3 +22,4 @@ mod statements;
 mod support;
 mod user_jobs;
 mod webhook_messages;
+mod workflows;

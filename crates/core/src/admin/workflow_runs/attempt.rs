@@ -96,8 +96,9 @@ impl Attempt<'_> {
         let id = UserId::from(self.run.resource.as_str());
         let record = users::load(&self.core.store, &self.realm.id, &id).await?.map(|found| found.value);
         // Only at the first step, because the run's own changes may have made the condition false by a later one.
-let starts_late = step.id == resolved.workflow.steps[0].id && (self.run.attempts > 0 || self.now.since(self.run.due) > LATE);
-if (self.run.is_delayed || starts_late) && !resolved.admits(record.as_ref()) {
+        let starts_late = step.id == resolved.workflow.steps[0].id
+            && (self.run.attempts > 0 || self.now.since(self.run.due) > LATE);
+        if (self.run.is_delayed || starts_late) && !resolved.admits(record.as_ref()) {
             return self.skip_to(None).await;
         }
         if let Some((reaction, at)) = self.missed_sign_in(id).await? {

@@ -26,8 +26,8 @@ pub(super) enum Change<'a> {
     /// A field of a merge patch.
     Patch(&'static str, Value),
     /// Sets attributes that the user profile does not offer to administrators, as Keycloak's step does. No value removes one.
- Unmanaged(MultiAttributes),
- Disable,
+    Unmanaged(MultiAttributes),
+    Disable,
     Grant(&'a Role),
     Revoke(&'a Role),
     Join(&'a Group),
@@ -44,7 +44,9 @@ pub(super) fn plan<'a>(
     step: &Step,
     record: &UserRecord,
 ) -> Result<Vec<Change<'a>>, String> {
-if let Some(name) = required_key(step.kind).filter(|name| step.value(name).is_none()) { return Err(format!("The step needs '{name}' under 'with'.")); }
+    if let Some(name) = required_key(step.kind).filter(|name| step.value(name).is_none()) {
+        return Err(format!("The step needs '{name}' under 'with'."));
+    }
     let (realm, user) = (resolved.realm, &record.user);
     let roles = step.values(key::ROLE).iter().map(|name| resolved.role(name));
     let groups = step.values(key::GROUP).iter().map(|path| resolved.group(path));
@@ -64,9 +66,7 @@ if let Some(name) = required_key(step.kind).filter(|name| step.value(name).is_no
         StepKind::AddRequiredAction | StepKind::RemoveRequiredAction => {
             Vec::from_iter(actions(realm, step, user)?)
         }
-        StepKind::SetUserAttribute | StepKind::RemoveUserAttribute => {
-            attributes(realm, step, user)
-        }
+        StepKind::SetUserAttribute | StepKind::RemoveUserAttribute => attributes(realm, step, user),
         StepKind::UnlinkUser => {
             let is_named = |alias: &String| {
                 step.values(IDP).iter().any(|name| ["*", alias.as_str()].contains(&name.trim()))
@@ -77,9 +77,7 @@ if let Some(name) = required_key(step.kind).filter(|name| step.value(name).is_no
                 .map(Change::Unlink)
                 .collect()
         }
-        StepKind::DisableUser => {
-            Vec::from_iter(user.enabled.then_some(Change::Disable))
-        }
+        StepKind::DisableUser => Vec::from_iter(user.enabled.then_some(Change::Disable)),
         StepKind::DeleteUser => {
             let propagates =
                 step.value("propagate-to-provider").is_some_and(|flag| flag.eq_ignore_ascii_case("true"));
@@ -95,9 +93,16 @@ if let Some(name) = required_key(step.kind).filter(|name| step.value(name).is_no
     })
 }
 
-fn required_key(kind: StepKind) -> Option<&'static str> { match kind {
-StepKind::GrantRole | StepKind::RevokeRole => Some(key::ROLE), StepKind::JoinGroup | StepKind::LeaveGroup => Some(key::GROUP),
-StepKind::AddRequiredAction | StepKind::RemoveRequiredAction => Some(ACTION), StepKind::RemoveUserAttribute => Some(ATTRIBUTE), StepKind::UnlinkUser => Some(IDP), _ => None } }
+fn required_key(kind: StepKind) -> Option<&'static str> {
+    match kind {
+        StepKind::GrantRole | StepKind::RevokeRole => Some(key::ROLE),
+        StepKind::JoinGroup | StepKind::LeaveGroup => Some(key::GROUP),
+        StepKind::AddRequiredAction | StepKind::RemoveRequiredAction => Some(ACTION),
+        StepKind::RemoveUserAttribute => Some(ATTRIBUTE),
+        StepKind::UnlinkUser => Some(IDP),
+        _ => None,
+    }
+}
 
 fn actions(realm: &RealmView, step: &Step, user: &User) -> Result<Option<Change<'static>>, String> {
     let mut due = user.required_actions.clone();
@@ -117,17 +122,21 @@ fn actions(realm: &RealmView, step: &Step, user: &User) -> Result<Option<Change<
 }
 
 fn attributes(realm: &RealmView, step: &Step, user: &User) -> Vec<Change<'static>> {
-let (stored, profile) = (user_profile::values_of(user), realm.profile_of(user));
-let mut wanted: MultiAttributes = if step.kind == StepKind::SetUserAttribute {
-let mut config = step.config.clone();
-config.retain(|name, _| name != key::AFTER && name != key::PRIORITY);
-config
-} else { step.values(ATTRIBUTE).iter().map(|name| (name.clone(), Vec::new())).collect() };
-wanted.retain(|name, values| stored.get(name).map_or(!values.is_empty(), |held| *held != *values));
-let (declared, hidden): (MultiAttributes, MultiAttributes) = wanted.into_iter().partition(|(name, _)| {
-user_profile::ROOT.contains(&name.as_str()) || profile.attribute(name).is_some_and(|attribute| attribute.may_edit(Editor::Admin)) });
-let patch = (!declared.is_empty()).then(|| Change::Patch("attributes", json!(declared)));
-patch.into_iter().chain((!hidden.is_empty()).then_some(Change::Unmanaged(hidden))).collect()
+    let (stored, profile) = (user_profile::values_of(user), realm.profile_of(user));
+    let mut wanted: MultiAttributes = if step.kind == StepKind::SetUserAttribute {
+        let mut config = step.config.clone();
+        config.retain(|name, _| name != key::AFTER && name != key::PRIORITY);
+        config
+    } else {
+        step.values(ATTRIBUTE).iter().map(|name| (name.clone(), Vec::new())).collect()
+    };
+    wanted.retain(|name, values| stored.get(name).map_or(!values.is_empty(), |held| *held != *values));
+    let (declared, hidden): (MultiAttributes, MultiAttributes) = wanted.into_iter().partition(|(name, _)| {
+        user_profile::ROOT.contains(&name.as_str())
+            || profile.attribute(name).is_some_and(|attribute| attribute.may_edit(Editor::Admin))
+    });
+    let patch = (!declared.is_empty()).then(|| Change::Patch("attributes", json!(declared)));
+    patch.into_iter().chain((!hidden.is_empty()).then_some(Change::Unmanaged(hidden))).collect()
 }
 
 /// Returns a merge patch of one field.
@@ -138,9 +147,7 @@ pub(super) fn patch_of(field: &str, value: Value) -> JsonObject {
 impl Change<'_> {
     pub(super) fn loss(&self) -> Option<Loss> {
         match self {
-            Self::Disable | Self::Unlink(_) | Self::Delete | Self::DeleteCopy => {
-                Some(Loss::Access)
-            }
+            Self::Disable | Self::Unlink(_) | Self::Delete | Self::DeleteCopy => Some(Loss::Access),
             Self::Revoke(role) => Some(Loss::Role(role.id.clone())),
             Self::Leave(group) => Some(Loss::Group(group.id.clone())),
             Self::Patch(..) | Self::Unmanaged(_) | Self::Grant(_) | Self::Join(_) => None,
@@ -155,21 +162,34 @@ impl Change<'_> {
         record: &UserRecord,
     ) -> Result<(), Error> {
         let id = &record.user.id;
-let update = |patch: Value| actor.audit_user(realm, Operation::Update, id, "").verbatim(|| patch);
+        let update = |patch: Value| actor.audit_user(realm, Operation::Update, id, "").verbatim(|| patch);
         match self {
             Self::Patch(field, value) => {
                 admin.patch_user(actor, realm, record, &UserPatch(patch_of(field, value.clone()))).await
             }
             Self::Unmanaged(attributes) => {
-let change = |user: &mut User| { user.attributes.extend(attributes.clone()); user.attributes.retain(|_, values| !values.is_empty()); };
-admin.change_user_audited(&update(json!({"attributes": attributes})), realm, id, change).await }
-Self::Disable => match admin.patch_user(actor, realm, record, &UserPatch(patch_of("enabled", false.into()))).await {
-// An invalid profile, which the user may have caused, must not keep the account open.
-Err(Error::Profile(_)) => {
-admin.change_user_audited(&update(json!({"enabled": false})), realm, id, |user| user.enabled = false).await?;
-admin.log_out_disabled_user(actor, realm, id).await }
-other => other },
-Self::Grant(role) | Self::Revoke(role) => {
+                let change = |user: &mut User| {
+                    user.attributes.extend(attributes.clone());
+                    user.attributes.retain(|_, values| !values.is_empty());
+                };
+                admin.change_user_audited(&update(json!({"attributes": attributes})), realm, id, change).await
+            }
+            Self::Disable => match admin
+                .patch_user(actor, realm, record, &UserPatch(patch_of("enabled", false.into())))
+                .await
+            {
+                // An invalid profile, which the user may have caused, must not keep the account open.
+                Err(Error::Profile(_)) => {
+                    admin
+                        .change_user_audited(&update(json!({"enabled": false})), realm, id, |user| {
+                            user.enabled = false
+                        })
+                        .await?;
+                    admin.log_out_disabled_user(actor, realm, id).await
+                }
+                other => other,
+            },
+            Self::Grant(role) | Self::Revoke(role) => {
                 let list = RoleList { holder: RolesOf::User(id), client: role.client.as_ref() };
                 let roles = [RoleInput {
                     id: Some(role.id.to_string()),

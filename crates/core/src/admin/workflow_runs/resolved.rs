@@ -117,11 +117,15 @@ impl<'a> Resolved<'a> {
 
 /// Resolves a realm role's name, or else `clientId/name`. Both parts may contain slashes.
 async fn role_named<'a>(core: &Core, realm: &'a RealmView, name: &str) -> Result<Option<&'a Role>, Error> {
-let mut found = realm.roles.find_by_name(None, name);
-for (slash, _) in name.rmatch_indices('/').take(MAX_SLASHES) {
-if found.is_none() && let Some(view) = core.client(realm, &name[..slash]).await? {
-found = realm.roles.find_by_name(Some(&view.client.id), &name[slash + 1..]); } }
-Ok(found)
+    let mut found = realm.roles.find_by_name(None, name);
+    for (slash, _) in name.rmatch_indices('/').take(MAX_SLASHES) {
+        if found.is_none()
+            && let Some(view) = core.client(realm, &name[..slash]).await?
+        {
+            found = realm.roles.find_by_name(Some(&view.client.id), &name[slash + 1..]);
+        }
+    }
+    Ok(found)
 }
 
 /// Whether a user has any value for `name`, or exactly the values of `name:one,two`.

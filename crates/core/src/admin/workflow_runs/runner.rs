@@ -16,9 +16,14 @@ use keyraft_store::{
 };
 use tokio::{sync::Semaphore, task::JoinSet, time::Instant};
 
-use super::{approval::{Approved, NOT_APPROVED}, attempt::Attempt, search, triggers};
+use super::{
+    approval::{Approved, NOT_APPROVED},
+    attempt::Attempt,
+    search, triggers,
+};
 use crate::{
-    Core, Error, RealmView, error::chain, admin::user_jobs::worker::Texts, runtime::supervised_tasks::TaskHeartbeat,
+    Core, Error, RealmView, admin::user_jobs::worker::Texts, error::chain,
+    runtime::supervised_tasks::TaskHeartbeat,
 };
 
 /// The most realms in which a node works at a time, each on one transaction.
@@ -136,17 +141,23 @@ impl Turn {
             approved.extend(Approved::of(core, realm, state).await?);
         }
         let mut has_worked = false;
-for resource in &resources {
+        for resource in &resources {
             if !self.is_current(realm).await? {
                 return Ok(true);
             }
             match triggers::apply(core, realm, &approved, resource).await {
-Ok(()) => has_worked = true,
-Err(error) if !core.store.is_healthy() => return Err(error),
-// One unreadable user must not stop the workflows of their realm.
-Err(error) => tracing::warn!(realm = realm.name, resource, error = chain(&error), "failed to apply workflow events"), }
+                Ok(()) => has_worked = true,
+                Err(error) if !core.store.is_healthy() => return Err(error),
+                // One unreadable user must not stop the workflows of their realm.
+                Err(error) => tracing::warn!(
+                    realm = realm.name,
+                    resource,
+                    error = chain(&error),
+                    "failed to apply workflow events"
+                ),
+            }
         }
-        
+
         for state in &states {
             if realm.components.iter().any(|component| component.id == state.id) {
                 let own = approved.iter().find(|approved| approved.resolved.workflow.id == state.id);
@@ -175,8 +186,10 @@ Err(error) => tracing::warn!(realm = realm.name, resource, error = chain(&error)
         if due.is_empty() && !has_worked {
             return Ok(false);
         }
-if realm.workflow(&state.id).is_some_and(|workflow| !workflow.enabled) { return self.pause(state).await; }
-let Some(approved) = approved else { return self.stop(state, NOT_APPROVED).await };
+        if realm.workflow(&state.id).is_some_and(|workflow| !workflow.enabled) {
+            return self.pause(state).await;
+        }
+        let Some(approved) = approved else { return self.stop(state, NOT_APPROVED).await };
         if has_worked {
             search::proceed(core, &approved.resolved, state, now).await?;
         }
@@ -187,7 +200,8 @@ let Some(approved) = approved else { return self.stop(state, NOT_APPROVED).await
             }
             let actor = &match approved.actor(core).await? {
                 Ok(actor) => actor,
-                Err(reason) => return self.stop(state, &reason).await, };
+                Err(reason) => return self.stop(state, &reason).await,
+            };
             // A waiting event may restart or cancel the run.
             if !(workflow.is_interruptible() && events::exist(&core.store, &realm.id, &run.resource).await?) {
                 Attempt { core, texts: self.texts, realm, approved, actor, now: self.now().await?, run }
@@ -199,10 +213,11 @@ let Some(approved) = approved else { return self.stop(state, NOT_APPROVED).await
         Ok(has_worked)
     }
 
-async fn stop(&self, state: &State, reason: &str) -> Result<bool, Error> {
-metrics::counter!("keyraft_workflow_stops_total").increment(1);
-tracing::warn!(realm = %self.realm, workflow = %state.id, reason, "workflow is stopped");
-self.pause(state).await }
+    async fn stop(&self, state: &State, reason: &str) -> Result<bool, Error> {
+        metrics::counter!("keyraft_workflow_stops_total").increment(1);
+        tracing::warn!(realm = %self.realm, workflow = %state.id, reason, "workflow is stopped");
+        self.pause(state).await
+    }
 
     async fn pause(&self, state: &State) -> Result<bool, Error> {
         workflows::pause(&self.core.store, &self.realm, state, self.now().await?.plus(PAUSE)).await?;
