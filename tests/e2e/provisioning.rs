@@ -156,6 +156,9 @@ async fn provisioning_holds_a_mass_removal_until_it_is_confirmed() -> Result<()>
     it.put("/users/bob", json!({"enabled": false})).await?;
     it.app.until("ann (bob) staff=ann").await?;
 
+    it.delete("/users/ann/groups/staff").await?;
+    it.app.until("ann (bob) staff=").await?;
+
     let mut console = Console::of(&it.realm).await?;
     assert!(console.open(&TARGET[1..]).await?.text().contains("3 removals wait"));
     console.submit("clients/app/provisioning/reconciliation", &[]).await?;
@@ -235,4 +238,27 @@ async fn provisioning_catches_up_after_a_pause_and_repairs_the_application_on_re
     }
     it.reconcile(json!({"resend": true})).await?;
     it.app.until("ann (bob) eve staff=ann,eve").await
+}
+
+#[tokio::test]
+async fn provisioning_omits_unverified_addresses_and_members_of_a_disabled_organization() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let mut acme = json!({"id": "acme", "name": "acme", "alias": "acme", "enabled": true, "domains": [{"name": "acme.test"}]});
+    let mut contents = json!({
+        "organizationsEnabled": true, "verifyEmail": true, "clients": [{"id": "app", "clientId": "app"}],
+        "users": [{"id": "ann", "username": "ann", "enabled": true, "email": "ann@acme.test"}], "organizations": [acme],
+    });
+    contents["organizations"][0]["members"] = json!([{"username": "ann", "membershipType": "MANAGED"}]);
+    let (app, receiving) = Application::in_new_realm(&keyraft).await?;
+    let it = Sending { realm: keyraft.realm("sending", contents).await?, receiving, app };
+    it.put(TARGET, it.app.settings()).await?;
+    for (is_verified, expected) in [(false, Value::Null), (true, json!("ann@acme.test"))] {
+        it.put("/users/ann", json!({"emailVerified": is_verified})).await?;
+        it.settles_at("ann").await?;
+        assert_eq!(it.first_received("/users").await?["email"], expected);
+    }
+
+    acme["enabled"] = json!(false);
+    it.put("/organizations/acme", acme).await?;
+    it.settles_at("(ann)").await
 }

@@ -29,7 +29,7 @@ impl Protocol for ScimClient {
             enterprise.retain(|name, _| name != "manager");
         }
         // Prevents impersonation: further addresses are neither unique nor bound to an organization's domains.
-        if let Some(email) = &user.email {
+        if let Some(email) = user.email.as_ref().filter(|_| user.email_verified || !realm.verify_email) {
             body.insert("emails".to_owned(), json!([{"value": email, "type": "work", "primary": true}]));
         }
         body.insert("externalId".to_owned(), user.id.as_str().into());

@@ -55,8 +55,10 @@ enum Stop {
     Failed(Outcome),
     /// The application's answers do not allow the change.
     Refused(&'static str),
-    /// The message waits for this long, without a failure.
-    Postponed(DurationMs),
+    /// The removal waits for a reconciliation or a confirmation.
+    Held,
+    /// The application has asked for a pause, or this node has lost the lease.
+    Interrupted,
     Internal(Error),
 }
 
@@ -99,7 +101,8 @@ async fn handle(shared: &Shared<'_>, message: &Message) -> Handled {
     let mut outcome = match (result, sender.last) {
         (Ok(()), None) => return Handled::Unneeded,
         (Ok(()), Some(last)) => Outcome { is_accepted: true, ..last },
-        (Err(Stop::Postponed(time)), _) => return Handled::Postponed(now.plus(time)),
+        (Err(Stop::Held), _) => return Handled::Postponed(now.plus(POSTPONEMENT)),
+        (Err(Stop::Interrupted), _) => return Handled::Postponed(now),
         (Err(Stop::Failed(last)), _) => Outcome { is_accepted: false, ..last },
         (Err(Stop::Refused(reason)), _) => Outcome::unsent(now, reason.to_owned()),
         (Err(Stop::Internal(error)), _) => {
@@ -133,14 +136,15 @@ impl Sender<'_> {
         let record = self.shared.users.iter().find(|record| record.user.id == *id);
         let mut user = self.load(Subject::User(id.clone())).await?;
         let wanted = self.scope.wanted_user(record).await?;
-        let member = record.filter(|_| matches!(wanted, Wanted::Present(_)));
-        // Neither a refused attribute nor a refused group may keep the user in a group that they have left.
         let mut result = self.apply(&mut user, &wanted).await;
+        // Neither a refused request nor a held removal may keep the user in a group that they have left.
         if user.link.remote_id.is_empty() || !may_continue(&result) {
             return result;
         }
+        let member = record.filter(|_| matches!(wanted, Wanted::Present(_)));
+        let staying = if matches!(result, Err(Stop::Held)) { record } else { member };
         let mut groups: Vec<_> =
-            self.scope.groups_to_leave(&user.link, member).into_iter().map(|id| (id, false)).collect();
+            self.scope.groups_to_leave(&user.link, staying).into_iter().map(|id| (id, false)).collect();
         groups.extend(member.into_iter().flat_map(|it| &it.groups).map(|id| (id.clone(), true)));
         for (group, is_member) in groups {
             let next = Box::pin(self.set_membership(&mut user, &group, is_member)).await;
@@ -205,7 +209,7 @@ impl Sender<'_> {
             }
             Wanted::Inactive | Wanted::Excluded if entry.link.active => {
                 if matches!(wanted, Wanted::Excluded) && !self.may_remove().await? {
-                    return Err(Stop::Postponed(POSTPONEMENT));
+                    return Err(Stop::Held);
                 }
                 Box::pin(self.remove(entry)).await
             }
@@ -334,7 +338,7 @@ impl Sender<'_> {
     async fn call(&mut self, entry: &Entry, call: Call<'_>) -> Result<Answer, Stop> {
         let Scope { core, realm, settings, .. } = *self.scope;
         if self.shared.is_paused.load(Ordering::Relaxed) || !core.job_lease.is_held() {
-            return Err(Stop::Postponed(DurationMs(0)));
+            return Err(Stop::Interrupted);
         }
         if self.requests.len() < SUMMARIZED {
             self.requests.push(summary(entry, call));
@@ -382,14 +386,14 @@ impl Sender<'_> {
         provisioning::put_link(&core.store, queue, subject, &Link { active: true, ..link }).await?;
         let (subjects, now) = (std::slice::from_ref(subject), self.shared.now);
         core.write(async |tx: Tx| provisioning::enqueue(&tx, queue, subjects, now).await).await?;
-        Err(Stop::Postponed(DurationMs(0)))
+        Err(Stop::Interrupted)
     }
 }
 
 /// Whether a result concerns only its own request, so that a user's other requests are still worth sending.
 fn may_continue(result: &Result<(), Stop>) -> bool {
     match result {
-        Ok(()) | Err(Stop::Refused(_)) => true,
+        Ok(()) | Err(Stop::Refused(_) | Stop::Held) => true,
         Err(Stop::Failed(outcome)) => outcome.attempt.status.is_some() && outcome.pauses_until().is_none(),
         Err(_) => false,
     }

@@ -14,8 +14,14 @@ use serde_json::json;
 use super::{Document, Protocol};
 use crate::{
     ClientView, Core, Error, RealmView, UserRecord,
-    auth::client_access::is_restricted,
-    realm::provisioning::{Settings, Target},
+    auth::{
+        client_access::is_restricted,
+        eligibility::{Ineligible, check_user},
+    },
+    realm::{
+        federation,
+        provisioning::{Settings, Target},
+    },
 };
 
 /// A target with its realm, client and reconciliation, as of one moment.
@@ -34,7 +40,8 @@ pub(super) enum Wanted {
     Present(Document),
     /// The user is disabled or deleted.
     Inactive,
-    /// The client does not admit it, or the group is deleted. One change can cause this for many.
+    /// The client does not admit it, the group is deleted, or the user's organization or directory is disabled. One
+    /// change can cause this for many.
     Excluded,
     /// The target receives no groups.
     Untouched,
@@ -102,12 +109,19 @@ impl<'a> Scope<'a> {
     }
 
     pub(super) async fn wanted_user(&self, record: Option<&UserRecord>) -> Result<Wanted, Error> {
-        let person = record.filter(|it| it.user.enabled && it.user.service_account_client.is_none());
-        let Some(record) = person else { return Ok(Wanted::Inactive) };
-        if !self.admits(record).await? {
-            return Ok(Wanted::Excluded);
-        }
-        Ok(Wanted::Present(self.protocol.user(self.realm, &record.user)))
+        let Some(record) = record.filter(|it| it.user.service_account_client.is_none()) else {
+            return Ok(Wanted::Inactive);
+        };
+        let eligibility = check_user(self.realm, record);
+        Ok(match eligibility {
+            Err(Ineligible::UserDisabled | Ineligible::AccountExpired | Ineligible::EntryMissing) => {
+                Wanted::Inactive
+            }
+            Ok(()) if self.admits(record).await? => {
+                Wanted::Present(self.protocol.user(self.realm, &record.user))
+            }
+            _ => Wanted::Excluded,
+        })
     }
 
     pub(super) async fn wanted_group(&self, id: &GroupId) -> Result<Wanted, Error> {
@@ -150,7 +164,15 @@ impl<'a> Scope<'a> {
             }
         }
         admitting.sort_unstable();
-        let rules = json!([is_restricted, self.settings.groups, admitting, self.realm.profile().attributes]);
+        let realm = self.realm;
+        let directories = realm.components.iter().map(|it| it.id.as_str());
+        let mut owners: Vec<_> =
+            directories.filter(|id| federation::provider(realm, id).is_some_and(|it| it.enabled)).collect();
+        owners.extend(realm.organizations.iter().filter(|it| !it.enabled).map(|it| it.id.as_str()));
+        owners.sort_unstable();
+        let switches =
+            [is_restricted, self.settings.groups, realm.organizations_enabled(), realm.verify_email];
+        let rules = json!([switches, admitting, owners, realm.profile().attributes]);
         Ok(digest::sha256_base64url(rules.to_string().as_bytes()))
     }
 }

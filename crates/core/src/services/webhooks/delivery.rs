@@ -291,6 +291,10 @@ async fn drain(round: Arc<Round>, queue: Queue, mut cursor: Cursor) -> Result<()
 /// Returns a message with its new state, and the time at which it was due.
 fn settled(mut message: Message, handled: Handled, receiver: Receiver<'_>) -> (Message, Option<UnixMs>) {
     let was_due = message.due;
+    // A message that was renewed since its last attempt gets the whole schedule.
+    if message.progress.attempts.last().is_some_and(|last| last.time < message.time) {
+        message.progress.failures = 0;
+    }
     match handled {
         Handled::Attempted(outcome) => request::settle(&mut message, outcome, true, receiver.metric()),
         Handled::Unneeded => {
