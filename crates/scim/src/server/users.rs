@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use http::Method;
 use keyraft_core::{
     UserRecord, admin::groups::MembershipChange, identity::actor::Resource, realm::admin_roles::Permission,
     representation::input::List,
@@ -98,8 +99,19 @@ async fn viewable(cx: &Context, id: &str) -> Result<Arc<UserRecord>, Error> {
 
 async fn manageable(cx: &Context, id: &str) -> Result<Arc<UserRecord>, Error> {
     let record = viewable(cx, id).await?;
-    cx.require(Permission::ManageUsers, Resource::UserRecord(&record))?;
-    if cx.is_admin(&record) { Err(Error::forbidden()) } else { Ok(record) }
+    if cx.may(Permission::ManageUsers, Resource::UserRecord(&record)) && !cx.is_admin(&record) {
+        return Ok(record);
+    }
+    let mapping = Mapping::of_users(&cx.realm);
+    let deactivates = cx.changes(&mapping, id).is_ok_and(|changes| changes.active == Some(false));
+    if record.user.enabled && (deactivates || cx.method == Method::DELETE) {
+        tracing::warn!(
+            realm = cx.realm.name,
+            user = id,
+            "SCIM client may not offboard this user, who stays enabled"
+        );
+    }
+    Err(Error::forbidden())
 }
 
 /// Finds a group that a request names in `groups`.
