@@ -164,8 +164,15 @@ fn spawn_admin_workers(loops: &SupervisedTasks, config: &Config, core: &Core) {
     };
     if core.features().workflows {
         let (core, interval) = (core.clone(), config.workflows.interval);
+        let public_url = config.names().frontend.and(config.public_url());
+        let settings = Arc::new(runner::Settings {
+            texts,
+            interval,
+            public_url,
+            segment: keyraft_web::extract::segment,
+        });
         runner::record_events(&core);
-        loops.start("workflows", move |pulse| runner::run(core.clone(), texts, interval, pulse));
+        loops.start("workflows", move |pulse| runner::run(core.clone(), Arc::clone(&settings), pulse));
     }
     let core = core.clone();
     loops.start("user jobs", move |pulse| worker::run(core.clone(), texts, pulse));

@@ -21,6 +21,8 @@ use crate::{ComponentId, DurationMs, MultiAttributes, names::named_enum};
 pub const WORKFLOW_PROVIDER: &str = "org.keycloak.models.workflow.WorkflowProvider";
 /// `providerType` of a step, whose parent is its workflow.
 pub const STEP_PROVIDER: &str = "org.keycloak.models.workflow.WorkflowStepProvider";
+/// The entry in an admin event's `details` that names the workflow whose step caused it.
+pub const EVENT_DETAIL: &str = "workflow";
 /// The most workflows in a realm.
 pub const MAX_WORKFLOWS: usize = 100;
 

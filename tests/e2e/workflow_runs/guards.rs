@@ -64,21 +64,23 @@ async fn workflow_stops_with_its_authors_permissions_until_another_administrator
 }
 
 #[tokio::test]
-async fn imported_workflow_does_nothing_until_it_is_saved() -> Result<()> {
+async fn workflow_of_an_imported_realm_runs_without_a_user_and_not_for_the_import_itself() -> Result<()> {
     let keyraft = server().await?;
-    let users = ["ada", "cyd"].map(|name| json!({"id": name, "username": name, "enabled": true}));
-    let file = json!({"users": users, "components": crate::workflow_definitions::components()});
+    let mut components = crate::workflow_definitions::components();
+    components[crate::workflow_definitions::WORKFLOW][0]["config"]["on"] = json!(["user-role-granted"]);
+    let users = json!([{"id": "ada", "username": "ada", "enabled": true, "realmRoles": ["offline_access"]}]);
+    let file = json!({"adminEventsEnabled": true, "users": users, "components": components});
     let firm = Firm(keyraft.realm("workflow-imported", file).await?);
+
     let dan = firm.0.person("dan").await?;
-    firm.activate("leavers", "USERS/ada").await?;
+    firm.until_in(&dan.id, &["leavers"]).await?;
+    firm.until_in("ada", &[]).await?;
     firm.pass_days(31).await?;
-    firm.settle().await?;
-    assert!(firm.is_enabled("ada").await?);
 
-    firm.save("leavers", true).await?;
-
-    firm.until("/users/ada", |ada| ada["enabled"] == false).await?;
-    firm.until_in(&dan.id, &[]).await.map(drop)
+    let events = firm.until("/admin-events", |events| events[0]["details"]["workflow"] == "leavers").await?;
+    assert_eq!(events[0]["authDetails"]["userId"].as_str().unwrap_or_default(), "");
+    assert!(!firm.is_enabled(&dan.id).await?);
+    Ok(())
 }
 
 #[tokio::test]

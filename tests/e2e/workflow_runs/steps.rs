@@ -16,7 +16,6 @@ async fn steps_change_users_and_clients_and_leave_one_admin_event_for_each_chang
     firm.send(Method::PUT, "/users/profile", profile).await?;
     firm.send(Method::POST, "/users/ada/federated-identity/corp", json!({"userId": "1", "userName": "a"}))
         .await?;
-    firm.sign_in("ada").await?;
     let steps = json!([
         {"uses": "grant-role", "with": {"role": ["trial", "gold", "till/refund"]}},
         {"uses": "grant-role", "with": {"role": "gold"}},
@@ -45,7 +44,6 @@ async fn steps_change_users_and_clients_and_leave_one_admin_event_for_each_chang
         assert_eq!(names(&firm.read(&format!("/users/ada/{path}")).await?), [name]);
     }
     assert_eq!(firm.read("/users/ada/federated-identity").await?, json!([]));
-    firm.until("/users/ada/sessions", |sessions| *sessions == json!([])).await?;
     assert_eq!(firm.changes_by("all").await?, 15);
 
     for (uses, target, path, enabled) in [

@@ -22,6 +22,7 @@ use keyraft_model::{
 pub use keyraft_store::workflows::runs::{Run, StepCount};
 use keyraft_store::workflows::{NEVER, runs};
 
+pub(crate) use self::approval::approve_imported;
 use self::resolved::Resolved;
 pub use self::search::{Affected, Preview};
 use super::Administration;

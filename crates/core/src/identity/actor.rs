@@ -323,6 +323,14 @@ impl Core {
         Ok(Actor { roles: held.roles(id), held, admin_roles, delegation, ..Actor::new(kind, id.clone()) })
     }
 
+    /// The actor of the workflows in a realm's file. It holds every admin role of that realm, and its events name no user.
+    pub(crate) async fn importer(&self, realm: &RealmView) -> Result<Actor, Error> {
+        let admin_roles = Arc::clone(&self.management(realm).await?.admin_roles);
+        let kind = Kind::Administrator(AuthDetails { realm_id: realm.id.clone(), ..AuthDetails::default() });
+        let (roles, held) = (AdminRole::ALL.into_iter().collect(), admin_roles.iter().collect());
+        Ok(Actor { roles, held, admin_roles, ..Actor::new(kind, realm.id.clone()) })
+    }
+
     /// Checks that the actor has `permission` for the user with that id. The user is read only if roles do not decide.
     pub(crate) async fn require_user(
         &self,

@@ -101,6 +101,7 @@ pub(crate) async fn create_realm_with(
     let result = store
         .write_long(Isolation::ReadCommitted, async |tx| {
             write(&tx, &prepared, IfRealmExists::Refuse, &progress).await?;
+            prepared.approve_workflows(&tx).await?;
             install_imported(&tx, &id, &prepared.data.clients, prepared.data.scripts).await
         })
         .await;

@@ -53,7 +53,7 @@ impl Entry {
     pub(super) async fn of_event(cx: &Context, event: &AdminEvent, author: Text) -> Result<Self, Error> {
         // A bulk action of the console has its revision elsewhere.
         let is_console = event.auth_details.client_id == cx.principal().client.client.id;
-        let origin = if is_console || names::token_of(event).is_some() { "Admin event" } else { "Admin API" };
+        let origin = if is_console || names::agent_of(event).is_some() { "Admin event" } else { "Admin API" };
         Ok(Self {
             time: event.time,
             sentence: author + " " + names::of_event(cx, event).await? + ".",
@@ -112,7 +112,7 @@ pub(super) struct Authors(HashMap<(RealmId, UserId), Text>);
 impl Authors {
     /// Returns the username if the caller may view that user, and otherwise the id.
     pub(super) async fn name(&mut self, cx: &Context, event: &AdminEvent) -> Result<Text, Error> {
-        if let Some(token) = names::token_of(event) {
+        if let Some(token) = names::agent_of(event) {
             return Ok(token);
         }
         let by = &event.auth_details;

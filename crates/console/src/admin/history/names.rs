@@ -12,9 +12,13 @@ const MAX_ROLES: usize = 5;
 /// The length at which a recorded name is cut, in characters.
 const MAX_NAME: usize = 120;
 
-/// Names the SCIM token that caused an admin event, if one did.
-pub(in crate::admin) fn token_of(event: &AdminEvent) -> Option<Text> {
-    event.details.get(ScimToken::EVENT_DETAIL).map(|name| Text::from("The SCIM token ") + strong(name))
+/// Names the SCIM token or the workflow that caused an admin event, if one did.
+pub(in crate::admin) fn agent_of(event: &AdminEvent) -> Option<Text> {
+    let agents = [
+        (ScimToken::EVENT_DETAIL, "The SCIM token "),
+        (keyraft_model::workflow::EVENT_DETAIL, "The workflow "),
+    ];
+    agents.into_iter().find_map(|(key, noun)| Some(Text::from(noun) + strong(event.details.get(key)?)))
 }
 
 /// Returns what an admin event did, such as "set the password of the user bob".

@@ -68,7 +68,9 @@ impl Administration<'_> {
                 .await
                 .map_err(|elapsed| Error::Unavailable(Box::new(elapsed)))??;
         }
-        let Some(caller) = actor.auth_details() else { return Ok(updater) };
+        let Some(caller) = actor.auth_details().filter(|caller| !caller.user_id.is_empty()) else {
+            return Ok(updater);
+        };
         // An administrator is a user of this realm or of `master`.
         let master = if caller.realm_id == realm.id { None } else { self.realm(MASTER).await? };
         let home = master.as_deref().unwrap_or(realm);

@@ -1,11 +1,17 @@
-//! Binds a workflow's definition to the administrator who saved it.
+//! Binds a workflow's definition to the administrator who saved it, or to the import that created its realm.
 //!
-//! The approval is sealed and is no part of the components. A definition that is imported or changed in any other way has
-//! none, so nobody can put steps under another administrator's name.
+//! The approval is sealed and is no part of the components. A definition that is written in any other way has none, so
+//! nobody can put steps under another administrator's name.
 
 use keyraft_crypto::digest::sha256_base64url;
-use keyraft_model::{ComponentId, workflow::Workflow};
-use keyraft_store::workflows::{self, Approval, NEVER, State};
+use keyraft_model::{
+    Component, ComponentId, RealmId, UnixMs,
+    workflow::{MAX_WORKFLOWS, WORKFLOW_PROVIDER, Workflow},
+};
+use keyraft_store::{
+    Tx, realm_parts,
+    workflows::{self, Approval, NEVER, State},
+};
 use serde::{Deserialize, Serialize};
 
 use super::{require_workflow_admin, resolved::Resolved};
@@ -19,12 +25,13 @@ use crate::{
 };
 
 pub(super) const NOT_APPROVED: &str =
-    "This workflow was imported or changed elsewhere. It runs once an administrator saves it.";
+    "This workflow has no author in its current form. It runs once an administrator saves it.";
 
 /// The sealed document of an approval.
 #[derive(Serialize, Deserialize)]
 struct Document {
-    author: Author,
+    /// `None` for an import.
+    author: Option<Author>,
     /// The SHA-256 of [`Workflow::outline`].
     digest: String,
     /// Each of [`Workflow::names`] with its id. One of the two must still match, so that a rename stops nothing.
@@ -34,7 +41,7 @@ struct Document {
 /// A workflow that is as its author saved it.
 pub(super) struct Approved<'a> {
     pub(super) resolved: Resolved<'a>,
-    pub(super) author: Author,
+    pub(super) author: Option<Author>,
 }
 
 impl<'a> Approved<'a> {
@@ -55,12 +62,13 @@ impl<'a> Approved<'a> {
             return Ok(Err(defect));
         }
         let realm = self.resolved.realm;
-        let reason = match self.author.current(core, realm, "workflow").await? {
+        let Some(author) = &self.author else { return Ok(Ok(core.importer(realm).await?)) };
+        let reason = match author.current(core, realm, "workflow").await? {
             Ok(actor) if require_workflow_admin(&actor, realm).is_ok() => return Ok(Ok(actor)),
             Ok(_) => "The author of this workflow has lost an admin role.".to_owned(),
             Err(reason) => reason,
         };
-        Ok(Err(format!("{reason} Save it to take it over from {}.", self.author.username)))
+        Ok(Err(format!("{reason} Save it to take it over from {}.", author.username)))
     }
 }
 
@@ -74,6 +82,38 @@ fn names(resolved: &Resolved<'_>) -> Vec<(String, Option<String>)> {
         .collect()
 }
 
+fn approval(resolved: &Resolved<'_>, author: Option<Author>, now: UnixMs) -> Result<Approval, Error> {
+    let workflow = resolved.workflow;
+    let document =
+        Document { author, digest: sha256_base64url(workflow.outline.as_bytes()), names: names(resolved) };
+    Ok(Approval {
+        workflow: workflow.id.clone(),
+        doc: serde_json::to_string(&document).map_err(|error| Error::Internal(error.to_string()))?,
+        search_at: workflow.schedule.map_or(NEVER, |schedule| now.plus(schedule.every)),
+    })
+}
+
+/// Approves the workflows of a whole realm from a file, which could grant any of the realm's roles directly.
+///
+/// Call it after the users are written, who must cause no events.
+pub(crate) async fn approve_imported(
+    tx: &Tx,
+    realm: &RealmId,
+    components: &[Component],
+    now: UnixMs,
+) -> Result<(), Error> {
+    if components.iter().any(|component| component.provider_type == WORKFLOW_PROVIDER)
+        && let Some(parts) = realm_parts::load(tx, realm).await?
+    {
+        let view = Box::new(RealmView::of(parts));
+        for workflow in view.workflows.iter().take(MAX_WORKFLOWS) {
+            let approval = approval(&Resolved::within(tx, &view, workflow).await?, None, now)?;
+            workflows::approve(tx, realm, &approval).await?;
+        }
+    }
+    Ok(())
+}
+
 impl Administration<'_> {
     /// Returns the approval with which a workflow acts as the caller, to be stored with its components.
     pub(in crate::admin) async fn approve_workflow(
@@ -84,17 +124,8 @@ impl Administration<'_> {
         workflow: &Workflow,
     ) -> Result<Approval, Error> {
         require_workflow_admin(actor, realm)?;
-        let document = Document {
-            names: names(&Resolved::of(self, realm, workflow).await?),
-            author: Author::new(actor, submitter)?,
-            digest: sha256_base64url(workflow.outline.as_bytes()),
-        };
         let now = self.sessions.view().await?.now();
-        Ok(Approval {
-            workflow: workflow.id.clone(),
-            doc: serde_json::to_string(&document).map_err(|error| Error::Internal(error.to_string()))?,
-            search_at: workflow.schedule.map_or(NEVER, |schedule| now.plus(schedule.every)),
-        })
+        approval(&Resolved::of(self, realm, workflow).await?, Some(Author::new(actor, submitter)?), now)
     }
 
     /// Returns the reason why a workflow performs no steps even if it is enabled.

@@ -43,6 +43,7 @@ const MAX_REASON: usize = 500;
 pub(super) struct Attempt<'a> {
     pub(super) core: &'a Core,
     pub(super) texts: Texts,
+    pub(super) base_url: &'a str,
     pub(super) realm: &'a Arc<RealmView>,
     pub(super) approved: &'a Approved<'a>,
     pub(super) actor: &'a Actor,

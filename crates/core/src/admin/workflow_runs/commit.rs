@@ -27,7 +27,10 @@ keyraft_model::redacted_debug!(Advance: from, to);
 
 impl Companion for Advance {
     fn detail(&self) -> (&'static str, &str) {
-        ("workflow", self.realm.workflow(&self.from.workflow).map_or("", |workflow| workflow.name.as_str()))
+        (
+            keyraft_model::workflow::EVENT_DETAIL,
+            self.realm.workflow(&self.from.workflow).map_or("", |workflow| workflow.name.as_str()),
+        )
     }
 
     fn before<'a>(&'a self, tx: &'a Tx) -> BoxFuture<'a, Result<(), StoreError>> {

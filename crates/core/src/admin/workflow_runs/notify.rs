@@ -19,7 +19,7 @@ const MAX_ATTEMPTS: i64 = 3;
 
 impl Attempt<'_> {
     pub(super) async fn notify(&mut self, step: &Step, user: &User) -> Result<Outcome, Error> {
-        let Self { core, realm, approved, actor, .. } = *self;
+        let Self { core, realm, base_url, actor, .. } = *self;
         let Some(to) =
             step.value("to").or(user.email.as_deref()).filter(|_| self.run.attempts < MAX_ATTEMPTS)
         else {
@@ -28,7 +28,7 @@ impl Attempt<'_> {
         if !self.advance(Some(self.postponed(self.run.attempts))).await? {
             return Ok(SKIPPED);
         }
-        let (base_url, notification) = (&approved.author.base_url, self.notification(step, user));
+        let notification = self.notification(step, user);
         let message =
             (self.texts.email)(realm, base_url, to.trim(), user, EmailContent::Workflow(&notification));
         match core.send_mail(realm, base_url, &message).await {

@@ -1,15 +1,19 @@
 //! Resolves the names in a workflow, and evaluates its condition and the parameters of its events.
 
+use std::collections::HashMap;
+
 use keyraft_model::{
-    Group, Role, User,
+    ClientUuid, Group, Role, User,
     workflow::{Call, ConditionKind, EventKind, NameKind, Workflow},
 };
-use keyraft_store::{Source, users, workflows::events::Event};
+use keyraft_store::{Source, Tx, clients::find_by_client_id, users, workflows::events::Event};
 
 use crate::{Core, Error, RealmView, UserRecord, realm::user_profile};
 
 /// The most slashes in a role's name that are tried as the end of a client id.
 const MAX_SLASHES: usize = 25;
+
+type Clients<'a> = HashMap<&'a str, ClientUuid>;
 
 /// A workflow in one version of its realm.
 pub(super) struct Resolved<'a> {
@@ -21,15 +25,38 @@ pub(super) struct Resolved<'a> {
 
 impl<'a> Resolved<'a> {
     pub(super) async fn of(core: &Core, realm: &'a RealmView, workflow: &'a Workflow) -> Result<Self, Error> {
-        let mut ids = Vec::new();
-        for (kind, name) in &workflow.names {
-            ids.push(match kind {
-                NameKind::Role => role_named(core, realm, name).await?.map(|role| role.id.to_string()),
-                NameKind::Group => realm.groups.find_by_path(name).map(|group| group.id.to_string()),
-                NameKind::Client => core.client(realm, name).await?.map(|view| view.client.id.to_string()),
-            });
+        let mut clients = Clients::new();
+        for name in client_names(workflow) {
+            if let Some(view) = core.client(realm, name).await? {
+                clients.insert(name, view.client.id.clone());
+            }
         }
-        Ok(Self { realm, workflow, ids })
+        Ok(Self::with(realm, workflow, &clients))
+    }
+
+    /// Like [`Self::of`], for a realm that the transaction is writing.
+    pub(super) async fn within(tx: &Tx, realm: &'a RealmView, workflow: &'a Workflow) -> Result<Self, Error> {
+        let mut clients = Clients::new();
+        for name in client_names(workflow) {
+            if let Some(found) = find_by_client_id(tx, &realm.id, name).await? {
+                clients.insert(name, found.value.id);
+            }
+        }
+        Ok(Self::with(realm, workflow, &clients))
+    }
+
+    fn with(realm: &'a RealmView, workflow: &'a Workflow, clients: &Clients<'_>) -> Self {
+        let of_client =
+            |(client, role): (&str, &str)| realm.roles.find_by_name(Some(clients.get(client)?), role);
+        let ids = workflow.names.iter().map(|(kind, name)| match kind {
+            NameKind::Role => {
+                let role = realm.roles.find_by_name(None, name).or_else(|| splits(name).find_map(of_client));
+                role.map(|role| role.id.to_string())
+            }
+            NameKind::Group => realm.groups.find_by_path(name).map(|group| group.id.to_string()),
+            NameKind::Client => clients.get(name.as_str()).map(ClientUuid::to_string),
+        });
+        Self { realm, workflow, ids: ids.collect() }
     }
 
     /// Returns a role that the workflow names, or the message that it is missing.
@@ -115,17 +142,22 @@ impl<'a> Resolved<'a> {
     }
 }
 
-/// Resolves a realm role's name, or else `clientId/name`. Both parts may contain slashes.
-async fn role_named<'a>(core: &Core, realm: &'a RealmView, name: &str) -> Result<Option<&'a Role>, Error> {
-    let mut found = realm.roles.find_by_name(None, name);
-    for (slash, _) in name.rmatch_indices('/').take(MAX_SLASHES) {
-        if found.is_none()
-            && let Some(view) = core.client(realm, &name[..slash]).await?
-        {
-            found = realm.roles.find_by_name(Some(&view.client.id), &name[slash + 1..]);
+/// The ways to read a name as `clientId/role`. Both parts may contain slashes.
+fn splits(name: &str) -> impl Iterator<Item = (&str, &str)> {
+    name.rmatch_indices('/').take(MAX_SLASHES).map(move |(slash, _)| (&name[..slash], &name[slash + 1..]))
+}
+
+/// The client ids that a workflow may name.
+fn client_names(workflow: &Workflow) -> Vec<&str> {
+    let mut found = Vec::new();
+    for (kind, name) in &workflow.names {
+        match kind {
+            NameKind::Role => found.extend(splits(name).map(|(client, _)| client)),
+            NameKind::Client => found.push(name.as_str()),
+            NameKind::Group => {}
         }
     }
-    Ok(found)
+    found
 }
 
 /// Whether a user has any value for `name`, or exactly the values of `name:one,two`.

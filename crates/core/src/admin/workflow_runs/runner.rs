@@ -22,7 +22,7 @@ use super::{
     search, triggers,
 };
 use crate::{
-    Core, Error, RealmView, admin::user_jobs::worker::Texts, error::chain,
+    Core, Error, RealmView, admin::user_jobs::worker::Texts, error::chain, identity::actor::RequestInfo,
     runtime::supervised_tasks::TaskHeartbeat,
 };
 
@@ -37,6 +37,19 @@ const PAGE: i64 = 100;
 /// The time after which a stopped workflow is looked at again.
 const PAUSE: DurationMs = DurationMs::from_secs(60);
 
+/// The parts of the runner that the binary provides.
+#[derive(Debug)]
+pub struct Settings {
+    /// The functions that need the message bundles.
+    pub texts: Texts,
+    /// The interval at which a node looks for due steps, up to a minute. An event wakes its own node at once.
+    pub interval: Duration,
+    /// The server's base URL, if it is configured.
+    pub public_url: Option<String>,
+    /// Escapes a realm's name in its issuer.
+    pub segment: fn(&str) -> String,
+}
+
 /// Makes this node's transactions record events for workflows. Call it before requests are served.
 pub fn record_events(core: &Core) {
     let watcher: Arc<dyn Watcher> = core.workflow_watcher.clone();
@@ -44,10 +57,8 @@ pub fn record_events(core: &Core) {
 }
 
 /// Runs workflows until the store is closed.
-///
-/// It looks for due steps at `interval`, but at least once a minute. An event wakes its own node at once.
-pub fn run(core: Core, texts: Texts, interval: Duration, heartbeat: TaskHeartbeat) -> BoxFuture<'static, ()> {
-    let interval = interval.clamp(Duration::from_millis(100), Duration::from_mins(1));
+pub fn run(core: Core, settings: Arc<Settings>, heartbeat: TaskHeartbeat) -> BoxFuture<'static, ()> {
+    let interval = settings.interval.clamp(Duration::from_millis(100), Duration::from_mins(1));
     Box::pin(async move {
         let (mut turns, mut busy, permits) = (
             JoinSet::<bool>::new(),
@@ -72,7 +83,7 @@ pub fn run(core: Core, texts: Texts, interval: Duration, heartbeat: TaskHeartbea
             let found =
                 found.inspect_err(|error| tracing::debug!(%error, "failed to look for workflow steps"));
             for realm in found.unwrap_or_default() {
-                let turn = Turn { core: core.clone(), texts, realm: realm.clone() };
+                let turn = Turn { core: core.clone(), settings: Arc::clone(&settings), realm: realm.clone() };
                 busy.entry(realm).or_insert_with(|| turns.spawn(turn.take(Arc::clone(&permits))).id());
             }
             heartbeat.tick();
@@ -83,7 +94,7 @@ pub fn run(core: Core, texts: Texts, interval: Duration, heartbeat: TaskHeartbea
 /// A short spell of work in one realm. Its methods return whether they made progress.
 struct Turn {
     core: Core,
-    texts: Texts,
+    settings: Arc<Settings>,
     realm: RealmId,
 }
 
@@ -194,23 +205,46 @@ impl Turn {
             search::proceed(core, &approved.resolved, state, now).await?;
         }
         let workflow = approved.resolved.workflow;
+        let (base_url, request) = self.request(approved);
         for run in due {
             if (has_worked && Instant::now() > end) || !self.is_current(realm).await? {
                 return Ok(true);
             }
             let actor = &match approved.actor(core).await? {
-                Ok(actor) => actor,
+                Ok(actor) => actor.with_request(request.clone()),
                 Err(reason) => return self.stop(state, &reason).await,
             };
             // A waiting event may restart or cancel the run.
             if !(workflow.is_interruptible() && events::exist(&core.store, &realm.id, &run.resource).await?) {
-                Attempt { core, texts: self.texts, realm, approved, actor, now: self.now().await?, run }
-                    .make()
-                    .await?;
+                Attempt {
+                    core,
+                    texts: self.settings.texts,
+                    base_url,
+                    realm,
+                    approved,
+                    actor,
+                    now: self.now().await?,
+                    run,
+                }
+                .make()
+                .await?;
             }
             has_worked = true;
         }
         Ok(has_worked)
+    }
+
+    /// Returns the base URL for emails, and the issuer for logout notifications. Without a known URL, both are empty.
+    fn request<'a>(&'a self, approved: &'a Approved<'_>) -> (&'a str, RequestInfo) {
+        let (realm, of_author) =
+            (approved.resolved.realm, approved.author.as_ref().map(|author| author.base_url.as_str()));
+        let base_url = realm
+            .frontend_url()
+            .or(self.settings.public_url.as_deref())
+            .or(of_author)
+            .map(|url| url.trim_end_matches('/'));
+        let issuer = base_url.map(|url| format!("{url}/realms/{}", (self.settings.segment)(&realm.name)));
+        (base_url.unwrap_or_default(), RequestInfo { issuer, ..RequestInfo::default() })
     }
 
     async fn stop(&self, state: &State, reason: &str) -> Result<bool, Error> {

@@ -127,6 +127,7 @@ impl<'a> Batch<'a> {
                                     stream.write(&tx, &prepared.data, self.hasher, progress).await?;
                                 report.add_streamed(&prepared.data, findings);
                             }
+                            prepared.approve_workflows(&tx).await?;
                             let RealmData { parts, clients, scripts, .. } = &prepared.data;
                             report.add_unbuilt(
                                 install_imported(&tx, &parts.realm.id, clients, *scripts).await?,

@@ -16,6 +16,7 @@ use super::{
 use crate::{
     Error,
     admin::realms::check::check_own_attributes,
+    admin::workflow_runs::approve_imported,
     auth::cut_off::{CutOff, Revocations, Route, keys::brings_key},
     realm::{branding, key_providers, policies::password::PasswordPolicy},
     representation::json,
@@ -35,9 +36,16 @@ pub(super) struct Prepared {
     pub(super) is_export: bool,
     /// Whether the representation has a key, which another server may have used.
     has_foreign_keys: bool,
+    now: UnixMs,
 }
 
 impl Prepared {
+    /// Lets the realm's workflows run, once its users are written.
+    pub(super) async fn approve_workflows(&self, tx: &keyraft_store::Tx) -> Result<(), Error> {
+        let parts = &self.data.parts;
+        Box::pin(approve_imported(tx, &parts.realm.id, &parts.components, self.now)).await
+    }
+
     /// Voids what the realm's keys have signed so far, because a file does not say what was spent or revoked.
     pub(super) fn with_cut_off(mut self, at: UnixMs) -> Self {
         if self.has_foreign_keys {
@@ -122,6 +130,7 @@ pub(super) async fn prepare(
     report.unbuilt.extend(unusable_keys);
     report.advise(remedy::KEYSTORE);
     Ok(Prepared {
+        now,
         data,
         report,
         stream: (stream.count() > 0).then(|| Arc::new(stream)),

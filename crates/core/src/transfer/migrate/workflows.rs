@@ -6,7 +6,7 @@ use keyraft_store::{
 };
 
 use super::{Context, Counts};
-use crate::Error;
+use crate::{Error, admin::workflow_runs::approve_imported};
 
 /// The number of steps that one transaction inserts.
 const BATCH: usize = 500;
@@ -14,6 +14,10 @@ const BATCH: usize = 500;
 /// Inserts Keycloak's scheduled steps. Those of an earlier run were deleted with the realm's settings.
 pub(super) async fn copy(cx: &Context<'_>) -> Result<Counts, Error> {
     let (realm, mut counts, mut valid) = (&cx.realm.id, Counts::default(), Vec::new());
+    // Until the final run, Keycloak performs the steps.
+    if cx.is_final {
+        cx.db.write(async |tx| approve_imported(&tx, realm, &cx.realm.components, cx.now).await).await?;
+    }
     let Some(snapshot) = cx.snapshot else { return Ok(counts) };
     for row in keycloak::workflows::list(snapshot, realm).await? {
         if cx.realm.workflow(&row.workflow).and_then(|workflow| workflow.step(&row.step)).is_some() {

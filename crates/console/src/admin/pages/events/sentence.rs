@@ -104,7 +104,7 @@ impl Names {
             let kind = event.details.get("run").map(|kind| Text::meta(shortened(kind)));
             return Ok(Text::code("keyraft migrate run") + " copied the realm from Keycloak." + kind);
         }
-        let subject = match history::names::token_of(event) {
+        let subject = match history::names::agent_of(event) {
             Some(token) => token,
             None => self.subject(&by.realm_id, by.user_id.as_str(), "The administrator ").await?,
         };
