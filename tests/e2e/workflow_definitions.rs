@@ -5,7 +5,11 @@ use http::Method;
 use keyraft_harness::{Keyraft, Realm};
 use serde_json::{Value, json};
 
-use crate::{keyraft, webhooks::call};
+use crate::{
+    console::{Console, administrator},
+    keyraft,
+    webhooks::call,
+};
 
 pub(crate) const WORKFLOW: &str = "org.keycloak.models.workflow.WorkflowProvider";
 const STEP: &str = "org.keycloak.models.workflow.WorkflowStepProvider";
@@ -28,6 +32,13 @@ pub(crate) fn components() -> Value {
     ]);
     let config = json!({"name": ["leavers"], "supports": ["USERS"], "on": ["user-created"]});
     json!({WORKFLOW: [{"id": "leavers", "providerId": "default", "config": config, "subComponents": {STEP: steps}}]})
+}
+
+/// Stops the workflow of [`components`]: an administrator saves it, and is deleted.
+pub(crate) async fn lose_author(realm: &Realm<'_>) -> Result<()> {
+    let author = administrator(realm, "author", &["realm-admin"]).await?;
+    Console::as_user(realm, &author).await?.submit("workflows/leavers/enable", &[]).await?;
+    call(realm, Method::DELETE, &format!("/users/{}", author.id), &Value::Null).await.map(drop)
 }
 
 async fn get(realm: &Realm<'_>, path: &str, accept: &str) -> Result<String> {
@@ -185,17 +196,13 @@ async fn workflow_follows_renames_and_no_rename_points_it_at_another_role() -> R
 }
 
 #[tokio::test]
-async fn imported_workflow_is_stopped_until_it_is_saved_and_is_exported_in_keycloaks_form() -> Result<()> {
+async fn workflow_is_imported_saved_and_exported_in_keycloaks_form() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("workflow-file", json!({"components": components()})).await?;
 
     let imported = read(&realm, "/leavers").await?;
-    assert!(
-        imported["state"]["errors"][0].is_string() && imported["steps"][0]["id"] == "first",
-        "{imported}"
-    );
+    assert!(imported["state"].is_null() && imported["steps"][0]["id"] == "first", "{imported}");
     assert_eq!(call(&realm, Method::PUT, "/workflows/leavers", &imported).await?.status, 204);
-    assert_eq!(read(&realm, "/leavers").await?["state"], Value::Null);
 
     let exported = call(&realm, Method::POST, "/partial-export", &Value::Null).await?.body;
     let (has, wanted) = (&exported["components"][WORKFLOW][0], &components()[WORKFLOW][0]);

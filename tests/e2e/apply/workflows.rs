@@ -4,12 +4,13 @@ use anyhow::Result;
 use serde_json::json;
 
 use super::apply;
-use crate::workflow_definitions::{WORKFLOW, components, read};
+use crate::workflow_definitions::{WORKFLOW, components, lose_author, read};
 
 #[tokio::test]
 async fn workflows_in_a_file_are_started_replaced_and_pruned() -> Result<()> {
     let keyraft = crate::keyraft().await?;
     let realm = keyraft.realm("applied-workflows", json!({"components": components()})).await?;
+    lose_author(&realm).await?;
     let mut file = json!({"realm": realm.name(), "components": components()});
 
     for (config, succeeds, expected) in [

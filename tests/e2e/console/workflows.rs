@@ -6,7 +6,7 @@ use serde_json::json;
 use super::{Console, administrator};
 use crate::{
     keyraft,
-    workflow_definitions::{components, read, shop},
+    workflow_definitions::{components, lose_author, read, shop},
 };
 
 const PREVIEW: (&str, &str) = ("_test", "Show who is affected");
@@ -71,7 +71,7 @@ async fn workflow_editor_keeps_the_text_on_an_error() -> Result<()> {
 }
 
 #[tokio::test]
-async fn imported_workflow_is_enabled_and_its_steps_are_started_moved_and_cancelled() -> Result<()> {
+async fn stopped_workflow_is_enabled_and_its_steps_are_started_moved_and_cancelled() -> Result<()> {
     let keyraft = keyraft().await?;
     let file =
         json!({"components": components(), "users": [{"id": "mia", "username": "mia", "enabled": true}]});
@@ -80,6 +80,8 @@ async fn imported_workflow_is_enabled_and_its_steps_are_started_moved_and_cancel
     let manager = administrator(&realm, "manager", &["manage-users", "manage-realm"]).await?;
     let mut manager = Console::as_user(&realm, &manager).await?;
 
+    lose_author(&realm).await?;
+    assert!(console.open("home").await?.text().contains("The workflow leavers is stopped."));
     assert!(console.open("workflows").await?.text().contains("Stopped"));
     assert!(
         console.submit("workflows/leavers/enable", &[]).await?.text().contains("This workflow is enabled.")

@@ -10,7 +10,11 @@ use keyraft_core::{
 };
 use keyraft_model::{ComponentId, workflow::Workflow};
 
-use crate::admin::{history, pages::users::jobs::submitter, prelude::*};
+use crate::admin::{
+    history,
+    pages::{home::Finding, users::jobs::submitter},
+    prelude::*,
+};
 
 const EXAMPLE: &str = "\
 name: Remind new users
@@ -141,6 +145,25 @@ fn occasions(definition: &Definition) -> Text {
     let all = [("on ", event), ("every ", interval)];
     let all = all.into_iter().filter_map(|(word, value)| Some(Text::from(word) + Text::code(value?)));
     if event.or(interval).is_some() { Text::join(all, " and ") } else { "only on request".into() }
+}
+
+/// Whether the administrator may see workflows on other pages.
+fn are_shown(cx: &Context) -> bool {
+    cx.core.features().workflows && cx.has(Permission::RealmAdmin)
+}
+
+/// The workflows that are enabled but stopped, for the home page.
+pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
+    let all: Vec<_> = workflows::among(&cx.realm.components).filter(|_| are_shown(cx)).collect();
+    let mut found = Vec::new();
+    for workflow in all {
+        let stored = Stored::read(cx, workflow.id.clone()).await?;
+        if let Some(error) = stored.error.as_ref().filter(|_| stored.is_enabled()) {
+            let problem = format!("The workflow {} is stopped.", stored.name);
+            found.push(Finding::new(problem, error, "Open the workflow", &stored.path()));
+        }
+    }
+    Ok(found)
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {

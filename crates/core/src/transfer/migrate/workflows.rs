@@ -17,6 +17,8 @@ pub(super) async fn copy(cx: &Context<'_>) -> Result<Counts, Error> {
     // Until the final run, Keycloak performs the steps.
     if cx.is_final {
         cx.db.write(async |tx| approve_imported(&tx, realm, &cx.realm.components, cx.now).await).await?;
+    } else if cx.realm.workflows.iter().any(|workflow| workflow.enabled) {
+        cx.note("Workflows are stopped until the final run, because Keycloak still runs them.");
     }
     let Some(snapshot) = cx.snapshot else { return Ok(counts) };
     for row in keycloak::workflows::list(snapshot, realm).await? {

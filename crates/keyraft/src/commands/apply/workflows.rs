@@ -1,12 +1,16 @@
 //! Workflows, which a file has as components and the server manages at an endpoint of their own.
 
-use http::{Method, StatusCode};
+use http::Method;
 use keyraft_core::admin::workflows::Definition;
 use keyraft_model::workflow::{STEP_PROVIDER, WORKFLOW_PROVIDER, Workflow};
 use serde_json::Value;
 
-use super::{catalog::path_of, desired::fields, objects::Component, pass::Pass};
-use crate::commands::admin_client::has_status;
+use super::{
+    catalog::path_of,
+    desired::fields,
+    objects::Component,
+    pass::{Mode, Pass},
+};
 
 const PATH: &str = "workflows";
 
@@ -14,13 +18,11 @@ const PATH: &str = "workflows";
 pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let realm = pass.realm;
     let Some(in_file) = realm.file.components.get(WORKFLOW_PROVIDER).as_option() else { return Ok(()) };
-    let listed = pass.list::<Definition>(PATH).await;
-    if pass.is_new() && has_status(&listed, StatusCode::FORBIDDEN) {
-        pass.plan
-            .warn("the workflows are imported, but only a realm administrator can start them".to_owned());
+    // A new realm gets them with its creation.
+    if matches!(pass.mode, Mode::Complete { .. }) {
         return Ok(());
     }
-    let (mut unmatched, mut is_complete) = (listed?, true);
+    let (mut unmatched, mut is_complete) = (pass.list::<Definition>(PATH).await?, true);
     for component in in_file {
         // Keycloak's partial export omits the settings of workflows.
         if fields(&component.config).next().is_none() {
@@ -36,12 +38,10 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
         };
         let has = unmatched.remove(at);
         let path = path_of(PATH, has.id.as_deref().unwrap_or_default());
-        // The state counts as a difference: saving starts a workflow that was imported or has lost its author.
+        // The state counts as a difference: saving starts a workflow that has lost its author.
         let lines = differences(&body, &has.without_ids().to_json());
         if !lines.is_empty() {
-            if !pass.is_new() {
-                pass.plan.change(&title, &lines);
-            }
+            pass.plan.change(&title, &lines);
             pass.write(Method::PUT, &path, &body).await?;
         }
     }

@@ -95,7 +95,7 @@ pub(super) async fn of_workflow(cx: Context) -> Result<Page, Error> {
 
 /// The section of a user's page, if steps are scheduled and the administrator may see them.
 pub(in crate::admin) async fn of_user(cx: &Context, user: &User) -> Result<Option<Section>, Error> {
-    if cx.realm.workflows.is_empty() || !cx.core.features().workflows || !cx.has(Permission::RealmAdmin) {
+    if cx.realm.workflows.is_empty() || !super::are_shown(cx) {
         return Ok(None);
     }
     let runs = cx.core.admin().workflow_runs_of(&cx.actor, &cx.realm, user.id.as_str()).await?;

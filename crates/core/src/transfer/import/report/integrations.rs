@@ -6,8 +6,10 @@ use keyraft_federation::{
     upstream::{self, AssertionUse},
 };
 use keyraft_model::{
-    HasSettings as _, IdentityProvider, Realm, Setting, component::KEY_PROVIDER, setting::broker_config,
-    workflow::Workflow,
+    HasSettings as _, IdentityProvider, Realm, Setting,
+    component::KEY_PROVIDER,
+    setting::broker_config,
+    workflow::{MAX_WORKFLOWS, Workflow},
 };
 
 use super::{
@@ -160,20 +162,20 @@ pub(super) fn keys_and_listeners(data: &RealmData, ignored: &mut Vec<String>) {
     ignored.extend(defects.map(|defect| format!("the attribute {defect}; its receiver gets no events")));
 }
 
-/// Workflows run with the permissions of their author, and a file names none.
 pub(super) fn workflows(data: &RealmData, ignored: &mut Vec<String>) {
-    let all = &data.parts.components;
+    let (all, mut valid) = (&data.parts.components, 0);
     for workflow in workflows::among(all) {
-        let effect = match Workflow::parse(workflow, all) {
-            Ok(parsed) if !parsed.enabled => continue,
-            Ok(_) => {
-                "is stopped until a realm administrator enables it in the console or saves it".to_owned()
+        let cause = match Workflow::parse(workflow, all) {
+            Ok(_) if valid < MAX_WORKFLOWS => {
+                valid += 1;
+                continue;
             }
+            Ok(_) => format!("a realm has at most {MAX_WORKFLOWS} workflows"),
             Err(_) if workflow.config.is_empty() => {
-                "never runs: Keycloak's partial export omits its definition".to_owned()
+                "Keycloak's partial export omits its definition".to_owned()
             }
-            Err(rule) => format!("never runs: {}", rule.replace(char::is_control, " ")),
+            Err(rule) => rule.replace(char::is_control, " "),
         };
-        ignored.push(format!("workflow {:?} {effect}", workflows::name_of(workflow)));
+        ignored.push(format!("workflow {:?} does not run: {cause}", workflows::name_of(workflow)));
     }
 }
