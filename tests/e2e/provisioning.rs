@@ -160,6 +160,7 @@ async fn provisioning_holds_a_mass_removal_until_it_is_confirmed() -> Result<()>
     it.app.until("ann (bob) staff=").await?;
 
     let mut console = Console::of(&it.realm).await?;
+    assert!(console.open("home").await?.text().contains("Removals from my.app wait"));
     assert!(console.open(&TARGET[1..]).await?.text().contains("3 removals wait"));
     console.submit("clients/app/provisioning/reconciliation", &[]).await?;
     it.settles_at("(ann) (bob)").await

@@ -115,6 +115,8 @@ pub struct Report {
     pub users: usize,
     /// Whether the file has keys, so that [`Self::CUT_OFF`] applies.
     pub has_cut_off: bool,
+    /// A sentence about each application that the realm starts to provision.
+    pub provisioned: Vec<String>,
 }
 
 impl Report {
@@ -154,6 +156,7 @@ impl Report {
         settings::realm(data, &completion.contradicting, &mut report.unbuilt, &mut report.ignored);
         report.advise(remedy::SETTING);
         integrations::workflows(data, &mut report.ignored);
+        report.provisioned = integrations::provisioned(data);
         report.ignored.extend(completion.ignored);
         Self { migrated: completion.migrated, ..report }
     }
@@ -218,6 +221,7 @@ impl Report {
             clients: 0,
             users: 0,
             has_cut_off: false,
+            provisioned: Vec::new(),
         }
     }
 }
@@ -253,6 +257,9 @@ impl fmt::Display for Report {
             for line in lines {
                 writeln!(f, "    {line}")?;
             }
+        }
+        for line in &self.provisioned {
+            writeln!(f, "  {line}")?;
         }
         if self.has_cut_off {
             writeln!(f, "  {}", Self::CUT_OFF)?;

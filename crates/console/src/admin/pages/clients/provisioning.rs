@@ -10,7 +10,10 @@ use keyraft_model::Client;
 
 use super::{below, client_path, frame, is_management, operation, title};
 use crate::admin::{
-    pages::delivery_log::{self, Log},
+    pages::{
+        delivery_log::{self, Log},
+        home::attention::Finding,
+    },
     prelude::*,
     ui::number,
 };
@@ -54,6 +57,23 @@ pub(in crate::admin::pages) fn log(client: &Client) -> Log {
         ("Provisioning".to_owned(), page_of(client)),
     ];
     Log { outbox: Outbox::Provisioning(client.id.clone()), path: page_of(client), crumbs }
+}
+
+/// The applications whose removals wait for a confirmation, for the home page.
+pub(in crate::admin::pages) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
+    let is_shown = cx.has(Permission::ViewClients) && cx.has(Permission::ViewUsers);
+    let targets: Vec<_> = cx.realm.provisioning.iter().filter(|it| is_shown && it.settings.enabled).collect();
+    let mut found = Vec::new();
+    for target in targets {
+        let Some(view) = cx.core.client_by_id(&cx.realm, &target.client).await? else { continue };
+        if cx.core.admin().provisioning_status(&cx.actor, &cx.realm, &target.client).await?.held_removals > 0
+        {
+            let problem = format!("Removals from {} wait for a confirmation.", title(&view.client));
+            let hint = "Users who lost their admission are still active there.";
+            found.push(Finding::new(problem, hint, "Open provisioning", &page_of(&view.client)));
+        }
+    }
+    Ok(found)
 }
 
 /// The client's tab, with the state of its target if it has one.

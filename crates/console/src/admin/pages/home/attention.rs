@@ -10,7 +10,10 @@ use keyraft_model::{ClientUuid, UnixMs, User, action_id, setting::smtp_config, u
 use keyraft_web::time;
 
 use crate::admin::{
-    pages::{authorization::help_desk, identity_providers::alias_path, recommended, workflows},
+    pages::{
+        authorization::help_desk, clients::provisioning, identity_providers::alias_path, recommended,
+        workflows,
+    },
     prelude::*,
 };
 
@@ -76,6 +79,7 @@ pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
             core.admin().list_risky_clients(actor, realm, ClientRisk::ImplicitFlow).await?;
     }
     let of_access = access_findings(cx).await?;
+    let of_provisioning = provisioning::findings(cx).await?;
     let of_workflows = workflows::findings(cx).await?;
     // Its members may come from a directory, whose outage must not close the home page.
     let of_help_desk = help_desk::finding(cx).await.unwrap_or_else(|error| {
@@ -86,6 +90,7 @@ pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
     Ok(flow_warnings(cx)
         .into_iter()
         .chain(of_access)
+        .chain(of_provisioning)
         .chain(of_workflows)
         .chain(allowed.filter_map(|(_, check)| check(cx, &loaded)))
         .chain(of_help_desk)

@@ -39,6 +39,7 @@ pub(super) fn of_realm(cx: &Context, report: &Report) -> Page {
         .crumb(cx.link("Realms", "realms"))
         .action(Link::to(format!("Open {}", report.realm), cx.url_in(&report.realm, "home")).primary())
         .with(summary)
+        .with_all(report.provisioned.iter().map(Notice::warning))
         .with_all(report.has_cut_off.then(|| Paragraph::new(Report::CUT_OFF)))
         .with_all(sections)
 }

@@ -24,6 +24,7 @@ use crate::{
         event_senders, federation,
         federation::{Kind, Provider},
         group_index::Groups,
+        provisioning::Target,
     },
     transfer::realm_data::RealmData,
 };
@@ -178,4 +179,11 @@ pub(super) fn workflows(data: &RealmData, ignored: &mut Vec<String>) {
         };
         ignored.push(format!("workflow {:?} does not run: {cause}", workflows::name_of(workflow)));
     }
+}
+
+/// A backup that is imported into a test server would change the real applications.
+pub(super) fn provisioned(data: &RealmData) -> Vec<String> {
+    let targets = data.parts.components.iter().filter_map(Target::from_component);
+    let urls = targets.filter(|target| target.settings.enabled).map(|target| target.settings.url);
+    urls.map(|url| format!("This realm creates, changes and deactivates accounts at {url}.")).collect()
 }
