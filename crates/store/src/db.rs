@@ -99,7 +99,6 @@ type Hook = Arc<dyn Fn(Db, Vec<Change>) -> AfterCommit + Send + Sync>;
 type RealmTest = Box<dyn Fn(&keyraft_model::RealmId) -> bool + Send + Sync>;
 
 struct Inner {
-    may_provision: OnceLock<RealmTest>,
     pools: Pools,
     flavor: OnceLock<Flavor>,
     sealer: Arc<dyn Sealer>,
@@ -107,6 +106,7 @@ struct Inner {
     last_outage: LastOutage,
     on_commit: Mutex<Option<Hook>>,
     watcher: OnceLock<Weak<dyn Watcher>>,
+    may_provision: OnceLock<RealmTest>,
 }
 
 /// The database. Cheap to clone.

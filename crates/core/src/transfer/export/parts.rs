@@ -26,7 +26,7 @@ const MAX_DEPTH: usize = 64;
 pub(super) fn settings(data: &RealmData, options: Options) -> Result<JsonObject, Error> {
     let mut realm = data.parts.realm.clone();
     let clients = data.clients.iter().map(|entry| &entry.client).filter(|_| options.clients);
-    let used = crate::realm::branding::used_images(&realm, clients.clone());
+    let used = crate::realm::branding::used_images(&data.parts.realm, clients.clone());
     let images = data.images.iter().filter(|(image, _)| used.contains(&image.id));
     realm.attributes.extend(images.map(|(image, _)| image.to_attribute()));
     let is_masked = options.secrets == Secrets::Masked;

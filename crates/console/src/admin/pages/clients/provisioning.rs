@@ -12,7 +12,7 @@ use super::{below, client_path, frame, is_management, operation, title};
 use crate::admin::{
     pages::{
         delivery_log::{self, Log},
-        home::attention::Finding,
+        home::Finding,
     },
     prelude::*,
     ui::number,
