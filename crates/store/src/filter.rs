@@ -58,6 +58,9 @@ pub async fn find_users(
     first: usize,
     max: usize,
 ) -> Result<Option<Page<User>>, Error> {
+    if lookup::Lookup::of(filter).is_some_and(|lookups| lookups.is_empty()) {
+        return Ok(Some(Page::default()));
+    }
     if !filter.conditions().into_iter().all(selection::is_decided) {
         let candidates = read(db, selection::page(realm, scope, filter, 0, MAX_CANDIDATES + 1)).await?;
         if candidates.len() > MAX_CANDIDATES {

@@ -33,7 +33,8 @@ impl<'a> Lookup<'a> {
         })
     }
 
-    fn of(filter: &'a Filter<UserCondition>) -> Option<Vec<Self>> {
+    /// Returns the lookups of a filter alone, if it has any. An empty list means that nothing matches.
+    pub(super) fn of(filter: &'a Filter<UserCondition>) -> Option<Vec<Self>> {
         match filter {
             Filter::All(parts) => {
                 parts.iter().filter_map(Self::of).min_by_key(|all| all.iter().max().copied())

@@ -125,8 +125,8 @@ fn push_condition<'a>(sql: &'a mut Composer, condition: &UserCondition) -> &'a m
         UserCondition::Id(test) => sql.test_text("id", test),
         UserCondition::Username(test) => sql.test_text("username", &test.lowercase()),
         UserCondition::Email(test) => sql.test_text("email", &test.lowercase()),
-        UserCondition::FirstName(test) => push_name(sql, "first_key", test),
-        UserCondition::LastName(test) => push_name(sql, "last_key", test),
+        UserCondition::FirstName(test) => push_name(sql, "first_key", "firstName", test),
+        UserCondition::LastName(test) => push_name(sql, "last_key", "lastName", test),
         UserCondition::Attribute(name, test) => {
             sql.push(
                 "EXISTS (SELECT 1 FROM usr_attr a WHERE a.realm_id = $1 AND a.usr_id = usr.id AND a.name = ",
@@ -143,19 +143,22 @@ fn push_condition<'a>(sql: &'a mut Composer, condition: &UserCondition) -> &'a m
     }
 }
 
-/// Appends a test of a name, whose column is folded.
-fn push_name<'a>(sql: &'a mut Composer, column: &'static str, test: &TextTest) -> &'a mut Composer {
-    match test {
-        TextTest::Compare(Comparison::Eq, text) => sql.push(column).push(" = ").bind(key(text)),
-        TextTest::Present | TextTest::Compare(..) => sql.test_text(column, &TextTest::Present),
-        // Folding joins a letter with its accent and so loses substrings, which the document still has.
-        TextTest::Contains(text) | TextTest::StartsWith(text) | TextTest::EndsWith(text) => {
-            let quoted = serde_json::Value::from(text.as_str()).to_string();
-            let start = usize::from(!matches!(test, TextTest::StartsWith(_)));
-            let end = quoted.len() - usize::from(!matches!(test, TextTest::EndsWith(_)));
-            sql.test_text("doc", &TextTest::Contains(quoted[start..end].to_owned()))
-        }
-    }
+/// Appends a test of a name, which has a folded column and a field in the document.
+fn push_name<'a>(sql: &'a mut Composer, column: &'static str, field: &str, test: &TextTest) -> &'a mut Composer {
+    // Folding joins a letter with its accent and so loses substrings, which the document still has.
+    let part = match test {
+        TextTest::Compare(Comparison::Eq, text) => return sql.push(column).push(" = ").bind(key(text)),
+        TextTest::Present | TextTest::Compare(..) => return sql.test_text(column, &TextTest::Present),
+        TextTest::Contains(text) => json_escaped(text),
+        TextTest::StartsWith(text) => format!("\"{field}\":\"{}", json_escaped(text)),
+        TextTest::EndsWith(text) => format!("{}\",", json_escaped(text)),
+    };
+    sql.test_text("doc", &TextTest::Contains(part))
+}
+
+fn json_escaped(text: &str) -> String {
+    let quoted = serde_json::Value::from(text).to_string();
+    quoted[1..quoted.len() - 1].to_owned()
 }
 
 /// Appends a test of an attribute's value, which is a hash if it is long.
