@@ -144,7 +144,12 @@ fn push_condition<'a>(sql: &'a mut Composer, condition: &UserCondition) -> &'a m
 }
 
 /// Appends a test of a name, which has a folded column and a field in the document.
-fn push_name<'a>(sql: &'a mut Composer, column: &'static str, field: &str, test: &TextTest) -> &'a mut Composer {
+fn push_name<'a>(
+    sql: &'a mut Composer,
+    column: &'static str,
+    field: &str,
+    test: &TextTest,
+) -> &'a mut Composer {
     // Folding joins a letter with its accent and so loses substrings, which the document still has.
     let part = match test {
         TextTest::Compare(Comparison::Eq, text) => return sql.push(column).push(" = ").bind(key(text)),

@@ -119,6 +119,14 @@ pub async fn records_by_id(
     let ids: Vec<_> = ids.iter().map(ToString::to_string).collect();
     let rows = with_keys(on, USERS, realm, &ids).await?;
     let users = rows.iter().map(|row| doc::read(USERS, row, 0)).collect::<Result<Vec<User>, _>>()?;
+    records(on, realm, users).await
+}
+
+/// Adds their roles and groups to users.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn records(on: &impl Source, realm: &RealmId, users: Vec<User>) -> Result<Vec<UserRecord>, Error> {
     let (roles, groups) = (roles(on, realm, &users).await?, groups(on, realm, &users).await?);
     let zipped = users.into_iter().zip(roles).zip(groups);
     Ok(zipped

@@ -126,13 +126,9 @@ impl Administration<'_> {
         users: Vec<User>,
     ) -> Result<Vec<UserRecord>, Error> {
         actor.require(realm, Permission::QueryUsers, Resource::AllUsers)?;
-        let roles = holdings::roles(&self.store, &realm.id, &users).await?;
-        let groups = holdings::groups(&self.store, &realm.id, &users).await?;
-        let all = users.into_iter().zip(roles).zip(groups);
-        Ok(all
-            .map(|((user, roles), groups)| UserRecord { user, roles, groups, ..UserRecord::default() })
-            .filter(|record| actor.may(realm, Permission::ViewUsers, Resource::UserRecord(record)))
-            .collect())
+        let mut records = holdings::records(&self.store, &realm.id, users).await?;
+        records.retain(|record| actor.may(realm, Permission::ViewUsers, Resource::UserRecord(record)));
+        Ok(records)
     }
 }
 
