@@ -36,6 +36,6 @@ fn mode(options: &InspectOptions) -> (Mode, &'static str) {
 /// Prints warnings on standard error.
 pub(super) fn warn(warnings: &[String]) {
     for warning in warnings {
-        print_error(&format!("warning: {}", warning.escape_debug()));
+        print_error(&format!("warning: {}", warning.escape_debug()).replace("\\'", "'"));
     }
 }
