@@ -99,7 +99,7 @@ impl Link {
         self.is_allowed
     }
 
-    pub(super) fn text(&self) -> &str {
+    pub(in crate::admin) fn text(&self) -> &str {
         &self.text
     }
 }
