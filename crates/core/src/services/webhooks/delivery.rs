@@ -298,7 +298,7 @@ fn settled(mut message: Message, handled: Handled, receiver: Receiver<'_>) -> (M
     match handled {
         Handled::Attempted(outcome) => request::settle(&mut message, outcome, true, receiver.metric()),
         Handled::Unneeded => {
-            (message.state, message.due, message.progress.failures) = (State::Delivered, None, 0)
+            (message.state, message.due, message.progress.failures) = (State::Delivered, None, 0);
         }
         Handled::Postponed(until) => message.due = Some(until),
     }
