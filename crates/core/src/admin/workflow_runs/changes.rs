@@ -182,7 +182,7 @@ impl Change<'_> {
                 Err(Error::Profile(_)) => {
                     admin
                         .change_user_audited(&update(json!({"enabled": false})), realm, id, |user| {
-                            user.enabled = false
+                            user.enabled = false;
                         })
                         .await?;
                     admin.log_out_disabled_user(actor, realm, id).await

@@ -82,7 +82,7 @@ impl Effect {
         match workflow.react(Trigger::Event(event.kind, &is_named), is_in_progress, is_met) {
             Some(Reaction::Start) if chain >= MAX_CHAIN => self.is_loop = true,
             Some(Reaction::Start) => {
-                self.run = Some(Run { chain, ..first_run(workflow, resource, event.at) })
+                self.run = Some(Run { chain, ..first_run(workflow, resource, event.at) });
             }
             Some(Reaction::Cancel) => self.run = None,
             None if event.kind == EventKind::UserAuthenticated && workflow.is_interruptible() => {
