@@ -167,7 +167,7 @@ pub(crate) struct Loaded {
 }
 
 /// Returns the table of settings, in the order of the reference.
-pub(crate) fn sections() -> [&'static Section; 23] {
+pub(crate) fn sections() -> [&'static Section; 24] {
     [
         General::SECTION,
         Hostname::SECTION,
