@@ -83,6 +83,7 @@ pub(crate) fn show(loaded: &Loaded) -> String {
         config.vault.show(values),
         config.cimd.show(values),
         config.events.show(values),
+        config.workflows.show(values),
         config.themes.show(values),
         config.providers.show(values),
         config.scripts.show(values),
