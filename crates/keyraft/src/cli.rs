@@ -528,6 +528,11 @@ pub(crate) fn print_error(text: &str) {
     let _ = writeln!(std::io::stderr().lock(), "{}", text.trim_end_matches('\n'));
 }
 
+/// Writes a warning to standard error. Control characters are escaped, because it can quote a setting.
+pub(crate) fn print_warning(text: &str) {
+    print_error(&format!("warning: {}", text.escape_debug()).replace("\\'", "'"));
+}
+
 /// Returns the sources of a `start` command line, without the environment.
 pub(crate) fn sources_of(line: &[&str]) -> Result<Sources, clap::Error> {
     let cli = Cli::try_parse_from(keycloak::rewrite(line.iter().map(Into::into).collect()))?;

@@ -1,7 +1,7 @@
 //! `keyraft config check|show|reference`: inspects the configuration without starting the server.
 
 use crate::{
-    cli::{ConfigCommand, InspectOptions, print_error, print_line},
+    cli::{ConfigCommand, InspectOptions, print_error, print_line, print_warning},
     config::{Config, Mode, Problems, reference},
 };
 
@@ -36,6 +36,6 @@ fn mode(options: &InspectOptions) -> (Mode, &'static str) {
 /// Prints warnings on standard error.
 pub(super) fn warn(warnings: &[String]) {
     for warning in warnings {
-        print_error(&format!("warning: {}", warning.escape_debug()).replace("\\'", "'"));
+        print_warning(warning);
     }
 }

@@ -7,7 +7,7 @@ use keyraft_store::Db;
 
 use crate::{
     assemble,
-    cli::{Settings, print_error},
+    cli::{Settings, print_warning},
     config::{Config, Mode, Problem, Problems},
     dev, telemetry,
 };
@@ -21,7 +21,7 @@ pub(super) fn load(settings: Settings) -> anyhow::Result<Config> {
     telemetry::start_logging(&loaded.config.log, None);
     loaded.config.use_blacklists_folder();
     for warning in &loaded.warnings {
-        print_error(&format!("warning: {}", warning.escape_debug()));
+        print_warning(warning);
     }
     dev::use_temporary_folder(&mut loaded.config)?;
     let general = &mut loaded.config.general;

@@ -11,7 +11,7 @@ use keyraft_store::{PostgresUrl, Settings};
 use url::Url;
 
 use crate::{
-    cli::{migrate::ApiOptions, print_error},
+    cli::{migrate::ApiOptions, print_error, print_warning},
     commands::admin_client::{Address, Login, Server},
     config::{
         Config, Problem, Problems,
@@ -60,7 +60,7 @@ pub(super) fn database(
         url.set_password(&password);
     }
     for warning in url.warnings() {
-        print_error(&format!("warning: --keycloak-db: {}", warning.escape_debug()));
+        print_warning(&format!("--keycloak-db: {warning}"));
     }
     let mut settings = Settings::new(url.expose());
     settings.root_certificates = config.roots_as_pem();
