@@ -188,7 +188,7 @@ async fn each_event_starts_only_the_workflows_that_name_it() -> Result<()> {
         ("f", "user-federated-identity-removed", Method::DELETE, link, Value::Null),
     ];
     let others = "user-role-granted(gold) or user-group-membership-added(/staff) or user-authenticated(till)";
-    let more = [("g", "user-authenticated(admin-cli)"), ("new", "user_created"), ("never", others)];
+    let more = [("g", "user-authenticated(admin-cli)"), ("joiner", "user_created"), ("never", others)];
     for (id, on) in cases.iter().map(|case| (case.0, case.1)).chain(more) {
         firm.define(id, json!({"on": on, "steps": later("disable-user")})).await?;
     }
@@ -206,7 +206,7 @@ async fn each_event_starts_only_the_workflows_that_name_it() -> Result<()> {
     }
     firm.sign_in("bob").await?;
     firm.until_in("bob", &["g"]).await?;
-    firm.until_in(&firm.0.person("dan").await?.id, &["new"]).await?;
+    firm.until_in(&firm.0.person("dan").await?.id, &["joiner"]).await?;
     firm.until_in(&firm.0.create("/clients", json!({"clientId": "app"})).await?, &["client-created"]).await?;
     firm.token(&[("grant_type", "client_credentials"), ("client_id", "till"), ("client_secret", "till")])
         .await?;
