@@ -132,7 +132,10 @@ fn welcome(answers: &Answers) -> Result<Value, Error> {
     let join = answers.group.as_ref().map(|group| json!({"uses": "join-group", "with": {"group": group}}));
     let email =
         |message| json!({"uses": "notify-user", "with": {"subject": answers.subject, "message": message}});
-    let steps: Vec<_> = join.into_iter().chain(answers.message.as_deref().map(email)).collect();
+    let steps: Vec<_> = join
+        .into_iter()
+        .chain(answers.message.as_deref().filter(|text| !text.is_empty()).map(email))
+        .collect();
     if steps.is_empty() {
         return Err(invalid("message", "Write a message, or choose a group."));
     }
