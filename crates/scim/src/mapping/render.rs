@@ -20,15 +20,16 @@ impl Projection {
         (self.included.is_empty() || self.included.iter().any(covers)) && !self.excluded.iter().any(covers)
     }
 
-    /// Whether memberships are neither excluded nor missing from a list of attributes.
-    pub(crate) fn allows_memberships(&self, mapping: &Mapping) -> bool {
-        let is_shown = |field: &Field| field.kind.subs().iter().any(|sub| self.shows(field, Some(sub)));
-        mapping.fields.iter().any(|field| field.kind == Kind::Memberships && is_shown(field))
-    }
-
     /// Whether the request asks for memberships.
     pub(crate) fn requests_memberships(&self, mapping: &Mapping) -> bool {
-        !self.included.is_empty() && self.allows_memberships(mapping)
+        let is_shown = |field: &Field| field.kind.subs().iter().any(|sub| self.shows(field, Some(sub)));
+        !self.included.is_empty()
+            && mapping.fields.iter().any(|field| field.kind == Kind::Memberships && is_shown(field))
+    }
+
+    /// Whether the request names no attribute.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.included.is_empty() && self.excluded.is_empty()
     }
 }
 

@@ -58,8 +58,7 @@ impl<'a> Definition<'a> {
             matches!((field.schema.as_str(), name), (urn::USER, "userName") | (urn::GROUP, "displayName"));
         Some(match field.kind {
             Kind::Id | Kind::Created | Kind::Modified => return None,
-            // A user is always either enabled or disabled.
-            Kind::Active => Self { required: true, ..Self::new(name, "boolean") },
+            Kind::Active => Self::new(name, "boolean"),
             Kind::Text if is_name => Self { required: true, case_exact: false, uniqueness: "server", ..text },
             Kind::Text => text,
             Kind::Texts => Self { multi_valued: true, ..text },

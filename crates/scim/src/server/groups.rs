@@ -208,7 +208,7 @@ async fn respond(cx: &Context, group: &Group, times: Times) -> Result<Value, Err
     let (mapping, projection) = (Mapping::of_groups(), &cx.search.projection);
     let is_requested = projection.requests_memberships(&mapping);
     let mut shown = None;
-    if is_requested || (cx.method != Method::PATCH && projection.allows_memberships(&mapping)) {
+    if is_requested || (cx.method != Method::PATCH && projection.is_empty()) {
         shown = members(cx, group, MAX_MEMBERSHIPS).await?;
     }
     if shown.is_none() && is_requested && cx.method == Method::GET {
