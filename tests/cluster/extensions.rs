@@ -23,7 +23,10 @@ async fn themed_login_yields_script_and_hook_claims_on_every_node() -> Result<()
     let realm = server.realm("extended", json!({ "loginTheme": "acme-wide" })).await?;
     let (hook, alice) = (MockHook::start().await?, realm.person("alice").await?);
     let mappers = hook.claims_beside_script(&realm).await?;
-    let shop = Shop::open(&nodes, &realm, "shop", json!({ "protocolMappers": mappers })).await?;
+    let shop = Shop::open(&nodes, &realm, "shop", json!({})).await?;
+    for mapper in mappers {
+        realm.create(&format!("/clients/{}/protocol-mappers/models", shop.uuid), mapper).await?;
+    }
 
     for place in 0..3 {
         let node = nodes.server(place)?;

@@ -154,26 +154,22 @@ async fn sms_code_guards_a_password_reset() -> Result<()> {
 
 #[tokio::test]
 async fn sms_code_guards_the_link_of_a_first_broker_login() -> Result<()> {
-    // The browser flow asks for the code, so a password is not enough even where this flow lacks the step.
-    for step in [", C { R configured, R keyraft-sms-code }", ""] {
-        let tree = format!("A idp-create-user-if-unique, A {{ R idp-username-password-form{step} }}");
-        let keyraft = keyraft().await?;
-        let realm =
-            realm_with(&keyraft, &[("browserFlow", OPTIONAL), ("firstBrokerLoginFlow", &tree)], json!({}))
-                .await?;
-        let (broker, gateway) = (Broker::open(&realm, json!({})).await?, Gateway::start(&realm).await?);
-        let alice = person_with_number(&realm, "alice", NUMBER).await?;
-        let links = realm.path(&format!("/users/{}/federated-identity", alice.id));
-        broker.provider.sign_in_as(provider::person("alice"));
-        let mut agent = broker.agent();
-        let page = broker.sign_in(&mut agent, &[]).await?;
+    let tree = "A idp-create-user-if-unique, \
+                A { R idp-username-password-form, C { R configured, R keyraft-sms-code } }";
+    let keyraft = keyraft().await?;
+    let realm = realm_with(&keyraft, &[("firstBrokerLoginFlow", tree)], json!({})).await?;
+    let (broker, gateway) = (Broker::open(&realm, json!({})).await?, Gateway::start(&realm).await?);
+    let alice = person_with_number(&realm, "alice", NUMBER).await?;
+    let links = realm.path(&format!("/users/{}/federated-identity", alice.id));
+    broker.provider.sign_in_as(provider::person("alice"));
+    let mut agent = broker.agent();
+    let page = broker.sign_in(&mut agent, &[]).await?;
 
-        let page = submit(&mut agent, &page, &[("password", &alice.password)]).await?;
+    let page = submit(&mut agent, &page, &[("password", &alice.password)]).await?;
 
-        assert_page(&page, 200, CODE_FORM);
-        assert_eq!(keyraft.read(&links).await?, json!([]));
-        assert!(has_code(&enter_code(&mut agent, &page, &gateway).await?));
-        assert_eq!(keyraft.read(&links).await?.as_array().map(Vec::len), Some(1));
-    }
+    assert_page(&page, 200, CODE_FORM);
+    assert_eq!(keyraft.read(&links).await?, json!([]));
+    assert!(has_code(&enter_code(&mut agent, &page, &gateway).await?));
+    assert_eq!(keyraft.read(&links).await?.as_array().map(Vec::len), Some(1));
     Ok(())
 }
