@@ -111,7 +111,7 @@ pub(crate) fn all() -> impl Iterator<Item = &'static Route> {
 }
 
 /// The paths at which Keycloak delegates to another resource class. The class determines which methods exist.
-const CLASSES: [&str; 29] = [
+const CLASSES: [&str; 31] = [
     "/admin",
     "/admin/realms",
     "~",
@@ -141,6 +141,8 @@ const CLASSES: [&str; 29] = [
     "~/users/{}",
     "~/users/profile",
     "~/users/{}/role-mappings",
+    "~/workflows",
+    "~/workflows/{}",
 ];
 
 /// The writes whose responses have `Cache-Control: no-cache`, as reads do.

@@ -67,7 +67,7 @@ fn summary(definition: &Definition, workflow: &Workflow, preview: &Preview) -> T
     let first = workflow.steps.first().map(|step| format!(", and runs {} {}", step.kind, delay(step)));
     Text::from("Today it applies to ")
         + Text::strong(format!("{least}{}", count(preview.count, one, many)))
-        + ". It starts for each "
+        + ". It starts "
         + occasions(definition)
         + first
         + "."
