@@ -5,6 +5,7 @@
 mod markdown;
 
 use std::{
+    cmp::Reverse,
     collections::BTreeMap,
     sync::{Arc, OnceLock},
 };
@@ -110,7 +111,7 @@ impl Manual {
         Some(([(CONTENT_TYPE, kind)], file.contents()).into_response())
     }
 
-    /// Returns the sections that contain every word. A match in the heading ranks first, then one of the whole phrase.
+    /// Returns the sections that contain every word, ranked by their heading and by how often they have the phrase.
     fn search(&self, query: &str) -> Vec<Found<'_>> {
         let query = query.to_lowercase();
         let words: Vec<&str> = query.split_whitespace().take(MAX_WORDS).collect();
@@ -119,12 +120,13 @@ impl Manual {
         let mut found = Vec::new();
         for (path, page) in self.pages().iter().filter(|(path, _)| **path != CONTENTS) {
             for section in page.sections.iter().filter(|section| has_all(&section.text)) {
-                let rank = (!has_all(&section.heading.to_lowercase()), !section.text.contains(&phrase));
+                let rank =
+                    (has_all(&section.heading.to_lowercase()), section.text.matches(phrase.as_str()).count());
                 let target = format!("{path}#{}", section.anchor);
                 found.push((rank, Found { target, page: page.title(), heading: &section.heading }));
             }
         }
-        found.sort_by_key(|(rank, _)| *rank);
+        found.sort_by_key(|(rank, _)| Reverse(*rank));
         found.into_iter().take(MAX_RESULTS).map(|(_, found)| found).collect()
     }
 }
