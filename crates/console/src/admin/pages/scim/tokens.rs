@@ -62,17 +62,9 @@ fn row(cx: &Context, token: &ScimToken) -> Row {
     };
     let [used, expires] =
         [token.last_used_at, token.expires_at].map(|time| time.map_or_else(|| "Never".into(), Text::time));
-    Row::new(&token.name)
-        .cell(state)
-        .cell(reach(cx, token))
-        .cell(used)
-        .cell(expires)
-        .cell(Text::time(token.created_at))
-        .action(
-            cx.link("Revoke…", &format!("{LIST}/{}/revoke", path!("{}", token.id)))
-                .dialog()
-                .about(&token.name),
-        )
+    Row::new(&token.name).cell(state).cell(reach(cx, token)).cell(used).cell(expires).action(
+        cx.link("Revoke…", &format!("{LIST}/{}/revoke", path!("{}", token.id))).dialog().about(&token.name),
+    )
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {
@@ -97,8 +89,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
         Column::new("State"),
         Column::secondary("Provisions"),
         Column::secondary("Last used"),
-        Column::secondary("Expires"),
-        Column::tertiary("Created"),
+        Column::tertiary("Expires"),
     ];
     let table = Table::new("SCIM tokens", columns).rows(tokens.iter().map(|token| row(&cx, token)));
     Ok(page.action(create_link(&cx).primary()).with(table.pager(pager)))
