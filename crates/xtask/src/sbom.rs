@@ -16,16 +16,19 @@ pub(crate) fn run() -> Result<()> {
 
 /// Returns the SBOM as JSON.
 pub(crate) fn text() -> Result<String> {
-    Ok(serde_json::to_string_pretty(&bill(&tree()?)?)?)
+    Ok(serde_json::to_string_pretty(&bill(&tree("normal")?)?)?)
 }
 
-/// Returns the packages that the SBOM lists.
+/// Returns the packages that are linked into the server, which macros are not.
 pub(crate) fn names_and_versions() -> Result<BTreeSet<(String, String)>> {
-    tree()?.lines().map(|line| part(line).map(|part| (part.name, part.version))).collect()
+    tree("normal,no-proc-macro")?
+        .lines()
+        .map(|line| part(line).map(|part| (part.name, part.version)))
+        .collect()
 }
 
-fn tree() -> Result<String> {
-    let tree = ["tree", "--locked", "--package", "keyraft", "--edges", "normal"];
+fn tree(edges: &str) -> Result<String> {
+    let tree = ["tree", "--locked", "--package", "keyraft", "--edges", edges];
     let form = ["--prefix", "none", "--format", "{p}\t{l}"];
     output(&mut cargo(tree.into_iter().chain(form)))
 }
