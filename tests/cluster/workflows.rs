@@ -7,7 +7,7 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 use http::Method;
-use keyraft_harness::{Nodes, Setup};
+use keyraft_harness::{Nodes, Realm, Setup};
 use serde_json::{Value, json};
 
 use super::{is_healthy, ran, retry, skipped};
@@ -17,8 +17,14 @@ const USERS: usize = 60;
 const STEPS: usize = 3;
 
 /// Waits for at least that many changes of a group's members, and returns their admin events.
-async fn changes(nodes: &Nodes, place: usize, group: &str, count: usize) -> Result<Vec<Value>> {
-    let path = format!("/admin/realms/staff/admin-events?resourcePath=users/*/groups/{group}*&max=1000");
+async fn changes(
+    nodes: &Nodes,
+    place: usize,
+    realm: &Realm<'_>,
+    group: &str,
+    count: usize,
+) -> Result<Vec<Value>> {
+    let path = realm.path(&format!("/admin-events?resourcePath=users/*/groups/{group}*&max=1000"));
     let (server, began) = (nodes.server(place)?, Instant::now());
     loop {
         let events = retry(async || server.read(&path).await).await?;
@@ -57,15 +63,15 @@ async fn workflow_steps_take_effect_once_when_nodes_are_killed() -> Result<()> {
         let condition = format!("not is-member-of({group}-done)");
         let workflow = json!({"name": group, "schedule": {"after": "1s"}, "if": condition, "steps": steps});
         nodes.server(survivor)?.admin(Method::POST, &realm.path("/workflows"), Some(workflow)).await?;
-        changes(&nodes, survivor, group, 1).await?;
+        changes(&nodes, survivor, &realm, group, 1).await?;
 
         nodes.kill(killed)?;
 
-        changes(&nodes, survivor, &format!("{group}-done"), USERS).await?;
+        changes(&nodes, survivor, &realm, &format!("{group}-done"), USERS).await?;
         nodes.start_again(killed)?;
         nodes.ready(killed).await?;
         nodes.until(survivor, "all are healthy", is_healthy).await?;
-        let events = changes(&nodes, killed, group, 0).await?;
+        let events = changes(&nodes, killed, &realm, group, 0).await?;
         let distinct: HashSet<_> =
             events.iter().map(|event| (&event["operationType"], &event["resourcePath"])).collect();
         assert_eq!((events.len(), distinct.len()), (USERS * STEPS, USERS * STEPS));

@@ -68,6 +68,10 @@ async fn runs_are_denied_to_viewers_and_stop_when_a_step_is_changed_behind_its_a
 
         let changed = view().await;
         let reason = admin.workflow_stop_reason(owner, &changed, id).await.expect("reads");
-        assert_eq!(reason.is_some(), is_stopped, "{uses} {role}");
+        assert_eq!(
+            reason.is_some_and(|reason| reason.contains("has no author")),
+            is_stopped,
+            "{uses} {role}"
+        );
     }
 }
