@@ -100,6 +100,7 @@ async fn invalid_or_oversized_workflow_yaml_is_refused_with_its_cause() -> Resul
         ("enabled: perhaps".to_owned(), "Line 3: $.enabled: expected true or false"),
         ("concurrency: {restart: true}".to_owned(), "unknown field `restart`"),
         ("if: !secret x".to_owned(), "invalid YAML"),
+        ("\u{a0} after: 9d".to_owned(), "no-break space"),
         ("id: a/b".to_owned(), "up to 36 letters"),
         ("---\nname: second".to_owned(), "one YAML document"),
         ("#".repeat(256 << 10), "256 KiB"),

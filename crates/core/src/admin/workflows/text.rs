@@ -74,8 +74,12 @@ fn read(bytes: &[u8], first_line: usize, is_yaml: bool) -> Result<Definition, Un
         value.is_object() || value.as_array().is_some_and(|items| items.iter().any(Value::is_object))
     };
     let mut others = definition.extra.iter().chain(definition.steps.iter().flat_map(|step| &step.extra));
-    if let Some((name, _)) = others.find(|(_, value)| is_nested(value)) {
-        return Err(Unreadable::Mismatch(format!("unknown field `{name}`")));
+    // Text from a web page may be indented with no-break spaces, which would turn `after` into an ignored field.
+    if let Some((name, _)) = others.find(|(name, value)| is_nested(value) || name.contains('\u{a0}')) {
+        return Err(Unreadable::Mismatch(format!(
+            "unknown field `{}`",
+            name.replace('\u{a0}', "<no-break space>")
+        )));
     }
     Ok(definition)
 }
