@@ -8,14 +8,14 @@ use crate::{Db, Error, Flavor, Isolation, Source as _, Sql, source::args};
 /// The number of rows from which reading a whole realm is noticeable.
 const MANY: i64 = 500;
 
-/// The realms with many users, each with the changed tables whose statistics have no room for it.
+/// The realms with many users, each with the changed tables whose statistics are missing or have no room for it.
 const UNKNOWN_REALMS: Sql = Sql::new(
     "keyraft_store::users::statistics::UNKNOWN_REALMS",
-    "SELECT s.tablename::text, r.realm_id \
-       FROM pg_stats s JOIN pg_class c ON c.oid = to_regclass(quote_ident(s.tablename)), \
+    "SELECT t.name, r.realm_id \
+       FROM unnest(string_to_array($2, ' ')) t (name) JOIN pg_class c ON c.oid = to_regclass(t.name) \
+            LEFT JOIN pg_stats s ON s.schemaname = current_schema() AND s.tablename = c.relname AND s.attname = 'realm_id', \
             (SELECT realm_id FROM usr_count GROUP BY realm_id HAVING sum(n) > $1) r \
-      WHERE s.schemaname = current_schema() AND s.attname = 'realm_id' AND s.tablename = ANY (string_to_array($2, ' ')::name[]) \
-        AND pg_stat_get_mod_since_analyze(c.oid) > 0 \
+      WHERE pg_stat_get_mod_since_analyze(c.oid) > 0 \
         AND (c.reltuples < $1 OR r.realm_id <> ALL (s.most_common_vals::text::text[]) \
              AND (SELECT sum(share::float8) FROM unnest(s.most_common_freqs) share) > 0.99999)",
 );

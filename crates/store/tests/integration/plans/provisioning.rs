@@ -112,6 +112,10 @@ async fn realm_that_the_statistics_do_not_know_is_analyzed_once() {
         connection.execute("SET session_replication_role = replica").await.expect("sets");
         connection.execute(AssertSqlSafe(copy)).await.expect("copies");
     }
+    // One table was never analyzed.
+    let forget = "DELETE FROM pg_statistic WHERE starelid = 'consent'::regclass; \
+                  UPDATE pg_class SET reltuples = -1 WHERE relname = 'consent'";
+    connection.execute(forget).await.expect("forgets");
     drop(connection);
     let known = cost(&url, "r").await;
     let db = open(&url).await;
