@@ -87,6 +87,7 @@ async fn measure(options: &Options, peer: &Peer) -> Result<()> {
         check_membership(&mut client).await?;
         print_latencies(&mut client, size, options.lineup.settings(1, options.warm_up)).await?;
     }
+    print_line(&format!("  {} requests were repeated after a 503", client.retries.get()));
     Ok(())
 }
 

@@ -1,6 +1,6 @@
 //! Prepares a realm for SCIM, and sends the requests of a provisioning client.
 
-use std::ops::Range;
+use std::{cell::Cell, ops::Range, rc::Rc, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
 use hyper::Method;
@@ -21,6 +21,9 @@ const CLIENT: &str = "provisioner";
 /// The lifespan of its token, which lasts for the whole run.
 const TOKEN_SECONDS: u32 = 86_400;
 const USERS_PER_IMPORT: u16 = 500;
+/// The number of times that a request is repeated after the status 503, and the pause before each.
+const MAX_RETRIES: u32 = 20;
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 /// One connection of the client.
 pub(super) struct Client {
@@ -28,6 +31,8 @@ pub(super) struct Client {
     base: String,
     import: Url,
     authorization: String,
+    /// The number of repeated requests on all connections.
+    pub(super) retries: Rc<Cell<u32>>,
 }
 
 pub(super) fn external_id(number: u64) -> String {
@@ -55,13 +60,13 @@ impl Client {
         let tokens = http.post(&url, HttpRequest::form(&form)).await?.ok()?.json()?;
         let authorization = format!("Bearer {}", tokens["access_token"].as_str().context("no access token")?);
         let import = Url::parse(&format!("{}/admin/realms/{realm}/partialImport", peer.url))?;
-        Ok(Self { http, base, import, authorization })
+        Ok(Self { http, base, import, authorization, retries: Rc::default() })
     }
 
     pub(super) fn with_own_connection(&self) -> Self {
         let (base, import, authorization) =
             (self.base.clone(), self.import.clone(), self.authorization.clone());
-        Self { http: Http::default(), base, import, authorization }
+        Self { http: Http::default(), base, import, authorization, retries: Rc::clone(&self.retries) }
     }
 
     pub(super) async fn create_user(&mut self, number: u64) -> Result<()> {
@@ -120,8 +125,18 @@ impl Client {
     async fn send(&mut self, method: Method, path: &str, body: Option<Value>) -> Result<HttpResponse> {
         let url = Url::parse(&format!("{}/{path}", self.base))?;
         let body = body.map(|body| ("application/scim+json", body.to_string()));
-        let request = HttpRequest { body, ..HttpRequest::plain() }.authorized(&self.authorization);
-        self.http.send(method, &url, request).await?.ok().with_context(|| path.to_owned())
+        let mut retries = 0;
+        loop {
+            let request =
+                HttpRequest { body: body.clone(), ..HttpRequest::plain() }.authorized(&self.authorization);
+            let response = self.http.send(method.clone(), &url, request).await?;
+            if response.status != 503 || retries == MAX_RETRIES {
+                self.retries.set(self.retries.get() + retries);
+                return response.ok().with_context(|| path.to_owned());
+            }
+            retries += 1;
+            tokio::time::sleep(RETRY_PAUSE).await;
+        }
     }
 }
 
