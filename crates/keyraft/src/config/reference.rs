@@ -69,7 +69,7 @@ fn row(field: &Field) -> String {
 pub(crate) fn show(loaded: &Loaded) -> String {
     let config = &loaded.config;
     let values = &loaded.values;
-    let sections: [Vec<EffectiveSetting>; 23] = [
+    let sections: [Vec<EffectiveSetting>; 24] = [
         config.general.show(values),
         config.hostname.show(values),
         config.http.show(values),
