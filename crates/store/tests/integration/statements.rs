@@ -108,6 +108,10 @@ async fn every_statement_prepares_and_runs_on_postgres() {
         if !sql.name.contains("users::INSERT") || sql.name.contains("INSERT_ATTRIBUTE") {
             (&mut *transaction).execute(parent).await.expect("the parent row is inserted");
         }
+        if sql.text.contains("INTO scim_token") {
+            let parent = "INSERT INTO realm (id, name, doc, ver) VALUES ('x', 'x', '', 1)";
+            (&mut *transaction).execute(parent).await.expect("the realm is inserted");
+        }
         if sql.text.contains("INTO broker_session_token") {
             let parent = "INSERT INTO broker_session VALUES ('x', 'x', 'x', 'x', '', '', '', 1)";
             (&mut *transaction).execute(parent).await.expect("the session is inserted");
