@@ -9,7 +9,7 @@ const SMALL: &str = "realm doomed_realm client client_role client_uses_scope cli
     cluster_epoch cluster_boot flush_position realm_migration";
 
 /// Conditions that select one row, or the rows of one user or session or of a fixed number of them.
-const KEYS: [&str; 11] = [
+const KEYS: [&str; 13] = [
     "id = $",
     "usr_id = $",
     "usr_id IN ($",
@@ -19,6 +19,8 @@ const KEYS: [&str; 11] = [
     "service_client_id = $",
     "org_id = $2 AND email = $",
     "prefix = $",
+    "target_id = $2 AND subject = $",
+    "target_id = $2 AND remote_id = $",
     "server_state WHERE name = $",
     "WHERE name = $1 AND ver = $",
 ];
