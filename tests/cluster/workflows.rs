@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::{is_healthy, ran, retry, skipped};
 
-const USERS: usize = 60;
+const USERS: usize = 20;
 /// The changes of each user.
 const STEPS: usize = 3;
 

@@ -6,10 +6,10 @@ use keyraft_store::{migrate, statements};
 /// including any new one, counts as large.
 const SMALL: &str = "realm doomed_realm client client_role client_uses_scope client_scope scope_role realm_scope role \
     role_composite grp grp_role flow authenticator_config required_action component org org_domain usr_count data_key \
-    cluster_epoch cluster_boot flush_position realm_migration";
+    cluster_epoch cluster_boot flush_position workflow realm_migration";
 
 /// Conditions that select one row, or the rows of one user or session or of a fixed number of them.
-const KEYS: [&str; 13] = [
+const KEYS: [&str; 14] = [
     "id = $",
     "usr_id = $",
     "usr_id IN ($",
@@ -19,6 +19,7 @@ const KEYS: [&str; 13] = [
     "service_client_id = $",
     "org_id = $2 AND email = $",
     "prefix = $",
+    "resource_id = $",
     "target_id = $2 AND subject = $",
     "target_id = $2 AND remote_id = $",
     "server_state WHERE name = $",
@@ -26,7 +27,7 @@ const KEYS: [&str; 13] = [
 ];
 
 /// Statements on large tables that have neither a key nor a limit, each with the reason why it may stay.
-const ALLOWED: [(&str, &str); 27] = [
+const ALLOWED: [(&str, &str); 29] = [
     ("branding_images::LIST", "a realm has at most 200 images, and their data is not read"),
     ("branding_images::NOT_USED_SINCE", "an hourly job reads at most 200 ids for each realm"),
     ("groups::COUNT_MEMBERS", COUNT),
@@ -38,6 +39,8 @@ const ALLOWED: [(&str, &str); 27] = [
     ("migrated_revocations::COUNT", COUNT),
     ("resource_servers::CLIENTS", "at most one row for each client"),
     ("rows::BROKERED", "reads 250 sessions by their users and ids"),
+    ("runs::COUNT", "returns one row for each step of a workflow"),
+    ("events::DELETE_UNWATCHED", "the runner's backlog, once, when a realm's last workflow is deleted"),
     ("rows::USERS", "reads 250 users by their primary keys"),
     ("organizations::COUNT_MEMBERS", COUNT),
     ("realm_journal::DELETE", "a realm's journal has at most 1,024 rows"),
