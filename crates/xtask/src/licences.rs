@@ -16,6 +16,9 @@ use crate::{
     sbom,
 };
 
+/// The folder of texts that packages were published without, with a subfolder for each.
+const SUPPLIED: &str = "packaging/licenses";
+
 const HEADING: &str =
     "Keyraft contains the Rust standard library (Apache-2.0), htmx (0BSD) and the packages below, unchanged.
 Their source code is available from the Rust package registry and from their repositories.
@@ -48,6 +51,10 @@ pub(crate) fn text() -> Result<String> {
     for package in &mut packages {
         let folder = package.manifest_path.with_file_name("");
         read_texts(&folder, false, &mut package.texts)?;
+        let supplied = root().join(SUPPLIED).join(&package.name);
+        if supplied.exists() {
+            read_texts(&supplied, true, &mut package.texts)?;
+        }
         if package.name == "libsodium-sys-stable" {
             let member = ["-xzOf", "LATEST.tar.gz", "libsodium-stable/LICENSE"];
             package.texts.push(output(Command::new("tar").args(member).current_dir(&folder))?);
@@ -77,7 +84,9 @@ fn render(packages: &[Package], apache: &str) -> Result<String> {
         let Package { name, version, license, repository, .. } = package;
         let [license, repository] = [license, repository].map(|text| text.as_deref().unwrap_or_default());
         let texts = texts_of(package, packages, apache);
-        for text in texts.with_context(|| format!("found no text for the licence of {name} ({license})"))? {
+        for text in texts.with_context(|| {
+            format!("found no text for the licence of {name} ({license}); add it to {SUPPLIED}")
+        })? {
             holders
                 .entry(text.trim_end())
                 .or_default()
