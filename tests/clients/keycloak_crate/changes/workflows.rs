@@ -30,7 +30,9 @@ pub(super) async fn all(admin: &KeycloakAdmin, it: &Entities, realm: &Realm<'_>)
     let steps =
         json!([{ "uses": "disable-user", "after": "30d" }, { "uses": "delete-user", "after": "60d" }]);
     let named = |name: &str| json!({ "name": name, "steps": steps });
+    let _ = admin.realm_workflows_get(r, None, None, None, None).await;
     let workflow = id(&admin.realm_workflows_post(r, body(named("trial"))?).await?)?;
+    let _ = admin.realm_workflows_get(r, None, None, None, None).await;
     admin.realm_workflows_with_id_put(r, &workflow, body(named("probation"))?).await?;
     steps_become(&[]).await?;
 
