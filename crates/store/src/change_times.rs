@@ -1,4 +1,4 @@
-//! Stores when a provisioning client last changed a user or a group.
+//! Stores when a group was created, and when a provisioning client last changed a user or a group.
 //!
 //! The times are in no cache and no export, and their rows are deleted with the user or group.
 
@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use keyraft_model::{Group, GroupId, RealmId, UnixMs, User, filter::Times};
 
 use crate::{
-    Db, Error, Sql,
+    Db, Error, Sql, Tx, bulk, clock,
     source::{Row, args},
     sql::statements,
     users::holdings::{keys, with_keys},
@@ -18,11 +18,12 @@ statements! {
     FIND_OF_GROUPS = concat!(
         "SELECT created_ms, modified_ms, grp_id FROM grp_time WHERE realm_id = $1 AND grp_id IN (", keys!(), ")"
     );
+    INSERT_GROUP = "INSERT INTO grp_time (realm_id, grp_id, created_ms, modified_ms) VALUES ($1, $2, $3, $4)";
     MARK_USER = "INSERT INTO usr_time (realm_id, usr_id, modified_ms) \
                  SELECT realm_id, id, CAST($3 AS BIGINT) FROM usr WHERE realm_id = $1 AND id = $2 \
                  ON CONFLICT (realm_id, usr_id) DO UPDATE SET modified_ms = excluded.modified_ms";
     MARK_GROUP = "INSERT INTO grp_time (realm_id, grp_id, created_ms, modified_ms) \
-                  SELECT realm_id, id, CAST($3 AS BIGINT), CAST($4 AS BIGINT) FROM grp WHERE realm_id = $1 AND id = $2 \
+                  SELECT realm_id, id, 0, CAST($3 AS BIGINT) FROM grp WHERE realm_id = $1 AND id = $2 \
                   ON CONFLICT (realm_id, grp_id) DO UPDATE SET modified_ms = excluded.modified_ms \
                   RETURNING created_ms, modified_ms";
 }
@@ -62,7 +63,14 @@ pub async fn mark_user(db: &Db, realm: &RealmId, user: &User, now: UnixMs) -> Re
     Ok(of_user(user, Some(now.0)))
 }
 
-/// Records the creation or a change of a group that still exists, and returns its times.
+/// Records the creation of groups.
+pub(crate) async fn insert_groups(tx: &Tx, realm: &RealmId, groups: &[Group]) -> Result<(), Error> {
+    let now = clock::now_ms();
+    let rows = groups.iter().map(|group| args![realm.as_str(), group.id.as_str(), now, now]).collect();
+    bulk::insert(tx, INSERT_GROUP, rows).await
+}
+
+/// Records a change of a group that still exists, and returns its times. One from an earlier release has no creation time.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
@@ -70,11 +78,9 @@ pub async fn mark_group(
     db: &Db,
     realm: &RealmId,
     id: &GroupId,
-    is_new: bool,
     now: UnixMs,
 ) -> Result<Times, Error> {
-    let created = if is_new { now.0 } else { 0 };
-    let rows = db.rows_autocommit(MARK_GROUP, args![realm.as_str(), id.as_str(), created, now.0]).await?;
+    let rows = db.rows_autocommit(MARK_GROUP, args![realm.as_str(), id.as_str(), now.0]).await?;
     rows.first().map_or(Ok(Times::default()), |row| of_group(MARK_GROUP, row))
 }
 

@@ -5,7 +5,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 /// Returns the time in Unix milliseconds; 0 before 1970.
 #[expect(
     clippy::disallowed_methods,
-    reason = "used only for the store's leases, retries and row versions; no domain logic depends on it"
+    reason = "used only for the store's leases, retries, row versions and timestamps; no domain logic depends on it"
 )]
 pub(crate) fn now_ms() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();

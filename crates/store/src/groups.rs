@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use keyraft_model::{Group, GroupId, RealmId, RoleId, User};
 
 use crate::{
-    Error, Source, Tx, Versioned, bulk,
+    Error, Source, Tx, Versioned, bulk, change_times,
     dependents::Rows,
     doc, role_lists,
     role_lists::RolesOf,
@@ -78,6 +78,7 @@ pub(crate) async fn insert_all(tx: &Tx, realm: &RealmId, groups: &[Group]) -> Re
         lists.push((RolesOf::Group(&group.id), group.roles.as_slice()));
     }
     bulk::insert(tx, INSERT, rows).await?;
+    change_times::insert_groups(tx, realm, groups).await?;
     role_lists::add_all(tx, realm, lists).await?;
     Ok(ver)
 }

@@ -59,7 +59,7 @@ impl Administration<'_> {
         Ok(change_times::mark_user(&self.store, &realm.id, &record.user, now).await?)
     }
 
-    /// Records that the caller has created or changed a group, and returns its times.
+    /// Records that the caller has changed a group, and returns its times.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::Unavailable`].
@@ -68,12 +68,9 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         group: &Group,
-        is_new: bool,
     ) -> Result<Times, Error> {
-        // A new group may not be in `realm` yet, so its parent decides.
-        let subject = if is_new { group.parent.as_ref() } else { Some(&group.id) };
-        super::groups::Tree::of(realm, subject).require(actor, realm, subject)?;
+        actor.require(realm, Permission::ManageUsers, Resource::Group(&group.id))?;
         let now = self.sessions.view().await?.now();
-        Ok(change_times::mark_group(&self.store, &realm.id, &group.id, is_new, now).await?)
+        Ok(change_times::mark_group(&self.store, &realm.id, &group.id, now).await?)
     }
 }

@@ -83,7 +83,7 @@ impl<'a> Tree<'a> {
         if actor.is_provisioner() { Self::Realm } else { self }
     }
 
-    pub(super) fn require(
+    fn require(
         self,
         actor: &Actor,
         realm: &RealmView,

@@ -72,7 +72,10 @@ pub(super) async fn create(cx: &Context) -> Result<Value, Error> {
         Box::pin(admin.delete_group(&cx.actor, &cx.realm, &group)).await?;
         return Err(error.into());
     }
-    respond(cx, &group, admin.mark_group_modified(&cx.actor, &cx.realm, &group, true).await?).await
+    // A fine-grained permission may allow creating a group without viewing it.
+    let shown = if cx.may_view_group(&group) { vec![&group] } else { Vec::new() };
+    let mut times = admin.group_times(&cx.actor, &cx.realm, &shown).await?;
+    respond(cx, &group, times.pop().unwrap_or_default()).await
 }
 
 /// PUT and PATCH.
@@ -96,7 +99,7 @@ pub(super) async fn update(cx: &Context, id: &str) -> Result<Value, Error> {
     // An input without a name is refused.
     let edit = |stored: &Group| edited(stored, &changes).map(|new| input_of(&new)).unwrap_or_default();
     admin.edit_group(&cx.actor, &cx.realm, group, &edit, &memberships).await?;
-    respond(cx, &updated, admin.mark_group_modified(&cx.actor, &cx.realm, group, false).await?).await
+    respond(cx, &updated, admin.mark_group_modified(&cx.actor, &cx.realm, group).await?).await
 }
 
 pub(super) async fn delete(cx: &Context, id: &str) -> Result<(), Error> {

@@ -112,6 +112,10 @@ async fn every_statement_prepares_and_runs_on_postgres() {
             let parent = "INSERT INTO realm (id, name, doc, ver) VALUES ('x', 'x', '', 1)";
             (&mut *transaction).execute(parent).await.expect("the realm is inserted");
         }
+        if sql.text.contains("INTO grp_time") {
+            let parent = "INSERT INTO grp VALUES ('x', 'x', '', 'x', '', 1)";
+            (&mut *transaction).execute(parent).await.expect("the group is inserted");
+        }
         if sql.text.contains("INTO broker_session_token") {
             let parent = "INSERT INTO broker_session VALUES ('x', 'x', 'x', 'x', '', '', '', 1)";
             (&mut *transaction).execute(parent).await.expect("the session is inserted");

@@ -57,8 +57,7 @@ async fn filter_operations_deny_unprivileged_actors() {
         read user_times(realm, &[&alice.user]);
         read group_times(realm, &[group]);
         write mark_user_modified(realm, &alice);
-        write mark_group_modified(realm, group, false);
-        write mark_group_modified(realm, group, true);
+        write mark_group_modified(realm, group);
     }
 }
 

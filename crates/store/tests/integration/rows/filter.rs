@@ -203,16 +203,17 @@ async fn group_is_found_by_its_members_and_has_times_until_it_is_deleted() {
             let found = groups_with_member(db, realm, &TextTest::StartsWith(prefix.into())).await;
             assert_eq!(found.expect("searches").len(), count);
         }
-        let mark = async |is_new: bool, now: i64| {
+        let mark = async |now: i64| {
             let times =
-                change_times::mark_group(db, realm, &group.id, is_new, UnixMs(now)).await.expect("marks");
+                change_times::mark_group(db, realm, &group.id, UnixMs(now)).await.expect("marks");
             assert_eq!(change_times::of_groups(db, realm, &[group]).await.expect("reads"), [times]);
             (times.created, times.modified)
         };
 
-        assert_eq!(mark(true, 1).await, (Some(1), Some(1)));
-        assert_eq!(mark(false, 2).await, (Some(1), Some(2)));
+        let new = change_times::of_groups(db, realm, &[group]).await.expect("reads")[0];
+        assert!(new.created.is_some() && new.created == new.modified);
+        assert_eq!(mark(2).await, (new.created, Some(2)));
         db.write(async |tx| groups::delete(&tx, realm, &group.id).await).await.expect("deletes");
-        assert_eq!(mark(false, 3).await, (None, None));
+        assert_eq!(mark(3).await, (None, None));
     }
 }
