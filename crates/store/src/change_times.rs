@@ -74,12 +74,7 @@ pub(crate) async fn insert_groups(tx: &Tx, realm: &RealmId, groups: &[Group]) ->
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn mark_group(
-    db: &Db,
-    realm: &RealmId,
-    id: &GroupId,
-    now: UnixMs,
-) -> Result<Times, Error> {
+pub async fn mark_group(db: &Db, realm: &RealmId, id: &GroupId, now: UnixMs) -> Result<Times, Error> {
     let rows = db.rows_autocommit(MARK_GROUP, args![realm.as_str(), id.as_str(), now.0]).await?;
     rows.first().map_or(Ok(Times::default()), |row| of_group(MARK_GROUP, row))
 }

@@ -83,12 +83,7 @@ impl<'a> Tree<'a> {
         if actor.is_provisioner() { Self::Realm } else { self }
     }
 
-    fn require(
-        self,
-        actor: &Actor,
-        realm: &RealmView,
-        group: Option<&GroupId>,
-    ) -> Result<(), Error> {
+    fn require(self, actor: &Actor, realm: &RealmView, group: Option<&GroupId>) -> Result<(), Error> {
         match self.for_permissions(actor) {
             Self::Realm => actor.require(
                 realm,

@@ -6,7 +6,7 @@ use keyraft_store::{migrate, statements};
 /// including any new one, counts as large.
 const SMALL: &str = "realm doomed_realm client client_role client_uses_scope client_scope scope_role realm_scope role \
     role_composite grp grp_role flow authenticator_config required_action component org org_domain usr_count data_key \
-    cluster_epoch cluster_boot flush_position workflow realm_migration";
+    cluster_epoch cluster_boot flush_position grp_time scim_token workflow realm_migration";
 
 /// Conditions that select one row, or the rows of one user or session or of a fixed number of them.
 const KEYS: [&str; 14] = [
@@ -27,7 +27,8 @@ const KEYS: [&str; 14] = [
 ];
 
 /// Statements on large tables that have neither a key nor a limit, each with the reason why it may stay.
-const ALLOWED: [(&str, &str); 29] = [
+const ALLOWED: [(&str, &str); 30] = [
+    ("filter::SCAN_MEMBERSHIPS", "at most one row for each group"),
     ("branding_images::LIST", "a realm has at most 200 images, and their data is not read"),
     ("branding_images::NOT_USED_SINCE", "an hourly job reads at most 200 ids for each realm"),
     ("groups::COUNT_MEMBERS", COUNT),
@@ -83,7 +84,10 @@ fn is_bounded(text: &str, large: &[String]) -> bool {
 #[test]
 fn every_statement_on_a_large_table_has_a_key_or_a_limit() {
     let large = large_tables();
-    let unbounded = statements().into_iter().filter(|sql| !is_bounded(sql.text, &large));
+    // The totals of a filter's samples are allowed like the other counts.
+    let is_total = |name: &str| name.contains("::filter::") && name.ends_with("_COUNT");
+    let unbounded =
+        statements().into_iter().filter(|sql| !is_bounded(sql.text, &large) && !is_total(sql.name));
     let mut found: Vec<_> = unbounded
         .map(|sql| {
             let path: Vec<_> = sql.name.split("::").collect();
@@ -113,8 +117,11 @@ fn bounds_check_rejects_statements_over_all_rows_of_an_owner() {
 fn deletes_cascade_only_from_one_user_or_to_one_row() {
     // Each of these foreign keys is also its table's primary key.
     let keys = [
+        "grp_time_grp FOREIGN KEY (realm_id, grp_id)",
         "authz_server_client FOREIGN KEY (realm_id, id)",
         "REFERENCES broker_session (realm_id, usr_id, sid, alias)",
+        // The exception: a realm has a limited number of tokens.
+        "scim_token_realm FOREIGN KEY (realm_id)",
     ];
     let is_one_row = |line: &str| keys.iter().any(|key| line.contains(key));
     for step in migrate::steps() {

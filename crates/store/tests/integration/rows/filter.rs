@@ -204,8 +204,7 @@ async fn group_is_found_by_its_members_and_has_times_until_it_is_deleted() {
             assert_eq!(found.expect("searches").len(), count);
         }
         let mark = async |now: i64| {
-            let times =
-                change_times::mark_group(db, realm, &group.id, UnixMs(now)).await.expect("marks");
+            let times = change_times::mark_group(db, realm, &group.id, UnixMs(now)).await.expect("marks");
             assert_eq!(change_times::of_groups(db, realm, &[group]).await.expect("reads"), [times]);
             (times.created, times.modified)
         };
