@@ -27,7 +27,8 @@ const KEYS: [&str; 14] = [
 ];
 
 /// Statements on large tables that have neither a key nor a limit, each with the reason why it may stay.
-const ALLOWED: [(&str, &str); 30] = [
+const ALLOWED: [(&str, &str); 31] = [
+    ("workflows::BUSY_REALMS", "returns realms"),
     ("filter::SCAN_MEMBERSHIPS", "at most one row for each group"),
     ("branding_images::LIST", "a realm has at most 200 images, and their data is not read"),
     ("branding_images::NOT_USED_SINCE", "an hourly job reads at most 200 ids for each realm"),
