@@ -13,10 +13,12 @@ use self::cases::Case;
 use super::{read, write};
 
 /// The fields whose values are random or the current time.
-const VOLATILE: [&str; 14] = [
+const VOLATILE: [&str; 16] = [
     "previousSecretExpires",
     "rpt",
+    "createdAt",
     "createdTimestamp",
+    "expiresAt",
     "createdDate",
     "timestamp",
     "token",
