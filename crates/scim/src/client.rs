@@ -22,7 +22,7 @@ pub struct ScimClient;
 
 impl Protocol for ScimClient {
     fn user(&self, realm: &RealmView, user: &User) -> Document {
-        let mut body = Mapping::of_users(realm).render_user(user);
+        let mut body = Mapping::of_users(realm).without_custom_schemas().render_user(user);
         // These have a meaning only in the system that provisioned the realm.
         body.retain(|name, _| !matches!(name.as_str(), "roles" | "entitlements" | "emails"));
         if let Some(Value::Object(enterprise)) = body.get_mut(urn::ENTERPRISE_USER) {

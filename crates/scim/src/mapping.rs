@@ -201,6 +201,12 @@ impl Mapping {
         mapping
     }
 
+    /// Leaves out the custom schemas, because an application may refuse a user with a schema that it does not know.
+    pub(crate) fn without_custom_schemas(mut self) -> Self {
+        self.fields.retain(|field| field.is_core() || field.schema == urn::ENTERPRISE_USER);
+        self
+    }
+
     /// Stores a standard text attribute in `attribute`, unless it is mapped already.
     fn bind(&mut self, path: &str, attribute: &str) {
         let is_free = |field: &Field| field.kind == Kind::Text && field.attribute.starts_with(SCIM_PREFIX);
@@ -274,5 +280,19 @@ impl Mapping {
             }
         }
         schemas
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn applications_get_only_the_standard_schemas() {
+        let mut mapping = Mapping::new(urn::USER);
+        let extensions = [urn::ENTERPRISE_USER, "urn:example:site:1.0:User"];
+        mapping.fields.extend(extensions.map(|schema| Field::new(schema, "division", Kind::Text)));
+
+        assert_eq!(mapping.without_custom_schemas().schemas(), [urn::USER, urn::ENTERPRISE_USER]);
     }
 }
