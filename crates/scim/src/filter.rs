@@ -63,7 +63,7 @@ impl Selector {
 
 fn equality(filter: &Filter<Term>) -> Option<(&str, &str)> {
     match filter {
-        Filter::Is(Term { path, test: TextTest::Compare(Comparison::Eq, value) }) => Some((path, value)),
+        Filter::Is(Term { path, test }) => Some((path, test.as_equal()?)),
         _ => None,
     }
 }

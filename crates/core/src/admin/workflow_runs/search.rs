@@ -15,7 +15,7 @@ use keyraft_store::{
 };
 
 use super::{first_run, lockout, require_workflow_admin, resolved::Resolved};
-use crate::{Core, Error, RealmView, UserRecord, admin::Administration, identity::actor::Actor};
+use crate::{Core, Error, RealmView, admin::Administration, identity::actor::Actor};
 
 /// The most users or clients that a preview examines.
 const MAX_EXAMINED: usize = 10_000;
@@ -105,11 +105,7 @@ async fn eligible(
     }
     if workflow.condition.is_some() {
         let users: Vec<_> = kept.iter().filter_map(|candidate| candidate.user.clone()).collect();
-        let roles = holdings::roles(&core.store, &realm.id, &users).await?;
-        let groups = holdings::groups(&core.store, &realm.id, &users).await?;
-        let parts = users.into_iter().zip(roles).zip(groups);
-        let mut records =
-            parts.map(|((user, roles), groups)| UserRecord { user, roles, groups, ..UserRecord::default() });
+        let mut records = holdings::records(&core.store, &realm.id, users).await?.into_iter();
         kept.retain(|_| resolved.admits(records.next().as_ref()));
     }
     Ok(kept)
