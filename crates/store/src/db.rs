@@ -297,8 +297,8 @@ impl Db {
 
     /// Reads with `text` in place of the statement's own.
     ///
-    /// Retries a read once on another connection if its connection is lost, and as often as a transaction if the
-    /// database aborts it.
+    /// Retries a read once on another connection if its connection is lost, and runs it up to 8 times if
+    /// the database aborts it.
     pub(crate) fn rows_of_text(
         &self,
         sql: Sql,

@@ -38,7 +38,10 @@ const BEGIN_LITE: &str = "BEGIN IMMEDIATE";
 const COMMIT: &str = "COMMIT";
 /// The maximum number of runs of work that the database aborts.
 pub(crate) const MAX_RUNS: u32 = 8;
-const MAX_TIME: Duration = Duration::from_secs(10);
+/// PostgreSQL tracks reads by index page, so in a small table most concurrent transactions conflict, even if they write
+/// different rows. A short one therefore gets more runs after a conflict.
+const SHORT: Limits = Limits { time: Duration::from_secs(10), runs_after_conflict: 24 };
+const LONG: Limits = Limits { time: Duration::MAX, runs_after_conflict: MAX_RUNS };
 /// The time allowed for finding out the outcome of a COMMIT.
 const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -49,6 +52,13 @@ pub enum Isolation {
     Serializable,
     /// Sees concurrent commits, and is not retried because of them.
     ReadCommitted,
+}
+
+/// The limits on retrying a transaction.
+#[derive(Clone, Copy)]
+struct Limits {
+    time: Duration,
+    runs_after_conflict: u32,
 }
 
 enum Conn {
@@ -63,6 +73,7 @@ struct Shared {
     change_set: StdMutex<ChangeSet>,
     sealer: Arc<dyn Sealer>,
     watch: Watch,
+    counter_bucket: u8,
 }
 
 /// An open transaction. Clones share it; once it has ended, every statement fails.
@@ -71,7 +82,7 @@ pub struct Tx(ErasedArc<Shared>);
 
 enum End {
     Done(Outcome),
-    Retry(Failed),
+    Retry(Failure, Failed),
     /// The response to COMMIT was lost.
     InDoubt(Doubt),
 }
@@ -93,8 +104,8 @@ impl Doubt {
 impl Db {
     /// Runs `body` in a transaction and commits what it did if it returns `Ok`; rolls back otherwise.
     ///
-    /// `body` is retried from its start (at most 8 runs in 10 s) when the database requires it, so it must have no
-    /// effect except through its [`Tx`].
+    /// `body` is retried from its start for up to 10 s when the database requires it, so it must have no effect except
+    /// through its [`Tx`]. It runs at most 24 times after conflicts, and 8 times after other failures.
     ///
     /// # Errors
     /// The error of `body`; [`Error::Unavailable`], [`Error::OutcomeUnknown`].
@@ -105,10 +116,10 @@ impl Db {
         T: Send + 'static,
         E: From<Error> + Send + 'static,
     {
-        restore(self.write_boxed(MAX_TIME, Isolation::Serializable, &|tx| erase(body(tx))).await)
+        restore(self.write_boxed(SHORT, Isolation::Serializable, &|tx| erase(body(tx))).await)
     }
 
-    /// Like [`Db::write`], for long work such as an import: the number of runs is the same, but there is no time limit.
+    /// Like [`Db::write`], for long work such as an import: it runs at most 8 times, without a time limit.
     ///
     /// A busy server always has concurrent writes, so work that only inserts rows unknown to others should use
     /// [`Isolation::ReadCommitted`].
@@ -122,19 +133,19 @@ impl Db {
         T: Send + 'static,
         E: From<Error> + Send + 'static,
     {
-        restore(self.write_boxed(Duration::MAX, isolation, &|tx| erase(body(tx))).await)
+        restore(self.write_boxed(LONG, isolation, &|tx| erase(body(tx))).await)
     }
 
     fn write_boxed<'a>(
         &'a self,
-        time: Duration,
+        limits: Limits,
         isolation: Isolation,
         body: &'a Body<'_>,
     ) -> BoxFuture<'a, Outcome> {
-        traced("write transaction", self.flavor(), Box::pin(self.write_within(time, isolation, body)))
+        traced("write transaction", self.flavor(), Box::pin(self.write_within(limits, isolation, body)))
     }
 
-    async fn write_within(&self, time: Duration, isolation: Isolation, body: &Body<'_>) -> Outcome {
+    async fn write_within(&self, limits: Limits, isolation: Isolation, body: &Body<'_>) -> Outcome {
         let started = Instant::now();
         let mut doubt = None;
         let mut run = 0;
@@ -144,6 +155,7 @@ impl Db {
                 Ok(()) => self.run_once(body, isolation, doubt.as_ref().and_then(Doubt::mark)).await,
                 Err(error) => End::Done(Err(error.into())),
             };
+            let mut max_runs = MAX_RUNS;
             let error = match (end, doubt.take()) {
                 (End::Done(Ok(value)), _) => return Ok(value),
                 (End::Done(Err(error)), None) => return Err(error),
@@ -160,12 +172,15 @@ impl Db {
                 },
                 // At most one of the two runs was committed.
                 (End::InDoubt(_), Some(_)) => return Err(Error::OutcomeUnknown.into()),
-                (End::Retry(error), earlier) => {
+                (End::Retry(failure, error), earlier) => {
+                    if failure == Failure::Retry {
+                        max_runs = limits.runs_after_conflict;
+                    }
                     doubt = earlier;
                     error
                 }
             };
-            if run >= MAX_RUNS || started.elapsed() >= time {
+            if run >= max_runs || started.elapsed() >= limits.time {
                 return Err(if doubt.is_some() { Error::OutcomeUnknown.into() } else { error });
             }
             tokio::time::sleep(backoff(run)).await;
@@ -217,7 +232,7 @@ impl Db {
     async fn run_once(&self, body: &Body<'_>, isolation: Isolation, mark: Option<String>) -> End {
         let tx = match self.begin(Some(isolation)).await {
             Ok(tx) => tx,
-            Err((failure, error)) if failure.may_retry() => return End::Retry(error.into()),
+            Err((failure, error)) if failure.may_retry() => return End::Retry(failure, error.into()),
             Err((_, error)) => return End::Done(Err(error.into())),
         };
         let end = self.run_in(&tx, body, mark).await;
@@ -250,7 +265,7 @@ impl Db {
                 tx.watch().committed();
                 End::Done(Ok(value))
             }
-            Err((Failure::Retry, error)) => End::Retry(error.into()),
+            Err((Failure::Retry, error)) => End::Retry(Failure::Retry, error.into()),
             Err((failure, _)) if failure.may_have_committed() => {
                 End::InDoubt(Doubt { since_ms: clock::now_ms(), value, changes })
             }
@@ -312,6 +327,7 @@ impl Db {
             change_set: StdMutex::new(ChangeSet::default()),
             sealer: self.shared_sealer(),
             watch: Watch::new(self.watcher()),
+            counter_bucket: rand::random_range(0..=u8::MAX),
         })))
     }
 }
@@ -325,6 +341,12 @@ impl Tx {
     /// Returns the state of its events for workflows.
     pub(crate) fn watch(&self) -> &Watch {
         &self.0.watch
+    }
+
+    /// Returns which row it updates of a counter that is the sum of up to 256 rows. The row is random, so that concurrent
+    /// transactions rarely conflict, and the same throughout, so that two cannot deadlock.
+    pub(crate) fn counter_bucket(&self) -> i64 {
+        self.0.counter_bucket.into()
     }
 
     /// Runs a statement and returns how many rows it changed.
@@ -422,7 +444,10 @@ impl Tx {
 
     async fn abort(&self, error: Failed) -> End {
         self.roll_back().await;
-        if self.failure().is_some_and(Failure::may_retry) { End::Retry(error) } else { End::Done(Err(error)) }
+        match self.failure() {
+            Some(failure) if failure.may_retry() => End::Retry(failure, error),
+            _ => End::Done(Err(error)),
+        }
     }
 
     async fn roll_back(&self) {

@@ -207,7 +207,7 @@ pub async fn insert(tx: &Tx, realm: &RealmId, user: &User, unique_email: bool) -
     }
     if let Some(names) = Names::of(&user) {
         name_changes::record(tx, realm, [names]).await?;
-        count_up(tx, realm, &user.id, 1).await?;
+        count_up(tx, realm, 1).await?;
     }
     tx.changed(Kind::User, realm.as_str(), user.id.as_str(), Some(ver));
     tx.provision(realm, &user.id);
@@ -258,7 +258,7 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error
     let Some(row) = tx.row(DELETE, args![realm.as_str(), id.as_str()]).await? else { return Ok(false) };
     if let Some(names) = Names::of_row(DELETE, &row)? {
         name_changes::record(tx, realm, [names]).await?;
-        count_up(tx, realm, id, -1).await?;
+        count_up(tx, realm, -1).await?;
     }
     crate::sessions::sign_ins::delete(tx, realm, id).await?;
     crate::revisions::delete_of_user(tx, realm, id).await?;
@@ -386,11 +386,10 @@ pub fn external_only(mut query: UserQuery) -> UserQuery {
     query
 }
 
-/// Adjusts a realm's user count, which is spread over 16 rows so that writers rarely conflict.
-async fn count_up(tx: &Tx, realm: &RealmId, id: &UserId, delta: i64) -> Result<(), Error> {
-    tx.exec(COUNT_UP, args![realm.as_str(), bucket(id), delta]).await.map(|_| ())
-}
-
-fn bucket(id: &UserId) -> i64 {
-    id.as_str().bytes().fold(0, |sum, byte| (sum * 31 + i64::from(byte)) % 16)
+/// Adjusts a realm's user count.
+async fn count_up(tx: &Tx, realm: &RealmId, delta: i64) -> Result<(), Error> {
+    if delta != 0 {
+        tx.exec(COUNT_UP, args![realm.as_str(), tx.counter_bucket(), delta]).await?;
+    }
+    Ok(())
 }

@@ -1,11 +1,9 @@
 //! Inserts many users at once, each with all their rows.
 
-use std::collections::BTreeMap;
-
 use keyraft_model::{Consent, Credential, GroupId, RealmId, RoleId, User, workflow::EventKind};
 
 use super::{
-    COUNT_UP, INSERT, INSERT_ATTRIBUTE, JOIN_GROUP, Names, attributes, bucket, federated_identities, folded,
+    INSERT, INSERT_ATTRIBUTE, JOIN_GROUP, Names, attributes, count_up, federated_identities, folded,
     name_changes, row,
 };
 use crate::{
@@ -101,7 +99,7 @@ pub(super) async fn insert_rows(
     let mut rows = Vec::with_capacity(users.len());
     let mut of_attributes = Vec::new();
     let mut named = Vec::new();
-    let mut counts: BTreeMap<i64, i64> = BTreeMap::new();
+    let mut count = 0;
     for new in users {
         tx.provision(realm, &new.user.id);
         let user = folded(new.user);
@@ -109,14 +107,13 @@ pub(super) async fn insert_rows(
         of_attributes.extend(attributes(realm, &user));
         if let Some(names) = Names::of(&user) {
             named.push(names);
-            *counts.entry(bucket(&user.id)).or_default() += 1;
+            count += 1;
         }
     }
     bulk::insert(tx, INSERT, rows).await?;
     bulk::insert(tx, INSERT_ATTRIBUTE, of_attributes).await?;
     name_changes::record(tx, realm, named).await?;
-    let counts = counts.into_iter().map(|(bucket, count)| args![realm.as_str(), bucket, count]).collect();
-    bulk::insert(tx, COUNT_UP, counts).await?;
+    count_up(tx, realm, count).await?;
     role_lists::add_to_users(tx, realm, users.iter().map(|new| (&new.user.id, new.roles))).await?;
     bulk::insert(tx, JOIN_GROUP, memberships(realm, users)).await?;
     credentials::insert_all(tx, realm, ver, users.iter().map(|new| (&new.user.id, new.credentials))).await?;

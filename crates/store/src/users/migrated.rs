@@ -2,13 +2,14 @@
 //!
 //! No change is published for them: their realm is closed, and opening it invalidates all of it.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 
 use keyraft_model::{RealmId, UserId};
 
 use super::{
-    COUNT_UP, Names, NewUser, bucket,
+    Names, NewUser,
     bulk_insert::insert_rows,
+    count_up,
     holdings::{USERS_PER_QUERY, keys},
     name_changes,
 };
@@ -33,7 +34,7 @@ statements! {
     PRESENT = concat!("SELECT usr_id FROM migrated_user WHERE realm_id = $1 AND usr_id IN (", keys!(), ")");
     DELETE = concat!(
         "DELETE FROM usr WHERE realm_id = $1 AND id IN (", keys!(), ") \
-         RETURNING username, email_key, first_key, last_key, service_client_id, id"
+         RETURNING username, email_key, first_key, last_key, service_client_id"
     );
 }
 
@@ -115,16 +116,15 @@ pub async fn insert(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, changed: &[String], ended: &[String]) -> Result<(), Error> {
-    let (mut named, mut counts) = (Vec::new(), BTreeMap::<i64, i64>::new());
+    let (mut named, mut count) = (Vec::new(), 0);
     for row in among(tx, DELETE.uncached(), realm, &[changed, ended].concat()).await? {
         if let Some(names) = Names::of_row(DELETE, &row)? {
             named.push(names);
-            *counts.entry(bucket(&row.id(DELETE, 5)?)).or_default() -= 1;
+            count -= 1;
         }
     }
     name_changes::record(tx, realm, named).await?;
-    let counts = counts.into_iter().map(|(bucket, count)| args![realm.as_str(), bucket, count]).collect();
-    bulk::insert(tx, COUNT_UP, counts).await?;
+    count_up(tx, realm, count).await?;
     for id in ended {
         sign_ins::delete(tx, realm, &UserId::from(id.as_str())).await?;
     }

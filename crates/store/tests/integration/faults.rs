@@ -17,6 +17,7 @@ use keyraft_store::{
     Db, Error, Isolation, Settings, Tx, UserQuery, data_keys, migrate, realms, server_state, users,
 };
 use sqlx::{Connection as _, PgConnection};
+use tokio::task::JoinSet;
 
 use crate::fault_proxy::{Condition, Fault, FaultProxy, Point, Upstream};
 use crate::support;
@@ -207,13 +208,37 @@ async fn serialization_conflict_is_retried_a_limited_number_of_times() {
         }
     }
     let before = (fixture.runs.load(Ordering::SeqCst), fixture.names().await.len(), Instant::now());
-    for _ in 0..8 {
+    for _ in 0..24 {
         fixture.proxy.at(Point::Statement(1), Fault::Refuse("40001"));
     }
     assert!(is_unavailable(&fixture.add().await));
-    assert_eq!(fixture.runs.load(Ordering::SeqCst) - before.0, 8);
+    assert_eq!(fixture.runs.load(Ordering::SeqCst) - before.0, 24);
     assert_eq!(fixture.names().await.len(), before.1);
     assert!(before.2.elapsed() < Duration::from_secs(10));
+}
+
+#[tokio::test]
+async fn concurrent_writes_of_different_users_all_succeed_in_an_empty_database() {
+    let Some(Fixture { direct, realm, .. }) = Fixture::open().await else { return };
+    let writers: JoinSet<_> =
+        (0..16).map(|writer| add_and_update(direct.db.clone(), realm.clone(), writer)).collect();
+    for written in writers.join_all().await {
+        written.expect("no writer runs out of retries");
+    }
+    assert_eq!(users::count(&direct.db, &realm, &UserQuery::default()).await.expect("counts"), 16 * 25);
+}
+
+/// Adds 25 users with an attribute, and updates each.
+async fn add_and_update(db: Db, realm: RealmId, writer: u32) -> Result<(), Error> {
+    for number in 0..25 {
+        let name = format!("user-{writer}-{number}");
+        let mut user = User { id: name.as_str().into(), username: name.clone(), ..User::default() };
+        user.attributes.insert("externalId".into(), vec![name]);
+        let (realm, user) = (&realm, &user);
+        let ver = db.write(async |tx| users::insert(&tx, realm, user, true).await).await?;
+        db.write(async |tx| users::update(&tx, realm, user, ver, true).await).await?;
+    }
+    Ok(())
 }
 
 /// Adds a user in a transaction that has read all other users.
