@@ -42,6 +42,34 @@ async fn last_administrator_and_the_clients_of_administration_are_spared() -> Re
 }
 
 #[tokio::test]
+async fn failed_first_step_checks_the_condition_again_unless_it_has_changed_the_user() -> Result<()> {
+    let keyraft = server().await?;
+    let firm = Firm::open(&keyraft, "workflow-half-done").await?;
+    for group in ["staff", "admins"] {
+        firm.join("bob", group).await?;
+    }
+    // Leaving `admins` fails while Bob is the last administrator.
+    for (id, groups, last) in [
+        ("unchanged", json!(["admins"]), "delete-user"),
+        ("half-done", json!(["staff", "admins"]), "disable-user"),
+    ] {
+        let steps = json!([{"uses": "leave-group", "with": {"group": groups}}, {"uses": last}]);
+        firm.define(id, json!({"if": "is-member-of(/staff)", "steps": steps})).await?;
+        firm.activate(id, "USERS/bob").await?;
+        firm.settle().await?;
+    }
+    assert_eq!([firm.changes_by("unchanged").await?, firm.changes_by("half-done").await?], [0, 1]);
+
+    firm.join("ada", "admins").await?;
+    firm.pass_days(1).await?;
+
+    firm.until_in("bob", &[]).await?;
+    assert_eq!([firm.changes_by("unchanged").await?, firm.changes_by("half-done").await?], [0, 3]);
+    assert_eq!(firm.read("/users/bob").await?["enabled"], false);
+    Ok(())
+}
+
+#[tokio::test]
 async fn workflow_stops_with_its_authors_permissions_until_another_administrator_saves_it() -> Result<()> {
     let keyraft = server().await?;
     let firm = Firm::open(&keyraft, "workflow-author").await?;

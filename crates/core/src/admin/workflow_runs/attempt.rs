@@ -96,9 +96,8 @@ impl Attempt<'_> {
         }
         let id = UserId::from(self.run.resource.as_str());
         let record = users::load(&self.core.store, &self.realm.id, &id).await?.map(|found| found.value);
-        // Only at the first step, because the run's own changes may have made the condition false by a later one.
-        let starts_late = step.id == resolved.workflow.steps[0].id
-            && (self.run.attempts > 0 || self.now.since(self.run.due) > LATE);
+        // Only before the first change, because the run's own changes may have made the condition false afterwards.
+        let starts_late = self.is_untried() && self.now.since(self.run.due) > LATE;
         if (self.run.is_delayed || starts_late) && !resolved.admits(record.as_ref()) {
             return self.skip_to(None).await;
         }
@@ -184,15 +183,21 @@ impl Attempt<'_> {
         Some(run)
     }
 
+    /// Whether the run is at its first step, and has neither failed nor changed anything.
+    fn is_untried(&self) -> bool {
+        self.run.attempts == 0 && self.run.step == self.approved.resolved.workflow.steps[0].id
+    }
+
     /// The run in the middle of this step, whose own changes may have made the condition false.
     fn begun(&self) -> Run {
-        Run { is_delayed: false, ..self.run.renewed() }
+        Run { is_delayed: false, attempts: self.run.attempts.max(1), ..self.run.renewed() }
     }
 
     /// The run after a failure, which waits a minute at first and twice as long each time, up to 12 hours.
     pub(super) fn postponed(&self, earlier_attempts: i64) -> Run {
         let delay = DurationMs::from_secs((60_i64 << earlier_attempts.clamp(0, 10)).min(12 * 3_600));
-        Run { due: self.now.plus(delay), attempts: earlier_attempts + 1, ..self.run.renewed() }
+        let is_delayed = self.run.is_delayed || self.is_untried();
+        Run { due: self.now.plus(delay), attempts: earlier_attempts + 1, is_delayed, ..self.run.renewed() }
     }
 
     pub(super) async fn skip_to(&mut self, to: Option<Run>) -> Result<Outcome, Error> {

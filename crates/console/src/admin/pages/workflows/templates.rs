@@ -76,7 +76,7 @@ fn inactive_fields() -> Vec<Field> {
             .default("90")
             .required(),
         Field::text("group", "Except the members of")
-            .hint("The path of a group, such as that of your emergency accounts.")
+            .hint("The path of a group, such as that of your emergency accounts. If a workflow disables its author, it stops.")
             .picker(Picker::Group),
     ]
 }
