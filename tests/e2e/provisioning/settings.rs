@@ -74,6 +74,11 @@ async fn provisioning_requires_the_right_to_read_all_users_on_every_path() -> Re
             assert_eq!(status(token, Method::GET, &format!("{TARGET}{below}"), &settings).await?, expected);
         }
     }
+    let wider = json!({"attributes": {"keyraft.access.realm-roles": "offline_access"}});
+    assert_eq!(status(&blind, Method::PUT, "/clients/app", &json!({"name": "App"})).await?, 204);
+    for (token, expected) in [(&blind, 403), (&both, 204)] {
+        assert_eq!(status(token, Method::PUT, "/clients/app", &wider).await?, expected);
+    }
     let named = json!({"secret": "${vault.smtp}"});
     assert_eq!(status(&both, Method::POST, &format!("{TARGET}/test"), &named).await?, 403);
     it.put(TARGET, named.clone()).await?;

@@ -246,6 +246,7 @@ impl Administration<'_> {
             return Err(Error::Conflict { what: Conflict::Client, name: client.client_id });
         }
         authorization::check_reserved(actor, realm, &client)?;
+        super::provisioning::check_admission_change(actor, realm, None, &client)?;
         actor.require_unguarded_scopes(realm, scopes_of(&client))?;
         actor.require_unguarded_client(realm, &client, None)?;
         protocol_defaults::add_signing_key(&mut client, now).await?;
@@ -359,6 +360,7 @@ impl Administration<'_> {
         }
         authorization::check_reserved(actor, realm, &changed)?;
         vault::check_change(actor, current, &changed)?;
+        super::provisioning::check_admission_change(actor, realm, Some(current), &changed)?;
         actor.require_unguarded_scopes(realm, scopes_of(&changed))?;
         actor.require_unguarded_client(realm, &changed, None)?;
         Box::pin(self.require_control_of_console(actor, realm, current, &changed)).await?;

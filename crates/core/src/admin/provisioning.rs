@@ -2,7 +2,7 @@
 
 use futures::future::BoxFuture;
 use keyraft_model::{
-    ClientUuid, EntityKind, Operation, ResourceType, UnixMs,
+    Client, ClientUuid, EntityKind, Operation, ResourceType, UnixMs,
     secrets::{MASKED, names_vault},
 };
 use keyraft_store::{
@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::{Administration, endpoints::recorded};
 use crate::{
     Error, RealmView,
+    auth::client_access::AccessList,
     identity::{
         actor::{Actor, Resource},
         audit::Audit,
@@ -121,8 +122,29 @@ fn require(
     client: &ClientUuid,
 ) -> Result<(), Error> {
     actor.require(realm, permission, Resource::Client(client))?;
-    // Prevents exfiltration of the realm's users by the administrator of one client.
+    require_reader_of_users(actor, realm)
+}
+
+/// Prevents exfiltration of the realm's users by the administrator of one client.
+fn require_reader_of_users(actor: &Actor, realm: &RealmView) -> Result<(), Error> {
     actor.require(realm, Permission::ViewUsers, Resource::Realm)
+}
+
+/// Checks that the actor may choose which users a provisioned client admits, because its application receives them.
+/// A new client has a target if it reuses the id of one that was just deleted.
+pub(super) fn check_admission_change(
+    actor: &Actor,
+    realm: &RealmView,
+    stored: Option<&Client>,
+    changed: &Client,
+) -> Result<(), Error> {
+    let names = AccessList::ALL.map(AccessList::attribute);
+    let admits_same =
+        |stored: &Client| names.iter().all(|name| stored.attribute(name) == changed.attribute(name));
+    if realm.provisioning_of(&changed.id).is_none() || stored.is_some_and(admits_same) {
+        return Ok(());
+    }
+    require_reader_of_users(actor, realm)
 }
 
 /// Returns a client's target to an actor who has `permission` for the client, and may read every user.
