@@ -50,6 +50,19 @@ async fn script_mappers_follow_their_configuration() -> Result<()> {
 }
 
 #[tokio::test]
+async fn script_mapper_writes_no_standard_field_of_the_response_in_any_case() -> Result<()> {
+    let keyraft = Scripts::new().mapper("text.js", "'forged'").start().await?;
+    let realm = keyraft.realm("scripted", json!({})).await?;
+    for (at, name) in ["access_token", "Access_Token", "ID_TOKEN"].into_iter().enumerate() {
+        let shop = Shop::open(&realm, &format!("shop{at}")).await?;
+        let config = json!({ "claim.name": name, "access.tokenResponse.claim": "true" });
+        assert_eq!(add(&shop, mapper(OIDC, "script-text.js", config)).await?, 201);
+        assert_eq!(own_token(&shop).await?.refusal(), FAILED, "{name}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn failing_script_mapper_refuses_and_its_event_names_the_cause() -> Result<()> {
     let scripts = Scripts::new().mapper("bad.js", "var a = 1;\nthrow new Error('no plan');");
     let keyraft = scripts.mapper("role.js", "token.getRealmAccess().addRole('admin');").start().await?;

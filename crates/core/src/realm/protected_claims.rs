@@ -50,7 +50,12 @@ const ROLES: [&str; 2] = ["realm_access", "resource_access"];
 /// Prevents privilege escalation: no guard can check their values when the mapper is saved. Case is ignored, as some
 /// JSON parsers ignore it.
 pub fn is_protected(name: &str) -> bool {
-    // Upper case first, which also folds the long s.
-    let name = name.to_uppercase().to_lowercase();
+    let name = fold_case(name);
     SERVER_ONLY.iter().chain(&AUTHORITY).chain(&ROLES).any(|protected| *protected == name)
+}
+
+/// Returns a name as a JSON parser that ignores case reads it.
+pub fn fold_case(name: &str) -> String {
+    // Upper case first, which also folds the long s.
+    name.to_uppercase().to_lowercase()
 }

@@ -6,7 +6,10 @@ use futures::future::BoxFuture;
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     Core, Error, RealmView,
-    realm::{protected_claims::is_protected, settings::mappers::is_hook},
+    realm::{
+        protected_claims::{fold_case, is_protected},
+        settings::mappers::is_hook,
+    },
     services::{
         external_mappers::{ExternalCalls, MapperRequest, Purpose, Source, transient_session},
         scripts,
@@ -159,7 +162,10 @@ impl Active<'_> {
             }
         };
         let is_closed = |name: &str| match call {
-            Call::TokenResponse(_) => STANDARD_FIELDS.contains(&name) || name == "issued_token_type",
+            Call::TokenResponse(_) => {
+                let name = fold_case(name);
+                STANDARD_FIELDS.contains(&name.as_str()) || name == "issued_token_type"
+            }
             _ => is_protected(name),
         };
         let checked = changes.and_then(|changes| {
