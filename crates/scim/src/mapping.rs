@@ -182,6 +182,7 @@ impl Mapping {
         ] {
             mapping.fields.extend(paths.iter().map(|path| Field::new(schema, path, kind)));
         }
+        mapping.fields.retain(|field| field.kind != Kind::Emails || profile.may_view(EMAIL, Editor::Admin));
         mapping.bind("userName", USERNAME);
         for attribute in profile.attributes() {
             if let Some(path) = attribute.annotations.get(ANNOTATION).and_then(|path| path.as_str())

@@ -72,6 +72,29 @@ async fn unmapped_attributes_outlast_other_updates_and_are_hidden_from_their_use
 }
 
 #[tokio::test]
+async fn attributes_that_administrators_may_not_view_appear_in_no_response_filter_or_event() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let ada = json!({"id": "ada", "username": "ada", "email": "hidden@example.test", "attributes": {"pin": ["hidden-7"]}});
+    let realm = realm_with(&keyraft, json!({"users": [ada]})).await?;
+    let (scim, own) = (Scim::manager(&realm).await?, json!({"view": ["user"], "edit": ["user"]}));
+    declare(&realm, &[json!({"name": "pin", "permissions": own})]).await?;
+    let mut profile = keyraft.read(&realm.path("/users/profile")).await?;
+    assert_eq!(profile["attributes"][1]["name"], "email");
+    profile["attributes"][1]["permissions"] = own;
+    keyraft.admin(Method::PUT, &realm.path("/users/profile"), Some(profile)).await?;
+    realm.change(json!({"adminEventsEnabled": true, "adminEventsDetailsEnabled": true})).await?;
+
+    let user = scim.patch("Users/ada", json!([op("add", "title", "Boss")])).await?;
+
+    let events = keyraft.read(&realm.path("/admin-events?resourceTypes=USER")).await?;
+    for shown in [user.to_string(), events.to_string()] {
+        assert!(shown.contains("Boss") && !shown.contains("hidden"), "{shown}");
+    }
+    assert_eq!(scim.find("Users", r#"emails sw "hidden""#).await?, json!([]));
+    Ok(())
+}
+
+#[tokio::test]
 async fn searches_filter_page_and_select_attributes() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, json!({})).await?;

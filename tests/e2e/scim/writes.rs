@@ -40,6 +40,28 @@ async fn deactivation_ends_online_and_offline_sessions_for_good() -> Result<()> 
 }
 
 #[tokio::test]
+async fn routine_update_does_not_lift_a_permanent_lockout() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let lockout = json!({"bruteForceProtected": true, "permanentLockout": true, "failureFactor": 1});
+    let realm = realm_with(&keyraft, lockout).await?;
+    let (scim, person) = (Scim::manager(&realm).await?, realm.person("kai").await?);
+    let shop = Shop::open_with(&realm, "shop", json!({"directAccessGrantsEnabled": true})).await?;
+    shop.token(&[("grant_type", "password"), ("username", "kai"), ("password", "wrong")]).await?;
+    let path = format!("Users/{}", person.id);
+    assert_eq!(scim.get(&path).await?["active"], false);
+
+    let user = scim.put(&path, &json!({"userName": "kai", "title": "Boss", "active": true})).await?;
+
+    assert_eq!(json!([user["title"], user["active"]]), json!(["Boss", false]));
+    let unlock = Some(json!({"enabled": true}));
+    keyraft.admin(Method::PUT, &realm.path(&format!("/users/{}", person.id)), unlock).await?;
+    for active in [false, true] {
+        assert_eq!(scim.patch(&path, json!([op("replace", "active", active)])).await?["active"], active);
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn refused_request_changes_nothing() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = realm_with(&keyraft, json!({})).await?;

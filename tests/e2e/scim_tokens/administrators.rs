@@ -56,6 +56,9 @@ async fn token_cannot_change_or_create_the_holder_of_an_admin_role() -> Result<(
 
     assert_protected(&directory, &["direct", "wrapped", "member"], &["admins", "below"]).await?;
     assert_eq!(directory.change_member("remove", "mixed", "direct").await?, 403);
+    assert_eq!(directory.change_member("add", "mixed", "ann").await?, 200);
+    assert_eq!(directory.change_member("replace", "mixed", "wrapped").await?, 200);
+    assert_eq!(directory.ids(r#"Users?filter=groups eq "mixed""#).await?, ["direct"]);
     assert_eq!(directory.delete("Groups/mixed").await?, 403);
     assert_eq!(directory.delete("Users/service-account-robot").await?, 404);
     assert_eq!(directory.post("User", json!({"userName": "Service-Account-new"})).await?.status, 400);

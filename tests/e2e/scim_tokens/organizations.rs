@@ -56,6 +56,22 @@ async fn confined_token_sees_and_changes_only_managed_members() -> Result<()> {
 }
 
 #[tokio::test]
+async fn filter_of_a_realms_token_reveals_no_member_of_an_organizations_group() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let realm = scim_realm(&keyraft, "teams", tenants()).await?;
+    let acme = Directory::connect(&realm, json!({"organizationId": "acme"})).await?;
+    let whole = Directory::connect(&realm, json!({"name": "HR"})).await?;
+    assert_eq!(acme.change_member("add", "acme-team", "ann").await?, 200);
+
+    let members = r#"Users?filter=groups eq "acme-team""#;
+    assert_eq!(acme.ids(members).await?, ["ann"]);
+    assert!(whole.ids(members).await?.is_empty());
+    assert_eq!(whole.ids(r#"Users?filter=groups eq "staff""#).await?.len(), 4);
+    assert_eq!(whole.get(r#"Users?filter=groups sw "acme""#).await?.status, 400);
+    Ok(())
+}
+
+#[tokio::test]
 async fn confined_token_claims_only_addresses_in_its_own_domains() -> Result<()> {
     let keyraft = in_process(&[]).await?;
     let realm = scim_realm(&keyraft, "domains", tenants()).await?;

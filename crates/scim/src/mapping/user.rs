@@ -7,7 +7,7 @@ use keyraft_core::{
 };
 use keyraft_model::{
     JsonObject, MultiAttributes, User, text,
-    user_attribute::{SCIM_PREFIX, USERNAME},
+    user_attribute::{DISABLED_REASON, SCIM_PREFIX, USERNAME},
 };
 
 use super::{
@@ -88,7 +88,8 @@ impl Mapping {
             to_input(values)
         });
         // Enabling a user lifts a lockout, which the `active: true` of a routine update must not do.
-        let enabled = changes.active.filter(|active| !(*active && stored.enabled));
+        let is_locked_out = stored.attribute(DISABLED_REASON).is_some();
+        let enabled = changes.active.filter(|active| !(*active && (stored.enabled || is_locked_out)));
         Ok(UserInput { attributes, enabled, is_authoritative: true, ..UserInput::default() })
     }
 

@@ -168,19 +168,37 @@ async fn named_movers(cx: &Context, group: &Group, wanted: &Memberships) -> Resu
             _ => {}
         }
     }
+    if wanted.ends_others {
+        movers.retain(|(record, _)| is_replaceable(cx, group, record));
+    }
     Ok(movers)
 }
 
-/// Returns the members who leave when the list is replaced.
+/// Whether replacing a group's members changes this user's membership.
 ///
-/// Those whom the caller may not manage stay. Otherwise one administrator in a group would block every later removal.
+/// It skips those whom the caller may not manage. Otherwise one administrator would block every removal from the group.
+fn is_replaceable(cx: &Context, group: &Group, record: &UserRecord) -> bool {
+    let may = cx.may(Permission::ManageGroupMembership, Resource::UserRecord(record));
+    if !may {
+        let (realm, group, user) = (&cx.realm.name, group.id.as_str(), record.user.id.as_str());
+        tracing::warn!(
+            realm,
+            group,
+            user,
+            "SCIM client may not change this user's membership, which stays as it is"
+        );
+    }
+    may
+}
+
+/// Returns the members who leave when the list is replaced.
 async fn unnamed_members(cx: &Context, group: &Group, wanted: &Memberships) -> Result<Movers, Error> {
     cx.require(Permission::ViewUsers, Resource::Group(&group.id))?;
     cx.require(Permission::ManageGroupMembership, Resource::Group(&group.id))?;
     let mut users = members(cx, group, MAX_MEMBERSHIPS).await?.ok_or_else(too_many_members)?;
     users.retain(|user| !wanted.named.contains_key(user.id.as_str()));
     let mut records = cx.core.admin().user_records(&cx.actor, &cx.realm, users).await?;
-    records.retain(|record| cx.may(Permission::ManageGroupMembership, Resource::UserRecord(record)));
+    records.retain(|record| is_replaceable(cx, group, record));
     Ok(records.into_iter().map(|record| (Arc::new(record), false)).collect())
 }
 

@@ -173,9 +173,19 @@ fn without_hidden_groups(
     for condition in filter.conditions() {
         if let UserCondition::Group(test) = condition {
             check_membership_test(actor, test)?;
+            // Prevents enumeration: a prefix or a range would also match the groups of organizations.
+            if test.as_equal().is_none() && realm.organizations_enabled() {
+                return Err(invalid_filter(
+                    "With organizations, groups can be tested only for equality".to_owned(),
+                ));
+            }
         }
     }
-    let is_hidden = |id: &str| !shows_members(actor, realm, &id.into());
+    let is_hidden = |id: &str| {
+        let id = &id.into();
+        !shows_members(actor, realm, id)
+            || (actor.organization().is_none() && realm.groups.find(id).is_none())
+    };
     Ok(filter.substitute(&|condition: &UserCondition| match condition {
         UserCondition::Group(test) if test.as_equal().is_some_and(is_hidden) => Filter::nothing(),
         _ => Filter::Is(condition.clone()),

@@ -8,7 +8,10 @@ use crate::{
     Error, RealmView, UserRecord,
     admin::{Administration, groups::MembershipChange},
     identity::actor::{Actor, Resource},
-    realm::{admin_roles::Permission, user_profile, user_profile::ROOT},
+    realm::{
+        admin_roles::Permission,
+        user_profile::{self, Editor, ROOT},
+    },
     representation::{
         input::Input,
         merge_patch::{fields, merge, removed, require_kept},
@@ -50,9 +53,13 @@ impl Administration<'_> {
         memberships: &[MembershipChange<'_>],
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
-        let input = edit(&record.user)?;
+        let mut input = edit(&record.user)?;
         if !input.credentials().is_empty() {
             may_have_credentials(&record.user)?;
+        }
+        // Prevents disclosure: a directory's input repeats the stored attributes, also those that administrators may not view.
+        if let Some(attributes) = input.attributes.as_mut().filter(|_| input.is_authoritative) {
+            attributes.0.retain(|name, _| realm.profile().may_view(name, Editor::Admin));
         }
         let audit = actor.audit_user(realm, Operation::Update, &record.user.id, "").input(&input);
         let audit = self.check_memberships(actor, realm, Some(audit), memberships).await?;
