@@ -42,6 +42,8 @@ pub(crate) fn encode(entries: &BTreeMap<String, String>) -> String {
                 match letter {
                     '\n' => file.push_str("\\n"),
                     '\r' => file.push_str("\\r"),
+                    // At the start of the file it would be read as a byte order mark.
+                    '\u{feff}' => file.push_str("\\ufeff"),
                     _ if letter == '\\' || (is_syntax && (is_key || at == 0)) => file.extend(['\\', letter]),
                     _ => file.push(letter),
                 }

@@ -135,4 +135,6 @@ fn texts_survive_being_written() {
         properties::decode(properties::encode(&texts).as_bytes()),
         std::collections::HashMap::from_iter(texts)
     );
+    let marked = BTreeMap::from([("\u{feff}a".to_owned(), "b".to_owned())]);
+    assert!(properties::decode(properties::encode(&marked).as_bytes()).contains_key("\u{feff}a"));
 }
