@@ -1,0 +1,47 @@
+//! Fuzzes `.properties` files, `MessageFormat` texts and CSV.
+
+#![no_main]
+
+#[path = "../../crates/console/src/spreadsheet/csv.rs"]
+mod csv;
+#[path = "../../crates/web/src/messages/format.rs"]
+mod message_format;
+#[path = "../../crates/web/src/messages/properties.rs"]
+mod properties;
+#[path = "../../crates/console/src/spreadsheet/records.rs"]
+mod records;
+
+use std::collections::BTreeMap;
+
+use libfuzzer_sys::fuzz_target;
+
+use self::records::Records;
+
+fuzz_target!(|data: &[u8]| {
+    let entries = entries_of(data);
+    assert_eq!(entries_of(properties::encode(&entries).as_bytes()), entries);
+
+    let Ok(text) = str::from_utf8(data) else { return };
+    let unchanged = |part: &str| part.to_owned();
+    let formatted = message_format::format(text, &["1", "2.5", "{0}'"], &unchanged, &unchanged);
+    assert!(!message_format::is_literal(text) || formatted == text);
+
+    for separator in [',', '\t'] {
+        let _ = Records::new(text, separator).count();
+    }
+    let line = csv::line([text, "last"]);
+    let rows: Vec<_> = Records::new(&line, ',').collect();
+    assert!(matches!(rows.as_slice(), [Ok(row)] if row.cells.len() == 2 && row.cell(1) == "last"));
+});
+
+fn entries_of(file: &[u8]) -> BTreeMap<String, String> {
+    properties::decode(file).into_iter().collect()
+}
+
+/// Stands in for the type that `records` imports.
+struct Unreadable(String);
+
+/// Stands in for the function that `records` imports.
+fn column_letters(index: usize) -> String {
+    index.to_string()
+}
