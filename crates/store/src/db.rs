@@ -22,9 +22,9 @@ use crate::{
     error::Failure,
     migrate::PING,
     pool::Pool,
+    retry::{MAX_RUNS, WriteGate, backoff},
     source::{self, Arg, Row},
     spans::traced,
-    tx::{MAX_RUNS, backoff},
     workflows::events::Watcher,
 };
 
@@ -104,6 +104,7 @@ struct Inner {
     sealer: Arc<dyn Sealer>,
     breaker: Breaker,
     last_outage: LastOutage,
+    write_gate: WriteGate,
     on_commit: Mutex<Option<Hook>>,
     watcher: OnceLock<Weak<dyn Watcher>>,
     may_provision: OnceLock<RealmTest>,
@@ -144,13 +145,14 @@ impl Db {
                 ));
             }
         };
-        let (breaker, last_outage, on_commit, watcher, may_provision) = Default::default();
+        let (breaker, last_outage, write_gate, on_commit, watcher, may_provision) = Default::default();
         Ok(Self(ErasedArc::new(Inner {
             pools,
             flavor,
             sealer,
             breaker,
             last_outage,
+            write_gate,
             on_commit,
             watcher,
             may_provision,
@@ -193,6 +195,10 @@ impl Db {
     /// Records events for workflows while `watcher` lives. Only the first registration takes effect.
     pub fn watch_workflows(&self, watcher: &Arc<dyn Watcher>) {
         self.0.watcher.get_or_init(|| Arc::downgrade(watcher));
+    }
+
+    pub(crate) fn write_gate(&self) -> &WriteGate {
+        &self.0.write_gate
     }
 
     pub(crate) fn watcher(&self) -> Option<Arc<dyn Watcher>> {

@@ -22,6 +22,7 @@ mod estimates;
 mod hosts;
 mod liveness;
 mod pool;
+mod retry;
 mod source;
 mod spans;
 mod sql;

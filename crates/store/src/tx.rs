@@ -11,7 +11,7 @@ use std::{
 
 use keyraft_model::{ErasedArc, ProviderEntries, RealmId, UserId};
 use sqlx::{Sqlite, Transaction};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, SemaphorePermit};
 
 use crate::{
     Change, Db, Error, Flavor, Sealer, Source, Sql,
@@ -22,6 +22,7 @@ use crate::{
     error::Failure,
     pool::PooledConnection,
     realm_journal::CompositeChange,
+    retry::{Limits, MAX_RUNS, backoff},
     source::{self, Arg, Row},
     spans::traced,
     sql::statements,
@@ -36,12 +37,6 @@ statements! {
 
 const BEGIN_LITE: &str = "BEGIN IMMEDIATE";
 const COMMIT: &str = "COMMIT";
-/// The maximum number of runs of work that the database aborts.
-pub(crate) const MAX_RUNS: u32 = 8;
-/// PostgreSQL tracks reads by index page, so in a small table most concurrent transactions conflict, even if they write
-/// different rows. A short one therefore gets more runs after a conflict.
-const SHORT: Limits = Limits { time: Duration::from_secs(10), runs_after_conflict: 24 };
-const LONG: Limits = Limits { time: Duration::MAX, runs_after_conflict: MAX_RUNS };
 /// The time allowed for finding out the outcome of a COMMIT.
 const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -52,13 +47,6 @@ pub enum Isolation {
     Serializable,
     /// Sees concurrent commits, and is not retried because of them.
     ReadCommitted,
-}
-
-/// The limits on retrying a transaction.
-#[derive(Clone, Copy)]
-struct Limits {
-    time: Duration,
-    runs_after_conflict: u32,
 }
 
 enum Conn {
@@ -106,6 +94,7 @@ impl Db {
     ///
     /// `body` is retried from its start for up to 10 s when the database requires it, so it must have no effect except
     /// through its [`Tx`]. It runs at most 24 times after conflicts, and 8 times after other failures.
+    /// After 6 conflicts, the node's other calls of this method wait for each run.
     ///
     /// # Errors
     /// The error of `body`; [`Error::Unavailable`], [`Error::OutcomeUnknown`].
@@ -116,7 +105,7 @@ impl Db {
         T: Send + 'static,
         E: From<Error> + Send + 'static,
     {
-        restore(self.write_boxed(SHORT, Isolation::Serializable, &|tx| erase(body(tx))).await)
+        restore(self.write_boxed(Limits::SHORT, Isolation::Serializable, &|tx| erase(body(tx))).await)
     }
 
     /// Like [`Db::write`], for long work such as an import: it runs at most 8 times, without a time limit.
@@ -133,7 +122,7 @@ impl Db {
         T: Send + 'static,
         E: From<Error> + Send + 'static,
     {
-        restore(self.write_boxed(LONG, isolation, &|tx| erase(body(tx))).await)
+        restore(self.write_boxed(Limits::LONG, isolation, &|tx| erase(body(tx))).await)
     }
 
     fn write_boxed<'a>(
@@ -148,11 +137,12 @@ impl Db {
     async fn write_within(&self, limits: Limits, isolation: Isolation, body: &Body<'_>) -> Outcome {
         let started = Instant::now();
         let mut doubt = None;
-        let mut run = 0;
+        let (mut run, mut conflicts) = (0, 0);
         loop {
             run += 1;
+            let permit = if limits.is_gated { self.write_gate().enter(conflicts).await } else { None };
             let end = match self.admit(BEGIN_PG.name) {
-                Ok(()) => self.run_once(body, isolation, doubt.as_ref().and_then(Doubt::mark)).await,
+                Ok(()) => self.run_once(body, isolation, doubt.as_ref().and_then(Doubt::mark), permit).await,
                 Err(error) => End::Done(Err(error.into())),
             };
             let mut max_runs = MAX_RUNS;
@@ -174,6 +164,7 @@ impl Db {
                 (End::InDoubt(_), Some(_)) => return Err(Error::OutcomeUnknown.into()),
                 (End::Retry(failure, error), earlier) => {
                     if failure == Failure::Retry {
+                        conflicts += 1;
                         max_runs = limits.runs_after_conflict;
                     }
                     doubt = earlier;
@@ -229,19 +220,31 @@ impl Db {
 
     /// Runs the transaction once. After a run in doubt, the first change reuses that run's id (`mark`), so that at most
     /// one of them commits.
-    async fn run_once(&self, body: &Body<'_>, isolation: Isolation, mark: Option<String>) -> End {
+    async fn run_once(
+        &self,
+        body: &Body<'_>,
+        isolation: Isolation,
+        mark: Option<String>,
+        permit: Option<SemaphorePermit<'_>>,
+    ) -> End {
         let tx = match self.begin(Some(isolation)).await {
             Ok(tx) => tx,
             Err((failure, error)) if failure.may_retry() => return End::Retry(failure, error.into()),
             Err((_, error)) => return End::Done(Err(error.into())),
         };
-        let end = self.run_in(&tx, body, mark).await;
+        let end = self.run_in(&tx, body, mark, permit).await;
         self.record(BEGIN_PG.name, tx.failure());
         end
     }
 
     /// Runs `body` and ends the transaction.
-    async fn run_in(&self, tx: &Tx, body: &Body<'_>, mark: Option<String>) -> End {
+    async fn run_in(
+        &self,
+        tx: &Tx,
+        body: &Body<'_>,
+        mark: Option<String>,
+        permit: Option<SemaphorePermit<'_>>,
+    ) -> End {
         let value = match body(tx.clone()).await {
             Ok(value) if tx.failure().is_none() => value,
             // A closure that swallowed a failure must not commit half of its work.
@@ -259,7 +262,10 @@ impl Db {
             Ok(changes) => changes,
             Err(error) => return tx.abort(error.into()).await,
         };
-        match tx.commit().await {
+        let committed = tx.commit().await;
+        // The commit hook may wait for other nodes.
+        drop(permit);
+        match committed {
             Ok(()) => {
                 self.committed(changes).await;
                 tx.watch().committed();
@@ -498,11 +504,4 @@ impl std::fmt::Debug for Tx {
 
 fn unavailable(statement: &'static str) -> Error {
     Error::Unavailable { statement, source: None }
-}
-
-/// Returns the backoff before a retry: 5 to 500 ms, doubling, with jitter so that two transactions do not collide
-/// again.
-pub(crate) fn backoff(run: u32) -> Duration {
-    let most = (5_u64 << run.min(7)).min(500);
-    Duration::from_millis(rand::random_range(5..=most))
 }
