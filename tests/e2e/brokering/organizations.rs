@@ -73,6 +73,24 @@ async fn organization_routes_by_email_domain_and_manages_new_members() -> Result
 }
 
 #[tokio::test]
+async fn hint_at_the_provider_of_a_disabled_organization_shows_the_login_page() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("suspended", json!({ "organizationsEnabled": true })).await?;
+    let broker = Broker::open(&realm, json!({})).await?;
+    let acme = organization(&realm, "acme", "acme.test").await?;
+    add(&realm, &acme, "identity-providers", ALIAS).await?;
+    let path = realm.path(&format!("/organizations/{acme}"));
+    let disabled = overridden(keyraft.read(&path).await?, &json!({ "enabled": false }));
+    keyraft.admin(Method::PUT, &path, Some(disabled)).await?;
+
+    let page = broker.agent().open(&broker.shop.authorize(&[("kc_idp_hint", ALIAS)])?).await?;
+
+    assert_page(&page, 200, "kc-form-login");
+    assert!(broker.provider.requests("/auth").is_empty());
+    Ok(())
+}
+
+#[tokio::test]
 async fn organization_is_chosen_after_the_password_and_only_among_the_users_own() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("choice", json!({ "organizationsEnabled": true })).await?;

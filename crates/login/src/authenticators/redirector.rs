@@ -1,6 +1,6 @@
 //! `identity-provider-redirector`: sends the user to the hinted or the default identity provider.
 
-use keyraft_core::admin::identity_providers;
+use keyraft_core::broker::links::is_active;
 use keyraft_federation::upstream;
 use keyraft_model::setting::flow_config;
 
@@ -10,13 +10,14 @@ use crate::flow::{Context, FlowFailure, Outcome, tree::NodeId};
 pub(super) struct Redirector;
 
 impl Authenticate for Redirector {
-    /// As in Keycloak, `kc_idp_hint` replaces the default provider, and an empty hint or a disabled provider leads to the
-    /// next alternative.
+    /// As in Keycloak, `kc_idp_hint` replaces the default provider, and an empty hint leads to the next alternative. So
+    /// does a provider that is disabled, or whose organization is.
     fn authenticate(&self, node: NodeId, context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
         let (config, facts) = (context.config(node), context.facts);
         let default = config.filled(flow_config::DEFAULT_PROVIDER.key);
         let named = facts.idp_hint.or(default);
-        Ok(match named.and_then(|alias| identity_providers::find_enabled(&facts.realm.settings, alias)) {
+        let provider = named.and_then(|alias| facts.realm.identity_provider(alias));
+        Ok(match provider.filter(|provider| is_active(facts.realm, provider)) {
             // A hint at an unsupported provider is only a preference of the client. A default one refuses the login.
             Some(provider) if default.is_some() || upstream::signs_in(&provider.provider_id) => {
                 Outcome::Redirect(provider.alias)
