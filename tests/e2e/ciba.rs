@@ -196,10 +196,12 @@ async fn levels_and_expiry(realm: &Realm<'_>, channel: &CibaChannel) -> Result<(
     let bank = till(realm, "bank", json!({ "attributes": { "minimum.acr.value": "gold" } })).await?;
     let (brief, late) = begin(&bank, channel, &[("requested_expiry", "1")]).await?;
     assert_eq!(poll(&bank, &approved(&bank, channel).await?).await?.refusal(), (400, "access_denied"));
-    let (id, call) = begin(&bank, channel, &[]).await?;
-    assert_eq!(call.body["acr_values"], "gold");
-    call.call_back(realm.keyraft(), realm.name(), &json!({ "status": "SUCCEED", "acr": "gold" })).await?;
-    assert_eq!(claims(poll(&bank, &id).await?.text("id_token")?)?["acr"], "gold");
+    for (acr, claim) in [(json!("gold"), "gold"), (json!("2"), "2"), (json!(2), "2")] {
+        let (id, call) = begin(&bank, channel, &[]).await?;
+        assert_eq!(call.body["acr_values"], "gold");
+        call.call_back(realm.keyraft(), realm.name(), &json!({ "status": "SUCCEED", "acr": acr })).await?;
+        assert_eq!(claims(poll(&bank, &id).await?.text("id_token")?)?["acr"], claim, "{acr}");
+    }
     assert_eq!(ask(&bank, &[("requested_expiry", "9999")]).await?.body["expires_in"], 120);
 
     realm.keyraft().advance(Duration::from_secs(2)).await?;

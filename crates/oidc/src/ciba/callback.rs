@@ -147,11 +147,14 @@ async fn decide(oidc: &Oidc, req: &RealmRequest, pending: &Pending, body: &[u8])
     let report: Report = serde_json::from_slice(body).map_err(|_| Refusal::Status)?;
     let (decision, error) = match report.status {
         Status::Succeed => {
-            let acr = report.acr.as_str().filter(|acr| acr.len() <= MAX_ACR);
+            let acr = match report.acr {
+                Value::String(name) => Some(name).filter(|name| name.len() <= MAX_ACR),
+                Value::Number(level) => Some(level.to_string()),
+                _ => None,
+            };
             let issued =
                 (crate::notes::ISSUED.to_owned(), oidc.core.sessions.view().await?.now().0.to_string());
-            let notes =
-                acr.map(|acr| (ACR_NOTE.to_owned(), acr.to_owned())).into_iter().chain([issued]).collect();
+            let notes = acr.map(|acr| (ACR_NOTE.to_owned(), acr)).into_iter().chain([issued]).collect();
             // The session starts when the client redeems the approval, and the scope is in its `auth_req_id`.
             let user = pending.token.sub.clone();
             (DeviceDecision::Approve { sid: String::new(), user, scope: String::new(), notes }, None)
