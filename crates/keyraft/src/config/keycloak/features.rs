@@ -15,6 +15,8 @@ pub(super) const ADVICE: &str = "built-in features are on; only account, account
 const ENABLED: &str = "KC_FEATURES";
 const DISABLED: &str = "KC_FEATURES_DISABLED";
 
+/// In the list of enabled features, it stands for all that Keycloak has in preview.
+const PREVIEW: &str = "preview";
 const AUTHORIZATION: &str = "authorization";
 const ADMIN_PERMISSIONS: &str = "admin-fine-grained-authz";
 const LEGACY_EXCHANGE: &str = "token-exchange";
@@ -66,7 +68,7 @@ pub(crate) fn of_core(options: &[Ignored]) -> Features {
     let state = |feature| switch(options, feature).map(|(_, is_on)| is_on);
     let authorization = state(AUTHORIZATION).unwrap_or(true);
     let is_preview =
-        effective(options, ENABLED).is_some_and(|option| names(option).any(|name| name == "preview"));
+        effective(options, ENABLED).is_some_and(|option| names(option).any(|name| name == PREVIEW));
     let admin_permissions = match switch(options, ADMIN_PERMISSIONS) {
         Some((_, false)) => None,
         Some((option, true)) if selects_version_1(option) => Some(AdminPermissions::V1),
@@ -139,7 +141,9 @@ fn selects_legacy_exchange(option: &Ignored) -> bool {
 pub(super) fn is_applied(option: &Ignored) -> bool {
     let known = || Feature::ALL.map(Feature::name).into_iter().chain(OF_CORE);
     let is_list = option.variable == DISABLED || option.variable == ENABLED;
-    (is_list && names(option).all(|name| known().any(|known| known == name)))
+    let is_known =
+        |name: &str| known().any(|known| known == name) || (name == PREVIEW && option.variable == ENABLED);
+    (is_list && names(option).all(is_known))
         || known().any(|name| option.variable == variable_of(&format!("feature-{name}")))
 }
 

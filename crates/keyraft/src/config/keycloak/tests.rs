@@ -201,6 +201,14 @@ fn single_feature_option_overrides_the_list() {
 }
 
 #[test]
+fn preview_features_are_not_reported_as_ignored() {
+    let warnings = |flag| read(&command_line(&[flag])).warnings.len();
+
+    assert_eq!(warnings("--features=preview,admin-fine-grained-authz:v1"), 0);
+    assert_eq!(warnings("--features-disabled=preview"), 1);
+}
+
+#[test]
 fn feature_options_switch_authorization_and_token_exchange() {
     let (v1, legacy) = ("--feature-admin-fine-grained-authz=v1", "--feature-token-exchange=enabled");
     let cases: [(&[&str], &[&str]); 11] = [
