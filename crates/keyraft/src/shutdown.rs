@@ -68,6 +68,6 @@ pub(crate) async fn on_signal(mut signals: Signals, readiness: Readiness, delay:
     }
     stop.trigger();
     signals.next().await;
-    tracing::warn!("second signal received; exiting without draining requests");
+    tracing::warn!("further signal received; exiting without draining requests");
     std::process::exit(130);
 }

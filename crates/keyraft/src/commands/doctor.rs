@@ -22,6 +22,7 @@ pub(super) fn run(options: InspectOptions) -> anyhow::Result<()> {
     let mode = if options.dev { Mode::Dev } else { Mode::Production };
     let sources = options.settings.sources();
     let mut findings = match Config::load(mode, &sources) {
+        Ok(_) if options.dev => vec![Finding::ok("settings", "`start-dev` accepts them")],
         Ok(_) => vec![Finding::ok("settings", "`start` accepts them")],
         Err(problems) => problems.0.into_iter().map(setting_finding).collect(),
     };

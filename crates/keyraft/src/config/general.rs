@@ -21,8 +21,8 @@ section! {
 
         /// Folder that stands for Keycloak's installation, such as `/opt/keycloak`. The container image sets it.
         ///
-        /// `conf/keycloak.conf`, `conf/truststores`, `data/import`, `data/password-blacklists`, `providers` and
-        /// `themes` are read from it where they exist. Nothing is written there.
+        /// `conf/keycloak.conf`, `conf/truststores`, `data/import`, `data/password-blacklists`, `providers`,
+        /// `themes` and the CRL files in `conf` are read from it where they exist. Nothing is written there.
         ///
         /// No default. Env `KEYRAFT_KEYCLOAK_HOME`.
         keycloak_home: Option<PathBuf> = "KEYCLOAK_HOME", "";

@@ -22,7 +22,7 @@ section! {
         /// Default: none (`start-dev`: `127.0.0.0/8,::1`). Env `KEYRAFT_OUTBOUND_ALLOWED_NETWORKS`.
         allowed_networks: Vec<Network> = "OUTBOUND_ALLOWED_NETWORKS", "" dev "127.0.0.0/8,::1";
 
-        /// HTTP proxy for all outbound requests, as `http://[user:password@]host:port` or `https://…`.
+        /// Proxy for outbound HTTP requests and mail, as `http://[user:password@]host:port` or `https://…`.
         ///
         /// As in Keycloak, the first of these variables that is set applies to both HTTP and HTTPS.
         ///
@@ -53,6 +53,7 @@ section! {
         /// Whether the proxy itself blocks internal destinations.
         ///
         /// Only then does a URL from a request or from client registration go through the proxy, if it has a host name.
+        /// The same holds for another host that an identity provider's document names.
         ///
         /// Default `false`. Env `KEYRAFT_OUTBOUND_PROXY_FILTERS`.
         proxy_filters: bool = "OUTBOUND_PROXY_FILTERS", "false";
