@@ -25,6 +25,8 @@ async fn released_routes_are_still_served() -> Result<()> {
     keyraft.admin(Method::POST, &format!("/admin/realms/{NAME}/webhooks"), Some(webhook)).await?;
     let hook = json!({ "name": NAME, "kind": "login", "url": url });
     keyraft.admin(Method::POST, &format!("/admin/realms/{NAME}/hooks"), Some(hook)).await?;
+    let provisioning = format!("/admin/realms/{NAME}/clients/{NAME}/provisioning");
+    keyraft.admin(Method::PUT, &provisioning, Some(json!({ "url": url }))).await?;
     let main_port = Prober::new(&keyraft, keyraft.url()).await?;
     let management_port = Prober::new(&keyraft, &format!("http://127.0.0.1:{port}")).await?;
 
@@ -62,7 +64,7 @@ fn built_operations(openapi: &Value) -> BTreeSet<String> {
 /// served would both answer "User not found". It has no mail sender and no admin URL, so nothing is called.
 fn realm() -> Value {
     json!({
-        "realm": NAME, "enabled": true, "organizationsEnabled": true,
+        "realm": NAME, "enabled": true, "organizationsEnabled": true, "scimApiEnabled": true,
         "attributes": { "CreateDefaultClientScopes": "true" },
         "users": [{
             "id": NAME, "username": NAME, "enabled": true, "email": "probe@example.test",
