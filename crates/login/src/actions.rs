@@ -20,8 +20,8 @@ pub(crate) mod webauthn_register;
 
 use std::collections::BTreeSet;
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_cluster::session::Kind;
 use keyraft_core::{
@@ -41,23 +41,27 @@ use crate::{
 };
 
 /// The implementation of a required action.
-#[async_trait]
 pub(crate) trait RequiredAction: Sync {
     /// Performs the work that precedes the page.
-    async fn prepare(&self, _: &mut AuthContext, _: Action, _: &UserRecord) -> Result<Prepared, Error> {
-        Ok(Prepared::Show)
+    fn prepare<'a>(
+        &'a self,
+        _: &'a mut AuthContext,
+        _: Action,
+        _: &'a UserRecord,
+    ) -> BoxFuture<'a, Result<Prepared, Error>> {
+        Box::pin(async { Ok(Prepared::Show) })
     }
 
     fn page(&self, cx: &AuthContext, action: Action, user: &UserRecord, notice: &Notice) -> Response;
 
     /// Handles the page's form.
-    async fn submit(
-        &self,
-        cx: &mut AuthContext,
+    fn submit<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
         action: Action,
-        user: &UserRecord,
-        form: &Fields,
-    ) -> Result<ActionOutcome, Error>;
+        user: &'a UserRecord,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<ActionOutcome, Error>>;
 
     /// The means of signing in that it changes, which decides whether a second factor must precede it.
     fn changes(&self, action: Action) -> Option<Change> {

@@ -41,8 +41,8 @@ mod username_password_form;
 pub(crate) mod webauthn;
 pub(crate) mod x509_form;
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use keyraft_core::{Error, realm::flows::providers::Authenticator};
 use keyraft_web::Fields;
 
@@ -81,7 +81,6 @@ pub(crate) trait Authenticate: Sync {
 }
 
 /// An authenticator that a browser answers.
-#[async_trait]
 pub(crate) trait Form: Authenticate {
     /// The only flow binding in which it can be answered, if there is one.
     fn binding(&self) -> Option<FlowBinding> {
@@ -94,19 +93,24 @@ pub(crate) trait Form: Authenticate {
     }
 
     /// The response that replaces its first page.
-    async fn redirect(&self, _: &mut AuthContext) -> Result<Option<Response>, Error> {
-        Ok(None)
+    fn redirect<'a>(&'a self, _: &'a mut AuthContext) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async { Ok(None) })
     }
 
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error>;
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>>;
 
     /// Checks the submitted form. `None` means that the flow goes on.
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error>;
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>>;
 }
 
 /// A way in which the engine treats an authenticator differently from others.

@@ -3,8 +3,8 @@
 //! The codes are derived from the server's key and a random nonce in the authentication session. A reload therefore
 //! shows the same ones, and the form cannot choose them. Storing a set uses up its nonce in the whole cluster.
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_core::{
     Error, RealmView, UserRecord,
@@ -71,16 +71,22 @@ fn start_over(cx: &mut AuthContext) -> ActionOutcome {
 
 pub(super) struct ConfigureRecoveryCodes;
 
-#[async_trait]
 impl RequiredAction for ConfigureRecoveryCodes {
-    async fn prepare(&self, cx: &mut AuthContext, _: Action, user: &UserRecord) -> Result<Prepared, Error> {
-        // An older cookie must not show the codes that were stored since.
-        if !cx.auth_session.notes.contains_key(NONCE)
-            || cx.core().sessions.view().await?.is_taken(&once_key(cx, user))
-        {
-            renew_nonce(cx);
-        }
-        Ok(Prepared::Show)
+    fn prepare<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        _: Action,
+        user: &'a UserRecord,
+    ) -> BoxFuture<'a, Result<Prepared, Error>> {
+        Box::pin(async move {
+            // An older cookie must not show the codes that were stored since.
+            if !cx.auth_session.notes.contains_key(NONCE)
+                || cx.core().sessions.view().await?.is_taken(&once_key(cx, user))
+            {
+                renew_nonce(cx);
+            }
+            Ok(Prepared::Show)
+        })
     }
 
     fn page(&self, cx: &AuthContext, action: Action, user: &UserRecord, notice: &Notice) -> Response {
@@ -102,40 +108,46 @@ impl RequiredAction for ConfigureRecoveryCodes {
         Page::new(&page, &t).into_response()
     }
 
-    async fn submit(
-        &self,
-        cx: &mut AuthContext,
+    fn submit<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
         _: Action,
-        user: &UserRecord,
-        form: &Fields,
-    ) -> Result<ActionOutcome, Error> {
-        let codes = codes(cx, user);
-        let shown = form.get("generatedRecoveryAuthnCodes").unwrap_or_default();
-        // The user saved the codes in the form, so storing any others would lock them out.
-        if !cx.auth_session.notes.contains_key(NONCE)
-            || !digest::constant_time_eq(shown.as_bytes(), codes.join(",").as_bytes())
-        {
-            return Ok(start_over(cx));
-        }
-        if !cx.take_link().await? {
-            return Ok(ActionOutcome::Stale);
-        }
-        let id = CredentialId::from(digest::name_uuid(offer(cx, user).as_bytes()));
-        if cx.core().sessions.take_once(once_key(cx, user), REPLAY_WINDOW).await? {
-            let label: String =
-                form.get("userLabel").unwrap_or_default().trim().chars().take(MAX_LABEL).collect();
-            let set =
-                recovery_codes::credential(id, &codes, Some(label).filter(|label| !label.is_empty()), cx.now);
-            cx.core().admin().replace_credential(&cx.browser.realm, &user.user.id, &set).await?;
-            cx.event(EventType::UpdateCredential, None, &EVENT_DETAILS);
-            if form.has("logout-sessions") {
-                end_others(cx, user).await?;
+        user: &'a UserRecord,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
+        Box::pin(async move {
+            let codes = codes(cx, user);
+            let shown = form.get("generatedRecoveryAuthnCodes").unwrap_or_default();
+            // The user saved the codes in the form, so storing any others would lock them out.
+            if !cx.auth_session.notes.contains_key(NONCE)
+                || !digest::constant_time_eq(shown.as_bytes(), codes.join(",").as_bytes())
+            {
+                return Ok(start_over(cx));
             }
-        } else if !cx.credentials.iter().flatten().any(|held| held.id == id) {
-            return Ok(start_over(cx));
-        }
-        cx.auth_session.notes.remove(NONCE);
-        Ok(ActionOutcome::Completed)
+            if !cx.take_link().await? {
+                return Ok(ActionOutcome::Stale);
+            }
+            let id = CredentialId::from(digest::name_uuid(offer(cx, user).as_bytes()));
+            if cx.core().sessions.take_once(once_key(cx, user), REPLAY_WINDOW).await? {
+                let label: String =
+                    form.get("userLabel").unwrap_or_default().trim().chars().take(MAX_LABEL).collect();
+                let set = recovery_codes::credential(
+                    id,
+                    &codes,
+                    Some(label).filter(|label| !label.is_empty()),
+                    cx.now,
+                );
+                cx.core().admin().replace_credential(&cx.browser.realm, &user.user.id, &set).await?;
+                cx.event(EventType::UpdateCredential, None, &EVENT_DETAILS);
+                if form.has("logout-sessions") {
+                    end_others(cx, user).await?;
+                }
+            } else if !cx.credentials.iter().flatten().any(|held| held.id == id) {
+                return Ok(start_over(cx));
+            }
+            cx.auth_session.notes.remove(NONCE);
+            Ok(ActionOutcome::Completed)
+        })
     }
 
     /// This action outlives the login that used the last code.

@@ -1,7 +1,7 @@
 //! `keyraft-configure-sms`: verifies a phone number with a code, and stores it in place of the user's previous one.
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use keyraft_core::{
     Error, UserRecord,
     auth::abuse_limits::SmsPurpose,
@@ -26,7 +26,6 @@ const TYPED: &str = "sms.typed";
 
 pub(super) struct ConfigureSms;
 
-#[async_trait]
 impl RequiredAction for ConfigureSms {
     fn page(&self, cx: &AuthContext, action: Action, user: &UserRecord, notice: &Notice) -> Response {
         let t = view::texts(cx);
@@ -48,24 +47,28 @@ impl RequiredAction for ConfigureSms {
         Page::new(&page, &t).into_response()
     }
 
-    async fn submit(
-        &self,
-        cx: &mut AuthContext,
+    fn submit<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
         _: Action,
-        user: &UserRecord,
-        form: &Fields,
-    ) -> Result<ActionOutcome, Error> {
-        let codes = codes(cx);
-        let result = match (form.get("phoneNumber"), codes.last(cx)) {
-            (Some(typed), _) => send_to_typed(cx, typed).await?,
-            (None, Some(sent)) if form.has("send") => codes.send(cx, sent.to).await?,
-            (None, Some(sent)) if !form.has("changeNumber") => return confirm(cx, user, &sent, form).await,
-            (None, _) => {
-                codes.forget(cx);
-                Ok(())
-            }
-        };
-        Ok(ActionOutcome::Retry(result.err().map_or(Notice::None, Notice::Problem)))
+        user: &'a UserRecord,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
+        Box::pin(async move {
+            let codes = codes(cx);
+            let result = match (form.get("phoneNumber"), codes.last(cx)) {
+                (Some(typed), _) => send_to_typed(cx, typed).await?,
+                (None, Some(sent)) if form.has("send") => codes.send(cx, sent.to).await?,
+                (None, Some(sent)) if !form.has("changeNumber") => {
+                    return confirm(cx, user, &sent, form).await;
+                }
+                (None, _) => {
+                    codes.forget(cx);
+                    Ok(())
+                }
+            };
+            Ok(ActionOutcome::Retry(result.err().map_or(Notice::None, Notice::Problem)))
+        })
     }
 
     /// It replaces a second factor, which a password alone must not do.

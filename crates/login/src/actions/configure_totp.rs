@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_core::{Error, UserRecord, realm::required_actions::Action};
 use keyraft_crypto::{
@@ -56,75 +56,80 @@ const EVENT_DETAILS: [(&str, &str); 2] =
 
 pub(super) struct ConfigureTotp;
 
-#[async_trait]
 impl RequiredAction for ConfigureTotp {
     fn page(&self, cx: &AuthContext, _: Action, user: &UserRecord, notice: &Notice) -> Response {
         pages::configure_totp(cx, user, notice)
     }
 
-    async fn submit(
-        &self,
-        cx: &mut AuthContext,
+    fn submit<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
         _: Action,
-        user: &UserRecord,
-        form: &Fields,
-    ) -> Result<ActionOutcome, Error> {
-        let wrong = |key: &str| ActionOutcome::Retry(Notice::Field("totp", key.into(), Vec::new()));
-        let code: String =
-            form.get("totp").unwrap_or_default().chars().filter(|letter| !letter.is_whitespace()).collect();
-        if code.is_empty() {
-            return Ok(wrong("missingTotpMessage"));
-        }
-        let realm = Arc::clone(&cx.browser.realm);
-        let mut otp = offered(cx, user)?;
-        let window = u32::try_from(realm.otp_policy_look_ahead_window.max(0)).unwrap_or(1);
-        let matched = match otp.parameters().sub_type {
-            OtpKind::Totp => otp.matched_step(&code, cx.now.secs().unsigned_abs(), window),
-            OtpKind::Hotp => otp.matched_counter(&code, window),
-        };
-        let Some(matched) = matched else {
-            cx.credential_event(EventType::UpdateTotp, Some("invalid_user_credentials"), &EVENT_DETAILS);
-            return Ok(wrong("invalidTotpMessage"));
-        };
-        if otp.parameters().sub_type == OtpKind::Hotp {
-            otp.set_counter(matched + 1);
-        }
-        let label: String =
-            form.get("userLabel").unwrap_or_default().trim().chars().take(MAX_LABEL).collect();
-        if !cx.take_link().await? {
-            return Ok(ActionOutcome::Stale);
-        }
-        let id = digest::sha256(format!("totp|{}", cx.login_id()).as_bytes());
-        let owner = user.user.id.to_string();
-        let key = OnceKey { kind: OnceKind::CredentialAction, realm: realm.id.clone(), owner, id };
-        if !cx.core().sessions.take_once(key, REPLAY_WINDOW).await? {
-            return Ok(ActionOutcome::Completed);
-        }
-        let credential = Credential {
-            id: CredentialId::random(),
-            kind: credential_type::OTP.into(),
-            user_label: Some(label).filter(|label| !label.is_empty()),
-            created_date: cx.now.0,
-            secret_data: otp.secret_data(),
-            credential_data: otp.credential_data(),
-            ..Credential::default()
-        };
-        if otp.parameters().sub_type == OtpKind::Totp {
-            // Prevents replay of the first OTP at login.
-            cx.core().take_otp_step(&realm, user, &credential, &otp, matched).await?;
-        }
-        cx.core().admin().add_credential(&realm, &user.user.id, &credential).await?;
-        let replaced = cx.credentials.iter().flatten().filter(|held| held.kind == credential_type::OTP);
-        for old in replaced.filter(|_| cx.completion.replaces_otp) {
-            let owner = keyraft_core::identity::actor::Actor::user(&realm.id, &user.user.id);
-            cx.core().admin().delete_credential(&owner, &realm, &user.user.id, &old.id).await?;
-        }
-        cx.credential_event(EventType::UpdateTotp, None, &EVENT_DETAILS);
-        super::configure_recovery_codes::require_after_otp(cx, user).await?;
-        if form.has("logout-sessions") {
-            end_others(cx, user).await?;
-        }
-        Ok(ActionOutcome::Completed)
+        user: &'a UserRecord,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
+        Box::pin(async move {
+            let wrong = |key: &str| ActionOutcome::Retry(Notice::Field("totp", key.into(), Vec::new()));
+            let code: String = form
+                .get("totp")
+                .unwrap_or_default()
+                .chars()
+                .filter(|letter| !letter.is_whitespace())
+                .collect();
+            if code.is_empty() {
+                return Ok(wrong("missingTotpMessage"));
+            }
+            let realm = Arc::clone(&cx.browser.realm);
+            let mut otp = offered(cx, user)?;
+            let window = u32::try_from(realm.otp_policy_look_ahead_window.max(0)).unwrap_or(1);
+            let matched = match otp.parameters().sub_type {
+                OtpKind::Totp => otp.matched_step(&code, cx.now.secs().unsigned_abs(), window),
+                OtpKind::Hotp => otp.matched_counter(&code, window),
+            };
+            let Some(matched) = matched else {
+                cx.credential_event(EventType::UpdateTotp, Some("invalid_user_credentials"), &EVENT_DETAILS);
+                return Ok(wrong("invalidTotpMessage"));
+            };
+            if otp.parameters().sub_type == OtpKind::Hotp {
+                otp.set_counter(matched + 1);
+            }
+            let label: String =
+                form.get("userLabel").unwrap_or_default().trim().chars().take(MAX_LABEL).collect();
+            if !cx.take_link().await? {
+                return Ok(ActionOutcome::Stale);
+            }
+            let id = digest::sha256(format!("totp|{}", cx.login_id()).as_bytes());
+            let owner = user.user.id.to_string();
+            let key = OnceKey { kind: OnceKind::CredentialAction, realm: realm.id.clone(), owner, id };
+            if !cx.core().sessions.take_once(key, REPLAY_WINDOW).await? {
+                return Ok(ActionOutcome::Completed);
+            }
+            let credential = Credential {
+                id: CredentialId::random(),
+                kind: credential_type::OTP.into(),
+                user_label: Some(label).filter(|label| !label.is_empty()),
+                created_date: cx.now.0,
+                secret_data: otp.secret_data(),
+                credential_data: otp.credential_data(),
+                ..Credential::default()
+            };
+            if otp.parameters().sub_type == OtpKind::Totp {
+                // Prevents replay of the first OTP at login.
+                cx.core().take_otp_step(&realm, user, &credential, &otp, matched).await?;
+            }
+            cx.core().admin().add_credential(&realm, &user.user.id, &credential).await?;
+            let replaced = cx.credentials.iter().flatten().filter(|held| held.kind == credential_type::OTP);
+            for old in replaced.filter(|_| cx.completion.replaces_otp) {
+                let owner = keyraft_core::identity::actor::Actor::user(&realm.id, &user.user.id);
+                cx.core().admin().delete_credential(&owner, &realm, &user.user.id, &old.id).await?;
+            }
+            cx.credential_event(EventType::UpdateTotp, None, &EVENT_DETAILS);
+            super::configure_recovery_codes::require_after_otp(cx, user).await?;
+            if form.has("logout-sessions") {
+                end_others(cx, user).await?;
+            }
+            Ok(ActionOutcome::Completed)
+        })
     }
 }
 

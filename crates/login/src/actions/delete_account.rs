@@ -1,7 +1,7 @@
 //! `delete_account`: deletes the user after a confirmation.
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{
     Error, UserRecord,
@@ -20,11 +20,17 @@ use crate::{
 
 pub(super) struct DeleteAccount;
 
-#[async_trait]
 impl RequiredAction for DeleteAccount {
-    async fn prepare(&self, cx: &mut AuthContext, _: Action, user: &UserRecord) -> Result<Prepared, Error> {
-        let is_allowed = cx.core().admin().may_delete_own_account(&cx.browser.realm, user).await?;
-        Ok(if is_allowed { Prepared::Show } else { Prepared::Respond(Box::new(forbidden(cx))) })
+    fn prepare<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        _: Action,
+        user: &'a UserRecord,
+    ) -> BoxFuture<'a, Result<Prepared, Error>> {
+        Box::pin(async move {
+            let is_allowed = cx.core().admin().may_delete_own_account(&cx.browser.realm, user).await?;
+            Ok(if is_allowed { Prepared::Show } else { Prepared::Respond(Box::new(forbidden(cx))) })
+        })
     }
 
     fn page(&self, cx: &AuthContext, _: Action, user: &UserRecord, _: &Notice) -> Response {
@@ -43,46 +49,50 @@ impl RequiredAction for DeleteAccount {
         Page::new(&page, &t).into_response()
     }
 
-    async fn submit(
-        &self,
-        cx: &mut AuthContext,
+    fn submit<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
         _: Action,
-        user: &UserRecord,
-        form: &Fields,
-    ) -> Result<ActionOutcome, Error> {
-        // The action became mandatory after its page was shown. Pressing "Cancel" still must not delete.
-        if form.has("cancel-aia") {
-            return Ok(ActionOutcome::Retry(Notice::Due));
-        }
-        if !cx.take_link().await? {
-            return Ok(ActionOutcome::Stale);
-        }
-        let (realm, origin) = (&cx.browser.realm, &cx.browser.origin);
-        let owner = Actor::user(&realm.id, &user.user.id).with_request(RequestInfo {
-            ip: origin.client_ip.to_string(),
-            issuer: Some(origin.issuer(&realm.settings)),
-            ..RequestInfo::default()
-        });
-        let action = ("custom_required_action", action_id::DELETE_ACCOUNT);
-        match cx.core().admin().delete_own_account(&owner, realm, &user.user.id).await {
-            Ok(()) => cx.event(EventType::DeleteAccount, None, &[action, ("username", &user.user.username)]),
-            Err(Error::Denied(reason)) => {
-                cx.event(
-                    EventType::DeleteAccountError,
-                    Some("user_delete_error"),
-                    &[action, ("reason", reason)],
-                );
-                return Ok(ActionOutcome::Respond(Box::new(forbidden(cx))));
+        user: &'a UserRecord,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
+        Box::pin(async move {
+            // The action became mandatory after its page was shown. Pressing "Cancel" still must not delete.
+            if form.has("cancel-aia") {
+                return Ok(ActionOutcome::Retry(Notice::Due));
             }
-            Err(Error::NotFound(_)) => return Ok(ActionOutcome::Stale),
-            Err(error) => return Err(error),
-        }
-        if cx.continued().is_some() {
-            identity::clear(&cx.browser.realm, &mut cx.browser.cookies);
-        }
-        cx.clear_auth_session();
-        let page = view::info(cx, "userDeletedSuccessfully", "accountDeletedMessage", None);
-        Ok(ActionOutcome::Respond(Box::new(cx.with_cookies(page))))
+            if !cx.take_link().await? {
+                return Ok(ActionOutcome::Stale);
+            }
+            let (realm, origin) = (&cx.browser.realm, &cx.browser.origin);
+            let owner = Actor::user(&realm.id, &user.user.id).with_request(RequestInfo {
+                ip: origin.client_ip.to_string(),
+                issuer: Some(origin.issuer(&realm.settings)),
+                ..RequestInfo::default()
+            });
+            let action = ("custom_required_action", action_id::DELETE_ACCOUNT);
+            match cx.core().admin().delete_own_account(&owner, realm, &user.user.id).await {
+                Ok(()) => {
+                    cx.event(EventType::DeleteAccount, None, &[action, ("username", &user.user.username)]);
+                }
+                Err(Error::Denied(reason)) => {
+                    cx.event(
+                        EventType::DeleteAccountError,
+                        Some("user_delete_error"),
+                        &[action, ("reason", reason)],
+                    );
+                    return Ok(ActionOutcome::Respond(Box::new(forbidden(cx))));
+                }
+                Err(Error::NotFound(_)) => return Ok(ActionOutcome::Stale),
+                Err(error) => return Err(error),
+            }
+            if cx.continued().is_some() {
+                identity::clear(&cx.browser.realm, &mut cx.browser.cookies);
+            }
+            cx.clear_auth_session();
+            let page = view::info(cx, "userDeletedSuccessfully", "accountDeletedMessage", None);
+            Ok(ActionOutcome::Respond(Box::new(cx.with_cookies(page))))
+        })
     }
 
     /// No session is recent enough, not even one of this second.

@@ -3,8 +3,8 @@
 //! The flow has already asked for the level of authentication that the credential guards in it. The levels that it
 //! guards in the flows of other clients are checked here.
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord, admin::credentials::is_removable_by_owner, identity::actor::Actor};
 use keyraft_model::{CredentialSummary, EventType, action_id, credential_type};
@@ -23,16 +23,22 @@ fn named(cx: &AuthContext) -> Option<&CredentialSummary> {
 
 pub(super) struct DeleteCredential;
 
-#[async_trait]
 impl RequiredAction for DeleteCredential {
-    async fn prepare(&self, cx: &mut AuthContext, _: Action, _: &UserRecord) -> Result<Prepared, Error> {
-        let Some(credential) = named(cx) else {
-            let id = cx.request.action_parameter().map(|id| ("credential_id", id));
-            let error = if id.is_some() { "credential_not_found" } else { "missing_credential_id" };
-            cx.event(EventType::CustomRequiredActionError, Some(error), id.as_slice());
-            return Ok(super::abandon(cx, Action::DeleteCredential));
-        };
-        Ok(refusal(cx, credential).await?.map_or(Prepared::Show, Prepared::Respond))
+    fn prepare<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        _: Action,
+        _: &'a UserRecord,
+    ) -> BoxFuture<'a, Result<Prepared, Error>> {
+        Box::pin(async move {
+            let Some(credential) = named(cx) else {
+                let id = cx.request.action_parameter().map(|id| ("credential_id", id));
+                let error = if id.is_some() { "credential_not_found" } else { "missing_credential_id" };
+                cx.event(EventType::CustomRequiredActionError, Some(error), id.as_slice());
+                return Ok(super::abandon(cx, Action::DeleteCredential));
+            };
+            Ok(refusal(cx, credential).await?.map_or(Prepared::Show, Prepared::Respond))
+        })
     }
 
     fn page(&self, cx: &AuthContext, _: Action, _: &UserRecord, _: &Notice) -> Response {
@@ -54,33 +60,35 @@ impl RequiredAction for DeleteCredential {
         Page::new(&page, &t).into_response()
     }
 
-    async fn submit(
-        &self,
-        cx: &mut AuthContext,
+    fn submit<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
         _: Action,
-        user: &UserRecord,
-        _: &Fields,
-    ) -> Result<ActionOutcome, Error> {
-        let Some(credential) = named(cx).cloned() else { return Ok(ActionOutcome::Stale) };
-        if let Some(refusal) = refusal(cx, &credential).await? {
-            return Ok(ActionOutcome::Respond(refusal));
-        }
-        if !cx.take_link().await? {
-            return Ok(ActionOutcome::Stale);
-        }
-        let (realm, id) = (&cx.browser.realm, &user.user.id);
-        match cx
-            .core()
-            .admin()
-            .delete_credential(&Actor::user(&realm.id, id), realm, id, &credential.id)
-            .await
-        {
-            Ok(()) => emit(cx, &credential, None),
-            // The form was submitted twice.
-            Err(Error::NotFound(_)) => {}
-            Err(error) => return Err(error),
-        }
-        Ok(ActionOutcome::Completed)
+        user: &'a UserRecord,
+        _: &'a Fields,
+    ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
+        Box::pin(async move {
+            let Some(credential) = named(cx).cloned() else { return Ok(ActionOutcome::Stale) };
+            if let Some(refusal) = refusal(cx, &credential).await? {
+                return Ok(ActionOutcome::Respond(refusal));
+            }
+            if !cx.take_link().await? {
+                return Ok(ActionOutcome::Stale);
+            }
+            let (realm, id) = (&cx.browser.realm, &user.user.id);
+            match cx
+                .core()
+                .admin()
+                .delete_credential(&Actor::user(&realm.id, id), realm, id, &credential.id)
+                .await
+            {
+                Ok(()) => emit(cx, &credential, None),
+                // The form was submitted twice.
+                Err(Error::NotFound(_)) => {}
+                Err(error) => return Err(error),
+            }
+            Ok(ActionOutcome::Completed)
+        })
     }
 
     fn changes(&self, _: Action) -> Option<Change> {

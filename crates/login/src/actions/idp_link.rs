@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord, broker::links, realm::admin_roles::Principal};
 use keyraft_model::{EventType, IdentityProvider, action_id};
@@ -28,18 +28,27 @@ fn named(cx: &AuthContext) -> Option<IdentityProvider> {
 
 pub(super) struct IdpLink;
 
-#[async_trait]
 impl RequiredAction for IdpLink {
-    async fn prepare(&self, cx: &mut AuthContext, _: Action, user: &UserRecord) -> Result<Prepared, Error> {
-        let error = match named(cx) {
-            None => "unknown_identity_provider",
-            Some(_) if !has_role(cx).await? => "not_allowed",
-            Some(_) => {
-                return Ok(refusal(cx, user).await?.map(Box::new).map_or(Prepared::Show, Prepared::Respond));
-            }
-        };
-        emit_error(cx, error);
-        Ok(super::abandon(cx, Action::IdpLink))
+    fn prepare<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        _: Action,
+        user: &'a UserRecord,
+    ) -> BoxFuture<'a, Result<Prepared, Error>> {
+        Box::pin(async move {
+            let error = match named(cx) {
+                None => "unknown_identity_provider",
+                Some(_) if !has_role(cx).await? => "not_allowed",
+                Some(_) => {
+                    return Ok(refusal(cx, user)
+                        .await?
+                        .map(Box::new)
+                        .map_or(Prepared::Show, Prepared::Respond));
+                }
+            };
+            emit_error(cx, error);
+            Ok(super::abandon(cx, Action::IdpLink))
+        })
     }
 
     fn page(&self, cx: &AuthContext, _: Action, _: &UserRecord, _: &Notice) -> Response {
@@ -57,20 +66,22 @@ impl RequiredAction for IdpLink {
         Page::new(&page, &t).into_response()
     }
 
-    async fn submit(
-        &self,
-        cx: &mut AuthContext,
+    fn submit<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
         _: Action,
-        user: &UserRecord,
-        _: &Fields,
-    ) -> Result<ActionOutcome, Error> {
-        let Some(provider) = named(cx) else { return Ok(ActionOutcome::Stale) };
-        if let Some(refusal) = refusal(cx, user).await? {
-            return Ok(ActionOutcome::Respond(Box::new(refusal)));
-        }
-        // The time for an action starts again for the provider's pages.
-        cx.auth_session.action_shown_at = Some(cx.now);
-        Ok(ActionOutcome::Respond(Box::new(cx.redirect_to_provider(&provider.alias, Purpose::Link))))
+        user: &'a UserRecord,
+        _: &'a Fields,
+    ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
+        Box::pin(async move {
+            let Some(provider) = named(cx) else { return Ok(ActionOutcome::Stale) };
+            if let Some(refusal) = refusal(cx, user).await? {
+                return Ok(ActionOutcome::Respond(Box::new(refusal)));
+            }
+            // The time for an action starts again for the provider's pages.
+            cx.auth_session.action_shown_at = Some(cx.now);
+            Ok(ActionOutcome::Respond(Box::new(cx.redirect_to_provider(&provider.alias, Purpose::Link))))
+        })
     }
 
     fn changes(&self, _: Action) -> Option<Change> {

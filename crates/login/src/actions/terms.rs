@@ -1,7 +1,7 @@
 //! `TERMS_AND_CONDITIONS`: the user accepts or declines the terms.
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use keyraft_core::{Error, UserRecord, realm::required_actions::Action};
 use keyraft_model::{EventType, action_id, user_attribute};
 use keyraft_web::Fields;
@@ -14,36 +14,37 @@ const EVENT_DETAILS: [(&str, &str); 1] = [("custom_required_action", action_id::
 
 pub(super) struct Terms;
 
-#[async_trait]
 impl RequiredAction for Terms {
     fn page(&self, cx: &AuthContext, _: Action, _: &UserRecord, _: &Notice) -> Response {
         pages::terms(cx)
     }
 
-    async fn submit(
-        &self,
-        cx: &mut AuthContext,
+    fn submit<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
         _: Action,
-        user: &UserRecord,
-        form: &Fields,
-    ) -> Result<ActionOutcome, Error> {
-        if form.has("cancel") {
-            cx.event(EventType::CustomRequiredActionError, Some("rejected_by_user"), &EVENT_DETAILS);
-            return Ok(ActionOutcome::Respond(Box::new(cx.abort(AbortReason::TermsDeclined).await)));
-        }
-        if !form.has("accept") {
-            return Ok(ActionOutcome::Retry(Notice::Due));
-        }
-        if !cx.take_link().await? {
-            return Ok(ActionOutcome::Stale);
-        }
-        let realm = cx.browser.realm.clone();
-        let at = cx.now.secs().to_string();
-        let accept = |user: &mut keyraft_model::User| {
-            user.attributes.insert(user_attribute::TERMS_ACCEPTED.to_owned(), vec![at.clone()]);
-        };
-        cx.core().change_user(&realm, &user.user.id, accept).await?;
-        cx.event(EventType::CustomRequiredAction, None, &EVENT_DETAILS);
-        Ok(ActionOutcome::Completed)
+        user: &'a UserRecord,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
+        Box::pin(async move {
+            if form.has("cancel") {
+                cx.event(EventType::CustomRequiredActionError, Some("rejected_by_user"), &EVENT_DETAILS);
+                return Ok(ActionOutcome::Respond(Box::new(cx.abort(AbortReason::TermsDeclined).await)));
+            }
+            if !form.has("accept") {
+                return Ok(ActionOutcome::Retry(Notice::Due));
+            }
+            if !cx.take_link().await? {
+                return Ok(ActionOutcome::Stale);
+            }
+            let realm = cx.browser.realm.clone();
+            let at = cx.now.secs().to_string();
+            let accept = |user: &mut keyraft_model::User| {
+                user.attributes.insert(user_attribute::TERMS_ACCEPTED.to_owned(), vec![at.clone()]);
+            };
+            cx.core().change_user(&realm, &user.user.id, accept).await?;
+            cx.event(EventType::CustomRequiredAction, None, &EVENT_DETAILS);
+            Ok(ActionOutcome::Completed)
+        })
     }
 }

@@ -6,8 +6,8 @@ mod link;
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{
     Error, UserRecord,
@@ -50,17 +50,23 @@ pub(super) fn trigger(cx: &AuthContext, user: &UserRecord, due: &mut BTreeSet<St
 
 pub(super) struct UpdateEmail;
 
-#[async_trait]
 impl RequiredAction for UpdateEmail {
     /// Drops the action if the user may not edit their address, as Keycloak does.
-    async fn prepare(&self, cx: &mut AuthContext, _: Action, user: &UserRecord) -> Result<Prepared, Error> {
-        if own_email::may_change(&cx.browser.realm, &user.user) {
-            return Ok(Prepared::Show);
-        }
-        if user.user.required_actions.iter().any(|due| due == action_id::UPDATE_EMAIL) {
-            super::complete(cx, Action::UpdateEmail, user).await?;
-        }
-        Ok(super::abandon(cx, Action::UpdateEmail))
+    fn prepare<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        _: Action,
+        user: &'a UserRecord,
+    ) -> BoxFuture<'a, Result<Prepared, Error>> {
+        Box::pin(async move {
+            if own_email::may_change(&cx.browser.realm, &user.user) {
+                return Ok(Prepared::Show);
+            }
+            if user.user.required_actions.iter().any(|due| due == action_id::UPDATE_EMAIL) {
+                super::complete(cx, Action::UpdateEmail, user).await?;
+            }
+            Ok(super::abandon(cx, Action::UpdateEmail))
+        })
     }
 
     fn page(&self, cx: &AuthContext, _: Action, user: &UserRecord, notice: &Notice) -> Response {
@@ -98,25 +104,28 @@ impl RequiredAction for UpdateEmail {
         Page::new(&page, &t).into_response()
     }
 
-    async fn submit(
-        &self,
-        cx: &mut AuthContext,
+    fn submit<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
         _: Action,
-        user: &UserRecord,
-        form: &Fields,
-    ) -> Result<ActionOutcome, Error> {
-        if form.has("discard") && may_discard(cx, user) {
-            return discard(cx, user).await;
-        }
-        // A button that no longer applies must not save the form, and an omitted field must not remove the address.
-        let Some(typed) = form.get(EMAIL).filter(|_| !form.has("discard") && !form.has("cancel-aia")) else {
-            return Ok(ActionOutcome::Retry(Notice::Due));
-        };
-        let typed = typed.trim();
-        match change(cx, user, typed, form.has("logout-sessions")).await {
-            Err(error) => Ok(ActionOutcome::Retry(Notice::Profile(as_values(typed), faults_of(error)?))),
-            outcome => outcome,
-        }
+        user: &'a UserRecord,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
+        Box::pin(async move {
+            if form.has("discard") && may_discard(cx, user) {
+                return discard(cx, user).await;
+            }
+            // A button that no longer applies must not save the form, and an omitted field must not remove the address.
+            let Some(typed) = form.get(EMAIL).filter(|_| !form.has("discard") && !form.has("cancel-aia"))
+            else {
+                return Ok(ActionOutcome::Retry(Notice::Due));
+            };
+            let typed = typed.trim();
+            match change(cx, user, typed, form.has("logout-sessions")).await {
+                Err(error) => Ok(ActionOutcome::Retry(Notice::Profile(as_values(typed), faults_of(error)?))),
+                outcome => outcome,
+            }
+        })
     }
 
     fn changes(&self, _: Action) -> Option<Change> {

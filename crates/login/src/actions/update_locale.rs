@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{
     Error, UserRecord,
@@ -97,10 +97,14 @@ async fn store(cx: &mut AuthContext, user: &UserRecord, tag: &str) -> Result<(),
 
 pub(super) struct UpdateLocale;
 
-#[async_trait]
 impl RequiredAction for UpdateLocale {
-    async fn prepare(&self, _: &mut AuthContext, _: Action, _: &UserRecord) -> Result<Prepared, Error> {
-        Ok(Prepared::NotNeeded)
+    fn prepare<'a>(
+        &'a self,
+        _: &'a mut AuthContext,
+        _: Action,
+        _: &'a UserRecord,
+    ) -> BoxFuture<'a, Result<Prepared, Error>> {
+        Box::pin(async { Ok(Prepared::NotNeeded) })
     }
 
     fn page(&self, cx: &AuthContext, _: Action, _: &UserRecord, _: &Notice) -> Response {
@@ -108,13 +112,13 @@ impl RequiredAction for UpdateLocale {
         view::error(cx, StatusCode::BAD_REQUEST, "invalidRequestMessage")
     }
 
-    async fn submit(
-        &self,
-        _: &mut AuthContext,
+    fn submit<'a>(
+        &'a self,
+        _: &'a mut AuthContext,
         _: Action,
-        _: &UserRecord,
-        _: &Fields,
-    ) -> Result<ActionOutcome, Error> {
-        Ok(ActionOutcome::Completed)
+        _: &'a UserRecord,
+        _: &'a Fields,
+    ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
+        Box::pin(async { Ok(ActionOutcome::Completed) })
     }
 }

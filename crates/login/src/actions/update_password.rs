@@ -1,7 +1,7 @@
 //! `UPDATE_PASSWORD`: sets a new password under the realm's policy.
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_core::{
     Error, UserRecord,
@@ -30,94 +30,99 @@ const EVENT_DETAILS: [(&str, &str); 2] =
 
 pub(super) struct UpdatePassword;
 
-#[async_trait]
 impl RequiredAction for UpdatePassword {
     fn page(&self, cx: &AuthContext, _: Action, user: &UserRecord, notice: &Notice) -> Response {
         pages::update_password(cx, user, notice)
     }
 
-    async fn submit(
-        &self,
-        cx: &mut AuthContext,
+    fn submit<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
         _: Action,
-        user: &UserRecord,
-        form: &Fields,
-    ) -> Result<ActionOutcome, Error> {
-        let new = form.get("password-new").unwrap_or_default();
-        if new.trim().is_empty() {
-            cx.credential_event(EventType::UpdatePassword, Some("password_missing"), &EVENT_DETAILS);
-            return Ok(ActionOutcome::Retry(Notice::Field(
-                "password-new",
-                "missingPasswordMessage".into(),
-                Vec::new(),
-            )));
-        }
-        // Our page has no confirmation field, but if a script posts Keycloak's, it must match.
-        if form.get("password-confirm").is_some_and(|again| again != new) {
-            cx.credential_event(EventType::UpdatePassword, Some("password_confirm_error"), &EVENT_DETAILS);
-            return Ok(ActionOutcome::Retry(Notice::Field(
-                "password-confirm",
-                "notMatchPasswordMessage".into(),
-                Vec::new(),
-            )));
-        }
-        let realm = cx.browser.realm.clone();
-        let ip = cx.browser.origin.client_ip.to_string();
-        let key = OnceKey {
-            kind: OnceKind::CredentialAction,
-            realm: realm.id.clone(),
-            owner: user.user.id.to_string(),
-            id: digest::sha256(format!("{}|{}", cx.login_id(), cx.session_code()).as_bytes()),
-        };
-        let password = Secret::new(new);
-        let is_remote = federation::edit_mode(&realm, &user.user) == Some(EditMode::Writable);
-        // All hashing comes before the link and the form are consumed, so that a request that is shed can be repeated.
-        let core = cx.core();
-        let hashed = async {
-            core.validate_new_password(&realm, user, &password, &ip).await?.map_err(Error::Password)?;
+        user: &'a UserRecord,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
+        Box::pin(async move {
+            let new = form.get("password-new").unwrap_or_default();
+            if new.trim().is_empty() {
+                cx.credential_event(EventType::UpdatePassword, Some("password_missing"), &EVENT_DETAILS);
+                return Ok(ActionOutcome::Retry(Notice::Field(
+                    "password-new",
+                    "missingPasswordMessage".into(),
+                    Vec::new(),
+                )));
+            }
+            // Our page has no confirmation field, but if a script posts Keycloak's, it must match.
+            if form.get("password-confirm").is_some_and(|again| again != new) {
+                cx.credential_event(
+                    EventType::UpdatePassword,
+                    Some("password_confirm_error"),
+                    &EVENT_DETAILS,
+                );
+                return Ok(ActionOutcome::Retry(Notice::Field(
+                    "password-confirm",
+                    "notMatchPasswordMessage".into(),
+                    Vec::new(),
+                )));
+            }
+            let realm = cx.browser.realm.clone();
+            let ip = cx.browser.origin.client_ip.to_string();
+            let key = OnceKey {
+                kind: OnceKind::CredentialAction,
+                realm: realm.id.clone(),
+                owner: user.user.id.to_string(),
+                id: digest::sha256(format!("{}|{}", cx.login_id(), cx.session_code()).as_bytes()),
+            };
+            let password = Secret::new(new);
+            let is_remote = federation::edit_mode(&realm, &user.user) == Some(EditMode::Writable);
+            // All hashing comes before the link and the form are consumed, so that a request that is shed can be repeated.
+            let core = cx.core();
+            let hashed = async {
+                core.validate_new_password(&realm, user, &password, &ip).await?.map_err(Error::Password)?;
+                if is_remote {
+                    return Ok(None);
+                }
+                let now = core.sessions.view().await?.now();
+                core.new_password(&realm, password.clone(), now, &ip).await.map(Some)
+            }
+            .await;
+            let hashed = match hashed {
+                Err(Error::Password(violation)) => return Ok(rejected(cx, &violation)),
+                Err(Error::Busy) => {
+                    let page = cx.action_page(Action::UpdatePassword, &Notice::Problem(view::OVERLOADED));
+                    return Ok(ActionOutcome::Respond(Box::new(view::overloaded(page))));
+                }
+                other => other?,
+            };
+            if !cx.take_link().await? {
+                return Ok(ActionOutcome::Stale);
+            }
+            // A directory may still refuse, and the next try must not pass as a replay. Its form is consumed afterwards.
+            let is_replay = if is_remote {
+                cx.core().sessions.view().await?.is_taken(&key)
+            } else {
+                !cx.core().sessions.take_once(key.clone(), REPLAY_WINDOW).await?
+            };
+            if is_replay {
+                return Ok(ActionOutcome::Completed);
+            }
+            let stored = match hashed {
+                Some(credential) => cx.core().set_hashed_password(&realm, &user.user.id, credential).await,
+                None => cx.core().set_password(&realm, &user.user.id, password, false, &ip).await,
+            };
+            match stored {
+                Err(Error::Password(violation)) => return Ok(rejected(cx, &violation)),
+                other => other?,
+            }
             if is_remote {
-                return Ok(None);
+                cx.core().sessions.take_once(key, REPLAY_WINDOW).await?;
             }
-            let now = core.sessions.view().await?.now();
-            core.new_password(&realm, password.clone(), now, &ip).await.map(Some)
-        }
-        .await;
-        let hashed = match hashed {
-            Err(Error::Password(violation)) => return Ok(rejected(cx, &violation)),
-            Err(Error::Busy) => {
-                let page = cx.action_page(Action::UpdatePassword, &Notice::Problem(view::OVERLOADED));
-                return Ok(ActionOutcome::Respond(Box::new(view::overloaded(page))));
+            cx.credential_event(EventType::UpdatePassword, None, &EVENT_DETAILS);
+            if form.has("logout-sessions") {
+                end_others(cx, user).await?;
             }
-            other => other?,
-        };
-        if !cx.take_link().await? {
-            return Ok(ActionOutcome::Stale);
-        }
-        // A directory may still refuse, and the next try must not pass as a replay. Its form is consumed afterwards.
-        let is_replay = if is_remote {
-            cx.core().sessions.view().await?.is_taken(&key)
-        } else {
-            !cx.core().sessions.take_once(key.clone(), REPLAY_WINDOW).await?
-        };
-        if is_replay {
-            return Ok(ActionOutcome::Completed);
-        }
-        let stored = match hashed {
-            Some(credential) => cx.core().set_hashed_password(&realm, &user.user.id, credential).await,
-            None => cx.core().set_password(&realm, &user.user.id, password, false, &ip).await,
-        };
-        match stored {
-            Err(Error::Password(violation)) => return Ok(rejected(cx, &violation)),
-            other => other?,
-        }
-        if is_remote {
-            cx.core().sessions.take_once(key, REPLAY_WINDOW).await?;
-        }
-        cx.credential_event(EventType::UpdatePassword, None, &EVENT_DETAILS);
-        if form.has("logout-sessions") {
-            end_others(cx, user).await?;
-        }
-        Ok(ActionOutcome::Completed)
+            Ok(ActionOutcome::Completed)
+        })
     }
 
     fn changes(&self, _: Action) -> Option<Change> {

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{
     Error, UserRecord,
@@ -53,75 +53,82 @@ async fn verify(cx: &mut AuthContext, user: &UserRecord) -> Result<Prepared, Err
 
 pub(super) struct UpdateProfile;
 
-#[async_trait]
 impl RequiredAction for UpdateProfile {
-    async fn prepare(
-        &self,
-        cx: &mut AuthContext,
+    fn prepare<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
         action: Action,
-        user: &UserRecord,
-    ) -> Result<Prepared, Error> {
-        if cx.browser.realm.profile().defect.is_some() {
-            let page = view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, "error-user-profile-unreadable");
-            return Ok(Prepared::Respond(Box::new(page)));
-        }
-        if action == Action::VerifyProfile { verify(cx, user).await } else { Ok(Prepared::Show) }
+        user: &'a UserRecord,
+    ) -> BoxFuture<'a, Result<Prepared, Error>> {
+        Box::pin(async move {
+            if cx.browser.realm.profile().defect.is_some() {
+                let page =
+                    view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, "error-user-profile-unreadable");
+                return Ok(Prepared::Respond(Box::new(page)));
+            }
+            if action == Action::VerifyProfile { verify(cx, user).await } else { Ok(Prepared::Show) }
+        })
     }
 
     fn page(&self, cx: &AuthContext, action: Action, user: &UserRecord, notice: &Notice) -> Response {
         pages::update_profile(cx, action, user, notice)
     }
 
-    async fn submit(
-        &self,
-        cx: &mut AuthContext,
+    fn submit<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
         action: Action,
-        user: &UserRecord,
-        form: &Fields,
-    ) -> Result<ActionOutcome, Error> {
-        let realm = cx.browser.realm.clone();
-        let form = &super::pages::with_empty_choices(cx, form);
-        let apply_form = |stored: &MultiAttributes| profile_form::read(realm.profile(), stored, form);
-        let shown = apply_form(&user_profile::values_of(&user.user));
-        if let Err(faults) = check(cx, user, &shown) {
-            return Ok(ActionOutcome::Retry(Notice::Profile(shown, faults)));
-        }
-        let changes_address =
-            shown.get("email").and_then(|values| values.first()) != user.user.email.as_ref();
-        if changes_address && email_step::address_needs_step_up(cx).await? {
-            return Ok(ActionOutcome::Retry(Notice::Profile(shown, vec![taken("email", "acrNotFulfilled")])));
-        }
-        if !cx.take_link().await? {
-            return Ok(ActionOutcome::Stale);
-        }
-        let scopes = cx.scope_names();
-        let owner = keyraft_core::identity::actor::Actor::user(&realm.id, &user.user.id);
-        let faults = match cx
-            .core()
-            .admin()
-            .update_own_profile(&owner, &realm, &user.user.id, &scopes, apply_form)
-            .await
-        {
-            Ok(()) => {
-                let changes = user_profile::changes(&user_profile::values_of(&user.user), &shown);
-                let changes = changes.iter().map(|(name, text)| (name.as_str(), text.as_str()));
-                let details = [("context", "UPDATE_PROFILE"), ("custom_required_action", action.alias())];
-                cx.event(
-                    EventType::UpdateProfile,
-                    None,
-                    &details.into_iter().chain(changes).collect::<Vec<_>>(),
-                );
-                confirm_first_email(cx, user, &shown).await?;
-                return Ok(ActionOutcome::Completed);
+        user: &'a UserRecord,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
+        Box::pin(async move {
+            let realm = cx.browser.realm.clone();
+            let form = &super::pages::with_empty_choices(cx, form);
+            let apply_form = |stored: &MultiAttributes| profile_form::read(realm.profile(), stored, form);
+            let shown = apply_form(&user_profile::values_of(&user.user));
+            if let Err(faults) = check(cx, user, &shown) {
+                return Ok(ActionOutcome::Retry(Notice::Profile(shown, faults)));
             }
-            Err(Error::Profile(faults)) => faults,
-            Err(Error::Conflict { what: Conflict::Username, .. }) => {
-                vec![taken("username", "usernameExistsMessage")]
+            let changes_address =
+                shown.get("email").and_then(|values| values.first()) != user.user.email.as_ref();
+            if changes_address && email_step::address_needs_step_up(cx).await? {
+                return Ok(ActionOutcome::Retry(Notice::Profile(
+                    shown,
+                    vec![taken("email", "acrNotFulfilled")],
+                )));
             }
-            Err(Error::Conflict { .. }) => vec![taken("email", "emailExistsMessage")],
-            Err(error) => return Err(error),
-        };
-        Ok(ActionOutcome::Retry(Notice::Profile(shown, faults)))
+            if !cx.take_link().await? {
+                return Ok(ActionOutcome::Stale);
+            }
+            let scopes = cx.scope_names();
+            let owner = keyraft_core::identity::actor::Actor::user(&realm.id, &user.user.id);
+            let faults = match cx
+                .core()
+                .admin()
+                .update_own_profile(&owner, &realm, &user.user.id, &scopes, apply_form)
+                .await
+            {
+                Ok(()) => {
+                    let changes = user_profile::changes(&user_profile::values_of(&user.user), &shown);
+                    let changes = changes.iter().map(|(name, text)| (name.as_str(), text.as_str()));
+                    let details = [("context", "UPDATE_PROFILE"), ("custom_required_action", action.alias())];
+                    cx.event(
+                        EventType::UpdateProfile,
+                        None,
+                        &details.into_iter().chain(changes).collect::<Vec<_>>(),
+                    );
+                    confirm_first_email(cx, user, &shown).await?;
+                    return Ok(ActionOutcome::Completed);
+                }
+                Err(Error::Profile(faults)) => faults,
+                Err(Error::Conflict { what: Conflict::Username, .. }) => {
+                    vec![taken("username", "usernameExistsMessage")]
+                }
+                Err(Error::Conflict { .. }) => vec![taken("email", "emailExistsMessage")],
+                Err(error) => return Err(error),
+            };
+            Ok(ActionOutcome::Retry(Notice::Profile(shown, faults)))
+        })
     }
 }
 

@@ -2,8 +2,8 @@
 //!
 //! The email is sent when the page is first shown, not on reloads. It can be resent after a cooldown.
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{
     Error, UserRecord,
@@ -26,19 +26,20 @@ use crate::{
 
 pub(super) struct VerifyEmail;
 
-#[async_trait]
 impl RequiredAction for VerifyEmail {
-    async fn prepare(
-        &self,
-        cx: &mut AuthContext,
+    fn prepare<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
         action: Action,
-        user: &UserRecord,
-    ) -> Result<Prepared, Error> {
-        if user.user.email_verified {
-            super::complete(cx, action, user).await?;
-            return Ok(Prepared::NotNeeded);
-        }
-        Ok(prepare(cx, user).await?.map_or_else(Prepared::Respond, |()| Prepared::Show))
+        user: &'a UserRecord,
+    ) -> BoxFuture<'a, Result<Prepared, Error>> {
+        Box::pin(async move {
+            if user.user.email_verified {
+                super::complete(cx, action, user).await?;
+                return Ok(Prepared::NotNeeded);
+            }
+            Ok(prepare(cx, user).await?.map_or_else(Prepared::Respond, |()| Prepared::Show))
+        })
     }
 
     fn page(&self, cx: &AuthContext, _: Action, user: &UserRecord, notice: &Notice) -> Response {
@@ -46,30 +47,33 @@ impl RequiredAction for VerifyEmail {
     }
 
     /// Handles the form, which sends or resends the email.
-    async fn submit(
-        &self,
-        cx: &mut AuthContext,
+    fn submit<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
         _: Action,
-        user: &UserRecord,
-        _: &Fields,
-    ) -> Result<ActionOutcome, Error> {
-        if user.user.email_verified {
-            return Ok(ActionOutcome::Completed);
-        }
-        let address = user.user.email.clone().unwrap_or_default();
-        if let Some(sent_email) =
-            cx.auth_session.sent_email.as_ref().filter(|sent_email| sent_email.to == address)
-        {
-            let cooldown = resend_cooldown(&cx.browser.realm.required_actions, super::Action::VerifyEmail);
-            let left = cooldown.secs() - cx.now.since(sent_email.at).secs();
-            if left > 0 {
-                return Ok(ActionOutcome::Retry(Notice::Wait(left)));
+        user: &'a UserRecord,
+        _: &'a Fields,
+    ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
+        Box::pin(async move {
+            if user.user.email_verified {
+                return Ok(ActionOutcome::Completed);
             }
-        }
-        match send(cx, user, address).await? {
-            Ok(()) => Ok(ActionOutcome::Retry(Notice::Due)),
-            Err(response) => Ok(ActionOutcome::Respond(response)),
-        }
+            let address = user.user.email.clone().unwrap_or_default();
+            if let Some(sent_email) =
+                cx.auth_session.sent_email.as_ref().filter(|sent_email| sent_email.to == address)
+            {
+                let cooldown =
+                    resend_cooldown(&cx.browser.realm.required_actions, super::Action::VerifyEmail);
+                let left = cooldown.secs() - cx.now.since(sent_email.at).secs();
+                if left > 0 {
+                    return Ok(ActionOutcome::Retry(Notice::Wait(left)));
+                }
+            }
+            match send(cx, user, address).await? {
+                Ok(()) => Ok(ActionOutcome::Retry(Notice::Due)),
+                Err(response) => Ok(ActionOutcome::Respond(response)),
+            }
+        })
     }
 
     fn awaits_link(&self) -> bool {

@@ -4,8 +4,8 @@
 pub(crate) mod offer;
 mod page;
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use keyraft_core::{Error, UserRecord, realm::required_actions::Action};
 use keyraft_crypto::{
     encoding,
@@ -54,77 +54,80 @@ impl From<String> for Refusal {
 
 pub(super) struct WebAuthnRegister;
 
-#[async_trait]
 impl RequiredAction for WebAuthnRegister {
-    async fn prepare(
-        &self,
-        cx: &mut AuthContext,
+    fn prepare<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
         action: Action,
-        user: &UserRecord,
-    ) -> Result<Prepared, Error> {
-        if is_offer(cx, action, user) && offer::withdraw_if_too_weak(cx).await? {
-            return Ok(Prepared::NotNeeded);
-        }
-        load_keys(cx, user).await?;
-        Ok(Prepared::Show)
+        user: &'a UserRecord,
+    ) -> BoxFuture<'a, Result<Prepared, Error>> {
+        Box::pin(async move {
+            if is_offer(cx, action, user) && offer::withdraw_if_too_weak(cx).await? {
+                return Ok(Prepared::NotNeeded);
+            }
+            load_keys(cx, user).await?;
+            Ok(Prepared::Show)
+        })
     }
 
     fn page(&self, cx: &AuthContext, action: Action, user: &UserRecord, notice: &Notice) -> Response {
         page(cx, action, user, notice)
     }
 
-    async fn submit(
-        &self,
-        cx: &mut AuthContext,
+    fn submit<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
         action: Action,
-        user: &UserRecord,
-        form: &Fields,
-    ) -> Result<ActionOutcome, Error> {
-        let is_declined = form.has("cancel-aia");
-        if is_offer(cx, action, user) && (is_declined || offer::withdraw_if_too_weak(cx).await?) {
-            if is_declined {
-                offer::decline(cx);
+        user: &'a UserRecord,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
+        Box::pin(async move {
+            let is_declined = form.has("cancel-aia");
+            if is_offer(cx, action, user) && (is_declined || offer::withdraw_if_too_weak(cx).await?) {
+                if is_declined {
+                    offer::decline(cx);
+                }
+                // Not `Completed`, which would count as a verified passkey.
+                return Ok(ActionOutcome::Respond(Box::new(Box::pin(cx.conclude(Ok(None))).await?)));
             }
-            // Not `Completed`, which would count as a verified passkey.
-            return Ok(ActionOutcome::Respond(Box::new(Box::pin(cx.conclude(Ok(None))).await?)));
-        }
-        load_keys(cx, user).await?;
-        if form.filled("isSetRetry").is_some() {
-            return Ok(ActionOutcome::Retry(Notice::None));
-        }
-        let kind = kind_of(action);
-        let NewKey { stored, label, challenge } = match check(cx, kind, form) {
-            Ok(key) => key,
-            Err(refusal) => return Ok(refuse(cx, action, form, &refusal)),
-        };
-        if !challenge.take(cx).await? {
-            return Ok(refuse(cx, action, form, &Challenge::USED.to_owned().into()));
-        }
-        if !cx.take_link().await? {
-            return Ok(ActionOutcome::Stale);
-        }
-        let credential = Credential {
-            id: CredentialId::random(),
-            kind: kind.into(),
-            user_label: Some(label.clone()),
-            created_date: cx.now.0,
-            secret_data: StoredCredential::SECRET_DATA.into(),
-            credential_data: stored.to_json(),
-            ..Credential::default()
-        };
-        cx.core().admin().add_credential(&cx.browser.realm, &user.user.id, &credential).await?;
-        let details = [
-            ("credential_type", kind),
-            ("custom_required_action", action.alias()),
-            ("public_key_credential_id", &encoding::base64url(stored.id())),
-            ("public_key_credential_label", &label),
-            ("public_key_credential_aaguid", stored.aaguid()),
-        ];
-        cx.credential_event(EventType::CustomRequiredAction, None, &details);
-        if form.get("logout-sessions") == Some("on") {
-            end_others(cx, user).await?;
-        }
-        Ok(ActionOutcome::Completed)
+            load_keys(cx, user).await?;
+            if form.filled("isSetRetry").is_some() {
+                return Ok(ActionOutcome::Retry(Notice::None));
+            }
+            let kind = kind_of(action);
+            let NewKey { stored, label, challenge } = match check(cx, kind, form) {
+                Ok(key) => key,
+                Err(refusal) => return Ok(refuse(cx, action, form, &refusal)),
+            };
+            if !challenge.take(cx).await? {
+                return Ok(refuse(cx, action, form, &Challenge::USED.to_owned().into()));
+            }
+            if !cx.take_link().await? {
+                return Ok(ActionOutcome::Stale);
+            }
+            let credential = Credential {
+                id: CredentialId::random(),
+                kind: kind.into(),
+                user_label: Some(label.clone()),
+                created_date: cx.now.0,
+                secret_data: StoredCredential::SECRET_DATA.into(),
+                credential_data: stored.to_json(),
+                ..Credential::default()
+            };
+            cx.core().admin().add_credential(&cx.browser.realm, &user.user.id, &credential).await?;
+            let details = [
+                ("credential_type", kind),
+                ("custom_required_action", action.alias()),
+                ("public_key_credential_id", &encoding::base64url(stored.id())),
+                ("public_key_credential_label", &label),
+                ("public_key_credential_aaguid", stored.aaguid()),
+            ];
+            cx.credential_event(EventType::CustomRequiredAction, None, &details);
+            if form.get("logout-sessions") == Some("on") {
+                end_others(cx, user).await?;
+            }
+            Ok(ActionOutcome::Completed)
+        })
     }
 }
 

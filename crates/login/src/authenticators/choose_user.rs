@@ -3,8 +3,8 @@
 //! The response and its timing are the same whether or not the account exists. For that reason the email is sent after
 //! the response, and every step that depends on the user runs only when the link is opened (`action_link.rs`).
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use keyraft_core::{
     Error,
     auth::eligibility,
@@ -31,39 +31,45 @@ impl Authenticate for ChooseUser {
     }
 }
 
-#[async_trait]
 impl Form for ChooseUser {
     fn binding(&self) -> Option<FlowBinding> {
         Some(FlowBinding::ResetCredentials)
     }
 
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        cx.show_form(prompt, &notice, challenge).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move { cx.show_form(prompt, &notice, challenge).await })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        let name = form.get("username").unwrap_or_default().trim().to_owned();
-        if name.is_empty() {
-            cx.event(EventType::ResetPasswordError, Some("username_missing"), &[]);
-            return cx.page(prompt, Notice::NoUsername).await.map(Some);
-        }
-        cx.record_success(&prompt.execution, None, "").await?;
-        let email_step = match cx.step().await? {
-            Err(failure @ (FlowFailure::NotBuilt(_) | FlowFailure::Broken(_))) => Err(failure),
-            _ => email_step(cx),
-        };
-        match email_step {
-            Ok(execution) => send(cx, &name, &execution).await?,
-            Err(failure) => return Ok(Some(cx.refuse(&failure).await)),
-        }
-        cx.enter_new_tab(FlowBinding::SignIn);
-        cx.auth_session.attempted = name;
-        cx.next_with_notice(Notice::MailSent).await.map(Some)
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            let name = form.get("username").unwrap_or_default().trim().to_owned();
+            if name.is_empty() {
+                cx.event(EventType::ResetPasswordError, Some("username_missing"), &[]);
+                return cx.page(prompt, Notice::NoUsername).await.map(Some);
+            }
+            cx.record_success(&prompt.execution, None, "").await?;
+            let email_step = match cx.step().await? {
+                Err(failure @ (FlowFailure::NotBuilt(_) | FlowFailure::Broken(_))) => Err(failure),
+                _ => email_step(cx),
+            };
+            match email_step {
+                Ok(execution) => send(cx, &name, &execution).await?,
+                Err(failure) => return Ok(Some(cx.refuse(&failure).await)),
+            }
+            cx.enter_new_tab(FlowBinding::SignIn);
+            cx.auth_session.attempted = name;
+            cx.next_with_notice(Notice::MailSent).await.map(Some)
+        })
     }
 }
 

@@ -1,7 +1,7 @@
 //! An extension's `email-conditional-authenticator`: an emailed code, under the rules of the conditional OTP form.
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use keyraft_core::Error;
 use keyraft_web::Fields;
 
@@ -27,18 +27,22 @@ impl Authenticate for ConditionalEmailCode {
     }
 }
 
-#[async_trait]
 impl Form for ConditionalEmailCode {
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        EmailCode.page(cx, prompt, notice).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        EmailCode.page(cx, prompt, notice)
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        EmailCode.verify(cx, prompt, form).await
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        EmailCode.verify(cx, prompt, form)
     }
 }

@@ -1,7 +1,7 @@
 //! `auth-conditional-otp-form`: the OTP form, unless a rule about the user or the request skips it.
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use keyraft_core::{
     Error,
     auth::conditional_otp::{self, Decision},
@@ -34,19 +34,23 @@ impl Authenticate for ConditionalOtpForm {
     }
 }
 
-#[async_trait]
 impl Form for ConditionalOtpForm {
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        otp_form::OtpForm.page(cx, prompt, notice).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        otp_form::OtpForm.page(cx, prompt, notice)
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        otp_form::OtpForm.verify(cx, prompt, form).await
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        otp_form::OtpForm.verify(cx, prompt, form)
     }
 }
 

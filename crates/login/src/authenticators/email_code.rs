@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use keyraft_core::Error;
 use keyraft_web::Fields;
 
@@ -25,29 +25,35 @@ impl Authenticate for EmailCode {
     }
 }
 
-#[async_trait]
 impl Form for EmailCode {
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        email_step::page(cx, prompt, notice).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(email_step::page(cx, prompt, notice))
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        if form.has("send") {
-            return email_step::resend(cx, prompt).await.map(Some);
-        }
-        let (step, wrong) = (EmailStep::of(cx, prompt)?, Notice::Problem("emailCodeInvalid"));
-        let (Some(sent_at), Some(code)) = (step.sent_at, form.filled("code")) else {
-            return cx.page(prompt, wrong).await.map(Some);
-        };
-        let (realm, user) = (Arc::clone(&cx.browser.realm), cx.user.clone());
-        let challenge = step.challenge(&realm, user.as_deref(), sent_at);
-        let (ip, is_second_factor) = (cx.browser.origin.client_ip, !cx.is_unauthenticated());
-        let check = cx.core().check_sent_code(&challenge, code, ip, is_second_factor).await?;
-        email_step::conclude(cx, prompt, check, wrong).await
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            if form.has("send") {
+                return email_step::resend(cx, prompt).await.map(Some);
+            }
+            let (step, wrong) = (EmailStep::of(cx, prompt)?, Notice::Problem("emailCodeInvalid"));
+            let (Some(sent_at), Some(code)) = (step.sent_at, form.filled("code")) else {
+                return cx.page(prompt, wrong).await.map(Some);
+            };
+            let (realm, user) = (Arc::clone(&cx.browser.realm), cx.user.clone());
+            let challenge = step.challenge(&realm, user.as_deref(), sent_at);
+            let (ip, is_second_factor) = (cx.browser.origin.client_ip, !cx.is_unauthenticated());
+            let check = cx.core().check_sent_code(&challenge, code, ip, is_second_factor).await?;
+            email_step::conclude(cx, prompt, check, wrong).await
+        })
     }
 }

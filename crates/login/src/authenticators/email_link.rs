@@ -6,8 +6,8 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use axum::{extract::State, response::Response};
+use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{Error, realm::flows::providers::Authenticator};
 use keyraft_web::{Fields, page::redirect};
@@ -35,20 +35,24 @@ impl Authenticate for EmailLink {
     }
 }
 
-#[async_trait]
 impl Form for EmailLink {
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        email_step::page(cx, prompt, notice).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(email_step::page(cx, prompt, notice))
     }
 
     /// Handles the page's only form, which asks for an email.
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        _: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        email_step::resend(cx, prompt).await.map(Some)
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        _: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move { email_step::resend(cx, prompt).await.map(Some) })
     }
 }
 

@@ -1,7 +1,7 @@
 //! An extension's `home-idp-discovery`: asks for the username, and redirects to the identity provider of its domain.
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use keyraft_core::{Error, UserRecord, broker::home_discovery::home_provider};
 use keyraft_model::{HasSettings as _, setting::extension_config::HOME_BYPASS};
 use keyraft_web::Fields;
@@ -39,46 +39,54 @@ impl Authenticate for HomeIdpDiscovery {
     }
 }
 
-#[async_trait]
 impl Form for HomeIdpDiscovery {
     fn binding(&self) -> Option<FlowBinding> {
         Some(FlowBinding::SignIn)
     }
 
-    async fn redirect(&self, cx: &mut AuthContext) -> Result<Option<Response>, Error> {
-        let typed = Some(cx.auth_session.attempted.clone()).filter(|name| !name.is_empty());
-        let hint = typed.or_else(|| cx.request.login_hint.clone());
-        let Some(hint) = hint.filter(|_| cx.idp_hint() != Some("") && !cx.request.force_login) else {
-            return Ok(None);
-        };
-        let Ok(Step::Ask(prompt)) = cx.step().await? else { return Ok(None) };
-        if !Flows::of(&cx.browser.realm).config_of(&prompt.execution).setting(HOME_BYPASS) {
-            return Ok(None);
-        }
-        let user = cx.find_user(&hint).await?;
-        Ok(route(cx, &prompt, user.as_deref(), &hint).await)
+    fn redirect<'a>(&'a self, cx: &'a mut AuthContext) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            let typed = Some(cx.auth_session.attempted.clone()).filter(|name| !name.is_empty());
+            let hint = typed.or_else(|| cx.request.login_hint.clone());
+            let Some(hint) = hint.filter(|_| cx.idp_hint() != Some("") && !cx.request.force_login) else {
+                return Ok(None);
+            };
+            let Ok(Step::Ask(prompt)) = cx.step().await? else { return Ok(None) };
+            if !Flows::of(&cx.browser.realm).config_of(&prompt.execution).setting(HOME_BYPASS) {
+                return Ok(None);
+            }
+            let user = cx.find_user(&hint).await?;
+            Ok(route(cx, &prompt, user.as_deref(), &hint).await)
+        })
     }
 
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        cx.show_form(prompt, &notice, username_form::challenge_without_passkey).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move { cx.show_form(prompt, &notice, username_form::challenge_without_passkey).await })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        let typed = username_form::take_username(cx, form);
-        if typed.is_empty() {
-            return cx.page(prompt, Notice::WrongUser).await.map(Some);
-        }
-        let user = cx.find_user(&typed).await?;
-        if let Some(redirect) = route(cx, prompt, user.as_deref(), &typed).await {
-            return Ok(Some(redirect));
-        }
-        cx.record_success(&prompt.execution, user.as_ref(), "").await?;
-        Ok(None)
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            let typed = username_form::take_username(cx, form);
+            if typed.is_empty() {
+                return cx.page(prompt, Notice::WrongUser).await.map(Some);
+            }
+            let user = cx.find_user(&typed).await?;
+            if let Some(redirect) = route(cx, prompt, user.as_deref(), &typed).await {
+                return Ok(Some(redirect));
+            }
+            cx.record_success(&prompt.execution, user.as_ref(), "").await?;
+            Ok(None)
+        })
     }
 }
 

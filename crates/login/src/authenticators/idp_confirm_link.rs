@@ -1,7 +1,7 @@
 //! `idp-confirm-link`: asks whether to link the existing account or to change the profile. It proves nothing.
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{Error, broker::existing::ExistingAccount};
 use keyraft_web::{Fields, Page};
@@ -29,32 +29,38 @@ impl Authenticate for IdpConfirmLink {
     }
 }
 
-#[async_trait]
 impl Form for IdpConfirmLink {
     fn binding(&self) -> Option<FlowBinding> {
         Some(FlowBinding::FirstBrokerLogin)
     }
 
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        cx.show_form(prompt, &notice, challenge).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move { cx.show_form(prompt, &notice, challenge).await })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        _: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        let existing = cx.candidates.existing.as_ref().map(|found| found.account.user.id.clone());
-        match form.get("submitAction") {
-            Some("linkAccount") => cx.change_first_login(|first| first.confirmed = existing).await?,
-            Some("updateProfile") => {
-                cx.change_first_login(|first| first.is_reopened = true).await?;
-                cx.forget_answers();
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        _: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            let existing = cx.candidates.existing.as_ref().map(|found| found.account.user.id.clone());
+            match form.get("submitAction") {
+                Some("linkAccount") => cx.change_first_login(|first| first.confirmed = existing).await?,
+                Some("updateProfile") => {
+                    cx.change_first_login(|first| first.is_reopened = true).await?;
+                    cx.forget_answers();
+                }
+                _ => return Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, "invalidRequestMessage"))),
             }
-            _ => return Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, "invalidRequestMessage"))),
-        }
-        Ok(None)
+            Ok(None)
+        })
     }
 }
 

@@ -2,8 +2,8 @@
 //!
 //! The answer counts only for the account that the page named. It proves nothing.
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::Error;
 use keyraft_web::{Fields, Page};
@@ -35,28 +35,34 @@ impl Authenticate for IdpConfirmOverrideLink {
     }
 }
 
-#[async_trait]
 impl Form for IdpConfirmOverrideLink {
     fn binding(&self) -> Option<FlowBinding> {
         Some(FlowBinding::FirstBrokerLogin)
     }
 
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        cx.show_form(prompt, &notice, challenge).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move { cx.show_form(prompt, &notice, challenge).await })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        _: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        if form.get("submitAction") != Some("confirmOverride") {
-            return Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, "invalidRequestMessage")));
-        }
-        let user = cx.user.as_ref().map(|user| user.user.id.clone());
-        cx.change_first_login(|first| first.overridden = user).await?;
-        Ok(None)
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        _: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            if form.get("submitAction") != Some("confirmOverride") {
+                return Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, "invalidRequestMessage")));
+            }
+            let user = cx.user.as_ref().map(|user| user.user.id.clone());
+            cx.change_first_login(|first| first.overridden = user).await?;
+            Ok(None)
+        })
     }
 }
 

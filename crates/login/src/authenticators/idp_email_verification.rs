@@ -6,8 +6,8 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{
     Error, UserRecord,
@@ -66,27 +66,35 @@ impl Authenticate for IdpEmailVerification {
     }
 }
 
-#[async_trait]
 impl Form for IdpEmailVerification {
     fn binding(&self) -> Option<FlowBinding> {
         Some(FlowBinding::FirstBrokerLogin)
     }
 
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        cx.load_credentials().await?;
-        let notice = prepare(cx, prompt, notice).await?;
-        cx.show(|cx| challenge(cx, prompt, &notice)).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move {
+            cx.load_credentials().await?;
+            let notice = prepare(cx, prompt, notice).await?;
+            cx.show(|cx| challenge(cx, prompt, &notice)).await
+        })
     }
 
     /// Handles the page's form, which asks for another email.
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        _: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        let notice = send(cx, prompt).await?;
-        cx.page(prompt, notice).await.map(Some)
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        _: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            let notice = send(cx, prompt).await?;
+            cx.page(prompt, notice).await.map(Some)
+        })
     }
 }
 

@@ -1,7 +1,7 @@
 //! `idp-review-profile`: lets the user complete or change the profile that the identity provider's answer proposes.
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use keyraft_core::{
     Error,
     realm::user_profile::{self, Fault},
@@ -46,35 +46,41 @@ impl Authenticate for IdpReviewProfile {
     }
 }
 
-#[async_trait]
 impl Form for IdpReviewProfile {
     fn binding(&self) -> Option<FlowBinding> {
         Some(FlowBinding::FirstBrokerLogin)
     }
 
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        cx.show(|cx| challenge(cx, prompt, &notice)).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move { cx.show(|cx| challenge(cx, prompt, &notice)).await })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        let before = user_profile::values_of(&cx.candidates.new.user);
-        let form = &crate::actions::pages::with_empty_choices(cx, form);
-        let submitted = profile_form::read(cx.browser.realm.profile(), &before, form);
-        let after = match cx.check_proposed_profile(&before, &submitted) {
-            Ok(after) => after,
-            Err(faults) => return cx.page(prompt, Notice::Profile(submitted, faults)).await.map(Some),
-        };
-        cx.change_first_login(|first| {
-            (first.reviewed, first.is_reopened, first.confirmed) = (Some(after.clone()), false, None);
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            let before = user_profile::values_of(&cx.candidates.new.user);
+            let form = &crate::actions::pages::with_empty_choices(cx, form);
+            let submitted = profile_form::read(cx.browser.realm.profile(), &before, form);
+            let after = match cx.check_proposed_profile(&before, &submitted) {
+                Ok(after) => after,
+                Err(faults) => return cx.page(prompt, Notice::Profile(submitted, faults)).await.map(Some),
+            };
+            cx.change_first_login(|first| {
+                (first.reviewed, first.is_reopened, first.confirmed) = (Some(after.clone()), false, None);
+            })
+            .await?;
+            emit_changes(cx, &before, &after);
+            Ok(None)
         })
-        .await?;
-        emit_changes(cx, &before, &after);
-        Ok(None)
     }
 }
 

@@ -2,8 +2,8 @@
 //!
 //! As in Keycloak, the username can be changed, and the user who signs in is the one who is linked.
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use keyraft_core::Error;
 use keyraft_web::{Fields, Notice, Tone};
 
@@ -28,30 +28,31 @@ impl Authenticate for IdpUsernamePasswordForm {
     }
 }
 
-#[async_trait]
 impl Form for IdpUsernamePasswordForm {
     fn binding(&self) -> Option<FlowBinding> {
         Some(FlowBinding::FirstBrokerLogin)
     }
 
-    async fn page(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
         notice: view::Notice,
-    ) -> Result<Response, Error> {
-        prepare(cx);
-        passkey::load_keys(cx).await?;
-        cx.show_form(prompt, &notice, challenge).await
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move {
+            prepare(cx);
+            passkey::load_keys(cx).await?;
+            cx.show_form(prompt, &notice, challenge).await
+        })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        username_password_form::UsernamePasswordForm.verify(cx, prompt, form).await
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        username_password_form::UsernamePasswordForm.verify(cx, prompt, form)
     }
 }
 

@@ -1,7 +1,7 @@
 //! An extension's `ext-magic-form` and `magic-link-continuation-form`: the username form and the emailed link in one step.
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use keyraft_core::Error;
 use keyraft_web::Fields;
 
@@ -26,29 +26,37 @@ impl Authenticate for MagicLink {
     }
 }
 
-#[async_trait]
 impl Form for MagicLink {
     fn binding(&self) -> Option<FlowBinding> {
         Some(FlowBinding::SignIn)
     }
 
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        if is_user_fixed(cx) {
-            return EmailLink.page(cx, prompt, notice).await;
-        }
-        cx.show_form(prompt, &notice, username_form::challenge_without_passkey).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move {
+            if is_user_fixed(cx) {
+                return EmailLink.page(cx, prompt, notice).await;
+            }
+            cx.show_form(prompt, &notice, username_form::challenge_without_passkey).await
+        })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        if is_user_fixed(cx) {
-            return EmailLink.verify(cx, prompt, form).await;
-        }
-        // Recorded under an id that no execution has, because the username alone must not pass this step.
-        UsernameForm::identify(cx, prompt, form, &format!("{}#user", prompt.execution).into()).await
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            if is_user_fixed(cx) {
+                return EmailLink.verify(cx, prompt, form).await;
+            }
+            // Recorded under an id that no execution has, because the username alone must not pass this step.
+            UsernameForm::identify(cx, prompt, form, &format!("{}#user", prompt.execution).into()).await
+        })
     }
 }

@@ -7,8 +7,8 @@ pub(crate) mod choice;
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use keyraft_core::{
     Error, RealmView, UserRecord,
     broker::organizations::{home_provider, of_email},
@@ -46,40 +46,46 @@ impl Authenticate for OrganizationForm {
     }
 }
 
-#[async_trait]
 impl Form for OrganizationForm {
-    async fn redirect(&self, cx: &mut AuthContext) -> Result<Option<Response>, Error> {
-        follow_hint(cx).await
+    fn redirect<'a>(&'a self, cx: &'a mut AuthContext) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(follow_hint(cx))
     }
 
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        cx.show_form(prompt, &notice, username_form::challenge).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move { cx.show_form(prompt, &notice, username_form::challenge).await })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        let typed = username_form::take_username(cx, form);
-        if typed.is_empty() {
-            return cx.page(prompt, Notice::WrongUser).await.map(Some);
-        }
-        let user = cx.find_user(&typed).await?;
-        if let Some(redirect) = route(cx, user.as_deref(), &typed).await? {
-            return Ok(Some(redirect));
-        }
-        cx.record_success(&prompt.execution, user.as_ref(), "").await?;
-        // Scripts that were written for the combined form post the password too.
-        match cx.step().await? {
-            Ok(Step::Ask(next))
-                if form.has("password") && next.authenticator == Authenticator::UsernamePasswordForm =>
-            {
-                Box::pin(super::verify(cx, &next, form)).await
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            let typed = username_form::take_username(cx, form);
+            if typed.is_empty() {
+                return cx.page(prompt, Notice::WrongUser).await.map(Some);
             }
-            _ => Ok(None),
-        }
+            let user = cx.find_user(&typed).await?;
+            if let Some(redirect) = route(cx, user.as_deref(), &typed).await? {
+                return Ok(Some(redirect));
+            }
+            cx.record_success(&prompt.execution, user.as_ref(), "").await?;
+            // Scripts that were written for the combined form post the password too.
+            match cx.step().await? {
+                Ok(Step::Ask(next))
+                    if form.has("password") && next.authenticator == Authenticator::UsernamePasswordForm =>
+                {
+                    Box::pin(super::verify(cx, &next, form)).await
+                }
+                _ => Ok(None),
+            }
+        })
     }
 }
 

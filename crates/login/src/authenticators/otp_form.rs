@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use keyraft_core::{
     Error,
     auth::credential_check::{CredentialCheck, OtpInput},
@@ -23,44 +23,50 @@ pub(super) struct OtpForm;
 
 impl Authenticate for OtpForm {}
 
-#[async_trait]
 impl Form for OtpForm {
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        cx.show_form(prompt, &notice, challenge).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move { cx.show_form(prompt, &notice, challenge).await })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        let code = form.get("otp").or_else(|| form.get("totp")).unwrap_or_default();
-        let Some(user) = cx.user.clone() else {
-            return reject_unknown_user(cx, prompt, code).await.map(Some);
-        };
-        let chosen = form.filled("selectedCredentialId");
-        let ip = cx.browser.origin.client_ip.to_string();
-        let realm = Arc::clone(&cx.browser.realm);
-        let before = std::mem::take(&mut cx.attempt);
-        if let CredentialCheck::Valid(attempt) =
-            cx.core().check_otp(&realm, &user, OtpInput { chosen, code }, &ip, before).await?
-        {
-            // The Raft log decides last whether the OTP was used before. If it was, no progress may reach the browser.
-            let before_otp = (cx.auth_session.clone(), cx.browser.cookies.clone());
-            cx.attempt = attempt;
-            let passed = cx.record_success(&prompt.execution, Some(&user), credential_type::OTP).await;
-            let error = match Box::pin(cx.conclude(passed.map(|()| None))).await {
-                Ok(response) => return Ok(Some(response)),
-                Err(error) => error,
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            let code = form.get("otp").or_else(|| form.get("totp")).unwrap_or_default();
+            let Some(user) = cx.user.clone() else {
+                return reject_unknown_user(cx, prompt, code).await.map(Some);
             };
-            (cx.auth_session, cx.browser.cookies) = before_otp;
-            if !matches!(error, Error::CodeUsed) {
-                return Err(error);
+            let chosen = form.filled("selectedCredentialId");
+            let ip = cx.browser.origin.client_ip.to_string();
+            let realm = Arc::clone(&cx.browser.realm);
+            let before = std::mem::take(&mut cx.attempt);
+            if let CredentialCheck::Valid(attempt) =
+                cx.core().check_otp(&realm, &user, OtpInput { chosen, code }, &ip, before).await?
+            {
+                // The Raft log decides last whether the OTP was used before. If it was, no progress may reach the browser.
+                let before_otp = (cx.auth_session.clone(), cx.browser.cookies.clone());
+                cx.attempt = attempt;
+                let passed = cx.record_success(&prompt.execution, Some(&user), credential_type::OTP).await;
+                let error = match Box::pin(cx.conclude(passed.map(|()| None))).await {
+                    Ok(response) => return Ok(Some(response)),
+                    Err(error) => error,
+                };
+                (cx.auth_session, cx.browser.cookies) = before_otp;
+                if !matches!(error, Error::CodeUsed) {
+                    return Err(error);
+                }
             }
-        }
-        cx.event(EventType::LoginError, Some("invalid_user_credentials"), &[]);
-        cx.page(prompt, Notice::WrongOtp).await.map(Some)
+            cx.event(EventType::LoginError, Some("invalid_user_credentials"), &[]);
+            cx.page(prompt, Notice::WrongOtp).await.map(Some)
+        })
     }
 }
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{
     Error, UserRecord,
@@ -34,26 +34,34 @@ impl Authenticate for PasswordForm {
     }
 }
 
-#[async_trait]
 impl Form for PasswordForm {
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        passkey::load_keys(cx).await?;
-        cx.show_form(prompt, &notice, |cx, form| challenge(cx, form, false)).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move {
+            passkey::load_keys(cx).await?;
+            cx.show_form(prompt, &notice, |cx, form| challenge(cx, form, false)).await
+        })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        let name = view::name_of(cx).to_owned();
-        cx.auth_session.attempted = name;
-        if is_shed(cx) {
-            return overloaded(cx, prompt).await;
-        }
-        let user = cx.user.clone();
-        check(cx, prompt, user, form, Notice::WrongPassword).await
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            let name = view::name_of(cx).to_owned();
+            cx.auth_session.attempted = name;
+            if is_shed(cx) {
+                return overloaded(cx, prompt).await;
+            }
+            let user = cx.user.clone();
+            check(cx, prompt, user, form, Notice::WrongPassword).await
+        })
     }
 }
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use keyraft_core::{
     Error,
     auth::{credential_check::CredentialCheck, recovery_codes},
@@ -23,36 +23,45 @@ pub(super) struct RecoveryCodeForm;
 
 impl Authenticate for RecoveryCodeForm {}
 
-#[async_trait]
 impl Form for RecoveryCodeForm {
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        prepare(cx).await?;
-        cx.show(|cx| challenge(cx, prompt, &notice)).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move {
+            prepare(cx).await?;
+            cx.show(|cx| challenge(cx, prompt, &notice)).await
+        })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        let code = form.get("recoveryCodeInput").unwrap_or_default();
-        let (realm, ip) = (Arc::clone(&cx.browser.realm), cx.browser.origin.client_ip.to_string());
-        let Some(user) = cx.user.clone() else {
-            cx.core().reject_otp_of_unknown_user(&realm, code, &ip).await?;
-            return reject(cx, prompt, "user_not_found").await;
-        };
-        let before = std::mem::take(&mut cx.attempt);
-        match cx.core().check_recovery_code(&realm, &user, code, &ip, before).await? {
-            CredentialCheck::Valid(attempt) => cx.attempt = attempt,
-            CredentialCheck::Invalid => return reject(cx, prompt, "invalid_user_credentials").await,
-            CredentialCheck::Locked => return reject(cx, prompt, "user_temporarily_disabled").await,
-        }
-        // The last code removes the set and adds a required action.
-        let user = cx.core().user(&realm, &user.user.id).await?.ok_or(Error::NotFound(EntityKind::User))?;
-        cx.credentials = None;
-        cx.record_success(&prompt.execution, Some(&user), RECOVERY_CODES).await?;
-        Ok(None)
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            let code = form.get("recoveryCodeInput").unwrap_or_default();
+            let (realm, ip) = (Arc::clone(&cx.browser.realm), cx.browser.origin.client_ip.to_string());
+            let Some(user) = cx.user.clone() else {
+                cx.core().reject_otp_of_unknown_user(&realm, code, &ip).await?;
+                return reject(cx, prompt, "user_not_found").await;
+            };
+            let before = std::mem::take(&mut cx.attempt);
+            match cx.core().check_recovery_code(&realm, &user, code, &ip, before).await? {
+                CredentialCheck::Valid(attempt) => cx.attempt = attempt,
+                CredentialCheck::Invalid => return reject(cx, prompt, "invalid_user_credentials").await,
+                CredentialCheck::Locked => return reject(cx, prompt, "user_temporarily_disabled").await,
+            }
+            // The last code removes the set and adds a required action.
+            let user =
+                cx.core().user(&realm, &user.user.id).await?.ok_or(Error::NotFound(EntityKind::User))?;
+            cx.credentials = None;
+            cx.record_success(&prompt.execution, Some(&user), RECOVERY_CODES).await?;
+            Ok(None)
+        })
     }
 }
 

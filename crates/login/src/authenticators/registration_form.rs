@@ -5,8 +5,8 @@ pub(super) mod page;
 pub(crate) mod parts;
 mod recaptcha;
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use keyraft_core::{
     Error,
     auth::registration::FirstPassword,
@@ -41,123 +41,134 @@ impl Authenticate for RegistrationForm {
     }
 }
 
-#[async_trait]
 impl Form for RegistrationForm {
     fn binding(&self) -> Option<FlowBinding> {
         Some(FlowBinding::Registration)
     }
 
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        cx.show(|cx| page::registration(cx, &prompt.execution, &notice)).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move { cx.show(|cx| page::registration(cx, &prompt.execution, &notice)).await })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        let (core, realm) = (cx.core().clone(), cx.browser.realm.clone());
-        let parts = Parts::of(&realm, &prompt.execution);
-        if !parts.creates_user {
-            return Ok(Some(cx.refuse(&FlowFailure::NoAlternativeSucceeded).await));
-        }
-        let attributes = form_attributes(cx, form);
-        let ip = cx.browser.origin.client_ip;
-        // Checked first and reported alone, so that a bot cannot probe for usernames.
-        let token = form.get("g-recaptcha-response").unwrap_or_default();
-        for recaptcha in &parts.recaptchas {
-            let message = match recaptcha {
-                Some(recaptcha) if recaptcha.accepts(&core, &realm, token, &ip.to_string()).await => continue,
-                Some(_) => "recaptchaFailed",
-                None => "recaptchaNotConfigured",
-            };
-            return show_errors(cx, prompt, attributes, vec![fault("g-recaptcha-response", message)]).await;
-        }
-        let scopes = cx.scope_names();
-        let checked = core.check_registration(&realm, &attributes, &scopes).await?;
-        let (mut values, mut faults) = match checked {
-            Ok(values) => (values, Vec::new()),
-            Err(faults) => (attributes.clone(), faults),
-        };
-        let password = (parts.password == Password::OnForm).then(|| form.get("password").unwrap_or_default());
-        if let Some(password) = password {
-            faults.extend(password_fault(cx, &values, form, password).await);
-        }
-        if let Some(invited) = &cx.invited
-            && !values
-                .get(user_attribute::EMAIL)
-                .and_then(|emails| emails.first())
-                .is_some_and(|email| invited.is_for(email))
-        {
-            faults.push(fault("email", "invitationEmailMismatch"));
-        }
-        if parts.asks_terms {
-            if form.has("termsAccepted") {
-                values.insert(user_attribute::TERMS_ACCEPTED.to_owned(), vec![cx.now.secs().to_string()]);
-            } else {
-                faults.push(fault("termsAccepted", "termsAcceptanceRequired"));
-            }
-        }
-        let settings = &realm.settings;
-        let is_known = |tag: &&str| settings.supported_locales.iter().flatten().any(|known| known == tag);
-        if settings.internationalization_enabled
-            && let Some(tag) = form.filled("locale").filter(is_known)
-        {
-            values.insert(user_attribute::LOCALE.to_owned(), vec![tag.to_owned()]);
-        }
-        if !faults.is_empty() {
-            return show_errors(cx, prompt, attributes, faults).await;
-        }
-        if let Some(page) = Box::pin(hook::check(cx, prompt, &parts.hooks, &attributes, &values)).await? {
-            return Ok(Some(page));
-        }
-        let invitation = cx.invited.as_ref().map(|invited| invited.invitation.clone());
-        let details = event_details(&attributes);
-        let first_password = match parts.password {
-            Password::OnForm => FirstPassword::Given(Secret::new(password.unwrap_or_default())),
-            Password::AfterVerification => FirstPassword::Later,
-            Password::None => FirstPassword::None,
-        };
-        let made = match core.register(&realm, values, first_password, ip, invitation.as_ref()).await {
-            Ok(user) => user,
-            // The invitation was used or revoked while the user filled in the form.
-            Err(Error::NotFound(_)) => {
-                cx.invited = None;
-                return Ok(None);
-            }
-            // A concurrent registration won, or this form was submitted twice.
-            Err(Error::Conflict { what, .. }) => {
-                let taken = match what {
-                    Conflict::Email => fault("email", Fault::EMAIL_EXISTS),
-                    _ => fault("username", Fault::USERNAME_EXISTS),
-                };
-                return show_errors(cx, prompt, attributes, vec![taken]).await;
-            }
-            // The directory's own policy refused the password.
-            Err(Error::Password(violation)) => {
-                return show_errors(cx, prompt, attributes, vec![fault("password", violation.key)]).await;
-            }
-            Err(Error::Busy) => return show_overloaded(cx, prompt, attributes).await.map(Some),
-            Err(error) => return Err(error),
-        };
-        let user = core.user(&realm, &made.id).await?;
-        if parts::verifies_email(&realm) && made.email.as_deref().is_some_and(|email| !email.is_empty()) {
-            cx.auth_session.pending_actions.push(Action::VerifyEmail.alias().to_owned());
-        }
-        cx.auth_session.attempted = made.username;
-        let kind = if password.is_some() { credential_type::PASSWORD } else { "" };
-        cx.record_success(&prompt.execution, user.as_ref(), kind).await?;
-        cx.event(
-            EventType::Register,
-            None,
-            &details.iter().map(|(name, text)| (*name, text.as_str())).collect::<Vec<_>>(),
-        );
-        if let Some(invitation) = invitation {
-            cx.event(EventType::InviteOrg, None, &[("org_id", invitation.organization.as_str())]);
-        }
-        Ok(None)
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(register(cx, prompt, form))
     }
+}
+
+/// Checks the form and creates the user.
+async fn register(cx: &mut AuthContext, prompt: &Prompt, form: &Fields) -> Result<Option<Response>, Error> {
+    let (core, realm) = (cx.core().clone(), cx.browser.realm.clone());
+    let parts = Parts::of(&realm, &prompt.execution);
+    if !parts.creates_user {
+        return Ok(Some(cx.refuse(&FlowFailure::NoAlternativeSucceeded).await));
+    }
+    let attributes = form_attributes(cx, form);
+    let ip = cx.browser.origin.client_ip;
+    // Checked first and reported alone, so that a bot cannot probe for usernames.
+    let token = form.get("g-recaptcha-response").unwrap_or_default();
+    for recaptcha in &parts.recaptchas {
+        let message = match recaptcha {
+            Some(recaptcha) if recaptcha.accepts(&core, &realm, token, &ip.to_string()).await => {
+                continue;
+            }
+            Some(_) => "recaptchaFailed",
+            None => "recaptchaNotConfigured",
+        };
+        return show_errors(cx, prompt, attributes, vec![fault("g-recaptcha-response", message)]).await;
+    }
+    let scopes = cx.scope_names();
+    let checked = core.check_registration(&realm, &attributes, &scopes).await?;
+    let (mut values, mut faults) = match checked {
+        Ok(values) => (values, Vec::new()),
+        Err(faults) => (attributes.clone(), faults),
+    };
+    let password = (parts.password == Password::OnForm).then(|| form.get("password").unwrap_or_default());
+    if let Some(password) = password {
+        faults.extend(password_fault(cx, &values, form, password).await);
+    }
+    if let Some(invited) = &cx.invited
+        && !values
+            .get(user_attribute::EMAIL)
+            .and_then(|emails| emails.first())
+            .is_some_and(|email| invited.is_for(email))
+    {
+        faults.push(fault("email", "invitationEmailMismatch"));
+    }
+    if parts.asks_terms {
+        if form.has("termsAccepted") {
+            values.insert(user_attribute::TERMS_ACCEPTED.to_owned(), vec![cx.now.secs().to_string()]);
+        } else {
+            faults.push(fault("termsAccepted", "termsAcceptanceRequired"));
+        }
+    }
+    let settings = &realm.settings;
+    let is_known = |tag: &&str| settings.supported_locales.iter().flatten().any(|known| known == tag);
+    if settings.internationalization_enabled
+        && let Some(tag) = form.filled("locale").filter(is_known)
+    {
+        values.insert(user_attribute::LOCALE.to_owned(), vec![tag.to_owned()]);
+    }
+    if !faults.is_empty() {
+        return show_errors(cx, prompt, attributes, faults).await;
+    }
+    if let Some(page) = Box::pin(hook::check(cx, prompt, &parts.hooks, &attributes, &values)).await? {
+        return Ok(Some(page));
+    }
+    let invitation = cx.invited.as_ref().map(|invited| invited.invitation.clone());
+    let details = event_details(&attributes);
+    let first_password = match parts.password {
+        Password::OnForm => FirstPassword::Given(Secret::new(password.unwrap_or_default())),
+        Password::AfterVerification => FirstPassword::Later,
+        Password::None => FirstPassword::None,
+    };
+    let made = match core.register(&realm, values, first_password, ip, invitation.as_ref()).await {
+        Ok(user) => user,
+        // The invitation was used or revoked while the user filled in the form.
+        Err(Error::NotFound(_)) => {
+            cx.invited = None;
+            return Ok(None);
+        }
+        // A concurrent registration won, or this form was submitted twice.
+        Err(Error::Conflict { what, .. }) => {
+            let taken = match what {
+                Conflict::Email => fault("email", Fault::EMAIL_EXISTS),
+                _ => fault("username", Fault::USERNAME_EXISTS),
+            };
+            return show_errors(cx, prompt, attributes, vec![taken]).await;
+        }
+        // The directory's own policy refused the password.
+        Err(Error::Password(violation)) => {
+            return show_errors(cx, prompt, attributes, vec![fault("password", violation.key)]).await;
+        }
+        Err(Error::Busy) => return show_overloaded(cx, prompt, attributes).await.map(Some),
+        Err(error) => return Err(error),
+    };
+    let user = core.user(&realm, &made.id).await?;
+    if parts::verifies_email(&realm) && made.email.as_deref().is_some_and(|email| !email.is_empty()) {
+        cx.auth_session.pending_actions.push(Action::VerifyEmail.alias().to_owned());
+    }
+    cx.auth_session.attempted = made.username;
+    let kind = if password.is_some() { credential_type::PASSWORD } else { "" };
+    cx.record_success(&prompt.execution, user.as_ref(), kind).await?;
+    cx.event(
+        EventType::Register,
+        None,
+        &details.iter().map(|(name, text)| (*name, text.as_str())).collect::<Vec<_>>(),
+    );
+    if let Some(invitation) = invitation {
+        cx.event(EventType::InviteOrg, None, &[("org_id", invitation.organization.as_str())]);
+    }
+    Ok(None)
 }
 
 /// Returns the attributes in the form, ignoring fields outside the user profile.

@@ -1,7 +1,7 @@
 //! `reset-credential-email`: passed by opening the emailed link (`action_link.rs`). `choose_user.rs` sends it.
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use keyraft_core::Error;
 use keyraft_model::setting::flow_config;
 use keyraft_web::Fields;
@@ -40,18 +40,29 @@ impl Authenticate for ResetEmail {
     }
 }
 
-#[async_trait]
 impl Form for ResetEmail {
     fn binding(&self) -> Option<FlowBinding> {
         Some(FlowBinding::ResetCredentials)
     }
 
-    async fn page(&self, cx: &mut AuthContext, _: &Prompt, _: Notice) -> Result<Response, Error> {
-        Ok(cx.refuse(&FlowFailure::NoAlternativeSucceeded).await)
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        _: &'a Prompt,
+        _: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move { Ok(cx.refuse(&FlowFailure::NoAlternativeSucceeded).await) })
     }
 
-    async fn verify(&self, _: &mut AuthContext, _: &Prompt, _: &Fields) -> Result<Option<Response>, Error> {
-        // Only the emailed link passes this step.
-        Ok(None)
+    fn verify<'a>(
+        &'a self,
+        _: &'a mut AuthContext,
+        _: &'a Prompt,
+        _: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            // Only the emailed link passes this step.
+            Ok(None)
+        })
     }
 }

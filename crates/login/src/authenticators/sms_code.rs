@@ -1,7 +1,7 @@
 //! `keyraft-sms-code`: sends a code to the user's verified phone number and checks it. It is never the first factor.
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use keyraft_core::{
     Error,
     auth::{abuse_limits::SmsPurpose, credential_check::CredentialCheck},
@@ -28,42 +28,50 @@ impl Authenticate for SmsCode {
     }
 }
 
-#[async_trait]
 impl Form for SmsCode {
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        // After only an emailed link, the page waits for its button: mail scanners open links too.
-        let has_acted = cx.has_answered() && !(cx.auth_session.link.is_some() && cx.is_unauthenticated());
-        let is_due = notice == Notice::None && has_acted && pending(cx).await?.is_none();
-        let notice = if is_due { send(cx).await? } else { notice };
-        let sent = pending(cx).await?;
-        cx.show(|cx| view::step(cx, prompt, &notice, |cx, form| render(cx, form, sent.as_ref()))).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move {
+            // After only an emailed link, the page waits for its button: mail scanners open links too.
+            let has_acted = cx.has_answered() && !(cx.auth_session.link.is_some() && cx.is_unauthenticated());
+            let is_due = notice == Notice::None && has_acted && pending(cx).await?.is_none();
+            let notice = if is_due { send(cx).await? } else { notice };
+            let sent = pending(cx).await?;
+            cx.show(|cx| view::step(cx, prompt, &notice, |cx, form| render(cx, form, sent.as_ref()))).await
+        })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        if form.has("send") {
-            let notice = send(cx).await?;
-            return cx.page(prompt, notice).await.map(Some);
-        }
-        let error = match check(cx, form.filled("code")).await? {
-            CredentialCheck::Valid(attempt) => {
-                cx.attempt = attempt;
-                codes(cx).forget(cx);
-                let user = cx.user.clone();
-                return cx
-                    .record_success(&prompt.execution, user.as_ref(), credential_type::SMS)
-                    .await
-                    .map(|()| None);
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            if form.has("send") {
+                let notice = send(cx).await?;
+                return cx.page(prompt, notice).await.map(Some);
             }
-            CredentialCheck::Invalid => "invalid_user_credentials",
-            CredentialCheck::Locked => "user_temporarily_disabled",
-        };
-        cx.event(EventType::LoginError, Some(error), &[sms::EVENT_DETAIL]);
-        cx.page(prompt, Notice::Problem(sms::WRONG_CODE)).await.map(Some)
+            let error = match check(cx, form.filled("code")).await? {
+                CredentialCheck::Valid(attempt) => {
+                    cx.attempt = attempt;
+                    codes(cx).forget(cx);
+                    let user = cx.user.clone();
+                    return cx
+                        .record_success(&prompt.execution, user.as_ref(), credential_type::SMS)
+                        .await
+                        .map(|()| None);
+                }
+                CredentialCheck::Invalid => "invalid_user_credentials",
+                CredentialCheck::Locked => "user_temporarily_disabled",
+            };
+            cx.event(EventType::LoginError, Some(error), &[sms::EVENT_DETAIL]);
+            cx.page(prompt, Notice::Problem(sms::WRONG_CODE)).await.map(Some)
+        })
     }
 }
 

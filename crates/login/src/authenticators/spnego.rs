@@ -3,8 +3,8 @@
 //! The step's page is a 401, which a browser with a ticket answers by repeating its request with a token. Any other
 //! browser shows the page, whose form declines the step. A refused token declines it too, as in Keycloak.
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use keyraft_core::{
     Error,
@@ -49,33 +49,41 @@ impl Authenticate for Spnego {
     }
 }
 
-#[async_trait]
 impl Form for Spnego {
     /// Verifies the request's token and continues the login, or else asks for a token.
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        let header = cx.browser.authorization.take();
-        if let Some(token) = header.as_ref().and_then(|header| token_of(header.expose()))
-            && let Some(response) = sign_in(cx, prompt, &token).await?
-        {
-            return Ok(response);
-        }
-        // A message such as "an email was sent" belongs on the next form, and a ticket would skip it.
-        let has_message = !matches!(notice, Notice::None | Notice::Expired);
-        if is_required(cx, prompt) || (header.is_none() && !has_message) {
-            return Ok(challenge(cx, prompt));
-        }
-        decline(cx, prompt);
-        cx.next_with_notice(if has_message { notice } else { Notice::None }).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move {
+            let header = cx.browser.authorization.take();
+            if let Some(token) = header.as_ref().and_then(|header| token_of(header.expose()))
+                && let Some(response) = sign_in(cx, prompt, &token).await?
+            {
+                return Ok(response);
+            }
+            // A message such as "an email was sent" belongs on the next form, and a ticket would skip it.
+            let has_message = !matches!(notice, Notice::None | Notice::Expired);
+            if is_required(cx, prompt) || (header.is_none() && !has_message) {
+                return Ok(challenge(cx, prompt));
+            }
+            decline(cx, prompt);
+            cx.next_with_notice(if has_message { notice } else { Notice::None }).await
+        })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        _: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        decline(cx, prompt);
-        Ok(None)
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        _: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            decline(cx, prompt);
+            Ok(None)
+        })
     }
 }
 

@@ -2,8 +2,8 @@
 //!
 //! Each user of a browser has a cookie of their own with a new secret, so one user cannot plant a secret for another.
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_core::{Error, auth::trusted_devices::NewDevice, realm::flows::extensions::trust_days};
 use keyraft_crypto::{digest, encoding};
@@ -83,27 +83,33 @@ impl Authenticate for TrustDevice {
     }
 }
 
-#[async_trait]
 impl Form for TrustDevice {
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        cx.show(|cx| challenge(cx, prompt, &notice)).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move { cx.show(|cx| challenge(cx, prompt, &notice)).await })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        let user = cx.user.clone().ok_or(Error::NotFound(EntityKind::User))?;
-        if form.get("trustDevice") == Some("yes") {
-            let lifespan = DurationMs::from_secs(days_of(cx, prompt) * DAY_SECS);
-            trust(cx, &user.user, lifespan).await?;
-        } else {
-            cx.core().remove_expired_devices(&cx.browser.realm, &user.user, cx.now).await?;
-        }
-        cx.record_success(&prompt.execution, Some(&user), "").await?;
-        Ok(None)
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            let user = cx.user.clone().ok_or(Error::NotFound(EntityKind::User))?;
+            if form.get("trustDevice") == Some("yes") {
+                let lifespan = DurationMs::from_secs(days_of(cx, prompt) * DAY_SECS);
+                trust(cx, &user.user, lifespan).await?;
+            } else {
+                cx.core().remove_expired_devices(&cx.browser.realm, &user.user, cx.now).await?;
+            }
+            cx.record_success(&prompt.execution, Some(&user), "").await?;
+            Ok(None)
+        })
     }
 }
 

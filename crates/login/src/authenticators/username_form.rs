@@ -1,7 +1,7 @@
 //! `auth-username-form`: identifies the user without verifying anything.
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use keyraft_core::Error;
 use keyraft_model::FlowId;
 use keyraft_web::{Fields, Page};
@@ -45,20 +45,26 @@ impl Authenticate for UsernameForm {
     }
 }
 
-#[async_trait]
 impl Form for UsernameForm {
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        passkey::load_keys(cx).await?;
-        cx.show_form(prompt, &notice, challenge).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move {
+            passkey::load_keys(cx).await?;
+            cx.show_form(prompt, &notice, challenge).await
+        })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        Self::identify(cx, prompt, form, &prompt.execution).await
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(Self::identify(cx, prompt, form, &prompt.execution))
     }
 }
 

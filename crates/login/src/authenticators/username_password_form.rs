@@ -1,7 +1,7 @@
 //! `auth-username-password-form`: identifies the user and checks the password.
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use keyraft_core::Error;
 use keyraft_web::{Fields, Page};
 
@@ -25,29 +25,37 @@ impl Authenticate for UsernamePasswordForm {
     }
 }
 
-#[async_trait]
 impl Form for UsernamePasswordForm {
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        passkey::load_keys(cx).await?;
-        cx.show_form(prompt, &notice, challenge).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move {
+            passkey::load_keys(cx).await?;
+            cx.show_form(prompt, &notice, challenge).await
+        })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        // As in Keycloak, a posted username is then ignored, so another user's password is simply wrong.
-        if is_user_fixed(cx) {
-            return password_form::PasswordForm.verify(cx, prompt, form).await;
-        }
-        let name = username_form::take_username(cx, form);
-        if password_form::is_shed(cx) {
-            return password_form::overloaded(cx, prompt).await;
-        }
-        let user = cx.find_user(&name).await?;
-        password_form::check(cx, prompt, user, form, Notice::WrongUserOrPassword).await
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            // As in Keycloak, a posted username is then ignored, so another user's password is simply wrong.
+            if is_user_fixed(cx) {
+                return password_form::PasswordForm.verify(cx, prompt, form).await;
+            }
+            let name = username_form::take_username(cx, form);
+            if password_form::is_shed(cx) {
+                return password_form::overloaded(cx, prompt).await;
+            }
+            let user = cx.find_user(&name).await?;
+            password_form::check(cx, prompt, user, form, Notice::WrongUserOrPassword).await
+        })
     }
 }
 

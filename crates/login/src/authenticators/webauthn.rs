@@ -3,8 +3,8 @@
 mod assertion;
 pub(crate) mod passkey;
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use keyraft_core::{Error, realm::flows::providers::Authenticator};
 use keyraft_model::credential_type::{WEBAUTHN, WEBAUTHN_PASSWORDLESS};
 use keyraft_web::{Fields, Page};
@@ -31,20 +31,26 @@ pub(super) struct WebAuthn;
 
 impl Authenticate for WebAuthn {}
 
-#[async_trait]
 impl Form for WebAuthn {
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        load_keys(cx).await?;
-        cx.show(|cx| challenge(cx, prompt, &notice)).await
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move {
+            load_keys(cx).await?;
+            cx.show(|cx| challenge(cx, prompt, &notice)).await
+        })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        assertion::verify(cx, prompt, kind_of(prompt), form).await
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(assertion::verify(cx, prompt, kind_of(prompt), form))
     }
 }
 

@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use keyraft_core::{
     Error, RealmView, UserRecord,
     auth::{
@@ -45,54 +45,62 @@ impl Authenticate for X509Form {
     }
 }
 
-#[async_trait]
 impl Form for X509Form {
     fn needs_user(&self, cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> bool {
         !bypasses_page(cx, prompt, notice)
     }
 
     /// Shows the confirmation page, or continues the login if there is none or the certificate is refused.
-    async fn page(&self, cx: &mut AuthContext, prompt: &Prompt, notice: Notice) -> Result<Response, Error> {
-        let Some(user) = identify(cx, prompt).await? else {
-            decline(cx, prompt);
-            return cx.next_with_notice(if notice == Notice::None { REFUSED } else { notice }).await;
-        };
-        if bypasses_page(cx, prompt, &notice) {
-            pass(cx, prompt, &user).await?;
-            return cx.next_with_notice(Notice::None).await;
-        }
-        cx.save_auth_session();
-        let subject = presented(cx).and_then(x509::subject).unwrap_or_default();
-        let response = view::step(cx, prompt, &notice, |_, form| {
-            let page = X509Page {
-                t: form.t,
-                frame: form.frame,
-                action: form.action,
-                notice: form.notice,
-                subject: &subject,
-                username: &user.user.username,
+    fn page<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        notice: Notice,
+    ) -> BoxFuture<'a, Result<Response, Error>> {
+        Box::pin(async move {
+            let Some(user) = identify(cx, prompt).await? else {
+                decline(cx, prompt);
+                return cx.next_with_notice(if notice == Notice::None { REFUSED } else { notice }).await;
             };
-            Page::new(&page, form.t).into_response()
-        });
-        Ok(cx.with_cookies(response))
+            if bypasses_page(cx, prompt, &notice) {
+                pass(cx, prompt, &user).await?;
+                return cx.next_with_notice(Notice::None).await;
+            }
+            cx.save_auth_session();
+            let subject = presented(cx).and_then(x509::subject).unwrap_or_default();
+            let response = view::step(cx, prompt, &notice, |_, form| {
+                let page = X509Page {
+                    t: form.t,
+                    frame: form.frame,
+                    action: form.action,
+                    notice: form.notice,
+                    subject: &subject,
+                    username: &user.user.username,
+                };
+                Page::new(&page, form.t).into_response()
+            });
+            Ok(cx.with_cookies(response))
+        })
     }
 
-    async fn verify(
-        &self,
-        cx: &mut AuthContext,
-        prompt: &Prompt,
-        form: &Fields,
-    ) -> Result<Option<Response>, Error> {
-        if form.has("cancel") {
-            decline(cx, prompt);
-            return Ok(None);
-        }
-        let Some(user) = identify(cx, prompt).await? else {
-            decline(cx, prompt);
-            return cx.next_with_notice(REFUSED).await.map(Some);
-        };
-        pass(cx, prompt, &user).await?;
-        Ok(None)
+    fn verify<'a>(
+        &'a self,
+        cx: &'a mut AuthContext,
+        prompt: &'a Prompt,
+        form: &'a Fields,
+    ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
+        Box::pin(async move {
+            if form.has("cancel") {
+                decline(cx, prompt);
+                return Ok(None);
+            }
+            let Some(user) = identify(cx, prompt).await? else {
+                decline(cx, prompt);
+                return cx.next_with_notice(REFUSED).await.map(Some);
+            };
+            pass(cx, prompt, &user).await?;
+            Ok(None)
+        })
     }
 }
 

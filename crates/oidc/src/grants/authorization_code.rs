@@ -3,7 +3,7 @@
 //! One command decides everything about the code, so two nodes can never both redeem it. A failed attempt by an
 //! authenticated client invalidates the code; a request that fails earlier does not.
 
-use async_trait::async_trait;
+use futures::future::BoxFuture;
 use keyraft_cluster::{
     Presented,
     command::{RedeemCode, Redemption as Outcome},
@@ -29,7 +29,6 @@ use crate::{
 
 pub(super) struct AuthorizationCodeGrant;
 
-#[async_trait]
 impl Grant for AuthorizationCodeGrant {
     fn event_type(&self) -> EventType {
         EventType::CodeToToken
@@ -58,12 +57,12 @@ impl Grant for AuthorizationCodeGrant {
         details.extend(tokens.sid().map(|sid| ("code_id".to_owned(), sid.to_owned())));
     }
 
-    async fn redeem(
-        &self,
-        cx: GrantContext<'_>,
-        _: &mut PolicyCheck<'_>,
-    ) -> Result<Authorization, TokenError> {
-        Ok(redeem(cx).await?)
+    fn redeem<'a>(
+        &'a self,
+        cx: GrantContext<'a>,
+        _: &'a mut PolicyCheck<'_>,
+    ) -> BoxFuture<'a, Result<Authorization, TokenError>> {
+        Box::pin(async move { Ok(redeem(cx).await?) })
     }
 }
 

@@ -1,7 +1,7 @@
 //! `urn:openid:params:grant-type:ciba` (CIBA Core section 10.1): a client redeems a request that the user has approved.
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse as _, Response};
+use futures::future::BoxFuture;
 use keyraft_cluster::{
     command::{Hash, NewClientSession, OnceKey, OnceKind, Polled, StartSession},
     handle,
@@ -94,7 +94,6 @@ impl CibaGrantError {
 
 pub(super) struct CibaGrant;
 
-#[async_trait]
 impl Grant for CibaGrant {
     fn event_type(&self) -> EventType {
         EventType::AuthreqidToToken
@@ -121,17 +120,24 @@ impl Grant for CibaGrant {
         details.extend(tokens.sid().map(|sid| ("code_id".to_owned(), sid.to_owned())));
     }
 
-    async fn before_client(&self, oidc: &Oidc, _: &RealmRequest, _: &Params) -> Option<Response> {
-        (!oidc.core.features().ciba)
-            .then(|| TokenError::from(ParseError::GrantTypeUnsupported).error_response().into_response())
+    fn before_client<'a>(
+        &'a self,
+        oidc: &'a Oidc,
+        _: &'a RealmRequest,
+        _: &'a Params,
+    ) -> BoxFuture<'a, Option<Response>> {
+        Box::pin(async move {
+            (!oidc.core.features().ciba)
+                .then(|| TokenError::from(ParseError::GrantTypeUnsupported).error_response().into_response())
+        })
     }
 
-    async fn redeem(
-        &self,
-        cx: GrantContext<'_>,
-        check: &mut PolicyCheck<'_>,
-    ) -> Result<Authorization, TokenError> {
-        redeem(cx, check).await
+    fn redeem<'a>(
+        &'a self,
+        cx: GrantContext<'a>,
+        check: &'a mut PolicyCheck<'_>,
+    ) -> BoxFuture<'a, Result<Authorization, TokenError>> {
+        Box::pin(redeem(cx, check))
     }
 }
 

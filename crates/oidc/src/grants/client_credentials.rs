@@ -1,6 +1,6 @@
 //! `client_credentials` (RFC 6749 section 4.4): a client gets a token for its own service account.
 
-use async_trait::async_trait;
+use futures::future::BoxFuture;
 use keyraft_cluster::{
     command::{NewClientSession, StartSession},
     handle,
@@ -30,7 +30,6 @@ use crate::{
 
 pub(super) struct ClientCredentialsGrant;
 
-#[async_trait]
 impl Grant for ClientCredentialsGrant {
     fn event_type(&self) -> EventType {
         EventType::ClientLogin
@@ -56,12 +55,12 @@ impl Grant for ClientCredentialsGrant {
         client.client.setting(client_attribute::CLIENT_CREDENTIALS_USE_REFRESH_TOKEN)
     }
 
-    async fn redeem(
-        &self,
-        cx: GrantContext<'_>,
-        _: &mut PolicyCheck<'_>,
-    ) -> Result<Authorization, TokenError> {
-        Ok(redeem(cx).await?)
+    fn redeem<'a>(
+        &'a self,
+        cx: GrantContext<'a>,
+        _: &'a mut PolicyCheck<'_>,
+    ) -> BoxFuture<'a, Result<Authorization, TokenError>> {
+        Box::pin(async move { Ok(redeem(cx).await?) })
     }
 }
 

@@ -1,6 +1,6 @@
 //! `urn:ietf:params:oauth:grant-type:device_code` (RFC 8628 section 3.4): a device polls for the user's decision.
 
-use async_trait::async_trait;
+use futures::future::BoxFuture;
 use keyraft_cluster::{
     command::Polled,
     session::{Kind, UserSession},
@@ -28,7 +28,6 @@ use crate::{
 
 pub(super) struct DeviceCodeGrant;
 
-#[async_trait]
 impl Grant for DeviceCodeGrant {
     fn event_type(&self) -> EventType {
         EventType::Oauth2DeviceCodeToToken
@@ -57,12 +56,12 @@ impl Grant for DeviceCodeGrant {
         details.extend(tokens.sid().map(|sid| ("code_id".to_owned(), sid.to_owned())));
     }
 
-    async fn redeem(
-        &self,
-        cx: GrantContext<'_>,
-        _: &mut PolicyCheck<'_>,
-    ) -> Result<Authorization, TokenError> {
-        Ok(redeem(cx).await?)
+    fn redeem<'a>(
+        &'a self,
+        cx: GrantContext<'a>,
+        _: &'a mut PolicyCheck<'_>,
+    ) -> BoxFuture<'a, Result<Authorization, TokenError>> {
+        Box::pin(async move { Ok(redeem(cx).await?) })
     }
 }
 

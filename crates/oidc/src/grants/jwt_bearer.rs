@@ -3,7 +3,7 @@
 //! A client presents an identity provider's assertion about a user who is linked to that provider.
 //! There is no session and no refresh token.
 
-use async_trait::async_trait;
+use futures::future::BoxFuture;
 use keyraft_core::{
     ClientView, Error,
     auth::admission::{Admitted, Evidence, Path},
@@ -78,7 +78,6 @@ struct Assertion {
 
 pub(super) struct JwtBearerGrant;
 
-#[async_trait]
 impl Grant for JwtBearerGrant {
     fn is_exchange(&self) -> bool {
         true
@@ -119,12 +118,12 @@ impl Grant for JwtBearerGrant {
         }
     }
 
-    async fn redeem(
-        &self,
-        cx: GrantContext<'_>,
-        check: &mut PolicyCheck<'_>,
-    ) -> Result<Authorization, TokenError> {
-        redeem(cx, check).await
+    fn redeem<'a>(
+        &'a self,
+        cx: GrantContext<'a>,
+        check: &'a mut PolicyCheck<'_>,
+    ) -> BoxFuture<'a, Result<Authorization, TokenError>> {
+        Box::pin(redeem(cx, check))
     }
 }
 

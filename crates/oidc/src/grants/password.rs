@@ -3,7 +3,7 @@
 //! The realm's direct grant flow runs as configured, so a required OTP cannot be skipped. All wrong credentials get the
 //! same error.
 
-use async_trait::async_trait;
+use futures::future::BoxFuture;
 use keyraft_cluster::{
     command::{NewClientSession, SessionStep, StartSession},
     handle,
@@ -32,7 +32,6 @@ use crate::{
 
 pub(super) struct PasswordGrant;
 
-#[async_trait]
 impl Grant for PasswordGrant {
     fn event_type(&self) -> EventType {
         EventType::Login
@@ -84,12 +83,12 @@ impl Grant for PasswordGrant {
         }
     }
 
-    async fn redeem(
-        &self,
-        cx: GrantContext<'_>,
-        _: &mut PolicyCheck<'_>,
-    ) -> Result<Authorization, TokenError> {
-        Ok(redeem(cx).await?)
+    fn redeem<'a>(
+        &'a self,
+        cx: GrantContext<'a>,
+        _: &'a mut PolicyCheck<'_>,
+    ) -> BoxFuture<'a, Result<Authorization, TokenError>> {
+        Box::pin(async move { Ok(redeem(cx).await?) })
     }
 }
 

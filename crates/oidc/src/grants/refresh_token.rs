@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
+use futures::future::BoxFuture;
 use keyraft_cluster::{
     command::{RotateRefresh, Rotation, Used},
     session::{Kind, UserSession},
@@ -31,7 +31,6 @@ use crate::{
 
 pub(super) struct RefreshTokenGrant;
 
-#[async_trait]
 impl Grant for RefreshTokenGrant {
     fn event_type(&self) -> EventType {
         EventType::RefreshToken
@@ -79,12 +78,12 @@ impl Grant for RefreshTokenGrant {
         }
     }
 
-    async fn redeem(
-        &self,
-        cx: GrantContext<'_>,
-        _: &mut PolicyCheck<'_>,
-    ) -> Result<Authorization, TokenError> {
-        Ok(redeem(cx).await?)
+    fn redeem<'a>(
+        &'a self,
+        cx: GrantContext<'a>,
+        _: &'a mut PolicyCheck<'_>,
+    ) -> BoxFuture<'a, Result<Authorization, TokenError>> {
+        Box::pin(async move { Ok(redeem(cx).await?) })
     }
 }
 

@@ -1,7 +1,7 @@
 //! The interface between the token endpoint and a grant, and the list of grants.
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use keyraft_core::{ClientView, features::Features, realm::client_policies::Event};
 use keyraft_model::{Attributes, EventType};
 use keyraft_wire::oauth::{Params, scope, token_request::GrantType};
@@ -16,7 +16,6 @@ use crate::{
 };
 
 /// A grant type. The methods are in the order in which a request calls them.
-#[async_trait]
 pub(crate) trait Grant: Sync {
     /// Whether discovery lists it.
     fn is_offered(&self, _: Features) -> bool {
@@ -24,13 +23,18 @@ pub(crate) trait Grant: Sync {
     }
 
     /// Answers the request before a client is authenticated.
-    async fn before_client(&self, _: &Oidc, _: &RealmRequest, _: &Params) -> Option<Response> {
-        None
+    fn before_client<'a>(
+        &'a self,
+        _: &'a Oidc,
+        _: &'a RealmRequest,
+        _: &'a Params,
+    ) -> BoxFuture<'a, Option<Response>> {
+        Box::pin(async { None })
     }
 
     /// Answers with something other than tokens of this server.
-    async fn respond(&self, _: GrantContext<'_>, _: GrantEvents<'_>) -> Option<Response> {
-        None
+    fn respond<'a>(&'a self, _: GrantContext<'a>, _: GrantEvents<'a>) -> BoxFuture<'a, Option<Response>> {
+        Box::pin(async { None })
     }
 
     fn policy_events(&self) -> PolicyEvents {
@@ -58,11 +62,11 @@ pub(crate) trait Grant: Sync {
     }
 
     /// Checks and consumes what the client presents.
-    async fn redeem(
-        &self,
-        cx: GrantContext<'_>,
-        check: &mut PolicyCheck<'_>,
-    ) -> Result<Authorization, TokenError>;
+    fn redeem<'a>(
+        &'a self,
+        cx: GrantContext<'a>,
+        check: &'a mut PolicyCheck<'_>,
+    ) -> BoxFuture<'a, Result<Authorization, TokenError>>;
 
     /// Whether it issues tokens in exchange for another token.
     fn is_exchange(&self) -> bool {

@@ -8,8 +8,8 @@ pub mod legacy;
 
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_cluster::{
     View,
@@ -130,7 +130,6 @@ impl ExchangeError {
 
 pub(super) struct TokenExchangeGrant;
 
-#[async_trait]
 impl Grant for TokenExchangeGrant {
     fn is_exchange(&self) -> bool {
         true
@@ -192,22 +191,28 @@ impl Grant for TokenExchangeGrant {
         }
     }
 
-    async fn respond(&self, cx: GrantContext<'_>, events: GrantEvents<'_>) -> Option<Response> {
-        if legacy::is_for_provider(&cx) {
-            Some(Box::pin(legacy::provider_tokens(cx, events)).await)
-        } else if legacy::is_for_assertion(&cx) {
-            Some(Box::pin(legacy::assertion(cx, events)).await)
-        } else {
-            None
-        }
+    fn respond<'a>(
+        &'a self,
+        cx: GrantContext<'a>,
+        events: GrantEvents<'a>,
+    ) -> BoxFuture<'a, Option<Response>> {
+        Box::pin(async move {
+            if legacy::is_for_provider(&cx) {
+                Some(Box::pin(legacy::provider_tokens(cx, events)).await)
+            } else if legacy::is_for_assertion(&cx) {
+                Some(Box::pin(legacy::assertion(cx, events)).await)
+            } else {
+                None
+            }
+        })
     }
 
-    async fn redeem(
-        &self,
-        cx: GrantContext<'_>,
-        _: &mut PolicyCheck<'_>,
-    ) -> Result<Authorization, TokenError> {
-        Ok(redeem(cx).await?)
+    fn redeem<'a>(
+        &'a self,
+        cx: GrantContext<'a>,
+        _: &'a mut PolicyCheck<'_>,
+    ) -> BoxFuture<'a, Result<Authorization, TokenError>> {
+        Box::pin(async move { Ok(redeem(cx).await?) })
     }
 }
 

@@ -10,8 +10,8 @@ mod scripts;
 
 use std::sync::{Arc, OnceLock};
 
-use async_trait::async_trait;
 use axum::response::{IntoResponse, Response};
+use futures::future::BoxFuture;
 use http::{StatusCode, header};
 use keyraft_authz::{
     PolicySet, Requester,
@@ -62,7 +62,6 @@ struct Granted {
 
 pub(super) struct UmaTicketGrant;
 
-#[async_trait]
 impl Grant for UmaTicketGrant {
     fn event_type(&self) -> EventType {
         EventType::PermissionToken
@@ -82,17 +81,24 @@ impl Grant for UmaTicketGrant {
         details.insert("auth_method".to_owned(), "oauth_credentials".to_owned());
     }
 
-    async fn before_client(&self, oidc: &Oidc, req: &RealmRequest, params: &Params) -> Option<Response> {
-        Some(respond(oidc, req, params).await)
+    fn before_client<'a>(
+        &'a self,
+        oidc: &'a Oidc,
+        req: &'a RealmRequest,
+        params: &'a Params,
+    ) -> BoxFuture<'a, Option<Response>> {
+        Box::pin(async move { Some(respond(oidc, req, params).await) })
     }
 
-    async fn redeem(
-        &self,
-        _: GrantContext<'_>,
-        _: &mut PolicyCheck<'_>,
-    ) -> Result<Authorization, TokenError> {
-        // Its caller may be a user, so it never follows client authentication.
-        Err(ParseError::GrantTypeUnsupported.into())
+    fn redeem<'a>(
+        &'a self,
+        _: GrantContext<'a>,
+        _: &'a mut PolicyCheck<'_>,
+    ) -> BoxFuture<'a, Result<Authorization, TokenError>> {
+        Box::pin(async move {
+            // Its caller may be a user, so it never follows client authentication.
+            Err(ParseError::GrantTypeUnsupported.into())
+        })
     }
 }
 
