@@ -6,7 +6,7 @@ mod linked_accounts;
 mod linking;
 mod logout;
 mod mappers;
-mod organizations;
+pub(crate) mod organizations;
 mod post_login;
 mod sign_in;
 mod stored_tokens;

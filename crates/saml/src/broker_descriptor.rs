@@ -5,7 +5,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use http::{StatusCode, header};
-use keyraft_core::{RealmView, admin::identity_providers};
+use keyraft_core::{RealmView, broker::links};
 use keyraft_federation::saml::{Settings, is_saml};
 use keyraft_login::realm_request::RealmRequest;
 use keyraft_model::{IdentityProvider, IdentityProviderMapper, ListKey};
@@ -30,7 +30,7 @@ const REQUESTING_MAPPERS: [&str; 3] =
 
 /// `GET`: the metadata for an enabled SAML provider.
 pub(crate) async fn get(Path((_, alias)): Path<(String, String)>, req: RealmRequest) -> Response {
-    let Some(provider) = identity_providers::find_enabled(&req.realm.settings, &alias) else {
+    let Some(provider) = links::active(&req.realm, &alias) else {
         return failure::no_page(&req.headers, req.id, &format!("Identity Provider [{alias}] not found."));
     };
     if !is_saml(&provider) {

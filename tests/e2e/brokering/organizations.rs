@@ -8,7 +8,10 @@ use keyraft_harness::{
 };
 use serde_json::{Value, json};
 
-use super::{ALIAS, Broker};
+use super::{
+    ALIAS, Broker,
+    stored_tokens::{stored, storing},
+};
 use crate::{
     flow_engine::{assert_page, has_code, submit},
     keyraft,
@@ -22,6 +25,16 @@ async fn organization(realm: &Realm<'_>, alias: &str, domain: &str) -> Result<St
 async fn add(realm: &Realm<'_>, organization: &str, list: &str, id: &str) -> Result<()> {
     let path = realm.path(&format!("/organizations/{organization}/{list}"));
     realm.keyraft().admin(Method::POST, &path, Some(json!(id))).await.map(drop)
+}
+
+/// Turns organizations on, and links providers to a new one. Returns its path in the admin API.
+pub(crate) async fn give_to_organization(realm: &Realm<'_>, aliases: &[&str]) -> Result<String> {
+    realm.change(json!({ "organizationsEnabled": true })).await?;
+    let acme = organization(realm, "acme", "acme.test").await?;
+    for alias in aliases {
+        add(realm, &acme, "identity-providers", alias).await?;
+    }
+    Ok(realm.path(&format!("/organizations/{acme}")))
 }
 
 async fn enter(broker: &Broker<'_>, name: &str) -> Result<Answer> {
@@ -73,20 +86,36 @@ async fn organization_routes_by_email_domain_and_manages_new_members() -> Result
 }
 
 #[tokio::test]
-async fn hint_at_the_provider_of_a_disabled_organization_shows_the_login_page() -> Result<()> {
+async fn provider_counts_as_disabled_while_its_organization_is_or_organizations_are() -> Result<()> {
     let keyraft = keyraft().await?;
-    let realm = keyraft.realm("suspended", json!({ "organizationsEnabled": true })).await?;
-    let broker = Broker::open(&realm, json!({})).await?;
-    let acme = organization(&realm, "acme", "acme.test").await?;
-    add(&realm, &acme, "identity-providers", ALIAS).await?;
-    let path = realm.path(&format!("/organizations/{acme}"));
-    let disabled = overridden(keyraft.read(&path).await?, &json!({ "enabled": false }));
-    keyraft.admin(Method::PUT, &path, Some(disabled)).await?;
+    for (name, is_enabled, has_organizations) in
+        [("on", true, true), ("disabled", false, true), ("off", true, false)]
+    {
+        let realm = keyraft.realm(name, json!({})).await?;
+        let broker = storing(&realm).await?;
+        let saml = json!({ "alias": "saml", "providerId": "saml", "enabled": true, "config": {
+            "singleSignOnServiceUrl": "https://idp.invalid/sso", "entityId": "keyraft",
+        }});
+        realm.create("/identity-provider/instances", saml).await?;
+        broker.linked_person("alice").await?;
+        let tokens = broker.tokens(&broker.sign_in(&mut broker.agent(), &[]).await?).await?;
+        let path = give_to_organization(&realm, &[ALIAS, "saml"]).await?;
+        let changed = overridden(keyraft.read(&path).await?, &json!({ "enabled": is_enabled }));
+        keyraft.admin(Method::PUT, &path, Some(changed)).await?;
+        realm.change(json!({ "organizationsEnabled": has_organizations })).await?;
 
-    let page = broker.agent().open(&broker.shop.authorize(&[("kc_idp_hint", ALIAS)])?).await?;
+        let hinted = broker.agent().open(&broker.shop.authorize(&[("kc_idp_hint", ALIAS)])?).await?;
+        let token = stored(&broker, &tokens).await?.status;
+        let descriptor = format!("{}/broker/saml/endpoint/descriptor", realm.issuer());
+        let descriptor = keyraft.http().get(descriptor).send().await?.status().as_u16();
 
-    assert_page(&page, 200, "kc-form-login");
-    assert!(broker.provider.requests("/auth").is_empty());
+        if is_enabled && has_organizations {
+            assert_eq!((has_code(&hinted), token, descriptor), (true, 200, 200));
+        } else {
+            assert_page(&hinted, 200, "kc-form-login");
+            assert_eq!((token, descriptor), (502, 404), "{name}");
+        }
+    }
     Ok(())
 }
 

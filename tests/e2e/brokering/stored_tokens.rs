@@ -11,7 +11,7 @@ use crate::{
 };
 
 /// Opens a broker whose client `shop` gets `broker.read-token` from a mapper.
-async fn storing<'a>(realm: &'a keyraft_harness::Realm<'a>) -> Result<Broker<'a>> {
+pub(super) async fn storing<'a>(realm: &'a keyraft_harness::Realm<'a>) -> Result<Broker<'a>> {
     let broker = Broker::open(realm, json!({ "storeToken": true })).await?;
     let mapper = json!({
         "name": "read", "protocol": "openid-connect", "protocolMapper": "oidc-hardcoded-role-mapper",
@@ -26,7 +26,7 @@ fn request(broker: &Broker<'_>, alias: &str, access: &str) -> reqwest::RequestBu
     broker.realm.keyraft().http().get(url).bearer_auth(access)
 }
 
-async fn stored(broker: &Broker<'_>, tokens: &Reply) -> Result<Reply> {
+pub(super) async fn stored(broker: &Broker<'_>, tokens: &Reply) -> Result<Reply> {
     reply(request(broker, ALIAS, tokens.text("access_token")?)).await
 }
 

@@ -94,6 +94,10 @@ async fn extension_sends_users_to_the_provider_of_their_domain_and_others_to_the
     let (mut agent, page) = begin(&shop, "alice").await?;
     assert!(has_code(&submit(&mut agent, &page, &[("password", &alice.password)]).await?));
     assert!(agent.open(&shop.authorize(&[("prompt", "login")])?).await?.form()?.has("password"));
+
+    crate::brokering::organizations::give_to_organization(&realm, &["corp"]).await?;
+    realm.change(json!({ "organizationsEnabled": false })).await?;
+    assert!(begin(&shop, "bob").await?.1.form()?.has("password"));
     Ok(())
 }
 

@@ -6,7 +6,10 @@ use keyraft_harness::{Agent, Realm};
 use serde_json::{Value, json};
 
 use super::{DENIED, access_claims, exchange, keyraft, permit};
-use crate::shop::{SECRET, Shop, claims, parameter};
+use crate::{
+    brokering::organizations::give_to_organization,
+    shop::{SECRET, Shop, claims, parameter},
+};
 
 const PERMISSIONS: &str = "/identity-provider/instances/partner/management/permissions";
 const ISSUER: (&str, &str) = ("subject_issuer", "partner");
@@ -88,6 +91,13 @@ async fn tokens_are_exchanged_with_a_provider_that_permits_it() -> Result<()> {
     let theirs = exchange(&app, &[("subject_token", brokered.text("access_token")?), TO_PARTNER]).await?;
     assert_eq!(claims(theirs.text("access_token")?)?["sub"], ada.id);
     assert_eq!((&theirs.body["refresh_token"], &theirs.body["id_token"]), (&Value::Null, &Value::Null));
+
+    give_to_organization(&realm, &["partner"]).await?;
+    realm.change(json!({ "organizationsEnabled": false })).await?;
+    let suspended = exchange(&app, &[("subject_token", brokered.text("access_token")?), TO_PARTNER]).await?;
+    assert_eq!(suspended.refusal(), (400, "invalid_request"));
+    assert_eq!(exchange(&app, &[token, ISSUER]).await?.refusal(), (400, "invalid_issuer"));
+    realm.change(json!({ "organizationsEnabled": true })).await?;
 
     let provider = realm.path("/identity-provider/instances/partner");
     let mut settings = keyraft.read(&provider).await?;

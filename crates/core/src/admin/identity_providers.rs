@@ -67,11 +67,6 @@ pub fn find_by_alias_or_id(realm: &Realm, wanted: &str) -> Option<IdentityProvid
     find(realm, wanted).or_else(|| realm.identity_providers.find(ListKey::Id, wanted).cloned())
 }
 
-/// The identity provider with that alias, unless it is disabled.
-pub fn find_enabled(realm: &Realm, alias: &str) -> Option<IdentityProvider> {
-    find(realm, alias).filter(IdentityProvider::is_enabled)
-}
-
 /// The uses that an identity provider supports, such as `USER_AUTHENTICATION`.
 pub fn types(idp: &IdentityProvider) -> &'static [&'static str] {
     provider(&idp.provider_id).map_or(&[], |provider| provider.types)

@@ -1,17 +1,21 @@
 //! Chooses an identity provider by email domain, as the extension `keycloak-home-idp-discovery` is configured.
 
 use keyraft_model::{
-    HasSettings as _, IdentityProvider, Realm, User,
+    HasSettings as _, IdentityProvider, User,
     setting::{extension_config as key, is_true},
     text::lower,
     user_attribute::EMAIL,
 };
 
-use crate::realm::{flows::providers::Config, user_profile};
+use super::links::is_active;
+use crate::{
+    RealmView,
+    realm::{flows::providers::Config, user_profile},
+};
 
 /// Returns the alias of the provider for a user or, if there is no such user, for the name that was typed.
 pub fn home_provider<'a>(
-    realm: &'a Realm,
+    realm: &'a RealmView,
     config: Config<'_>,
     user: Option<&User>,
     typed: &str,
@@ -26,14 +30,16 @@ pub fn home_provider<'a>(
     let (_, domain) = address.trim().rsplit_once('@').filter(|(_, domain)| !domain.is_empty())?;
     let linked_user = user.filter(|_| config.setting(key::HOME_LINKED));
     let candidates =
-        realm.identity_providers.iter().filter(|provider| provider.is_enabled()).filter_map(|provider| {
-            let is_linked = linked_user.is_some_and(|user| {
-                user.federated_identities().any(|link| link.identity_provider == provider.alias)
-            });
-            let has_domain = serves(provider, attribute, domain);
-            // A link counts for more than the domain, and the alias breaks ties.
-            (is_linked || has_domain).then_some((!is_linked, !has_domain, provider.alias.as_str()))
-        });
+        realm.identity_providers.iter().filter(|provider| is_active(realm, provider)).filter_map(
+            |provider| {
+                let is_linked = linked_user.is_some_and(|user| {
+                    user.federated_identities().any(|link| link.identity_provider == provider.alias)
+                });
+                let has_domain = serves(provider, attribute, domain);
+                // A link counts for more than the domain, and the alias breaks ties.
+                (is_linked || has_domain).then_some((!is_linked, !has_domain, provider.alias.as_str()))
+            },
+        );
     candidates.min().map(|(_, _, alias)| alias)
 }
 

@@ -50,6 +50,11 @@ pub fn is_social(provider: &IdentityProvider) -> bool {
     default_display_name(&provider.provider_id).is_some()
 }
 
+/// Returns the provider with that alias, if it is [active](is_active).
+pub fn active(realm: &RealmView, alias: &str) -> Option<IdentityProvider> {
+    realm.identity_provider(alias).filter(|provider| is_active(realm, provider))
+}
+
 /// Returns the provider with that alias, if it can authenticate users now.
 pub fn linkable(realm: &RealmView, alias: &str) -> Option<IdentityProvider> {
     realm.identity_provider(alias).filter(|provider| is_usable(realm, provider))
@@ -65,11 +70,10 @@ pub fn may_sign_in(realm: &RealmView, provider: &IdentityProvider) -> bool {
     is_active(realm, provider) && provider.link_only != Some(true)
 }
 
-/// Whether a provider is enabled, and so is its organization, if it has one.
+/// Whether a provider is enabled. One of an organization also needs that organization, and organizations, enabled.
 pub fn is_active(realm: &RealmView, provider: &IdentityProvider) -> bool {
     let owner = provider.organization_id.as_ref().and_then(|id| realm.organizations.find(id));
-    let is_suspended = owner.is_some_and(|owner| !owner.enabled) && realm.organizations_enabled();
-    provider.is_enabled() && !is_suspended
+    provider.is_enabled() && (owner.is_none() || of_provider(realm, provider).is_some())
 }
 
 /// Whether the user is a managed member who is linked to their organization's provider. They can link no other.

@@ -1,6 +1,6 @@
 //! `identity-provider-redirector`: sends the user to the hinted or the default identity provider.
 
-use keyraft_core::broker::links::is_active;
+use keyraft_core::broker::links;
 use keyraft_federation::upstream;
 use keyraft_model::setting::flow_config;
 
@@ -16,8 +16,7 @@ impl Authenticate for Redirector {
         let (config, facts) = (context.config(node), context.facts);
         let default = config.filled(flow_config::DEFAULT_PROVIDER.key);
         let named = facts.idp_hint.or(default);
-        let provider = named.and_then(|alias| facts.realm.identity_provider(alias));
-        Ok(match provider.filter(|provider| is_active(facts.realm, provider)) {
+        Ok(match named.and_then(|alias| links::active(facts.realm, alias)) {
             // A hint at an unsupported provider is only a preference of the client. A default one refuses the login.
             Some(provider) if default.is_some() || upstream::signs_in(&provider.provider_id) => {
                 Outcome::Redirect(provider.alias)

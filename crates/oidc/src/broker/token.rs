@@ -5,7 +5,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use http::{Method, StatusCode, Uri, header};
-use keyraft_core::broker::{BrokerTokenError, exchange::Tokens, saml};
+use keyraft_core::broker::{BrokerTokenError, exchange::Tokens, links, saml};
 use keyraft_model::{Event, EventType};
 use keyraft_web::Query;
 use keyraft_wire::oauth::ErrorCode;
@@ -112,8 +112,7 @@ async fn retrieve(oidc: &Oidc, bearer: &Bearer, alias: &str) -> Result<Tokens, T
     if !has_role || oidc.core.client(&bearer.realm, BROKER).await.map_err(BrokerTokenError::from)?.is_none() {
         return Err(TokenError::NoRole);
     }
-    let provider = bearer.realm.identity_provider(alias).filter(keyraft_model::IdentityProvider::is_enabled);
-    let provider = provider.ok_or(TokenError::UnknownProvider)?;
+    let provider = links::active(&bearer.realm, alias).ok_or(TokenError::UnknownProvider)?;
     Ok(oidc.core.broker_tokens(&bearer.realm, &provider, &bearer.user.user).await?)
 }
 

@@ -3,7 +3,7 @@
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use keyraft_cluster::session::UserSession;
-use keyraft_core::broker::{BrokerTokenError, exchange};
+use keyraft_core::broker::{BrokerTokenError, exchange, links};
 use keyraft_crypto::{encoding, random};
 use keyraft_model::IdentityProvider;
 use keyraft_wire::oauth::token_request::GrantType;
@@ -92,8 +92,8 @@ async fn permitted_provider(
     subject: &Subject,
 ) -> Result<IdentityProvider, GrantError> {
     let realm = &cx.req.realm;
-    let provider = realm.identity_provider(cx.params.get("requested_issuer").unwrap_or_default());
-    let provider = provider.filter(IdentityProvider::is_enabled).ok_or(Refusal::UnknownRequestedIssuer)?;
+    let provider = links::active(realm, cx.params.get("requested_issuer").unwrap_or_default());
+    let provider = provider.ok_or(Refusal::UnknownRequestedIssuer)?;
     if !cx.oidc.core.may_exchange_with_provider(realm, cx.client, &provider.alias).await? {
         return Err(Refusal::NotAllowed("client not allowed to exchange for requested_issuer").into());
     }
