@@ -68,9 +68,10 @@ async fn overload_causes_no_leader_election() -> Result<()> {
     let after = term(&nodes, 0).await;
     apart.shutdown_background();
 
+    let logs = || [0, 1, 2].map(|place| nodes.log(place)).join("\n");
     let served = served.load(Ordering::Relaxed);
-    ensure!(served > 0 && unwell == 0, "{served} served; not ready {unwell} times\n{}", nodes.log(0));
-    ensure!(after? == before, "a leader was lost\n{}", nodes.log(0));
+    ensure!(served > 0 && unwell == 0, "{served} served; not ready {unwell} times\n{}", logs());
+    ensure!(after? == before, "a leader was lost\n{}", logs());
     ran("more requests than can be answered", began);
     Ok(())
 }

@@ -8,7 +8,7 @@
 //! dated by when the requests were sent.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -17,6 +17,9 @@ use crate::net::wire;
 
 /// The time without leader contact after which the local state may be stale.
 pub(crate) const CONTACT_TIMEOUT: Duration = Duration::from_millis(1_500);
+
+/// The shortest interval between two checkpoints, which limits their number.
+const CHECKPOINT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// This node's contact with the leader. All times are boot times in microseconds.
 #[derive(Debug)]
@@ -32,10 +35,19 @@ struct Inner {
     last_contact: Option<i64>,
     /// Entries committed by then.
     committed: u64,
+    /// Earlier contacts within [`CONTACT_TIMEOUT`] of the last, oldest first.
+    checkpoints: VecDeque<Checkpoint>,
     /// The term in which this node is leader, with its followers' acknowledgements in that term.
     leadership: Option<Leadership>,
     /// The time since which this node has waited for a leader: its start, or the last time it had a quorum as leader.
     since: i64,
+}
+
+/// A contact, with the entries committed by then.
+#[derive(Debug)]
+struct Checkpoint {
+    at: i64,
+    committed: u64,
 }
 
 #[derive(Debug)]
@@ -135,6 +147,7 @@ impl LeaderContact {
         if at <= self.now() && inner.last_contact.is_none_or(|last_contact| last_contact <= at) {
             inner.last_contact = Some(at);
             inner.committed = inner.committed.max(committed);
+            inner.add_checkpoint(at);
         }
     }
 
@@ -156,6 +169,15 @@ impl LeaderContact {
         Some((micros(now.saturating_sub(newest)), committed))
     }
 
+    /// Returns the number of entries committed by the oldest contact as a follower that has not timed out.
+    pub(crate) fn oldest_committed(&self) -> Option<u64> {
+        let now = self.now();
+        let inner = self.lock();
+        let oldest =
+            inner.checkpoints.iter().find(|one| micros(now.saturating_sub(one.at)) < CONTACT_TIMEOUT);
+        oldest.map(|oldest| oldest.committed)
+    }
+
     /// Returns the time without leader contact, counted from startup if there never was one.
     pub(crate) fn silence(&self) -> Duration {
         let since = micros(self.now().saturating_sub(self.lock().since));
@@ -175,6 +197,14 @@ impl LeaderContact {
 }
 
 impl Inner {
+    fn add_checkpoint(&mut self, at: i64) {
+        let age = |checkpoint: &Checkpoint| micros(at.saturating_sub(checkpoint.at));
+        if self.checkpoints.back().is_none_or(|last| age(last) >= CHECKPOINT_INTERVAL) {
+            self.checkpoints.retain(|checkpoint| age(checkpoint) < CONTACT_TIMEOUT);
+            self.checkpoints.push_back(Checkpoint { at, committed: self.committed });
+        }
+    }
+
     /// Restarts the wait for a leader when this node's leadership ends, however long ago it last heard from another.
     /// That does not count as contact, which must come from the next leader.
     fn end_leadership(&mut self, id: u64, now: i64) {
@@ -289,6 +319,27 @@ mod tests {
         contact.record_ack(5, 2, 1_100_000, 77);
 
         assert_eq!(contact.newest(), Some((Duration::from_millis(100), None)));
+    }
+
+    #[test]
+    fn oldest_commit_index_is_that_of_a_contact_within_the_timeout() {
+        static NOW: AtomicI64 = AtomicI64::new(0);
+        let contact = LeaderContact::new(1, || NOW.load(Ordering::Relaxed));
+        let record = |millisecond: u32| {
+            NOW.store(i64::from(millisecond) * 1_000, Ordering::Relaxed);
+            let stamp = wire::ContactStamp { echo: u64::from(millisecond) * 1_000, age: 0 };
+            contact.record_contact(stamp, u64::from(millisecond));
+        };
+        assert_eq!(contact.oldest_committed(), None);
+
+        (0..=5_000).for_each(record);
+        assert_eq!(contact.oldest_committed(), Some(3_600));
+        assert_eq!(contact.lock().checkpoints.len(), 15);
+
+        NOW.store(6_500_000, Ordering::Relaxed);
+        assert_eq!(contact.oldest_committed(), None);
+        record(9_000);
+        assert_eq!(contact.oldest_committed(), Some(9_000));
     }
 
     #[test]

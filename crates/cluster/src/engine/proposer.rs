@@ -305,6 +305,18 @@ impl Proposer {
             && needed.is_some_and(|needed| *self.applied.borrow() >= needed)
     }
 
+    /// Whether the local state is at most 1.5 s behind. During writes, a follower is often not current: each contact
+    /// announces entries that it has yet to apply.
+    pub(crate) fn keeps_up(&self) -> bool {
+        self.has_recent_leader_contact()
+            || (!self.is_leader()
+                && self.is_state_in_epoch()
+                && self
+                    .leader_contact
+                    .oldest_committed()
+                    .is_some_and(|needed| *self.applied.borrow() >= needed))
+    }
+
     /// Whether this leader has applied everything acknowledged before its term. openraft reports it as leader while the
     /// log of its previous run is still being applied.
     fn is_caught_up_as_leader(&self) -> bool {

@@ -217,11 +217,8 @@ impl Members {
     }
 
     /// Whether this node recently heard from a leader with a quorum and has applied what was committed by then.
-    fn has_recent_leader_contact(&self) -> bool {
-        self.proposer
-            .get()
-            .and_then(Weak::upgrade)
-            .is_some_and(|proposer| proposer.has_recent_leader_contact())
+    fn keeps_up(&self) -> bool {
+        self.proposer.get().and_then(Weak::upgrade).is_some_and(|proposer| proposer.keeps_up())
     }
 
     /// Stops this node permanently, because its votes and responses must no longer count.
@@ -260,7 +257,7 @@ impl Members {
         if metrics.running_state.is_err() {
             return Some("the session log has stopped".to_owned());
         }
-        if !self.has_recent_leader_contact() {
+        if !self.keeps_up() {
             return Some("no leader is known, or it has been silent for too long".to_owned());
         }
         let committed = metrics.cluster_committed.as_ref().map(|id| id.index);

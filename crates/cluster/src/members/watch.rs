@@ -127,7 +127,7 @@ pub(super) async fn announce_self(members: Arc<Members>) {
         let claim = Claim { id, member: members.me.clone() };
         let request = match recorded {
             Some(member) if member == members.me => {
-                if members.has_recent_leader_contact() {
+                if members.keeps_up() {
                     continue;
                 }
                 // A member that was removed while it was down has not learned of its removal.

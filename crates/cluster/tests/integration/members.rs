@@ -111,6 +111,23 @@ async fn node_with_a_new_disk_replaces_itself_under_a_new_id() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn nodes_stay_ready_during_writes() {
+    let lab = three().await;
+    let write_and_probe = async |writer: usize| {
+        let mut reasons = Vec::new();
+        for _ in 0..30 {
+            sign_in(lab.cluster(writer % 3), &format!("user-{writer}").as_str().into(), None).await;
+            reasons.extend((0..3).filter_map(|index| lab.cluster(index).unready()));
+        }
+        reasons
+    };
+
+    let reasons = join_all((0..9).map(write_and_probe)).await.concat();
+
+    assert!(reasons.is_empty(), "{} of 810 probes failed: {:?}", reasons.len(), reasons.first());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_disk_that_was_rolled_back_is_fenced_by_the_database_and_by_its_peers() {
     let mut lab = three().await;
     lab.stop(2).await;
