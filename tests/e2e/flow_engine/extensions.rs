@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{
     assert_page,
-    email_code::{begin, post, realm, words},
+    email_code::{begin, change_user, post, realm, words},
     has_code, realm_with, submit,
     user_store::{grant, open_shop},
 };
@@ -152,6 +152,49 @@ async fn extension_email_codes_follow_their_own_configuration() -> Result<()> {
     let realm = realm_with(&keyraft, &[("browserFlow", skipping)], json!({})).await?;
     realm.person("alice").await?;
     assert!(has_code(&begin(&open_shop(&realm).await?, "alice").await?.1));
+    Ok(())
+}
+
+#[tokio::test]
+async fn extension_email_code_replaces_another_factor_only_for_users_who_enrolled() -> Result<()> {
+    for alternatives in ["A otp, A email-authenticator", "A email-conditional-authenticator, A otp"] {
+        let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+        let realm = realm(&keyraft, &mailbox, &format!("R up, R {{ {alternatives} }}"), json!({})).await?;
+        let (shop, enrolled) = (open_shop(&realm).await?, realm.person_with_otp("enrolled").await?);
+        let credential = json!({ "type": "email-authenticator", "secretData": "{}", "credentialData": "{}" });
+        change_user(&realm, &enrolled.id, json!({ "credentials": [credential] })).await?;
+        let only_otp = realm.person_with_otp("only-otp").await?;
+        realm.person("neither").await?;
+
+        let (mut agent, page) = begin(&shop, "enrolled").await?;
+        let ways = post(&mut agent, &page, "tryAnotherWay", "on").await?;
+        let email_step = ways.form()?.fields[1].1.clone();
+        let page = post(&mut agent, &ways, "authenticationExecution", &email_step).await?;
+        assert!(has_code(&submit(&mut agent, &page, &[("code", &mailbox.get(0).await?.code()?)]).await?));
+
+        let (mut agent, page) = begin(&shop, "only-otp").await?;
+        assert!(page.form()?.has("otp") && !page.body.contains("tryAnotherWay"), "{alternatives}");
+        let forged = post(&mut agent, &page, "authenticationExecution", &email_step).await?;
+        assert!(!has_code(&forged) && !forged.body.contains("kc-email-code-form"), "{alternatives}");
+        let (mut agent, page) = begin(&shop, "only-otp").await?;
+        assert!(has_code(&submit(&mut agent, &page, &[("otp", &code_now(&only_otp.otp_secret))]).await?));
+
+        let (mut agent, page) = begin(&shop, "neither").await?;
+        assert!(has_code(&submit(&mut agent, &page, &[("code", &mailbox.get(1).await?.code()?)]).await?));
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn extension_email_step_is_no_credential_for_a_condition() -> Result<()> {
+    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let tree = "R ext-magic-form, C { R conditional-credential(credentials=none;included=true), R otp }";
+    let realm = realm(&keyraft, &mailbox, tree, json!({})).await?;
+    realm.person_with_otp("alice").await?;
+
+    let (mut agent, _) = begin(&open_shop(&realm).await?, "alice").await?;
+
+    assert!(agent.open(&mailbox.get(0).await?.link()?).await?.form()?.has("otp"));
     Ok(())
 }
 

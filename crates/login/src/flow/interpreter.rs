@@ -7,7 +7,9 @@
 use keyraft_core::{
     directory::kerberos,
     realm::{
-        flows::providers::{Authenticator, Config, Configured, EMAIL, KERBEROS, NEW_ACCOUNT, Provider},
+        flows::providers::{
+            Authenticator, Config, Configured, EMAIL, EXTENSIONS, KERBEROS, NEW_ACCOUNT, Provider,
+        },
         required_actions::Action,
     },
 };
@@ -353,7 +355,9 @@ impl<'a> Context<'a> {
         let node = &self.tree.nodes[step];
         if let Some(kind) = self.verified_by(step) {
             self.verified.push(step);
-            self.used.extend((kind != EMAIL && kind != NEW_ACCOUNT).then_some(kind));
+            // The extensions report no credential to Keycloak, and a condition on `none` may demand a further factor.
+            let is_extension = node.provider.is_some_and(|row| Provider::find(EXTENSIONS, row.id).is_some());
+            self.used.extend((kind != EMAIL && kind != NEW_ACCOUNT && !is_extension).then_some(kind));
         } else if Property::CountsAsPassword.of(node.authenticator()) {
             self.used.push(credential_type::PASSWORD);
         }

@@ -122,7 +122,7 @@ fn guarded_by(tree: &Tree<'_>, kind: &str) -> Option<i64> {
 fn levels_of_credential(tree: &Tree<'_>, kind: &str) -> impl Iterator<Item = i64> {
     let checks = move |node: &&Node<'_>| {
         node.provider.is_some_and(|row| {
-            row.credential.or(row.verifies.filter(|what| *what == EMAIL_FACTOR)) == Some(kind)
+            row.credential == Some(kind) || (kind == EMAIL_FACTOR && row.verifies == Some(kind))
         })
     };
     tree.nodes.iter().filter(checks).filter_map(|node| enclosing(tree, node.parent))

@@ -79,6 +79,10 @@ pub(crate) fn differences(id: &str, config: Config<'_>) -> Vec<&'static str> {
         || config.filled("emailProviderType").is_some_and(|sender| !sender.eq_ignore_ascii_case("keycloak"));
     let all = [
         (is_email, "users without a verified email address get no email and cannot pass it"),
+        (
+            matches!(id, EMAIL_CODE | CONDITIONAL_EMAIL_CODE),
+            "only users who enrolled in Keycloak can choose it in place of another of their credentials",
+        ),
         (is_link, "a link works once, in the browser that asked for it, for at most 30 minutes"),
         (is_email && creates_users, "it creates no users"),
         (is_email && has_other_sender, "it sends through the realm's SMTP server"),
@@ -91,11 +95,11 @@ pub(crate) fn differences(id: &str, config: Config<'_>) -> Vec<&'static str> {
     all.into_iter().filter_map(|(applies, text)| applies.then_some(text)).collect()
 }
 
-/// The effect of ignoring an extension's credentials of this type, if that locks nobody out.
+/// Describes an extension's credentials of this type for the import report, if not verifying them locks nobody out.
 pub(crate) fn spare_credential(kind: &str) -> Option<&'static str> {
     match kind {
-        EMAIL_CODE => Some("codes go to the user's verified email address"),
-        "trusted-device" => Some("their users are asked for a second factor again"),
+        EMAIL_CODE => Some("only let their users choose a code, which goes to the verified email address"),
+        "trusted-device" => Some("are not used; their users are asked for a second factor again"),
         _ => None,
     }
 }

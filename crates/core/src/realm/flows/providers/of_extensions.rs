@@ -7,7 +7,8 @@ use keyraft_model::{
 };
 
 use super::{
-    Authenticator as A, Behavior, Condition as C, EMAIL_FACTOR, ON_OR_OFF, Provider, condition, step,
+    Authenticator as A, Behavior, Condition as C, Configured, EMAIL_FACTOR, ON_OR_OFF, Provider, condition,
+    step,
 };
 use crate::realm::flows::extensions;
 
@@ -18,6 +19,12 @@ const CODE_HELP: &str = "Sends a one-time code to the user's verified email addr
 
 const fn email_code(authenticator: A) -> Behavior {
     step(authenticator).label("email-code").of_user().verifying(EMAIL_FACTOR)
+}
+
+/// Prevents a downgrade from a stronger factor: only users who have enrolled may choose this step among alternatives.
+/// As in the extension, it still serves anyone who has no other way.
+const fn enrolled_email_code(authenticator: A) -> Behavior {
+    email_code(authenticator).on(extensions::EMAIL_CODE).configured(Configured::Always)
 }
 
 /// The providers. The admin API accepts them, but lists only those that every Keycloak has and Keyraft's own.
@@ -57,7 +64,7 @@ pub const EXTENSIONS: &[Provider] = &[
     .name("Email OTP (extension)")
     .help(CODE_HELP)
     .settings(settings![config::CREATES_USER]),
-    ProviderDescriptor::with(extensions::EMAIL_CODE, email_code(A::EmailCode))
+    ProviderDescriptor::with(extensions::EMAIL_CODE, enrolled_email_code(A::EmailCode))
         .name("Email code (extension)")
         .help(CODE_HELP)
         .settings(settings![
@@ -66,21 +73,24 @@ pub const EXTENSIONS: &[Provider] = &[
             config::CODE_COOLDOWN,
             config::CODE_GUESSES
         ]),
-    ProviderDescriptor::with(extensions::CONDITIONAL_EMAIL_CODE, email_code(A::ConditionalEmailCode))
-        .name("Conditional email code (extension)")
-        .help("Asks for an emailed code, unless a rule about the user or the request skips it.")
-        .settings(settings![
-            config::CODE_LENGTH,
-            config::CODE_SECONDS,
-            config::CODE_COOLDOWN,
-            config::CODE_GUESSES,
-            flow_config::OTP_CONTROL_ATTRIBUTE,
-            flow_config::SKIP_OTP_ROLE,
-            flow_config::FORCE_OTP_ROLE,
-            flow_config::NO_OTP_REQUIRED_FOR_HEADER_PATTERN,
-            flow_config::FORCE_OTP_FOR_HEADER_PATTERN,
-            flow_config::DEFAULT_OTP_OUTCOME
-        ]),
+    ProviderDescriptor::with(
+        extensions::CONDITIONAL_EMAIL_CODE,
+        enrolled_email_code(A::ConditionalEmailCode),
+    )
+    .name("Conditional email code (extension)")
+    .help("Asks for an emailed code, unless a rule about the user or the request skips it.")
+    .settings(settings![
+        config::CODE_LENGTH,
+        config::CODE_SECONDS,
+        config::CODE_COOLDOWN,
+        config::CODE_GUESSES,
+        flow_config::OTP_CONTROL_ATTRIBUTE,
+        flow_config::SKIP_OTP_ROLE,
+        flow_config::FORCE_OTP_ROLE,
+        flow_config::NO_OTP_REQUIRED_FOR_HEADER_PATTERN,
+        flow_config::FORCE_OTP_FOR_HEADER_PATTERN,
+        flow_config::DEFAULT_OTP_OUTCOME
+    ]),
     ProviderDescriptor::with(extensions::TRUST_DEVICE, step(A::TrustDevice).of_user())
         .name("Trust this device (extension)")
         .help("After a second factor, asks whether this browser may skip it.")

@@ -108,7 +108,7 @@ impl Tally {
         report.users += self.total;
         for (kind, owners) in &self.credentials {
             if let Some(effect) = spare_credential(kind) {
-                report.ignored.push(format!("credentials of kind {kind:?} are not used; {effect}: {owners}"));
+                report.ignored.push(format!("credentials of kind {kind:?} {effect}: {owners}"));
                 continue;
             }
             report.unbuilt.push(format!(
