@@ -257,6 +257,23 @@ async fn user_store_speaks_the_rest_contract_for_a_user_whom_keycloak_linked() -
 }
 
 #[tokio::test]
+async fn user_store_grants_a_role_that_several_clients_have_only_for_the_first_by_client_id() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let settings = json!({
+        "clients": [{ "id": "1", "clientId": "payroll" }, { "id": "2", "clientId": "blog" }],
+        "roles": { "client": { "payroll": [{ "name": "editor" }], "blog": [{ "name": "editor" }] } },
+    });
+    let realm = keyraft.realm("store", settings).await?;
+    let (shop, _hook) = (open_shop(&realm).await?, add_store(&realm, &json!({ "roles": ["editor"] })).await?);
+
+    let token = claims(grant(&shop, "old", PASSWORD).await?.text("access_token")?)?;
+
+    let access = &token["resource_access"];
+    assert_eq!(json!([access["blog"], access["payroll"]]), json!([{ "roles": ["editor"] }, null]));
+    Ok(())
+}
+
+#[tokio::test]
 async fn user_store_admits_concurrent_first_logins_of_one_user() -> Result<()> {
     let keyraft = keyraft().await?;
     let realm = keyraft.realm("store", json!({})).await?;

@@ -90,7 +90,7 @@ impl Core {
     ) -> Result<(), Error> {
         account.check()?;
         let (realm, now) = (&*self.newest(realm).await?, self.sessions.view().await?.now());
-        let (given, otps) = (Memberships::of(realm, store, account), account.otps(now)?);
+        let (given, otps) = (Memberships::of(self, realm, store, account).await?, account.otps(now)?);
         let mut user = User {
             id: account.id().unwrap_or_else(UserId::random),
             username: account.username(),
@@ -157,7 +157,7 @@ impl Core {
     ) -> Result<(), Error> {
         account.check()?;
         let (realm, now) = (&*self.newest(realm).await?, self.sessions.view().await?.now());
-        let (given, mut otps) = (Memberships::of(realm, store, account), account.otps(now)?);
+        let (given, mut otps) = (Memberships::of(self, realm, store, account).await?, account.otps(now)?);
         let copied = Copied::of(account, &given, !otps.is_empty());
         // A user from an import has no record, and stays as imported.
         let before = record.user.extra.get(LAST_COPY).and_then(|last| Copied::deserialize(last).ok());

@@ -1,5 +1,7 @@
 //! Turns the role and group names of a legacy user store into those of the realm.
 
+use std::collections::BTreeMap;
+
 use keyraft_model::{
     Component, Group, GroupId, HasSettings as _, Role, RoleId, Setting, setting::user_store_config as config,
     text::lower,
@@ -109,6 +111,23 @@ fn matches(pattern: &str, name: &str) -> bool {
     parts.try_fold(rest, |rest, part| Some(rest.split_once(part)?.1)).is_some_and(|rest| rest.ends_with(last))
 }
 
+/// Finds a role as the extension does: the realm's, or else that of the first client by client ID.
+async fn find_role(core: &Core, realm: &RealmView, name: &str) -> Result<Option<RoleId>, Error> {
+    if let Some(role) = realm.roles.find_by_name(None, name) {
+        return Ok(Some(role.id.clone()));
+    }
+    let named: Vec<&Role> = realm.roles.iter().filter(|role| role.name == name).collect();
+    let mut by_client = BTreeMap::new();
+    for role in named {
+        if let Some(owner) = &role.client
+            && let Some(view) = core.client_by_id(realm, owner).await?
+        {
+            by_client.insert(view.client.client_id.clone(), role.id.clone());
+        }
+    }
+    Ok(by_client.into_values().next())
+}
+
 /// The roles and groups that a store gives an account.
 #[derive(Default)]
 pub(super) struct Memberships {
@@ -120,14 +139,20 @@ pub(super) struct Memberships {
 }
 
 impl Memberships {
-    /// As in the extension, a role may be any client's, and a group is found at any depth and in any letter case.
-    pub(super) fn of(realm: &RealmView, store: &Component, account: &Account) -> Self {
+    /// As in the extension, a group is found at any depth and in any letter case.
+    pub(super) async fn of(
+        core: &Core,
+        realm: &RealmView,
+        store: &Component,
+        account: &Account,
+    ) -> Result<Self, Error> {
         let mut all = Self::default();
         for name in Rules::for_roles(store).names(account.roles.as_deref()) {
-            let found = realm.roles.find_by_name(None, name);
-            let found =
-                found.or_else(|| realm.roles.iter().chain(&all.new_roles).find(|role| role.name == name));
-            let id = found.map_or_else(RoleId::random, |role| role.id.clone());
+            if all.new_roles.iter().any(|role| role.name == name) {
+                continue;
+            }
+            let found = find_role(core, realm, name).await?;
+            let id = found.clone().unwrap_or_else(RoleId::random);
             if found.is_none() {
                 all.new_roles.push(Role { id: id.clone(), name: name.to_owned(), ..Role::default() });
             }
@@ -151,7 +176,7 @@ impl Memberships {
             }
             all.groups.push(id);
         }
-        all
+        Ok(all)
     }
 
     /// Stores the roles and groups that do not exist yet.
