@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use http::Method;
-use keyraft_harness::Mailbox;
+use keyraft_harness::{Keyraft, Mailbox, ldap::Samba};
 use serde_json::{Value, json};
 
 use super::{Firm, names, server};
@@ -127,5 +127,41 @@ async fn user_with_an_invalid_profile_is_disabled() -> Result<()> {
     firm.perform("w", "USERS/eve", json!([{"uses": "disable-user"}])).await?;
 
     assert_eq!((firm.is_enabled("eve").await?, firm.changes_by("w").await?), (false, 1));
+    Ok(())
+}
+
+#[tokio::test]
+async fn user_whose_address_is_another_username_is_disabled() -> Result<()> {
+    let keyraft = server().await?;
+    let firm = Firm::open(&keyraft, "workflow-conflict").await?;
+    firm.send(Method::PUT, "", json!({"loginWithEmailAllowed": false})).await?;
+    firm.send(Method::POST, "/users", json!({"username": "ada@example.test"})).await?;
+    firm.send(Method::PUT, "", json!({"loginWithEmailAllowed": true})).await?;
+
+    firm.perform("w", "USERS/ada", json!([{"uses": "disable-user"}])).await?;
+
+    assert!(!firm.is_enabled("ada").await?);
+    Ok(())
+}
+
+#[tokio::test]
+async fn user_with_an_invalid_profile_is_also_disabled_in_active_directory() -> Result<()> {
+    let Some(samba) = Samba::start().await? else { return Ok(()) };
+    samba.replace(&samba.person("eve")?, "sn", &["Smith (Contractor)"])?;
+    let authority = samba.authority().display().to_string();
+    let keyraft = Keyraft::start_with(
+        env!("CARGO_BIN_EXE_keyraft"),
+        &["start-dev", "--workflows-interval=100ms"],
+        &[("KC_TRUSTSTORE_PATHS", authority.as_str())],
+    )
+    .await?;
+    let firm = Firm::open(&keyraft, "workflow-directory").await?;
+    firm.0.create("/components", samba.provider(&json!({}))).await?;
+    let found = firm.read("/users?username=eve&exact=true").await?;
+    let eve = format!("USERS/{}", found[0]["id"].as_str().unwrap_or_default());
+
+    firm.perform("w", &eve, json!([{"uses": "disable-user"}])).await?;
+
+    assert_eq!(samba.search(Samba::PEOPLE, "(sAMAccountName=eve)")?[0]["userAccountControl"], ["514"]);
     Ok(())
 }

@@ -443,7 +443,7 @@ async fn validate_update(
     let stored = user_profile::values_of(&record.user);
     let mut attributes = requested_attributes(representation, Some(&stored));
     federated::keep_metadata(&record.user, &mut attributes);
-    let values = if representation.is_authoritative && representation.attributes.is_none() {
+    let values = if representation.keeps_profile {
         stored.clone()
     } else {
         names::are_free_for_admin(on, realm, &attributes, Some(&record.user.id)).await?;

@@ -90,7 +90,8 @@ impl Mapping {
         // Enabling a user lifts a lockout, which the `active: true` of a routine update must not do.
         let is_locked_out = stored.attribute(DISABLED_REASON).is_some();
         let enabled = changes.active.filter(|active| !(*active && (stored.enabled || is_locked_out)));
-        Ok(UserInput { attributes, enabled, is_authoritative: true, ..UserInput::default() })
+        let keeps_profile = attributes.is_none();
+        Ok(UserInput { attributes, enabled, is_authoritative: true, keeps_profile, ..UserInput::default() })
     }
 
     /// Brings the username into its stored form, and drops a formatted name that follows from the other names.

@@ -43,10 +43,13 @@ pub struct UserInput {
     pub groups: Option<List<String>>,
     /// Whether an update comes from the system of record for this user. No request body sets it.
     ///
-    /// Such an update may change the username in any realm, and ends every session of a user whom it disables. Without
-    /// `attributes` it leaves the profile unchecked and unchanged, so that an incomplete profile keeps no leaver signed in.
+    /// Such an update may change the username in any realm, and ends every session of a user whom it disables.
     #[serde(skip)]
     pub is_authoritative: bool,
+    /// Whether an update leaves the profile unchecked and unchanged, so that an invalid one keeps no leaver's account open.
+    /// No request body sets it.
+    #[serde(skip)]
+    pub keeps_profile: bool,
     /// The fields that are only recorded in the admin event.
     #[serde(flatten)]
     pub extra: JsonObject,

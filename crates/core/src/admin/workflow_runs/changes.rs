@@ -9,7 +9,12 @@ use serde_json::{Value, json};
 use super::{lockout::Loss, resolved::Resolved};
 use crate::{
     Error, RealmView, RolesOf, UserRecord,
-    admin::{Administration, role_lists::RoleList, roles::RoleInput, users::UserPatch},
+    admin::{
+        Administration,
+        role_lists::RoleList,
+        roles::RoleInput,
+        users::{UserInput, UserPatch},
+    },
     identity::actor::Actor,
     realm::{
         federation,
@@ -162,7 +167,6 @@ impl Change<'_> {
         record: &UserRecord,
     ) -> Result<(), Error> {
         let id = &record.user.id;
-        let update = |patch: Value| actor.audit_user(realm, Operation::Update, id, "").verbatim(|| patch);
         match self {
             Self::Patch(field, value) => {
                 admin.patch_user(actor, realm, record, &UserPatch(patch_of(field, value.clone()))).await
@@ -172,23 +176,14 @@ impl Change<'_> {
                     user.attributes.extend(attributes.clone());
                     user.attributes.retain(|_, values| !values.is_empty());
                 };
-                admin.change_user_audited(&update(json!({"attributes": attributes})), realm, id, change).await
+                let audit = actor.audit_user(realm, Operation::Update, id, "");
+                let audit = audit.verbatim(|| json!({"attributes": attributes}));
+                admin.change_user_audited(&audit, realm, id, change).await
             }
-            Self::Disable => match admin
-                .patch_user(actor, realm, record, &UserPatch(patch_of("enabled", false.into())))
-                .await
-            {
-                // An invalid profile, which the user may have caused, must not keep the account open.
-                Err(Error::Profile(_)) => {
-                    admin
-                        .change_user_audited(&update(json!({"enabled": false})), realm, id, |user| {
-                            user.enabled = false;
-                        })
-                        .await?;
-                    admin.log_out_disabled_user(actor, realm, id).await
-                }
-                other => other,
-            },
+            Self::Disable => {
+                let input = UserInput { enabled: Some(false), keeps_profile: true, ..UserInput::default() };
+                admin.update_user(actor, realm, record, &input).await
+            }
             Self::Grant(role) | Self::Revoke(role) => {
                 let list = RoleList { holder: RolesOf::User(id), client: role.client.as_ref() };
                 let roles = [RoleInput {
