@@ -66,7 +66,7 @@ impl Context {
 
     /// Returns the context for Keycloakify, which inserts texts as HTML.
     pub fn into_markup_value(mut self) -> Value {
-        inert::neutralize(&mut self.root, &[]);
+        inert::neutralize_page(&mut self.root);
         self.root
     }
 

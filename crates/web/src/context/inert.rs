@@ -9,6 +9,25 @@ use crate::markup;
 
 const WORD_JOINER: char = '\u{2060}';
 
+/// The fields that version 10.0 pastes between quotes in an inline script. Version 11.9 still does so with two.
+const FIELDS_IN_SCRIPTS: [&str; 8] = [
+    "attestationConveyancePreference",
+    "authenticatorAttachment",
+    "excludeCredentialIds",
+    "requireResidentKey",
+    "rpEntityName",
+    "rpId",
+    "userVerification",
+    "userVerificationRequirement",
+];
+/// The messages that version 10.0 pastes likewise.
+const MESSAGES_IN_SCRIPTS: [&str; 4] = [
+    "recovery-codes-download-file-date",
+    "recovery-codes-download-file-description",
+    "recovery-codes-download-file-header",
+    "webauthn-unsupported-browser-text",
+];
+
 /// The way in which a theme uses a string.
 enum Usage {
     /// It puts it into a form control, so it must not change.
@@ -17,12 +36,16 @@ enum Usage {
     Markup,
     /// It links to it.
     Url,
+    /// It may paste it into a string literal of a script.
+    ScriptString,
     /// Anything else.
     Text,
 }
 
 fn usage(path: &[&str]) -> Usage {
     match path {
+        [name] if FIELDS_IN_SCRIPTS.contains(name) => Usage::ScriptString,
+        ["x-keycloakify", "messages", key] if MESSAGES_IN_SCRIPTS.contains(key) => Usage::ScriptString,
         ["login", "username"]
         | ["auth", "attemptedUsername"]
         | ["profile", "attributesByName", _, "value" | "values"]
@@ -45,8 +68,19 @@ fn usage(path: &[&str]) -> Usage {
     }
 }
 
+/// Makes every string in a page's context harmless.
+pub(super) fn neutralize_page(context: &mut Value) {
+    // Beside a user handle, the username is the label of a new key, which a script gets. Other pages need it unchanged.
+    if context.get("userid").is_some()
+        && let Some(Value::String(name)) = context.get_mut("username")
+    {
+        *name = quotable(name);
+    }
+    neutralize(context, &[]);
+}
+
 /// Makes every string in a value harmless. `path` has the names of the fields that lead to it.
-pub(super) fn neutralize(value: &mut Value, path: &[&str]) {
+fn neutralize(value: &mut Value, path: &[&str]) {
     match value {
         Value::String(text) => match usage(path) {
             Usage::FormValue => {}
@@ -56,6 +90,7 @@ pub(super) fn neutralize(value: &mut Value, path: &[&str]) {
             }
             Usage::Url if runs_script(text) => text.clear(),
             Usage::Url => *text = text.replace('<', "%3C").replace('"', "%22"),
+            Usage::ScriptString => *text = inert(&quotable(text)),
             Usage::Markup | Usage::Text => *text = inert(text),
         },
         Value::Array(items) => {
@@ -78,13 +113,28 @@ fn runs_script(url: &str) -> bool {
     scheme.is_some_and(|url| matches!(url.scheme(), "javascript" | "data" | "vbscript"))
 }
 
+/// Replaces what could end a string literal with similar characters. An escape would show in versions that quote properly.
+fn quotable(text: &str) -> String {
+    let replace = |letter| match letter {
+        '\'' => '’',
+        '"' => '”',
+        '\\' => '＼',
+        '\n' | '\r' => ' ',
+        other => other,
+    };
+    text.chars().map(replace).collect()
+}
+
 /// Breaks up only what could become a tag, so that an option such as `<18` or `R&D` is posted as it is.
 fn inert(text: &str) -> String {
     let mut result = String::with_capacity(text.len());
     for (at, letter) in text.char_indices() {
         let rest = &text[at + letter.len_utf8()..];
         let is_active = match letter {
-            '<' => !rest.starts_with(|next: char| next.is_ascii_digit() || matches!(next, ' ' | '=')),
+            '<' => {
+                let amount = rest.strip_prefix(['$', '£', '€', '¥']).unwrap_or(rest);
+                !amount.starts_with(|next: char| next.is_ascii_digit() || matches!(next, ' ' | '='))
+            }
             '&' => ["#", "lt", "LT"].iter().any(|entity| rest.starts_with(entity)),
             // JavaScript's `replace` expands these to parts of the message that the text is an argument of.
             '$' => rest.starts_with(['`', '\'']),
@@ -98,6 +148,8 @@ fn inert(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
@@ -107,6 +159,13 @@ mod tests {
             ("realm.displayNameHtml", "<p class=logo><b class='\"'>", r#"<p class="logo"><b></b></p>"#),
             ("anything.new", "<img>", "<|img>"),
             ("profile.attributesByName.age.validators.options.options", "<18 R&D ${a}", "<18 R&D ${a}"),
+            (
+                "profile.attributesByName.pay.validators.options.options",
+                "<$50k <€1M <${a}",
+                "<$50k <€1M <|${a}",
+            ),
+            ("rpId", "a'+b+\"\\\n<i>", "a’+b+”＼ <|i>"),
+            ("x-keycloakify.messages.webauthn-unsupported-browser-text", "<a href=/>\"", "<|a href=/>”"),
             ("profile.attributesByName.bio.value", "<b>", "<b>"),
             ("profile.attributesByName.bio.annotations.value", "<b>", "<|b>"),
             ("x-keycloakify.messages.termsText", "<b onclick=x>{0}<script>", "<b>&#123;0}&lt;script&gt;</b>"),
@@ -116,6 +175,17 @@ mod tests {
             let mut value = Value::from(text);
             neutralize(&mut value, &path.split('.').collect::<Vec<_>>());
             assert_eq!(value.as_str().unwrap().replace(WORD_JOINER, "|"), expected, "{path}");
+        }
+    }
+
+    #[test]
+    fn username_loses_its_quotes_only_as_the_label_of_a_new_key() {
+        for (mut context, expected) in [
+            (json!({ "userid": "AA", "username": "o'brien" }), "o’brien"),
+            (json!({ "username": "o'brien" }), "o'brien"),
+        ] {
+            neutralize_page(&mut context);
+            assert_eq!(context["username"], expected);
         }
     }
 }
