@@ -242,6 +242,23 @@ async fn provisioning_catches_up_after_a_pause_and_repairs_the_application_on_re
 }
 
 #[tokio::test]
+async fn provisioning_resends_the_deactivation_of_a_leaver_whom_the_application_reactivated() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let it = Sending::provisioned(&keyraft).await?;
+    it.put("/users/ann", json!({"enabled": false})).await?;
+    it.settles_at("(ann) bob staff=bob").await?;
+    let path = format!("/users/{}", it.first_received("/users").await?["id"].as_str().context("no id")?);
+    keyraft.admin(Method::PUT, &it.receiving.path(&path), Some(json!({"enabled": true}))).await?;
+    it.app.until("ann bob staff=bob").await?;
+
+    it.reconcile(json!({"resend": true})).await?;
+
+    it.settles_at("(ann) bob staff=bob").await?;
+    assert_eq!(it.read("/preview").await?["users"]["remove"]["count"], 0);
+    Ok(())
+}
+
+#[tokio::test]
 async fn provisioning_omits_unverified_addresses_and_members_of_a_disabled_organization() -> Result<()> {
     let keyraft = keyraft().await?;
     let mut acme = json!({"id": "acme", "name": "acme", "alias": "acme", "enabled": true, "domains": [{"name": "acme.test"}]});

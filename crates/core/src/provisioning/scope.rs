@@ -94,6 +94,8 @@ impl<'a> Scope<'a> {
     pub(super) fn in_generation(&self, mut link: Link) -> Link {
         if link.generation != self.state.generation {
             invalidate(&mut link);
+            // The application may have reactivated a leaver.
+            link.active |= !link.remote_id.is_empty();
         }
         link
     }
