@@ -5,6 +5,10 @@ use super::{
     value::{self, Value},
 };
 
+/// The deepest nesting of selectors with combinators, through `:is()` and the like. Each level multiplies the time of a
+/// match by the depth of the page.
+const MAX_NESTING: usize = 2;
+
 /// A condition on one element.
 #[derive(Debug)]
 enum Test {
@@ -29,7 +33,7 @@ struct Step {
 pub(super) struct Selector(Vec<Step>);
 
 impl Selector {
-    /// Returns `None` for a selector of a state, of siblings or of a position.
+    /// Returns `None` for a selector of a state, of siblings or of a position, and beyond [`MAX_NESTING`].
     pub(super) fn parse(mut values: &[Value]) -> Option<Self> {
         let is_combinator = |value: &&Value| matches!(value, Value::Space | Value::Delimiter('>'));
         let (mut steps, mut step) = (Vec::new(), Step::default());
@@ -64,7 +68,15 @@ impl Selector {
             values = &values[length..];
         }
         steps.push(step);
-        Some(Self(steps))
+        Some(Self(steps)).filter(|selector| selector.nesting() <= MAX_NESTING)
+    }
+
+    fn nesting(&self) -> usize {
+        let inner = self.0.iter().flat_map(|step| &step.tests).flat_map(|test| match test {
+            Test::Any(list) | Test::Not(list) => list.as_slice(),
+            _ => &[],
+        });
+        usize::from(self.0.len() > 1) + inner.map(Self::nesting).max().unwrap_or(0)
     }
 
     /// Returns a number that orders selectors like their specificity.

@@ -127,6 +127,25 @@ fn circular_nested_and_truncated_input_ends() {
 }
 
 #[test]
+fn combinators_nested_beyond_the_limit_are_ignored() {
+    for (selector, applies) in
+        [(":is(:where(body form)) #kc-login", true), (":is(:is(html body) form) #kc-login", false)]
+    {
+        let (report, _) = converted(&format!("{selector} {{ background: #639 }}"), &[]);
+        assert_eq!(report.contains("button colour: #663399"), applies, "{selector}: {report}");
+    }
+}
+
+#[test]
+fn malformed_url_is_not_written_as_a_url() {
+    for (css, written) in
+        [("url('\n a ')')", " "), ("url/**/(//a)", "url (//a)"), ("u/**/rl(//a)", "u rl(//a)")]
+    {
+        assert_eq!(value::to_css(&value::parse(css, "")), written, "{css}");
+    }
+}
+
+#[test]
 fn texts_survive_being_written() {
     let texts = BTreeMap::from(
         [("#a b=:", " \\é\n\r\t! "), ("c", "")].map(|(key, text)| (key.to_owned(), text.to_owned())),

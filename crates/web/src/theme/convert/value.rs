@@ -56,6 +56,7 @@ fn values(parser: &mut Parser<'_>, file: &str) -> Vec<Value> {
                 let arguments = nested(parser);
                 match trim(&arguments) {
                     [Value::Text(url)] if name.eq_ignore_ascii_case("url") => Value::Url(resolve(url, file)),
+                    _ if name.eq_ignore_ascii_case("url") => Value::Delimiter('?'),
                     _ => Value::Function(name.to_ascii_lowercase(), arguments),
                 }
             }
@@ -119,7 +120,10 @@ pub(super) fn solid(values: &[Value]) -> Vec<&Value> {
 }
 
 pub(super) fn to_css(values: &[Value]) -> String {
-    values.iter().map(Value::to_string).collect()
+    let is_separator = |value: &Value| matches!(value, Value::Space | Value::Delimiter(_));
+    // Neighbours that only a comment separated would otherwise merge into one token, such as `url(`.
+    let runs = values.chunk_by(|left, right| is_separator(left) || is_separator(right));
+    runs.map(|run| run.iter().map(Value::to_string).collect()).collect::<Vec<String>>().join(" ")
 }
 
 impl Value {
