@@ -1,9 +1,11 @@
-//! Fuzzes `.properties` files, `MessageFormat` texts and CSV.
+//! Fuzzes `.properties` files, `MessageFormat` texts, the HTML in messages, and CSV.
 
 #![no_main]
 
 #[path = "../../crates/console/src/spreadsheet/csv.rs"]
 mod csv;
+#[path = "../../crates/web/src/markup.rs"]
+mod markup;
 #[path = "../../crates/web/src/messages/format.rs"]
 mod message_format;
 #[path = "../../crates/web/src/messages/properties.rs"]
@@ -26,6 +28,19 @@ fuzz_target!(|data: &[u8]| {
     let formatted = message_format::format(text, &["1", "2.5", "{0}'"], &unchanged, &unchanged);
     assert!(!message_format::is_literal(text) || formatted == text);
 
+    let Html(sanitized) = markup::sanitize_with_classes(text);
+    for tag in sanitized.split('<').skip(1) {
+        let (tag, _) = tag.split_once('>').expect("the tag ends");
+        let attributes = tag.split_once(' ').unwrap_or_default().1;
+        match attributes.split('"').collect::<Vec<_>>()[..] {
+            [""] | ["class=", _, ""] => {}
+            ["href=", url, " target=", _, " rel=", _, ""] => {
+                assert!(matches!(url.split_once(':'), Some(("http" | "https" | "mailto", _))), "{tag}");
+            }
+            _ => panic!("unexpected attributes: {tag}"),
+        }
+    }
+
     for separator in [',', '\t'] {
         let _ = Records::new(text, separator).count();
     }
@@ -44,4 +59,21 @@ struct Unreadable(String);
 /// Stands in for the function that `records` imports.
 fn column_letters(index: usize) -> String {
     index.to_string()
+}
+
+/// Stands in for the type that `markup` imports.
+struct Html(String);
+
+impl Html {
+    fn escaped(text: &str) -> Self {
+        Self(text.replace(['<', '>', '"'], "_"))
+    }
+
+    fn trusted(markup: String) -> Self {
+        Self(markup)
+    }
+
+    fn into_string(self) -> String {
+        self.0
+    }
 }
