@@ -11,13 +11,19 @@ use std::{
 use anyhow::{Context as _, Result, ensure};
 use keyraft_harness::{Agent, Child, Keyraft, Person, free_port};
 
+use crate::console::agent::Screen;
+
 const GETTING_STARTED: &str = "docs/start/getting-started.md";
+const HELP_DESK: &str = "docs/guides/help-desk.md";
 
 /// The pages whose commands continue in the shell of [`GETTING_STARTED`].
-const GUIDES: [&str; 4] = [
+const GUIDES: [&str; 7] = [
+    "docs/start/concepts.md",
     "docs/start/applications.md",
     "docs/guides/roles-and-groups.md",
     "docs/guides/session-lifetimes.md",
+    HELP_DESK,
+    "docs/operate/troubleshooting.md",
     // Last, because Alice's password is not enough afterwards.
     "docs/guides/require-second-factor.md",
 ];
@@ -121,7 +127,7 @@ fn run(folder: &Path, steps: &[Step], variables: &[(&str, &str)]) -> Result<Stri
 
 #[tokio::test]
 async fn commands_of_getting_started_and_the_guides_print_what_the_pages_show() -> Result<()> {
-    if keyraft_harness::skip_without(&["bash", "curl"]) {
+    if keyraft_harness::skip_without(&["base64", "bash", "curl"]) {
         return Ok(());
     }
     let (port, management) = (free_port()?, free_port()?);
@@ -160,9 +166,24 @@ async fn commands_of_getting_started_and_the_guides_print_what_the_pages_show() 
 
     let oidc = format!("{}/realms/shop/protocol/openid-connect", keyraft.url());
     for guide in GUIDES {
+        if guide == HELP_DESK {
+            set_up_help_desk(&keyraft).await?;
+        }
         run(&folder, &steps_of(guide)?, &[("ADMIN_PASSWORD", password), ("OIDC", &oidc)]).context(guide)?;
     }
     Ok(())
+}
+
+/// Takes the steps of [`HELP_DESK`] in the console.
+async fn set_up_help_desk(keyraft: &Keyraft) -> Result<()> {
+    let page = format!("{}/admin/master/console/shop/help-desk", keyraft.url());
+    let mut agent = Agent::new(keyraft);
+    let (mut login, admin) = (agent.open(&page).await?.form()?, keyraft.administrator());
+    login.fill("username", &admin.name);
+    login.fill("password", &admin.password);
+    let mut form = Screen::new(agent.send(&login).await?)?.form()?;
+    form.fill("members", "alice");
+    Screen::new(agent.send(&form).await?)?.ok().map(drop)
 }
 
 /// The binary stands in for the image, so that no container engine is needed.
