@@ -16,10 +16,8 @@ async fn doctor_and_the_home_page_name_each_weak_setting() -> Result<()> {
     Shop::open_with(&realm, "bank", json!({ "attributes": attributes })).await?;
 
     let home = Console::of(&realm).await?.open("").await?.text();
-    let (_, data) = keyraft.inside().context("a server of the test's own")?;
-    let mut doctor = tokio::process::Command::new(binary);
-    doctor.env_clear();
-    let report = doctor.args(["doctor", "--dev"]).envs(lookup).env("KEYRAFT_DATA_DIR", data).output().await?;
+    let mut doctor = tokio::process::Command::from(keyraft.command().context("a server of the test's own")?);
+    let report = doctor.args(["doctor", "--dev"]).output().await?;
 
     for text in [home, String::from_utf8(report.stdout)?] {
         for warning in ["mtls.lookup is set", "has doNotStoreUsers", "bank can get tokens below"] {

@@ -302,6 +302,14 @@ impl Keyraft {
         Some((process.child.id(), process.child.path().join("data")))
     }
 
+    /// Returns a command for the binary with the server's settings and database; `None` unless this test has the binary.
+    pub fn command(&self) -> Option<Command> {
+        let server = &self.process()?.command;
+        let mut command = Command::new(server.get_program());
+        command.env_clear().envs(server.get_envs().filter_map(|(name, value)| Some((name, value?))));
+        Some(command)
+    }
+
     /// Returns the public URL without a trailing slash, if it differs from the listening URL.
     pub fn public(&self) -> Option<&str> {
         self.public.as_deref()
