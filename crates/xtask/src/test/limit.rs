@@ -4,54 +4,39 @@ use std::{
     collections::BTreeMap,
     fs,
     process::Command,
-    sync::mpsc::{self, Receiver, RecvTimeoutError, Sender},
+    sync::mpsc::{self, RecvTimeoutError, Sender},
     thread::{self, JoinHandle},
     time::Duration,
 };
 
-/// The longest time without output. The total time has no limit, because it depends on the machine.
+/// The time limit of one command.
 const LIMIT: Duration = Duration::from_mins(40);
 
 /// A watchdog that runs until it is notified that its command has ended.
 pub(crate) struct Watchdog {
-    progress: Sender<()>,
+    ended: Sender<()>,
     watcher: JoinHandle<bool>,
 }
 
 impl Watchdog {
     /// Starts watching a process and all its descendants.
     pub(crate) fn start(process: u32) -> Self {
-        let (progress, reports) = mpsc::channel();
+        let (ended, end) = mpsc::channel();
         let watcher = thread::spawn(move || {
-            let late = falls_silent(&reports, LIMIT);
+            let late = end.recv_timeout(LIMIT) == Err(RecvTimeoutError::Timeout);
             if late {
                 kill(&process_tree(process, &parents()));
             }
             late
         });
-        Self { progress, watcher }
-    }
-
-    /// Restarts the time limit.
-    pub(crate) fn reset(&self) {
-        // The watcher is gone once it has killed the command.
-        let _ = self.progress.send(());
+        Self { ended, watcher }
     }
 
     /// Stops watching. Returns a failure message if the command was killed.
     pub(crate) fn done(self) -> Option<String> {
-        drop(self.progress);
+        drop(self.ended);
         let late = self.watcher.join().unwrap_or_default();
-        late.then(|| format!("killed after {} minutes without output", LIMIT.as_secs() / 60))
-    }
-}
-
-/// Waits until the reports end, or until none arrives within `limit`.
-fn falls_silent(reports: &Receiver<()>, limit: Duration) -> bool {
-    loop {
-        if let Err(error) = reports.recv_timeout(limit) {
-            return error == RecvTimeoutError::Timeout;
-        }
+        late.then(|| format!("killed after {} minutes", LIMIT.as_secs() / 60))
     }
 }
 
@@ -94,14 +79,6 @@ mod tests {
         let parents = BTreeMap::from([(2, 1), (3, 1), (4, 2), (5, 4), (6, 3)]);
 
         assert_eq!(process_tree(2, &parents), [2, 4, 5]);
-    }
-
-    #[test]
-    fn silence_after_output_is_noticed() {
-        let (progress, reports) = mpsc::channel();
-        progress.send(()).unwrap();
-
-        assert!(falls_silent(&reports, Duration::ZERO));
     }
 
     #[test]
