@@ -27,7 +27,9 @@ impl Bearer {
         }
         let now = oidc.core.sessions.view().await?.now();
         let scopes = GrantedScopes::of(realm, client, token.text("scope")).permitted(realm, user);
-        let subject = Subject::gather(oidc.sources(), realm, client, user, scopes).await?;
+        let subject =
+            Subject::gather_within(oidc.sources(), realm, client, user, scopes, self.second_factor, None)
+                .await?;
         let (issuer, none) = (origin.issuer(&realm.settings), Notes::new());
         let context = subject.context(RequestValues {
             issuer: &issuer,

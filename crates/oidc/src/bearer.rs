@@ -50,7 +50,7 @@ pub struct Bearer {
     /// The limits that the token states.
     pub(crate) restrictions: Restrictions,
     /// The second factor of the login that the token stems from.
-    second_factor: SecondFactor,
+    pub(crate) second_factor: SecondFactor,
 }
 
 impl Bearer {

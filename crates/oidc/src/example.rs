@@ -89,7 +89,9 @@ async fn with_builder<T>(
     let ExampleRequest { realm, client, user, .. } = case;
     let scopes = GrantedScopes::of(realm, client, case.scope).permitted(realm, user);
     let is_offline = scopes.is_offline();
-    let subject = Subject::gather(oidc.sources(), realm, client, user, scopes).await?;
+    // An example shows the most that the user can get.
+    let factor = keyraft_core::auth::admission::SecondFactor::Verified;
+    let subject = Subject::gather_within(oidc.sources(), realm, client, user, scopes, factor, None).await?;
     let now = oidc.core.sessions.view().await?.now();
     let (sid, notes) = (handle::new_sid(&realm.id, &user.user.id), Notes::new());
     let moment = RequestValues {

@@ -95,6 +95,11 @@ trait Rule: Any + Send + Sync {
     /// Adds or renames roles, before any token is written.
     fn change_roles(&self, _: &mut Access<'_>) {}
 
+    /// The audience that its configuration names, directly or as the owner of a role.
+    fn audience(&self) -> Option<&str> {
+        None
+    }
+
     /// The value that it adds to the token response.
     fn response_value<'a>(&'a self, _: &TokenContext<'a>) -> Option<&'a str> {
         None
@@ -158,6 +163,7 @@ pub fn apply<'a>(context: &TokenContext<'a>, target: Target, mut claims: Claims<
         mapper.rule.write(&mut Draft { mapper, context, target, claims: &mut claims });
     }
     roles::adopt(&mut claims);
+    claims.aud.retain(|audience| !context.access.withholds(audience));
     Mapped { claims, target }
 }
 
@@ -224,6 +230,14 @@ impl Mapper {
     /// Whether it adds or renames roles, which other mappers then write.
     pub(crate) fn changes_roles(&self) -> bool {
         matches!(self.rule.phase(), Phase::RenameRoles | Phase::AddRoles)
+    }
+
+    /// The audience that its configuration names.
+    pub(crate) fn audience(&self) -> Option<&str> {
+        match self.rule::<hardcoded::Hardcoded>() {
+            Some(value) => self.claim.is(&["aud"]).then_some(value.0.as_str()),
+            None => self.rule.audience(),
+        }
     }
 
     /// The name of the user attribute that it reads.

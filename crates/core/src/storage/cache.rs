@@ -49,6 +49,8 @@ pub struct Caches {
     clients_by_id: Cache<(RealmId, ClientUuid), Cached<ClientView>>,
     /// The client that last had an attribute with a value. It is a hint, which each use checks.
     pub(super) clients_by_attribute: Cache<(RealmId, &'static str, String), ClientUuid>,
+    /// The time at which an audience was last found to be no client.
+    pub(super) foreign_audiences: Cache<(RealmId, String), Instant>,
     pub(crate) user_cache: UserCache,
     hash_kinds: Cache<RealmId, (Instant, Arc<[HashParameters]>)>,
 }
@@ -97,6 +99,7 @@ impl Caches {
             clients: Cache::new(CLIENTS),
             clients_by_id: Cache::new(CLIENTS),
             clients_by_attribute: Cache::new(CLIENTS),
+            foreign_audiences: Cache::new(CLIENTS),
             user_cache: UserCache::new(USERS),
             hash_kinds: Cache::new(REALMS),
         }

@@ -11,6 +11,11 @@ use crate::{ClientView, Core, Error, RealmView};
 pub struct RoleOwners(Vec<Arc<ClientView>>);
 
 impl RoleOwners {
+    /// The clients.
+    pub fn clients(&self) -> &[Arc<ClientView>] {
+        &self.0
+    }
+
     /// The client with this UUID, unless it was deleted or owns none of the roles.
     pub fn find(&self, id: &ClientUuid) -> Option<&Client> {
         let at = self.0.binary_search_by(|view| view.client.id.cmp(id)).ok()?;

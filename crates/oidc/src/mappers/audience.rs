@@ -11,6 +11,10 @@ impl Rule for Audience {
     fn write<'a>(&'a self, token: &mut Draft<'a, '_>) {
         add(token.claims, &self.0);
     }
+
+    fn audience(&self) -> Option<&str> {
+        Some(&self.0)
+    }
 }
 
 /// Adds the clients whose roles the token has, except its own.

@@ -14,6 +14,8 @@ use super::{Draft, Mapper, Phase, Reserved, Rule, Target, added, claim_path::fil
 pub struct Access<'a> {
     realm: Vec<Text<'a>>,
     clients: Vec<(String, Vec<Text<'a>>)>,
+    /// The clients that the token must not name.
+    withheld: Vec<String>,
 }
 
 impl<'a> Access<'a> {
@@ -45,6 +47,16 @@ impl<'a> Access<'a> {
         }
         access.sort();
         access
+    }
+
+    /// Keeps these clients out of the token's roles and audience.
+    pub(crate) fn without(mut self, withheld: &[String]) -> Self {
+        self.clients.retain(|(client, _)| !withheld.contains(client));
+        Self { withheld: withheld.to_vec(), ..self }
+    }
+
+    pub(super) fn withholds(&self, client_id: &str) -> bool {
+        self.withheld.iter().any(|withheld| withheld == client_id)
     }
 
     /// The clients with at least one role.
@@ -106,6 +118,10 @@ impl Name {
 pub(super) struct Hardcoded(pub(super) Name);
 
 impl Rule for Hardcoded {
+    fn audience(&self) -> Option<&str> {
+        self.0.client_id.as_deref()
+    }
+
     fn change_roles(&self, access: &mut Access<'_>) {
         access.add(self.0.client_id.as_deref(), self.0.role.clone().into());
     }
@@ -121,6 +137,10 @@ pub(super) struct Rename {
 }
 
 impl Rule for Rename {
+    fn audience(&self) -> Option<&str> {
+        self.to.client_id.as_deref()
+    }
+
     fn change_roles(&self, access: &mut Access<'_>) {
         let roles = access.roles_mut(self.from.client_id.as_deref());
         if let Some(at) = roles.iter().position(|known| *known == self.from.role) {

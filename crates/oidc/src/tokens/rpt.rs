@@ -92,9 +92,17 @@ impl Rpt<'_> {
         let ActiveToken { client, user, session } = self.party;
         let realm = &signing_realm(&oidc.core, &req.realm, client).await?;
         let scopes = self.scopes(realm).permitted(realm, user);
-        let subject =
-            Subject::gather_within(oidc.sources(), realm, self.server, user, scopes, Some(self.roles))
-                .await?;
+        let factor = user.evidence().second_factor;
+        let subject = Subject::gather_within(
+            oidc.sources(),
+            realm,
+            self.server,
+            user,
+            scopes,
+            factor,
+            Some(self.roles),
+        )
+        .await?;
         let (none, held) = (Notes::new(), self.held_by(client));
         let acr = self.held_by(self.server).or(held).and_then(|(_, held)| held.notes.get(notes::ACR));
         let lowered = crate::acr::lowered(&realm.settings, &self.server.client, acr, self.restrictions.level);

@@ -3,10 +3,14 @@
 use std::{collections::HashSet, sync::Arc};
 
 use keyraft_cluster::session::Notes;
-use keyraft_core::{ClientView, Core, Error, RealmView, UserRecord, realm::authz};
+use keyraft_core::{
+    ClientView, Core, Error, RealmView, UserRecord,
+    auth::admission::{Admitted, SecondFactor},
+    realm::authz,
+};
 use keyraft_model::{ClientUuid, Organization, RoleId, UnixMs};
 
-use super::{GrantedScopes, Plan, Plans, TokenContext};
+use super::{GrantedScopes, Plan, Plans, TokenContext, withheld};
 use crate::mappers::{Access, organizations};
 
 /// The data for the tokens of one user at one client.
@@ -61,19 +65,21 @@ impl<'a> Subject<'a> {
         sources: Sources<'_>,
         realm: &'a Arc<RealmView>,
         client: &'a Arc<ClientView>,
-        user: &'a UserRecord,
+        user: &'a Admitted,
         scopes: GrantedScopes<'a>,
     ) -> Result<Self, Error> {
-        Self::gather_within(sources, realm, client, user, scopes, None).await
+        let second_factor = user.evidence().second_factor;
+        Self::gather_within(sources, realm, client, user, scopes, second_factor, None).await
     }
 
-    /// Like [`Self::gather`], but leaves out the roles that are not in `limit`.
+    /// Like [`Self::gather`] for any user, and leaves out the roles that are not in `limit`.
     pub(crate) async fn gather_within(
         sources: Sources<'_>,
         realm: &'a Arc<RealmView>,
         client: &'a Arc<ClientView>,
         user: &'a UserRecord,
         mut scopes: GrantedScopes<'a>,
+        second_factor: SecondFactor,
         limit: Option<&HashSet<RoleId>>,
     ) -> Result<Self, Error> {
         if !scopes.values().is_empty() {
@@ -88,8 +94,18 @@ impl<'a> Subject<'a> {
         let elsewhere = of_organizations.iter().flat_map(|(_, roles)| roles);
         let all: Vec<_> = granted.iter().chain(elsewhere).copied().collect();
         let owners = sources.core.role_owners(realm, &all).await?;
-        let client_id = |owner: &ClientUuid| Some(owners.find(owner)?.client_id.as_str());
-        let access = Access::resolve(&granted, &plan.mappers, client_id);
+        let withheld = if second_factor == SecondFactor::Missing && user.user.service_account_client.is_none()
+        {
+            withheld::clients(sources.core, realm, user, &owners, &plan.mappers).await?
+        } else {
+            Vec::new()
+        };
+        // Their roles are dropped before a mapper can rename them.
+        let client_id = |owner: &ClientUuid| {
+            let name = &owners.find(owner)?.client_id;
+            (!withheld.contains(name)).then_some(name.as_str())
+        };
+        let access = Access::resolve(&granted, &plan.mappers, client_id).without(&withheld);
         let organization_access = of_organizations.iter();
         let organization_access =
             organization_access.map(|(one, roles)| (*one, Access::resolve(roles, &[], client_id))).collect();

@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// The attributes that only an administrator may set or change.
-const ATTRIBUTES: [&str; 15] = [
+const ATTRIBUTES: [&str; 16] = [
     // The client would give a password login the name of a higher level.
     client_attribute::ACR_LOA_MAP.key,
     // The client would lift an administrator's requirement, or make users enrol a factor.
@@ -21,6 +21,7 @@ const ATTRIBUTES: [&str; 15] = [
     client_attribute::SECOND_FACTOR_REALM_ROLES,
     client_attribute::SECOND_FACTOR_CLIENT_ROLES,
     client_attribute::SECOND_FACTOR_GROUPS,
+    client_attribute::SECOND_FACTOR_GUARDS_TOKENS.key,
     // The client would get tokens for every user whose assertion it sees, with an audience of its own choice.
     client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_IDP.key,
     client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_AUDIENCE.key,

@@ -8,7 +8,9 @@ use keyraft_core::{
     auth::second_factor::{LISTS, Requirement},
 };
 use keyraft_model::{
-    Attributes, Client, client_attribute::SECOND_FACTOR, realm_attribute::SECOND_FACTOR_PROVIDERS,
+    Attributes, Client,
+    client_attribute::{SECOND_FACTOR, SECOND_FACTOR_GUARDS_TOKENS},
+    realm_attribute::SECOND_FACTOR_PROVIDERS,
 };
 
 use super::frame;
@@ -91,7 +93,8 @@ async fn of_client(cx: Context) -> Result<Reply, Error> {
     let page = Page::new(&client.client_id, lede)
         .crumb(cx.link("Second factor", PATH))
         .detail("The realm's requirement applies too.");
-    let form = with_preview(&cx, form(&client.attributes).read_only(is_read_only)).await?;
+    let form = form(&client.attributes).field(Field::attribute(SECOND_FACTOR_GUARDS_TOKENS));
+    let form = with_preview(&cx, form.read_only(is_read_only)).await?;
     form.serve(&cx, page, async |submission| {
         check_names(&cx, &submission.body).await?;
         let patch = ClientPatch(submission.input()?);
@@ -103,7 +106,8 @@ async fn of_client(cx: Context) -> Result<Reply, Error> {
 
 fn form<'a>(stored: &Attributes) -> Form<'a> {
     let mut current = json!({ SECOND_FACTOR: "nobody" });
-    for name in LISTS.map(|(_, name)| name).into_iter().chain([SECOND_FACTOR, SECOND_FACTOR_PROVIDERS]) {
+    let others = [SECOND_FACTOR, SECOND_FACTOR_PROVIDERS, SECOND_FACTOR_GUARDS_TOKENS.key];
+    for name in LISTS.map(|(_, name)| name).into_iter().chain(others) {
         if let Some(value) = stored.get(name).filter(|value| !value.is_empty()) {
             current[name] = json!(value);
         }

@@ -150,6 +150,7 @@ fn tokens() -> Vec<Field> {
         Field::attribute(names::ALLOW_USERINFO_WITH_LIGHTWEIGHT_ACCESS_TOKEN),
         Field::attribute(names::INTROSPECTION_JWT_CLAIM_ENABLED),
         Field::attribute(names::INTROSPECTION_WITHOUT_AUDIENCE_CHECK),
+        Field::attribute(names::SECOND_FACTOR_GUARDS_TOKENS),
         Field::toggle("bearerOnly", "Bearer-only").hint("The client only receives tokens, and can get none."),
         Field::integer("notBefore", "Not before")
             .hint("Tokens issued before this time, in seconds since 1970, are refused.")

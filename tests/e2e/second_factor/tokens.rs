@@ -1,0 +1,79 @@
+//! With `keyraft.second-factor.guard-tokens`, a client keeps out of other clients' tokens that lack its second factor.
+
+use anyhow::Result;
+use keyraft_harness::code_now;
+use serde_json::{Value, json};
+
+use super::{PASSWORD_ONLY, REQUIRED, after_password, of_everybody};
+use crate::{
+    console::Console,
+    eligibility::password_grant,
+    flow_engine::{realm_with, submit},
+    keyraft,
+    shop::{Reply, Shop, claims, parameter},
+};
+
+const GUARD: &str = "keyraft.second-factor.guard-tokens";
+
+/// Whether the access token has `bank` as an audience or as the owner of a role.
+fn names_bank(tokens: &Reply) -> Result<bool> {
+    let token = claims(tokens.text("access_token")?)?;
+    Ok(json!([token["aud"], token["resource_access"]]).to_string().contains("bank"))
+}
+
+fn mapper(kind: &str, mut config: Value) -> Value {
+    config["access.token.claim"] = "true".into();
+    json!({ "protocolMappers": [{ "name": kind, "protocol": "openid-connect", "protocolMapper": kind, "config": config }] })
+}
+
+#[tokio::test]
+async fn guarded_clients_roles_and_audience_wait_for_the_sessions_second_factor() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = realm_with(&keyraft, &PASSWORD_ONLY, json!({})).await?;
+    let (blog, bank) =
+        (Shop::open(&realm, "blog").await?, Shop::open_with(&realm, "bank", of_everybody()).await?);
+    let (alice, roles) = (realm.person_with_otp("alice").await?, format!("/clients/{}/roles", bank.uuid));
+    realm.create(&roles, json!({ "name": "teller" })).await?;
+    let mappings = realm.path(&format!("/users/{}/role-mappings/clients/{}", alice.id, bank.uuid));
+    keyraft.admin(http::Method::POST, &mappings, Some(keyraft.read(&realm.path(&roles)).await?)).await?;
+    assert!(names_bank(&password_grant(&blog, &alice, "openid").await?)?, "without the option");
+
+    let (path, field) = (format!("clients/{}/second-factor", bank.uuid), format!("attributes/{GUARD}"));
+    Console::of(&realm).await?.submit(&path, &[(&field, "true")]).await?;
+
+    let (mut agent, back) = after_password(&blog, &alice, &[]).await?;
+    let tokens = blog.redeem(&parameter(&back.url, "code")?).await?;
+    assert!(!names_bank(&tokens)?);
+    assert_eq!(claims(tokens.text("access_token")?)?["aud"], "account");
+    let page = agent.open(&bank.authorize(&[])?).await?;
+    submit(&mut agent, &page, &[("otp", &code_now(&alice.otp_secret))]).await?;
+    assert!(names_bank(&blog.refresh(tokens.text("refresh_token")?).await?)?);
+    Ok(())
+}
+
+#[tokio::test]
+async fn guarded_client_is_not_added_by_a_mapper_for_the_users_of_its_requirement() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = realm_with(&keyraft, &[], json!({ "groups": [{ "name": "staff" }] })).await?;
+    let attributes = json!({ REQUIRED: "listed", "keyraft.second-factor.groups": "/staff", GUARD: "true" });
+    realm.client("bank", json!({ "attributes": attributes })).await?;
+    let (alice, bob) =
+        (realm.person_with("alice", json!({ "groups": ["/staff"] })).await?, realm.person("bob").await?);
+
+    for (name, kind, config) in [
+        ("client", "oidc-audience-mapper", json!({ "included.client.audience": "bank" })),
+        ("custom", "oidc-audience-mapper", json!({ "included.custom.audience": "bank" })),
+        ("claim", "oidc-hardcoded-claim-mapper", json!({ "claim.name": "aud", "claim.value": "bank" })),
+        ("role", "oidc-hardcoded-role-mapper", json!({ "role": "bank.teller" })),
+        (
+            "rename",
+            "oidc-role-name-mapper",
+            json!({ "role": "offline_access", "new.role.name": "bank.teller" }),
+        ),
+    ] {
+        let shop = Shop::open_with(&realm, name, mapper(kind, config)).await?;
+        assert!(!names_bank(&password_grant(&shop, &alice, "openid").await?)?, "{name}");
+        assert!(names_bank(&password_grant(&shop, &bob, "openid").await?)?, "{name}");
+    }
+    Ok(())
+}
