@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use self::paths::Site;
 use crate::{
     eligibility::{CHEAP_HASH, add_provider, admin, enable_organization, person, put, with},
-    flows::{flow, step},
+    flows::{config, configured, flow, part, step},
     shop::{REDIRECT, SECRET, claims},
 };
 
@@ -35,7 +35,7 @@ async fn realm(keyraft: &Keyraft, rule: Option<Rule>) -> Result<Realm<'_>> {
     let browser = ["auth-cookie", "identity-provider-redirector", "auth-username-password-form"];
     let direct = ["direct-grant-validate-username", "direct-grant-validate-password"];
     let members = USERS.map(|user| json!({ "username": user, "membershipType": "MANAGED" }));
-    let settings = json!({
+    let mut settings = json!({
         "passwordPolicy": CHEAP_HASH, "users": users, "accessCodeLifespan": 600,
         "attributes": { "cibaExpiresIn": "600" },
         "bruteForceProtected": true, "failureFactor": 1, "waitIncrementSeconds": 600,
@@ -54,6 +54,21 @@ async fn realm(keyraft: &Keyraft, rule: Option<Rule>) -> Result<Realm<'_>> {
             },
         }],
     });
+    if rule == Some(Rule::Membership) {
+        // The step has no effect until the realm has an organization.
+        let organization = configured("organization", "ALTERNATIVE", "members");
+        let mut browser = Vec::from(browser.map(|id| step(id, "ALTERNATIVE")));
+        browser.splice(2.., [organization.clone(), part("form", "ALTERNATIVE")]);
+        settings["organizations"] = json!([]);
+        settings["authenticatorConfig"] =
+            json!([config("members", json!({ "requiresUserMembership": "true" }))]);
+        settings["authenticationFlows"] = json!([
+            flow("plain", true, browser),
+            flow("form", false, vec![step("auth-username-password-form", "REQUIRED")]),
+            flow("direct", true, vec![organization, part("password", "ALTERNATIVE")]),
+            flow("password", false, direct.map(|id| step(id, "REQUIRED")).into()),
+        ]);
+    }
     let realm = keyraft.realm(&name, settings).await?;
     if rule == Some(Rule::Directory) {
         add_provider(&realm, "directory", "UNSYNCED").await?;
@@ -114,6 +129,11 @@ async fn violate(site: &Site<'_>, rule: Rule) -> Result<()> {
             let attributes = json!({ "acr.loa.map": r#"{"gold":2}"#, "minimum.acr.value": "gold" });
             change_clients(&CLIENTS, json!({ "attributes": attributes })).await
         }
+        Rule::Membership => realm.create("/organizations", json!({ "name": "others" })).await.map(drop),
+        Rule::LoginHook => {
+            site.hook.answer(200, json!({ "allow": false }));
+            site.ask_hook().await
+        }
         Rule::SecondFactor => {
             change_clients(
                 &CLIENTS,
@@ -150,6 +170,34 @@ async fn every_path_treats_every_rule_as_the_table_says() -> Result<()> {
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn realm_login_hook_is_asked_once_by_each_login_and_by_no_other_path() -> Result<()> {
+    let channel = CibaChannel::start().await?;
+    let keyraft = server(&channel).await?;
+    let realm = realm(&keyraft, None).await?;
+    let mut site = Site::open(&realm, &channel).await?;
+    site.hook.answer(200, json!({ "allow": true }));
+    site.ask_hook().await?;
+
+    for path in Path::ALL {
+        let before = site.hook.calls().len();
+        assert!(site.admits(path).await?, "{path:?}");
+        let calls = site.hook.calls().split_off(before);
+        let flows: Vec<_> = calls.iter().filter_map(|call| call["data"]["login"]["flow"].as_str()).collect();
+        let expected = match path {
+            Path::Login | Path::SingleSignOn | Path::RequiredAction => Some("browser"),
+            Path::BrokeredLogin => Some("post-broker-login"),
+            Path::PasswordGrant => Some("direct-grant"),
+            Path::CibaGrant => Some("ciba"),
+            Path::JwtGrant => Some("jwt-grant"),
+            Path::ImpersonationExchange | Path::ExternalExchange => Some("token-exchange"),
+            _ => None,
+        };
+        assert_eq!(flows, expected.as_slice(), "{path:?}");
+    }
     Ok(())
 }
 

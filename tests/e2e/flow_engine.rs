@@ -9,6 +9,7 @@ mod extensions;
 mod hooks;
 mod limits;
 mod mailpit;
+mod membership;
 #[path = "../fixtures/flow_notation.rs"]
 mod notation;
 mod recaptcha;

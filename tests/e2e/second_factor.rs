@@ -1,6 +1,9 @@
 //! The requirement of a second factor, and the guard of the factors that flows ask for.
 
+mod enrolled;
+mod first_enrolment;
 mod guard;
+mod tokens;
 
 use anyhow::{Context, Result};
 use http::Method;
@@ -35,6 +38,26 @@ async fn after_password(shop: &Shop<'_>, person: &Person, more: &[(&str, &str)])
     let page = agent.open(&shop.authorize(more)?).await?;
     let page =
         submit(&mut agent, &page, &[("username", &person.name), ("password", &person.password)]).await?;
+    Ok((agent, page))
+}
+
+/// Signs in at the provider with the name of an existing account, and agrees to link it.
+async fn start_linking(broker: &Broker<'_>, name: &str) -> Result<(Agent, Answer)> {
+    broker.provider.sign_in_as(keyraft_harness::provider::person(name));
+    let mut agent = broker.agent();
+    let mut form = broker.sign_in(&mut agent, &[]).await?.form()?;
+    form.fields = vec![("submitAction".to_owned(), "linkAccount".to_owned())];
+    let page = agent.send(&form).await?;
+    Ok((agent, page))
+}
+
+/// Opens the link of "Forgot password".
+async fn start_reset(shop: &Shop<'_>, name: &str, mailbox: &Mailbox) -> Result<(Agent, Answer)> {
+    let (mut agent, sent) = (Agent::new(shop.realm.keyraft()), mailbox.all().len());
+    let page = agent.open(&shop.authorize(&[])?).await?;
+    let page = agent.open(&page.link("reset-credentials")?).await?;
+    submit(&mut agent, &page, &[("username", name)]).await?;
+    let page = agent.open(&mailbox.get(sent).await?.link()?).await?;
     Ok((agent, page))
 }
 
@@ -143,11 +166,7 @@ async fn neither_a_weaker_client_nor_a_password_reset_replaces_a_required_factor
     }
     assert!(asks(&sign_in(&realm, &blog, &alice, &[("kc_action", "CONFIGURE_TOTP")]).await?, "totpSecret"));
 
-    let mut agent = Agent::new(&keyraft);
-    let page = agent.open(&blog.authorize(&[])?).await?;
-    let page = agent.open(&page.link("reset-credentials")?).await?;
-    submit(&mut agent, &page, &[("username", "alice")]).await?;
-    let page = agent.open(&mailbox.get(0).await?.link()?).await?;
+    let (mut agent, page) = start_reset(&blog, "alice", &mailbox).await?;
     assert!(asks(&page, "otp"), "{}", page.body);
     let page = submit(&mut agent, &page, &[("otp", &code_now(&alice.otp_secret))]).await?;
     assert!(asks(&enrol(&mut agent, &page).await?, "password-new"));

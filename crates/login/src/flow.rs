@@ -10,8 +10,8 @@
 //!   no sibling may enrol one.
 //! - A level of authentication counts only if a credential was verified in its sub-flow.
 
-pub(crate) mod asked_factors;
 mod completion;
+pub(crate) mod dry_run;
 mod facts;
 pub mod first_login;
 pub mod hook_coverage;
@@ -140,7 +140,9 @@ impl From<Refusal> for FlowFailure {
             Refusal::ClientAccess(cause) => Self::NotAdmitted(cause),
             Refusal::Level => Self::LevelNotReached,
             Refusal::SecondFactor => Self::NoSecondFactor,
+            Refusal::NotMember => Self::NotMember(None),
             Refusal::NoUser
+            | Refusal::LoginHook
             | Refusal::Provider
             | Refusal::LockedOut
             | Refusal::RequiredAction

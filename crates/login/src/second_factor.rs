@@ -1,5 +1,8 @@
 //! Tracks the factors that logins and sessions have verified, asks for a required one, and guards changes to them.
 
+mod asked;
+mod enrolled;
+pub(crate) mod first_enrolment;
 mod guard;
 mod requirement;
 
@@ -11,8 +14,8 @@ use keyraft_core::{
 };
 use keyraft_model::{Requirement, UserId, credential_type};
 
-pub use self::guard::needs_step_up;
 pub(crate) use self::guard::{login_needs_step_up, needs_step_up_to_enrol};
+pub use self::{asked::asked_factors, guard::needs_step_up};
 use crate::{
     auth_context::AuthContext,
     flow::{Device, Progress},
@@ -74,6 +77,17 @@ impl AuthContext {
             self.auth_session.notes.get(&note_name(kind)).is_some_and(|owner| Some(owner.as_str()) == user)
         });
         self.auth_session.passed.values().map(String::as_str).chain(device).chain(enrolled).collect()
+    }
+
+    /// Returns the proofs of this login and of the session that it continues.
+    fn all_proofs(&self) -> Vec<&str> {
+        [self.proofs(), proofs_of(self.continued().map(|identity| &*identity.session))].concat()
+    }
+
+    /// Whether this login began with a link to its user's current address.
+    fn has_link_to_address(&self) -> bool {
+        let address = self.user.as_ref().and_then(|user| user.user.email.as_ref());
+        self.auth_session.link.as_ref().is_some_and(|link| address == Some(&link.email))
     }
 
     /// Notes that a credential was verified while it was set up, which proves possession just as a login does.

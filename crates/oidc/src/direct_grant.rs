@@ -11,7 +11,7 @@ use keyraft_core::{
     Error, RealmView, UserRecord,
     auth::{
         account_setup::FlowLogin,
-        admission::{Admitted, Evidence, Path},
+        admission::{Admitted, Evidence, Path, login_hook},
         attempts::SuccessfulAttempt,
         conditions::NamedRoles,
         credential_check::{CredentialCheck, OtpInput},
@@ -24,10 +24,7 @@ use keyraft_core::{
 };
 use keyraft_crypto::Secret;
 use keyraft_login::{
-    authenticators::{
-        organization,
-        session_limits::{LimitedLogin, SessionLimits},
-    },
+    authenticators::session_limits::{LimitedLogin, SessionLimits},
     custom_steps::script::ScriptState,
     flow::{self, Completion, Facts, FlowFailure, Flows, Progress, Prompt, Step},
     second_factor,
@@ -36,7 +33,7 @@ use keyraft_model::{Client, Credential, UnixMs, credential_type};
 
 use crate::{
     acr,
-    grants::{GrantContext, GrantError},
+    grants::{GrantContext, GrantError, GrantLogin},
     tokens::GrantedScopes,
 };
 
@@ -131,7 +128,12 @@ pub(crate) async fn authenticate(
             }
         }
     };
-    run.verify_required_otp().await?;
+    run.verify_second_factor().await?;
+    let realm_hook = login_hook(realm);
+    if realm_hook.is_some() || !completion.login_hooks.is_empty() {
+        // Hooks hear only of authenticated users, and an OTP is verified only once the Raft log has consumed it.
+        run.attempt.settle(&cx.oidc.core.sessions).await?;
+    }
     let references = flow::references::notes(&completion, cx.req.origin.at);
     let notes = second_factor::notes(&run.verified())
         .into_iter()
@@ -139,9 +141,6 @@ pub(crate) async fn authenticate(
         .chain(run.scripts.session_notes())
         .collect();
     let user = run.finish(&completion).await?;
-    if completion.requires_membership {
-        organization::check_membership(realm, &user, &[]).map_err(|refusal| refused(&refusal, alias))?;
-    }
     let passed = Authenticated {
         user,
         notes,
@@ -152,8 +151,13 @@ pub(crate) async fn authenticate(
     if let Some(refusal) = passed.limited(&cx).denial(&cx.oidc.core).await? {
         return Err(refused(&refusal, alias));
     }
-    if !completion.login_hooks.is_empty() {
-        Box::pin(run.ask_login_hooks(&passed.user, &completion.login_hooks)).await?;
+    let mut hooks = completion.login_hooks;
+    // Admission has asked the realm's hook.
+    hooks.retain(|hook| Some(hook.as_str()) != realm_hook);
+    if !hooks.is_empty() {
+        let credentials = &run.verified();
+        let login = cx.login_details(Path::PasswordGrant, GrantLogin { credentials, scope: None });
+        Box::pin(cx.ask_login_hooks(&passed.user, &hooks, login)).await?;
     }
     Ok(passed)
 }
@@ -349,13 +353,32 @@ impl FlowRun<'_> {
         self.progress.passed.values().map(String::as_str).collect()
     }
 
-    /// Verifies the request's OTP if a second factor is required and the flow has not asked for one.
-    async fn verify_required_otp(&mut self) -> Result<(), GrantError> {
+    /// Whether a password is all that was verified of a user whom a flow in use asks for a code by SMS.
+    async fn skips_sms(&self) -> Result<bool, Error> {
+        let realm = self.identified.realm.as_ref().unwrap_or(&self.cx.req.realm);
+        let held: Vec<&str> = self.identified.credentials.iter().map(|held| held.kind.as_str()).collect();
+        let verified = self.verified();
+        let Some(user) = &self.identified.user else { return Ok(false) };
+        Ok(held.contains(&credential_type::SMS)
+            && verified.contains(&credential_type::PASSWORD)
+            && !are_two(realm, &verified)
+            && second_factor::asked_factors(&self.cx.oidc.core, realm, user, &held)
+                .await?
+                .contains(&credential_type::SMS))
+    }
+
+    /// Verifies the request's OTP if the user needs a second factor and the flow has not asked for one.
+    async fn verify_second_factor(&mut self) -> Result<(), GrantError> {
         let GrantContext { oidc, req, client, .. } = self.cx;
+        // Prevents a bypass of the SMS step with a stolen password. This grant cannot send a code.
+        let skips_sms = self.skips_sms().await?;
+        if skips_sms && otp(&self.cx).is_empty() {
+            return Err(GrantError::SecondFactor(client.client.client_id.clone()));
+        }
         if let Some(user) = &self.identified.user
             && !otp(&self.cx).is_empty()
             && !self.verified().contains(&credential_type::OTP)
-            && oidc.core.requires_second_factor(&req.realm, Some(&client.client), user).await?
+            && (skips_sms || oidc.core.requires_second_factor(&req.realm, Some(&client.client), user).await?)
         {
             Box::pin(self.verify_otp()).await?;
             self.progress.passed.insert(credential_type::OTP.into(), credential_type::OTP.to_owned());
@@ -385,11 +408,14 @@ impl FlowRun<'_> {
             self.cx.requested_scopes()?.iter().map(|scope| scope.name.clone()).collect();
         let password = self.identified.credentials.iter().find(|held| held.kind == credential_type::PASSWORD);
         let password_created = password.map(|password| UnixMs(password.created_date));
+        let credentials = &self.verified();
         let evidence = Evidence {
+            required_memberships: completion.requires_membership.then_some(&[][..]),
             login: Some(FlowLogin { scopes: &scopes, password_created, now: self.cx.req.origin.at }),
-            second_factor: are_two(&self.cx.req.realm, &self.verified()).into(),
+            second_factor: are_two(&self.cx.req.realm, credentials).into(),
             ..Evidence::default()
         };
-        self.cx.admit(Path::PasswordGrant, &user.user.id, evidence).await
+        let login = GrantLogin { credentials, scope: None };
+        self.cx.admit_login(Path::PasswordGrant, &user.user.id, evidence, login).await
     }
 }

@@ -5,6 +5,7 @@ pub mod ciba;
 pub mod client_credentials;
 pub mod device_code;
 pub mod jwt_bearer;
+mod login_hook;
 pub mod password;
 mod permit;
 pub mod refresh_token;
@@ -30,7 +31,10 @@ pub use keyraft_wire::oauth::token_request::GrantType;
 use keyraft_wire::oauth::{ErrorCode, Params};
 use token_exchange::ExchangeError;
 
-pub(crate) use self::registry::{Grant, PolicyEvents, is_exchange, of};
+pub(crate) use self::{
+    login_hook::GrantLogin,
+    registry::{Grant, PolicyEvents, is_exchange, of},
+};
 use crate::{
     Oidc,
     error_response::ErrorResponse,
@@ -294,7 +298,21 @@ impl<'a> GrantContext<'a> {
         user: &UserId,
         evidence: Evidence<'_>,
     ) -> Result<Admitted, GrantError> {
+        self.admit_login(path, user, evidence, GrantLogin::default()).await
+    }
+
+    /// Like [`Self::admit`], with more facts for the realm's login hook.
+    pub(crate) async fn admit_login(
+        &self,
+        path: Path,
+        user: &UserId,
+        evidence: Evidence<'_>,
+        login: GrantLogin<'_>,
+    ) -> Result<Admitted, GrantError> {
         let admitted = self.oidc.core.admit(path, &self.req.realm, Some(self.client), user, evidence).await?;
+        if matches!(admitted, Err(Refusal::LoginHook)) {
+            return Box::pin(self.admit_by_hook(path, user, evidence, login)).await;
+        }
         admitted.map_err(|refusal| self.refused(path, self.client, user, refusal))
     }
 
@@ -324,6 +342,7 @@ impl<'a> GrantContext<'a> {
         match refusal {
             Refusal::ClientAccess(cause) => GrantError::NotAdmitted(client_id, cause),
             Refusal::SecondFactor => GrantError::SecondFactor(client_id),
+            Refusal::NotMember | Refusal::LoginHook => GrantError::Credentials,
             Refusal::Level => CibaGrantError::Level.into(),
             Refusal::Provider => JwtGrantError::UnknownIssuer.into(),
             Refusal::RequiredAction if path == Path::JwtGrant => JwtGrantError::AccountIncomplete.into(),

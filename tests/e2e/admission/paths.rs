@@ -5,6 +5,7 @@ use http::Method;
 use keyraft_core::auth::admission::Path;
 use keyraft_harness::{
     Agent, CibaChannel, ProxiedBrowser, Realm,
+    hooks::MockHook,
     provider::{self, Provider},
 };
 use serde_json::{Value, json};
@@ -26,6 +27,7 @@ pub(super) struct Site<'a> {
     pub(super) broker: Broker<'a>,
     /// A client that no rule for clients refuses. Its tokens are meant for `shop`.
     pub(super) neutral: Shop<'a>,
+    pub(super) hook: MockHook,
     channel: &'a CibaChannel,
     partner: Partner,
     tokens: Reply,
@@ -74,6 +76,7 @@ impl<'a> Site<'a> {
         let mut proxied = ProxiedBrowser::new(keyraft, realm.name(), "proxied", "https://wiki.example");
         proxied.sign_in("/", alice).await?;
         Ok(Self {
+            hook: MockHook::start().await?,
             partner: Partner::trust(shop, &alice.id).await?,
             tokens: shop.sign_in(alice).await?,
             neutral_tokens: neutral.sign_in(alice).await?,
@@ -91,6 +94,13 @@ impl<'a> Site<'a> {
         })
     }
 
+    /// Makes [`Self::hook`] the realm's login hook.
+    pub(super) async fn ask_hook(&self) -> Result<()> {
+        let realm = self.broker.realm;
+        self.hook.register(realm, "risk", "login").await?;
+        realm.change(json!({ "attributes": { "keyraft.login.hook": "risk" } })).await
+    }
+
     /// Uses a path, and returns whether it worked.
     pub(super) async fn admits(&mut self, path: Path) -> Result<bool> {
         let (realm, shop, alice) = (self.broker.realm, &self.broker.shop, &person("alice"));
@@ -102,7 +112,10 @@ impl<'a> Site<'a> {
         Ok(match path {
             Path::Login => {
                 let mut agent = self.broker.agent();
-                let page = agent.open(&shop.authorize(&[])?).await?;
+                let mut page = agent.open(&shop.authorize(&[])?).await?;
+                if page.form().is_ok_and(|form| form.has("username") && !form.has("password")) {
+                    page = submit(&mut agent, &page, &[("username", "alice")]).await?;
+                }
                 page.status == 200
                     && has_code(
                         &submit(&mut agent, &page, &[("username", "alice"), ("password", &alice.password)])

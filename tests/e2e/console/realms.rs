@@ -93,14 +93,18 @@ async fn new_realm_has_the_ticked_recommendations_and_home_links_to_the_others()
     let (bare, by_api) =
         (keyraft.read("/admin/realms/bare").await?, keyraft.read("/admin/realms/by-api").await?);
     for name in &boxes {
-        assert!(bare[name] == by_api[name] && safe[name] != by_api[name], "{name}");
+        let value = |realm: &serde_json::Value| match name.as_str() {
+            "secondFactorOnReset" => realm["attributes"]["keyraft.second-factor.on-reset"].clone(),
+            _ => realm[name].clone(),
+        };
+        assert!(value(&bare) == value(&by_api) && value(&safe) != value(&by_api), "{name}");
     }
     let verification = "webAuthnPolicyPasswordlessUserVerificationRequirement";
     assert_eq!(safe[verification], by_api[verification]);
 
     remember("bare").await?;
     let fixes = within(&console, "bare").open("home").await?.attributes(".rows a[href*='#']", "href");
-    assert_eq!((boxes.len(), fixes.len()), (5, 5));
+    assert_eq!((boxes.len(), fixes.len()), (6, 5));
     for (page, field) in fixes.iter().filter_map(|href| href.split_once('#')) {
         let page = Screen::new(console.agent.open(&format!("{}{page}", keyraft.url())).await?)?;
         assert!(page.has(&format!("[id={field:?}]")), "{field}");

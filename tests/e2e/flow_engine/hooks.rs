@@ -1,6 +1,7 @@
 //! The login hook and the registration hook, in every flow that they can be part of.
 
 mod example;
+mod realm_wide;
 
 use anyhow::{Context as _, Result};
 use http::Method;

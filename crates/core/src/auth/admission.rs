@@ -12,11 +12,11 @@ mod table;
 use std::{ops::Deref, sync::Arc};
 
 use keyraft_cluster::session::Notes;
-use keyraft_model::{IdentityProvider, RealmId, UnixMs, UserId};
+use keyraft_model::{IdentityProvider, Realm, RealmId, UnixMs, UserId, realm_attribute};
 
 use self::decision::Facts;
 pub use self::{
-    decision::{Refusal, not_before},
+    decision::{Refusal, missing_membership, not_before},
     table::{Path, Rule, Treatment},
 };
 use super::{account_setup::FlowLogin, second_factor};
@@ -35,6 +35,15 @@ pub struct Evidence<'a> {
     pub second_factor: SecondFactor,
     /// The facts of a login that has run a flow.
     pub login: Option<FlowLogin<'a>>,
+    /// The aliases of the requested organizations, if the flow admits only members of an organization.
+    pub required_memberships: Option<&'a [String]>,
+    /// The names of the login hooks that have allowed this request.
+    pub allowed_by: &'a [String],
+}
+
+/// Returns the name of the hook that the realm asks at every login.
+pub fn login_hook(realm: &Realm) -> Option<&str> {
+    realm.attribute(realm_attribute::LOGIN_HOOK.key).filter(|name| !name.is_empty())
 }
 
 /// The level of authentication that a login has reached, and the one that it needs.

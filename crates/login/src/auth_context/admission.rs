@@ -2,11 +2,11 @@
 
 use keyraft_core::{
     Error, UserRecord,
-    auth::admission::{Admitted, Evidence, Level, Path},
+    auth::admission::{Admitted, Evidence, Level, Path, Refusal, missing_membership},
 };
 
 use super::AuthContext;
-use crate::{auth_session::FlowBinding, flow::FlowFailure};
+use crate::{auth_session::FlowBinding, authenticators::organization, flow::FlowFailure};
 
 impl AuthContext {
     /// The path by which a login whose flow has succeeded gets its session.
@@ -30,7 +30,14 @@ impl AuthContext {
             None => Level { reached: 1, required: self.minimum_level() },
         };
         let provider = self.broker_provider();
+        // A user who is not a member yet may still finish a registration or a password reset, but gets no session.
+        let requires_membership = self.completion.requires_membership
+            || (path != Path::RequiredAction && organization::browser_flow_requires_membership(self));
+        let aliases =
+            requires_membership.then(|| self.protocol().organizations(&self.browser, &self.request));
         let evidence = Evidence {
+            required_memberships: aliases.as_deref(),
+            allowed_by: self.allowing_hooks(&user.user.id),
             provider: provider.as_ref(),
             level: Some(level),
             second_factor: self.has_second_factor().into(),
@@ -39,6 +46,11 @@ impl AuthContext {
         let (realm, client) = (&self.browser.realm, &self.browser.client);
         let admitted =
             Box::pin(self.core().admit(path, realm, Some(client), &user.user.id, evidence)).await?;
-        Ok(admitted.map_err(FlowFailure::from))
+        Ok(admitted.map_err(|refusal| match (refusal, &aliases) {
+            (Refusal::NotMember, Some(aliases)) => {
+                FlowFailure::NotMember(missing_membership(realm, user, aliases))
+            }
+            _ => refusal.into(),
+        }))
     }
 }

@@ -3,7 +3,7 @@
 //! A script can change the user, so it runs once and its verdict travels in the cookie. A hook's answer counts for one
 //! request, so a browser cannot keep an approval.
 
-use keyraft_core::{Error, UserRecord};
+use keyraft_core::{Error, UserRecord, auth::admission::login_hook};
 use keyraft_crypto::{digest, encoding};
 use keyraft_model::UserId;
 use serde_json::json;
@@ -54,6 +54,25 @@ impl AuthContext {
             self.custom_steps.rejection = rejection.map(Box::new);
         }
         Ok(Err(FlowFailure::Broken(self.flow_alias().into_owned())))
+    }
+
+    /// Adds the realm's login hook to those of the flow. An action link signs nobody in, and so asks none.
+    pub(super) fn add_realm_hook(&mut self) {
+        let hooks = &mut self.completion.login_hooks;
+        if let Some(hook) = login_hook(&self.browser.realm)
+            && self.auth_session.binding != FlowBinding::Link
+            && !hooks.iter().any(|named| named == hook)
+        {
+            hooks.push(hook.to_owned());
+        }
+    }
+
+    /// The names of the hooks that have allowed this user in this request.
+    pub(super) fn allowing_hooks(&self, user: &UserId) -> &[String] {
+        match &self.custom_steps.allowed {
+            Some((allowed, _, hooks)) if allowed == user => hooks,
+            _ => &[],
+        }
     }
 
     async fn ask_login_hooks(&mut self, hooks: &[String]) -> Result<Option<Rejection>, Error> {

@@ -14,6 +14,13 @@ use crate::{
 impl AuthContext {
     /// Runs the flow for a user with credentials of these types.
     pub(crate) fn interpret(&self, credentials: &[&str]) -> Result<Step, FlowFailure> {
+        self.with_facts(credentials, |facts| {
+            flow::next(&self.flow_alias(), &self.auth_session.progress(), facts)
+        })
+    }
+
+    /// Calls `run` with the facts of this login, for a user with credentials of these types.
+    pub(crate) fn with_facts<T>(&self, credentials: &[&str], run: impl FnOnce(&Facts<'_>) -> T) -> T {
         let (realm, user) = (&*self.browser.realm, self.user.as_deref().or(self.candidates.unstored_user()));
         let scopes: Vec<&str> =
             realm.scopes_of(&self.request.scopes).map(|scope| scope.name.as_str()).collect();
@@ -46,7 +53,7 @@ impl AuthContext {
             first_login: self.candidates.facts.filter(|_| self.is_first_login()),
             scripts: Some(&self.custom_steps.scripts),
         };
-        flow::next(&self.flow_alias(), &self.auth_session.progress(), &facts)
+        run(&facts)
     }
 
     /// The level that the action in `kc_action` needs.

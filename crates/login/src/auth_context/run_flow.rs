@@ -8,7 +8,7 @@ use keyraft_model::{FlowId, credential_type};
 use super::{AuthContext, fingerprint};
 use crate::{
     auth_session::{self, FlowBinding},
-    authenticators::{self, organization, session_limits::LimitedLogin},
+    authenticators::{self, session_limits::LimitedLogin},
     flow::{Completion, FlowFailure, Step, levels},
 };
 
@@ -55,6 +55,7 @@ impl AuthContext {
             Ok(Step::Done(mut completion)) => {
                 completion.level = completion.level.max(self.level_of_selected_flow(&completion));
                 self.completion = completion;
+                self.add_realm_hook();
                 if !self.is_first_login() {
                     self.note_resets();
                     if let Some(failure) = self.check_user().await? {
@@ -167,12 +168,6 @@ impl AuthContext {
         if self.completion.enrolments.is_empty() && self.is_brokered_below_level() {
             return Ok(Some(FlowFailure::LevelNotReached));
         }
-        if self.completion.requires_membership {
-            let aliases = self.protocol().organizations(&self.browser, &self.request);
-            if let Err(failure) = organization::check_membership(&self.browser.realm, user, &aliases) {
-                return Ok(Some(failure));
-            }
-        }
         self.limited(user).denial(self.core()).await
     }
 
@@ -255,16 +250,21 @@ impl AuthContext {
         Ok(())
     }
 
-    /// The alias of the flow that runs. A client policy or the client can override the browser flow.
+    /// The alias of the flow that runs.
     pub(crate) fn flow_alias(&self) -> Cow<'_, str> {
         let realm = &self.browser.realm;
         match self.auth_session.binding {
-            FlowBinding::SignIn | FlowBinding::Link => {}
-            FlowBinding::FirstBrokerLogin => return Cow::from(self.first_login_flow()),
-            FlowBinding::PostBrokerLogin => return Cow::from(self.post_login_flow().unwrap_or_default()),
-            FlowBinding::ResetCredentials => return Cow::from(&realm.reset_credentials_flow),
-            FlowBinding::Registration => return Cow::from(&realm.registration_flow),
+            FlowBinding::SignIn | FlowBinding::Link => self.browser_flow_alias(),
+            FlowBinding::FirstBrokerLogin => Cow::from(self.first_login_flow()),
+            FlowBinding::PostBrokerLogin => Cow::from(self.post_login_flow().unwrap_or_default()),
+            FlowBinding::ResetCredentials => Cow::from(&realm.reset_credentials_flow),
+            FlowBinding::Registration => Cow::from(&realm.registration_flow),
         }
+    }
+
+    /// The alias of the browser flow, which a client policy or the client can override.
+    pub(crate) fn browser_flow_alias(&self) -> Cow<'_, str> {
+        let realm = &self.browser.realm;
         if let Some((alias, _)) = self.protocol().browser_flow(&self.browser, &self.request) {
             return Cow::from(alias);
         }

@@ -16,7 +16,7 @@ use keyraft_core::{
         code_options::CodeOptions,
         extensions::email_options,
         providers,
-        providers::{Authenticator, EMAIL_FACTOR},
+        providers::{Authenticator, Config, EMAIL_FACTOR},
     },
 };
 use keyraft_model::{EntityKind, EventType, UnixMs};
@@ -26,7 +26,7 @@ use crate::{
     auth_context::AuthContext,
     flow::{Context, FlowFailure, Flows, Outcome, Prompt, tree::NodeId},
     pages::{EmailSignInPage, EmailTimes},
-    second_factor,
+    second_factor::{self, first_enrolment},
     view::{self, Notice},
 };
 
@@ -45,9 +45,15 @@ impl<'a> EmailStep<'a> {
         let realm = &cx.browser.realm;
         let mut executions = realm.flows.iter().flat_map(|flow| &flow.executions);
         let execution = executions.find(|execution| execution.id == prompt.execution);
-        let execution = execution.ok_or(Error::NotFound(EntityKind::Execution))?;
-        let provider = execution.authenticator.as_deref().unwrap_or_default();
-        let options = email_options(provider, Flows::of(realm).config(execution)).map_err(Error::Internal)?;
+        let options = match execution {
+            Some(step) => email_options(
+                step.authenticator.as_deref().unwrap_or_default(),
+                Flows::of(realm).config(step),
+            ),
+            None if first_enrolment::is_step(prompt) => CodeOptions::of_email(Config::default()),
+            None => return Err(Error::NotFound(EntityKind::Execution)),
+        };
+        let options = options.map_err(Error::Internal)?;
         Ok(Self { prompt, login: cx.login_id(), options, sent_at: sent_at(cx, prompt) })
     }
 
@@ -60,7 +66,7 @@ impl<'a> EmailStep<'a> {
         Challenge {
             realm,
             channel: Channel::Email,
-            recipient: Recipient::of(realm, user).ok(),
+            recipient: recipient(self.prompt, realm, user).ok(),
             login: &self.login,
             execution: self.prompt.execution.as_str(),
             sent_at,
@@ -71,6 +77,22 @@ impl<'a> EmailStep<'a> {
     fn has_code(&self) -> bool {
         matches!(self.prompt.authenticator, Authenticator::EmailCode | Authenticator::ConditionalEmailCode)
     }
+}
+
+/// Returns the recipient of a step's email. The link before a first enrolment signs nobody in, so an unverified address
+/// gets it too.
+fn recipient<'a>(
+    prompt: &Prompt,
+    realm: &RealmView,
+    user: Option<&'a UserRecord>,
+) -> Result<Recipient<'a>, &'static str> {
+    if first_enrolment::is_step(prompt)
+        && let Some(record) = user
+        && let Some(address) = record.user.email.as_deref().filter(|address| !address.is_empty())
+    {
+        return Ok(Recipient { user: &record.user.id, address });
+    }
+    Recipient::of(realm, user)
 }
 
 pub(super) fn authenticate(node: NodeId, context: &mut Context<'_>) -> Result<Outcome, FlowFailure> {
@@ -130,10 +152,12 @@ pub(super) async fn conclude(
         CredentialCheck::Valid(attempt) => {
             cx.attempt = attempt;
             cx.auth_session.notes.remove(&note_name(prompt));
-            return cx.record_success(&prompt.execution, user.as_ref(), EMAIL_FACTOR).await.map(|()| None);
+            // The link that permits an enrolment must not replace it as the second factor.
+            let kind = if first_enrolment::is_step(prompt) { "" } else { EMAIL_FACTOR };
+            return cx.record_success(&prompt.execution, user.as_ref(), kind).await.map(|()| None);
         }
         CredentialCheck::Invalid => {
-            Recipient::of(&cx.browser.realm, user.as_deref()).err().unwrap_or("invalid_user_credentials")
+            recipient(prompt, &cx.browser.realm, user.as_deref()).err().unwrap_or("invalid_user_credentials")
         }
         CredentialCheck::Locked => "user_temporarily_disabled",
     };
@@ -162,7 +186,7 @@ fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> Response {
         Ok(step) => step,
         Err(error) => return view::unavailable(&cx.browser, &error),
     };
-    let recipient = Recipient::of(&cx.browser.realm, cx.user.as_deref()).ok();
+    let recipient = recipient(prompt, &cx.browser.realm, cx.user.as_deref()).ok();
     let address = recipient.filter(|_| !cx.is_unauthenticated()).map(|to| abbreviated(to.address));
     let times = step.sent_at.map(|at| EmailTimes {
         sent: time::clock(at),

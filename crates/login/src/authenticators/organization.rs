@@ -22,7 +22,11 @@ use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
     broker::Purpose,
-    flow::{Context, FlowFailure, Outcome, Prompt, Step, tree::NodeId},
+    flow::{
+        Context, Facts, FlowFailure, Flows, Outcome, Prompt, Step,
+        dry_run::dry_run,
+        tree::{NodeId, Tree},
+    },
     view::Notice,
 };
 
@@ -144,16 +148,24 @@ pub(super) fn requires_membership(config: Config<'_>, realm: &RealmView) -> bool
     config.setting(flow_config::REQUIRES_USER_MEMBERSHIP) && has_organizations(realm)
 }
 
-/// Checks that the user is a member of every organization in `aliases`, and of at least one that is enabled.
+/// Whether the browser flow would require a membership of this login's user if they signed in with a password.
 ///
-/// # Errors
-/// [`FlowFailure::NotMember`].
-pub fn check_membership(realm: &RealmView, user: &UserRecord, aliases: &[String]) -> Result<(), FlowFailure> {
-    let mut own = realm.organizations.of_user(&user.user);
-    own.retain(|organization| organization.enabled);
-    if let Some(alias) = aliases.iter().find(|alias| !own.iter().any(|one| one.alias == **alias)) {
-        let name = realm.organizations.find_by_alias(alias).map_or(alias, |one| &one.name);
-        return Err(FlowFailure::NotMember(Some(name.clone())));
+/// Prevents a bypass by a login that does not reach the step, such as single sign-on or one at an identity provider.
+pub(crate) fn browser_flow_requires_membership(cx: &AuthContext) -> bool {
+    let realm = &cx.browser.realm;
+    if !realm.configs.iter().any(|config| requires_membership(Config(Some(config)), realm)) {
+        return false;
     }
-    if own.is_empty() { Err(FlowFailure::NotMember(None)) } else { Ok(()) }
+    let alias = cx.browser_flow_alias();
+    let has_step = Tree::build(Flows::of(realm), &alias).is_ok_and(|tree| {
+        tree.steps_of(Authenticator::Organization).any(|step| requires_membership(step.config, realm))
+    });
+    let held = cx.credentials.iter().flatten().map(|held| held.kind.as_str());
+    let held: Vec<&str> = held.chain([credential_type::PASSWORD]).collect();
+    // Only a run that succeeds without the step shows that a condition exempts this login.
+    has_step
+        && cx.with_facts(&held, |facts| {
+            let facts = Facts { has_certificate: false, ..*facts };
+            dry_run(&alias, &facts).completion.is_none_or(|completion| completion.requires_membership)
+        })
 }

@@ -4,17 +4,21 @@ use std::collections::BTreeMap;
 
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{
-    Core, Error, RealmView, UserRecord,
-    auth::{challenge::Recipient, second_factor::CREDENTIALS},
-    realm::{client_policies, flows::providers::EMAIL_FACTOR},
+    Core, Error, RealmView, UserRecord, auth::second_factor::CREDENTIALS,
+    realm::flows::providers::EMAIL_FACTOR,
 };
-use keyraft_model::{EntityKind, UnixMs};
+use keyraft_model::{EntityKind, HasSettings as _, UnixMs, realm_attribute::SECOND_FACTOR_ENROL_BY_EMAIL};
 
-use super::{GUARDED, SUBSTITUTES, holds, proofs_of};
+use super::{
+    GUARDED, SUBSTITUTES,
+    asked::{asked_by, flows_in_use},
+    first_enrolment::has_address,
+    holds, proofs_of,
+};
 use crate::{
     auth_context::AuthContext,
     broker,
-    flow::{Facts, Flows, asked_factors::asked_factors, levels},
+    flow::{Flows, levels},
 };
 
 /// A user who wants to change a credential, and what they have verified.
@@ -26,6 +30,8 @@ struct Guard<'a> {
     proofs: Vec<&'a str>,
     /// Whether the login began with a link to the user's current address.
     has_mailbox: bool,
+    /// Whether the login has what a first enrolment needs besides the password.
+    has_confirmed_owner: bool,
     /// The age in seconds of each reached level.
     ages: BTreeMap<i64, i64>,
 }
@@ -35,6 +41,7 @@ struct Guard<'a> {
 enum Missing {
     Level,
     Factor,
+    EnrolmentLink,
 }
 
 /// Whether a session is too weak to change its user's credential of this type.
@@ -50,7 +57,9 @@ pub async fn needs_step_up(
     now: UnixMs,
 ) -> Result<bool, Error> {
     let (proofs, ages) = (proofs_of(session), levels::ages(session, now));
-    Guard { core, realm, user, proofs, has_mailbox: false, ages }.refuses(kind).await
+    Guard { core, realm, user, proofs, has_mailbox: false, has_confirmed_owner: false, ages }
+        .refuses(kind)
+        .await
 }
 
 /// Like [`needs_step_up`] for a login whose flow has succeeded. Its credentials and levels count, although its session
@@ -69,8 +78,10 @@ pub(super) async fn login_needs_factor(cx: &AuthContext, kind: &str) -> Result<b
 /// The first credential of a type is guarded by those of the other types: otherwise a password would be enough to
 /// generate recovery codes and enter one in place of the user's OTP.
 pub(crate) async fn needs_step_up_to_enrol(cx: &AuthContext, kind: &str) -> Result<bool, Error> {
-    if !login_needs_step_up(cx, kind).await? {
-        return Ok(false);
+    match Box::pin(Guard::of_login(cx)?.missing_for(kind)).await? {
+        None => return Ok(false),
+        Some(Missing::EnrolmentLink) => return Ok(true),
+        Some(Missing::Level | Missing::Factor) => {}
     }
     for guarded in GUARDED {
         if holds(cx, guarded) && login_needs_step_up(cx, guarded).await? {
@@ -89,10 +100,15 @@ impl<'a> Guard<'a> {
         if cx.completion.enrolments.is_empty() {
             ages.extend(cx.completion.new_levels.iter().map(|level| (*level, 0)));
         }
-        let proofs = [cx.proofs(), proofs_of(session)].concat();
-        let has_mailbox =
-            cx.auth_session.link.as_ref().is_some_and(|link| user.user.email.as_ref() == Some(&link.email));
-        Ok(Self { core: cx.core(), realm: &cx.browser.realm, user, proofs, has_mailbox, ages })
+        Ok(Self {
+            core: cx.core(),
+            realm: &cx.browser.realm,
+            user,
+            proofs: cx.all_proofs(),
+            has_mailbox: cx.has_link_to_address(),
+            has_confirmed_owner: cx.has_confirmed_owner(),
+            ages,
+        })
     }
 
     async fn refuses(&self, kind: &str) -> Result<bool, Error> {
@@ -104,7 +120,11 @@ impl<'a> Guard<'a> {
         if !GUARDED.contains(&kind) || self.proofs.contains(&kind) {
             return Ok(None);
         }
-        let (in_use, time_to_act) = (self.flows_in_use().await?, realm.access_code_lifespan_user_action);
+        if kind == EMAIL_FACTOR && self.address_guards_enrolment().await? {
+            return Ok(Some(Missing::EnrolmentLink));
+        }
+        let (in_use, time_to_act) =
+            (flows_in_use(core, realm).await?, realm.access_code_lifespan_user_action);
         if in_use
             .iter()
             .any(|alias| !levels::may_remove(Flows::of(realm), alias, kind, &self.ages, time_to_act))
@@ -123,7 +143,7 @@ impl<'a> Guard<'a> {
         {
             return Ok(Some(Missing::Factor));
         }
-        let asked = self.asked_factors(&in_use, &held).await?;
+        let asked = asked_by(&in_use, core, realm, user, &held).await?;
         // The address is at stake as a factor, or because a password reset signs its owner in.
         let is_at_stake = kind != EMAIL_FACTOR || asked.contains(&kind) || realm.reset_password_allowed;
         let mut accepted = asked.iter().chain(&SUBSTITUTES).chain(&CREDENTIALS).chain(&[broker::ANSWER]);
@@ -132,36 +152,15 @@ impl<'a> Guard<'a> {
         Ok(is_refused.then_some(Missing::Factor))
     }
 
-    /// Returns the aliases of the flows that the realm, a client or a client policy selects.
-    async fn flows_in_use(&self) -> Result<Vec<String>, Error> {
-        let realm = self.realm;
-        let bound = self.core.admin().flows_of_clients(&realm.id).await?;
-        let of_clients = realm.flows.iter().filter(|flow| bound.iter().any(|id| id == flow.id.as_str()));
-        let mut aliases = client_policies::selected_flows(&realm.settings);
-        aliases.extend([realm.browser_flow.clone(), realm.direct_grant_flow.clone()]);
-        aliases.extend(of_clients.map(|flow| flow.alias.clone()));
-        Ok(aliases)
-    }
-
-    /// Returns the user's factors that one of these flows asks for, with no client scope or with all of them.
-    async fn asked_factors(&self, flows: &[String], held: &[&str]) -> Result<Vec<&'static str>, Error> {
-        let (realm, user) = (self.realm, Some(self.user));
-        let named = self.core.roles_of_conditions(realm).await?;
-        let roles = named.held_by(realm, user);
-        let all_scopes: Vec<&str> = realm.scopes.values().map(|scope| scope.name.as_str()).collect();
-        // Every realm has the built-in direct grant flow, so its OTP step is no administrator's decision.
-        let is_chosen = |alias: &&String| {
-            **alias != realm.direct_grant_flow
-                || realm.flow_by_alias(alias).is_some_and(|flow| !flow.built_in)
-        };
-        let mut asked = Vec::new();
-        for (scopes, level) in [(&[][..], None), (&all_scopes, Some(i64::MAX))] {
-            let facts =
-                Facts { user, credentials: held, roles: &roles, scopes, level, ..Facts::anonymous(realm) };
-            asked.extend(flows.iter().filter(is_chosen).flat_map(|alias| asked_factors(alias, &facts)));
+    /// Whether a new address would get the link that the user's first enrolment needs.
+    async fn address_guards_enrolment(&self) -> Result<bool, Error> {
+        let Self { core, realm, user, .. } = *self;
+        if self.has_confirmed_owner || !realm.setting(SECOND_FACTOR_ENROL_BY_EMAIL) {
+            return Ok(false);
         }
-        let has_address = Recipient::of(realm, user).is_ok();
-        asked.retain(|kind| held.contains(kind) || (*kind == EMAIL_FACTOR && has_address));
-        Ok(asked)
+        let stored = core.credential_summaries(&realm.id, &user.user.id).await?;
+        // The profile may demand a first address, so a user who needs no factor can enter one.
+        Ok(!stored.iter().any(|held| CREDENTIALS.contains(&held.kind.as_str()))
+            && (has_address(user) || core.requires_second_factor_anywhere(realm, user).await?))
     }
 }

@@ -15,7 +15,7 @@ use keyraft_model::{
     credential_type::{OTP, PASSWORD, RECOVERY_CODES, SMS, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
 };
 
-use super::{GUARDED, guard, holds, needs_step_up_to_enrol, proofs_of};
+use super::{GUARDED, guard, holds, needs_step_up_to_enrol};
 use crate::{
     actions::{self, Change},
     auth_context::AuthContext,
@@ -55,17 +55,26 @@ impl AuthContext {
             let is_missing = !self.is_first_login()
                 && !self.has_second_factor()
                 && core.requires_second_factor(realm, Some(client), &user).await?;
-            if is_missing || self.needs_factor_for_change(&user).await? {
+            if is_missing
+                || self.skips_enrolled_factor(&user).await?
+                || self.needs_factor_for_change(&user).await?
+            {
                 if let Some(prompt) = self.factor_prompt() {
                     return Ok(Ok(Step::Ask(prompt)));
                 }
                 let Some(action) = self.enrolment() else { return Ok(Err(FlowFailure::NoSecondFactor)) };
                 // A password must not add a factor beside an emailed one that this login has not verified.
-                if needs_step_up_to_enrol(self, action.enrols().unwrap_or_default()).await? {
+                if !self.lacks_enrolment_link()
+                    && needs_step_up_to_enrol(self, action.enrols().unwrap_or_default()).await?
+                {
                     return Ok(Err(FlowFailure::NoSecondFactor));
                 }
                 self.completion.enrolments.push(action);
             }
+            if let Some(prompt) = self.enrolment_link_prompt(&user) {
+                return Ok(Ok(Step::Ask(prompt)));
+            }
+            self.keep_verified_otp();
         }
         Ok(Ok(Step::Done(self.completion.clone())))
     }
@@ -122,7 +131,7 @@ impl AuthContext {
         if self.factor_prompt().is_none() {
             return Ok(false);
         }
-        let proofs = [self.proofs(), proofs_of(self.continued().map(|identity| &*identity.session))].concat();
+        let proofs = self.all_proofs();
         if CREDENTIALS.iter().any(|kind| proofs.contains(kind)) && self.has_second_factor() {
             return Ok(false);
         }
@@ -131,8 +140,7 @@ impl AuthContext {
                 return Ok(true);
             }
         }
-        let due = user.user.required_actions.iter().chain(&self.auth_session.pending_actions);
-        let due = due.map(String::as_str).filter_map(Action::parse).chain(self.requested_action());
+        let due = self.upcoming_actions(user).into_iter();
         let mut changes = due.filter_map(|action| actions::of(action).changes(action));
         // A stolen possession and a new password would be two factors.
         let rests_on_possession = self.rests_on_possession();
@@ -147,6 +155,12 @@ impl AuthContext {
         let realm = &self.browser.realm;
         !self.has_second_factor()
             && self.factors().iter().any(|kind| second_factor::is_possession(realm, kind))
+    }
+
+    /// Returns the actions that the account, this login or the client asks for.
+    pub(super) fn upcoming_actions(&self, user: &UserRecord) -> Vec<Action> {
+        let due = user.user.required_actions.iter().chain(&self.auth_session.pending_actions);
+        due.map(String::as_str).filter_map(Action::parse).chain(self.requested_action()).collect()
     }
 
     fn requested_action(&self) -> Option<Action> {

@@ -1,10 +1,9 @@
-//! Runs the scripts and asks the login hooks of a direct grant.
+//! Runs the scripts of a direct grant, and words the refusals of scripts and login hooks.
 
 use http::StatusCode;
-use keyraft_core::UserRecord;
 use keyraft_login::custom_steps::{
     Rejection,
-    hook::{DENIED, LoginDetails, Question},
+    hook::DENIED,
     script::{PendingScript, ScriptLogin, input::ScriptRequest},
 };
 use keyraft_wire::oauth::ErrorCode;
@@ -40,33 +39,6 @@ impl FlowRun<'_> {
                 Some(core.user(&req.realm, &user.user.id).await?.ok_or(GrantError::Credentials)?);
         }
         Ok(())
-    }
-
-    pub(super) async fn ask_login_hooks(
-        &mut self,
-        user: &UserRecord,
-        hooks: &[String],
-    ) -> Result<(), GrantError> {
-        let (core, req) = (&self.cx.oidc.core, self.cx.req);
-        self.attempt.settle(&core.sessions).await?;
-        let login = LoginDetails {
-            flow: "direct-grant",
-            credentials: self.verified().into_iter().filter(|kind| !kind.is_empty()).collect(),
-            scopes: self.cx.requested_scopes()?.iter().map(|scope| scope.name.clone()).collect(),
-            ..LoginDetails::default()
-        };
-        let question = Question {
-            realm: self.identified.realm.as_ref().unwrap_or(&req.realm),
-            client: &self.cx.client.client,
-            origin: &req.origin,
-            user,
-            is_new_user: false,
-            login,
-        };
-        match question.check_login(core, hooks).await {
-            Some(rejection) => Err(GrantError::Rejected(Box::new(rejection))),
-            None => Ok(()),
-        }
     }
 }
 

@@ -209,7 +209,8 @@ async fn sign_in(cx: GrantContext<'_>, ticket: &Ticket) -> Result<Authorization,
         second_factor: (reached > 1).into(),
         ..Evidence::default()
     };
-    let user = cx.admit(Path::CibaGrant, &ticket.user, evidence).await?;
+    let login = super::GrantLogin { credentials: &[], scope: Some(&ticket.scope) };
+    let user = cx.admit_login(Path::CibaGrant, &ticket.user, evidence, login).await?;
     let reloaded = cx.request_for(&user).await?;
     let cx = GrantContext { req: reloaded.as_deref().unwrap_or(cx.req), ..cx };
     let (core, realm, client) = (&cx.oidc.core, &cx.req.realm, &cx.client.client);

@@ -49,7 +49,8 @@ fn wording(kind: HookKind) -> Wording {
         HookKind::Login => Wording {
             label: "Login and registration",
             purpose: "Allows or denies a login or a registration.",
-            next_step: "Add the step Login hook or Registration hook to a flow.",
+            next_step: "To ask it at every login, name it under Realm settings, Login. For registrations, add \
+                        the step Registration hook to a flow.",
         },
         HookKind::UserStore => Wording {
             label: "User store",

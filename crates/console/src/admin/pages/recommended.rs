@@ -1,7 +1,10 @@
 //! The recommended settings of a realm. "Create realm" offers them, and the home page reports those that are missing.
 
-use keyraft_core::realm::policies::password;
-use keyraft_model::{Realm, WebAuthnPolicyKind, realm_attribute::ADMIN_EVENTS_EXPIRATION};
+use keyraft_core::{auth::second_factor::Requirement, realm::policies::password};
+use keyraft_model::{
+    HasSettings as _, Realm, WebAuthnPolicyKind,
+    realm_attribute::{ADMIN_EVENTS_EXPIRATION, SECOND_FACTOR_ON_RESET},
+};
 
 use super::{authentication::webauthn_policy, home::Finding};
 use crate::admin::prelude::*;
@@ -24,7 +27,7 @@ struct Recommendation {
     check: fn(&Realm) -> Option<Finding>,
 }
 
-const ALL: [Recommendation; 5] = [
+const ALL: [Recommendation; 6] = [
     Recommendation {
         key: "passwordPolicy",
         label: "Refuse weak passwords",
@@ -40,6 +43,14 @@ const ALL: [Recommendation; 5] = [
         apply: |realm| realm["bruteForceProtected"] = true.into(),
         view: Permission::ViewRealm,
         check: no_brute_force_detection,
+    },
+    Recommendation {
+        key: "secondFactorOnReset",
+        label: SECOND_FACTOR_ON_RESET.label,
+        hint: "Applies once you turn on \"Forgot password\" in the login settings.",
+        apply: |realm| realm["attributes"][SECOND_FACTOR_ON_RESET.key] = "true".into(),
+        view: Permission::ViewRealm,
+        check: reset_skips_second_factor,
     },
     Recommendation {
         key: "eventsEnabled",
@@ -135,6 +146,19 @@ fn no_brute_force_detection(realm: &Realm) -> Option<Finding> {
             "Wrong passwords never lock an account.",
             "Open security defenses",
             &at("settings/security", "bruteForceProtected"),
+        )
+    })
+}
+
+fn reset_skips_second_factor(realm: &Realm) -> Option<Finding> {
+    let is_asked =
+        realm.setting(SECOND_FACTOR_ON_RESET) || Requirement::of(&realm.attributes) == Requirement::Everybody;
+    (realm.reset_password_allowed && !is_asked).then(|| {
+        Finding::with_remedy(
+            "\"Forgot password\" can skip a user's second factor.",
+            "Anyone who can read a user's email can take over their account.",
+            "Ask for the second factor",
+            "settings/login/guard-reset",
         )
     })
 }

@@ -32,6 +32,7 @@ pub(super) async fn links(cx: &Context, names: &Names) -> Option<Text> {
 fn path_of(cx: &Context, owner: &Owner) -> String {
     match owner {
         Owner::SecondFactor => "authentication/second-factor".to_owned(),
+        Owner::LoginSettings => "settings/login".to_owned(),
         Owner::FlowBinding => "authentication/bindings".to_owned(),
         Owner::UserProfile => "settings/user-profile".to_owned(),
         Owner::FlowStep(id, _) => {

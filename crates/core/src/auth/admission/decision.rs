@@ -1,6 +1,6 @@
 //! The decision of admission, as a pure function of the facts.
 
-use super::{Evidence, Path, Rule, SecondFactor};
+use super::{Evidence, Path, Rule, SecondFactor, login_hook};
 use crate::{
     ClientView, RealmView, UserRecord,
     auth::{
@@ -33,6 +33,11 @@ pub enum Refusal {
     Level,
     #[error("a second factor is required and was not verified")]
     SecondFactor,
+    #[error("the user is not a member of a required organization")]
+    NotMember,
+    /// Every other rule has passed, so the caller may ask the hook and try again.
+    #[error("the realm's login hook has not allowed the login")]
+    LoginHook,
 }
 
 pub(super) struct Facts<'a> {
@@ -85,8 +90,26 @@ impl Facts<'_> {
                 !self.needs_second_factor || evidence.second_factor != SecondFactor::Missing,
                 Refusal::SecondFactor,
             ),
+            Rule::Membership => require(
+                evidence.required_memberships.is_none_or(|aliases| {
+                    realm.organizations.of_user(&user.user).iter().any(|own| own.enabled)
+                        && missing_membership(realm, user, aliases).is_none()
+                }),
+                Refusal::NotMember,
+            ),
+            Rule::LoginHook => require(
+                login_hook(realm).is_none_or(|hook| evidence.allowed_by.iter().any(|name| name == hook)),
+                Refusal::LoginHook,
+            ),
         }
     }
+}
+
+/// Returns the name of the first of these organizations that is disabled or does not have the user as a member.
+pub fn missing_membership(realm: &RealmView, user: &UserRecord, aliases: &[String]) -> Option<String> {
+    let own = realm.organizations.of_user(&user.user);
+    let alias = aliases.iter().find(|alias| !own.iter().any(|one| one.enabled && one.alias == **alias))?;
+    Some(realm.organizations.find_by_alias(alias).map_or(alias, |one| &one.name).clone())
 }
 
 /// Returns the latest not-before time of the realm, the client and the user, in Unix seconds.

@@ -80,6 +80,10 @@ pub enum Rule {
     Level,
     /// A second factor was verified, if the realm or the client requires one.
     SecondFactor,
+    /// The user is a member of an organization, if the flow requires it.
+    Membership,
+    /// The realm's login hook has allowed the login. It comes last, so that the hook hears only of admitted users.
+    LoginHook,
 }
 
 /// One cell of the table.
@@ -95,7 +99,7 @@ pub enum Treatment {
 
 impl Rule {
     /// Every rule, in the order of checking.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 14] = [
         Self::Realm,
         Self::Client,
         Self::User,
@@ -108,6 +112,8 @@ impl Rule {
         Self::NotBefore,
         Self::Level,
         Self::SecondFactor,
+        Self::Membership,
+        Self::LoginHook,
     ];
 }
 
@@ -150,6 +156,8 @@ impl Path {
             Rule::NotBefore => self.not_before(),
             Rule::Level => self.level(),
             Rule::SecondFactor => self.second_factor(),
+            Rule::Membership => self.membership(),
+            Rule::LoginHook => self.login_hook(),
         }
     }
 
@@ -341,6 +349,59 @@ impl Path {
             Self::AccountPages => {
                 Delegated("a client with a minimum level or a flow of its own needs a login to it")
             }
+        }
+    }
+
+    const fn membership(self) -> Treatment {
+        match self {
+            Self::Login
+            | Self::BrokeredLogin
+            | Self::SingleSignOn
+            | Self::RequiredAction
+            | Self::PasswordGrant => Checked,
+            Self::Impersonation
+            | Self::ClientCredentials
+            | Self::CibaRequest
+            | Self::CibaGrant
+            | Self::JwtGrant
+            | Self::ImpersonationExchange
+            | Self::ExternalExchange => Exempt("it is a setting of a flow, and no flow applies"),
+            Self::CodeGrant
+            | Self::DeviceGrant
+            | Self::Refresh
+            | Self::TokenExchange
+            | Self::UmaGrant
+            | Self::AccessToken
+            | Self::Audience
+            | Self::ForwardAuth
+            | Self::AdminConsole
+            | Self::AccountPages => Exempt("it was checked at the login"),
+        }
+    }
+
+    const fn login_hook(self) -> Treatment {
+        match self {
+            Self::Login
+            | Self::BrokeredLogin
+            | Self::SingleSignOn
+            | Self::PasswordGrant
+            | Self::CibaGrant
+            | Self::JwtGrant
+            | Self::ImpersonationExchange
+            | Self::ExternalExchange => Checked,
+            Self::RequiredAction => Delegated("the login asks the hook before each of these pages"),
+            Self::CibaRequest | Self::Impersonation => Exempt("no client gets anything yet"),
+            Self::ClientCredentials => Exempt("a service account is the way in while the hook is down"),
+            Self::CodeGrant
+            | Self::DeviceGrant
+            | Self::Refresh
+            | Self::TokenExchange
+            | Self::UmaGrant
+            | Self::AccessToken
+            | Self::Audience
+            | Self::ForwardAuth
+            | Self::AdminConsole
+            | Self::AccountPages => Exempt("it continues an earlier login"),
         }
     }
 

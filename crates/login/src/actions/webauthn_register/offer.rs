@@ -50,6 +50,7 @@ pub(in crate::actions) fn is_due(cx: &AuthContext, user: &UserRecord) -> bool {
         && cx.request.action.is_none()
         && !is_required
         && is_strong_enough
+        && !cx.lacks_enrolment_link()
         && !passkey::is_held(cx)
         && ceremony::are_passkeys_enabled(&cx.browser.realm)
 }

@@ -39,7 +39,7 @@ pub(super) async fn send(cx: &AuthContext, step: &EmailStep<'_>) -> Result<Resul
         let url = cx.url(email_link::ENDPOINT, None, false);
         Content::Link(mailing::with_key(&url, &cx.core().email_link_key(&challenge)))
     };
-    let found = Recipient::of(realm, cx.user.as_deref());
+    let found = super::recipient(step.prompt, realm, cx.user.as_deref());
     let (Ok(recipient), Some(user)) = (found, cx.user.as_deref()) else {
         cx.event(EventType::SendVerifyEmailError, found.err(), &[provider]);
         return Ok(if cx.is_unauthenticated() { Ok(()) } else { Err("emailSignInNoAddress") });

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use keyraft_core::{RealmView, admin::flows::walk};
+use keyraft_core::{RealmView, admin::flows::walk, auth::admission::login_hook};
 use keyraft_login::flow::{
     Flows,
     hook_coverage::{hooks_in, is_always_asked},
@@ -15,6 +15,8 @@ use keyraft_model::{
 
 use crate::admin::ui::count;
 
+const REMEDY: &str = "To ask it at every login, name it under Realm settings, Login.";
+
 /// Returns the warnings of a flow, in words.
 pub(super) fn of_flow(realm: &RealmView, alias: &str, purpose: Purpose) -> Vec<String> {
     let missing = missing_hooks(realm, alias).into_iter().map(|name| {
@@ -23,19 +25,18 @@ pub(super) fn of_flow(realm: &RealmView, alias: &str, purpose: Purpose) -> Vec<S
         )
     });
     let mut warnings: Vec<_> = missing.collect();
-    for hook in hooks_in(realm, alias) {
+    for hook in hooks_in(realm, alias).into_iter().filter(|hook| Some(*hook) != login_hook(realm)) {
         if !is_always_asked(realm, alias, hook) {
             let example =
                 if purpose == Purpose::Browser { ", such as single sign-on by Cookie," } else { "" };
             warnings.push(format!(
-                "Logins that take another branch{example} do not ask the hook {hook}. To cover all, put the \
-                 alternatives into a required subflow, and Login hook after it."
+                "Logins that take another branch{example} do not ask the hook {hook}. {REMEDY}"
             ));
         }
         let others = if purpose == Purpose::Browser { flows_without(realm, hook) } else { Vec::new() };
         if !others.is_empty() {
             warnings.push(format!(
-                "Users can also sign in without the hook {hook}. Add Login hook to each of these: {}.",
+                "Users can also sign in without the hook {hook}, through each of these: {}. {REMEDY}",
                 others.join(", ")
             ));
         }

@@ -1,6 +1,9 @@
 //! The options of the sign-in pages, and the role of email addresses.
 
-use keyraft_model::realm_attribute::OFFER_PASSKEY;
+use keyraft_model::{
+    HasSettings as _, HookKind,
+    realm_attribute::{LOGIN_HOOK, OFFER_PASSKEY, SECOND_FACTOR_ENROL_BY_EMAIL, SECOND_FACTOR_ON_RESET},
+};
 
 use super::{Groups, form, frame, serve, stored};
 use crate::admin::prelude::*;
@@ -30,7 +33,29 @@ pub(super) fn fields() -> Groups {
             .hint("Users must open an emailed link before they can sign in."),
         Field::toggle("editUsernameAllowed", "Edit username").hint("Usernames can be changed."),
     ];
-    vec![("Sign-in page", page), ("Usernames and email addresses", names)]
+    let checks = vec![
+        Field::attribute(SECOND_FACTOR_ON_RESET),
+        Field::attribute(SECOND_FACTOR_ENROL_BY_EMAIL),
+        Field::attribute(LOGIN_HOOK),
+    ];
+    vec![("Sign-in page", page), ("Usernames and email addresses", names), ("Further checks", checks)]
+}
+
+/// The remedy that the home page offers for a password reset without the second factor.
+pub(super) async fn guard_reset(cx: Context) -> Result<Reply, Error> {
+    let page = Page::new("Protect password resets", "Ask for the second factor in a password reset?")
+        .crumb(cx.link("Login", "settings/login"));
+    let form = Form::action("Ask for the second factor")
+        .initial(json!({"attributes": {SECOND_FACTOR_ON_RESET.key: "true"}}))
+        .consequence(
+            "A user who has lost their second factor then needs a recovery code or an administrator.",
+        )
+        .cancel(cx.link("Cancel", "settings/login"));
+    form.serve(&cx, page, async |submission| {
+        super::patch(&cx, &submission).await?;
+        Ok(cx.done("settings/login", "A password reset now asks for the second factor."))
+    })
+    .await
 }
 
 pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
@@ -38,7 +63,9 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     let name = if realm.login_with_email_allowed { "username or email address" } else { "username" };
     let registration =
         if realm.registration_allowed { "Anyone can register." } else { "Registration is off." };
-    let needs_mail = (realm.verify_email || realm.reset_password_allowed) && realm.smtp_server.is_empty();
+    let sends_mail =
+        realm.verify_email || realm.reset_password_allowed || realm.setting(SECOND_FACTOR_ENROL_BY_EMAIL);
+    let needs_mail = sends_mail && realm.smtp_server.is_empty();
     let page = frame(&cx, format!("Users sign in with their {name}. {registration}")).with_all(
         needs_mail.then(|| {
             let link = cx.link("Set up a mail server", "settings/email");
@@ -52,6 +79,11 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
         let is_on = |name: &str| *patch.get(name).unwrap_or(&current[name]) == true;
         if is_on(DUPLICATES) && NEED_UNIQUE.into_iter().any(is_on) {
             return Err(invalid(DUPLICATES, "An email address that users share cannot be used to sign in."));
+        }
+        // The admin API accepts any name, because tools create a realm before its hooks.
+        let hook = patch.get("attributes").and_then(|attributes| attributes[LOGIN_HOOK.key].as_str());
+        if hook.is_some_and(|name| realm.hook(name, HookKind::Login).is_none()) {
+            return Err(invalid(LOGIN_HOOK.key, "This realm has no login hook of that name."));
         }
         Ok(())
     });

@@ -1,0 +1,39 @@
+//! Finds what a flow would demand of a user who signs in with their password.
+
+use keyraft_model::credential_type::PASSWORD;
+
+use super::{Completion, Facts, Progress, Step, next};
+use crate::authenticators::Property;
+
+/// The demands of a flow.
+pub(crate) struct Demands {
+    /// The credentials besides the password that steps verify which offer no way around.
+    pub(crate) factors: Vec<&'static str>,
+    /// The result, if the flow can succeed.
+    pub(crate) completion: Option<Completion>,
+}
+
+/// Runs the flow as a caller who has no session, declines a redirect, prefers the password and passes every step.
+pub(crate) fn dry_run(alias: &str, facts: &Facts<'_>) -> Demands {
+    let facts = &Facts { session: None, idp_hint: Some(""), scripts: None, ..*facts };
+    let (mut progress, mut factors) = (Progress::default(), Vec::new());
+    let completion = loop {
+        let prompt = match next(alias, &progress, facts) {
+            Ok(Step::Ask(prompt)) => prompt,
+            Ok(Step::Done(completion)) => break Some(completion),
+            Ok(Step::Redirect(_)) | Err(_) => break None,
+        };
+        let mut options = vec![(prompt.execution, prompt.authenticator)];
+        options.extend(prompt.alternatives.into_iter().filter(|(_, step)| !Property::Denies.of(*step)));
+        let weak = options.iter().position(|(_, step)| matches!(step.verifies(), None | Some(PASSWORD)));
+        if weak.is_none() {
+            factors.extend(options.iter().filter_map(|(_, step)| step.verifies()));
+        }
+        let (execution, step) = options.swap_remove(weak.unwrap_or(0));
+        progress.chosen.insert(prompt.origin, execution.clone());
+        if progress.passed.insert(execution, step.verifies().unwrap_or_default().to_owned()).is_some() {
+            break None;
+        }
+    };
+    Demands { factors, completion }
+}

@@ -1,0 +1,63 @@
+//! Finds the factors that the flows in use ask of a user. A password alone must not get around them on another path.
+
+use futures::future::BoxFuture;
+use keyraft_core::{
+    Core, Error, RealmView, UserRecord,
+    auth::challenge::Recipient,
+    realm::{client_policies, flows::providers::EMAIL_FACTOR},
+};
+
+use crate::flow::{Facts, dry_run::dry_run};
+
+/// Returns the factors that a flow in use asks of a user who holds credentials of these types. It reads the database.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub fn asked_factors<'a>(
+    core: &'a Core,
+    realm: &'a RealmView,
+    user: &'a UserRecord,
+    held: &'a [&'a str],
+) -> BoxFuture<'a, Result<Vec<&'static str>, Error>> {
+    Box::pin(async move {
+        let flows = flows_in_use(core, realm).await?;
+        asked_by(&flows, core, realm, user, held).await
+    })
+}
+
+/// Returns the aliases of the flows that the realm, a client or a client policy selects.
+pub(super) async fn flows_in_use(core: &Core, realm: &RealmView) -> Result<Vec<String>, Error> {
+    let bound = core.admin().flows_of_clients(&realm.id).await?;
+    let of_clients = realm.flows.iter().filter(|flow| bound.iter().any(|id| id == flow.id.as_str()));
+    let mut aliases = client_policies::selected_flows(&realm.settings);
+    aliases.extend([realm.browser_flow.clone(), realm.direct_grant_flow.clone()]);
+    aliases.extend(of_clients.map(|flow| flow.alias.clone()));
+    Ok(aliases)
+}
+
+/// Returns the user's factors that one of these flows asks for, with no client scope or with all of them.
+pub(super) async fn asked_by(
+    flows: &[String],
+    core: &Core,
+    realm: &RealmView,
+    user: &UserRecord,
+    held: &[&str],
+) -> Result<Vec<&'static str>, Error> {
+    let user = Some(user);
+    let named = core.roles_of_conditions(realm).await?;
+    let roles = named.held_by(realm, user);
+    let all_scopes: Vec<&str> = realm.scopes.values().map(|scope| scope.name.as_str()).collect();
+    // Every realm has the built-in direct grant flow, so its OTP step is no administrator's decision.
+    let is_chosen = |alias: &&String| {
+        **alias != realm.direct_grant_flow || realm.flow_by_alias(alias).is_some_and(|flow| !flow.built_in)
+    };
+    let mut asked = Vec::new();
+    for (scopes, level) in [(&[][..], None), (&all_scopes, Some(i64::MAX))] {
+        let facts =
+            Facts { user, credentials: held, roles: &roles, scopes, level, ..Facts::anonymous(realm) };
+        asked.extend(flows.iter().filter(is_chosen).flat_map(|alias| dry_run(alias, &facts).factors));
+    }
+    let has_address = Recipient::of(realm, user).is_ok();
+    asked.retain(|kind| held.contains(kind) || (*kind == EMAIL_FACTOR && has_address));
+    Ok(asked)
+}

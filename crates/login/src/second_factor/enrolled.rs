@@ -1,0 +1,52 @@
+//! Asks for a factor that the user has in the two flows that hand over an account without the browser flow: a password
+//! reset, and a first broker login that links an account.
+
+use keyraft_core::{Error, UserRecord, auth::second_factor::CREDENTIALS};
+use keyraft_model::{
+    HasSettings as _, action_id,
+    credential_type::{OTP, PASSWORD},
+    realm_attribute::SECOND_FACTOR_ON_RESET,
+};
+
+use super::{GUARDED, asked_factors, holds};
+use crate::{auth_context::AuthContext, auth_session::FlowBinding};
+
+impl AuthContext {
+    /// Whether this login must still verify one of its user's factors. The credentials must be loaded.
+    pub(super) async fn skips_enrolled_factor(&self, user: &UserRecord) -> Result<bool, Error> {
+        if !CREDENTIALS.iter().any(|kind| holds(self, kind)) {
+            return Ok(false);
+        }
+        // Prevents account takeover with the mailbox alone.
+        if self.follows_guarded_email() {
+            return Ok(!self.all_proofs().iter().any(|kind| CREDENTIALS.contains(kind)));
+        }
+        if !self.links_by_password() || self.all_proofs().iter().any(|kind| GUARDED.contains(kind)) {
+            return Ok(false);
+        }
+        // Prevents account takeover with the password alone: the linked account would never be asked for the factor.
+        let held: Vec<&str> = self.credentials.iter().flatten().map(|held| held.kind.as_str()).collect();
+        let asked = asked_factors(self.core(), &self.browser.realm, user, &held).await?;
+        Ok(asked.iter().any(|kind| CREDENTIALS.contains(kind)))
+    }
+
+    /// Drops the new OTP that `reset-otp` asks for, if the user has just shown that they still have theirs.
+    pub(super) fn keep_verified_otp(&mut self) {
+        if self.follows_guarded_email() && self.proofs().contains(&OTP) {
+            self.auth_session.pending_actions.retain(|alias| alias != action_id::CONFIGURE_TOTP);
+        }
+    }
+
+    /// Whether this is a first broker login that has verified the password of an existing account.
+    pub(super) fn links_by_password(&self) -> bool {
+        self.is_first_login() && self.proofs().contains(&PASSWORD)
+    }
+
+    /// Whether an emailed link stands in for the password, and the realm asks for the second factor after it.
+    fn follows_guarded_email(&self) -> bool {
+        let links_by_email = self.is_first_login()
+            && self.brokered.as_ref().is_some_and(|login| login.first.sent_link.is_some());
+        (links_by_email || self.auth_session.binding == FlowBinding::ResetCredentials)
+            && self.browser.realm.setting(SECOND_FACTOR_ON_RESET)
+    }
+}

@@ -1,0 +1,71 @@
+//! Has a user open an emailed link before their first factor is enrolled, in realms that ask for it.
+//!
+//! Prevents account takeover by someone who knows or can set the password: they would enrol a factor of their own.
+//! Changing the address and linking an identity provider need the link too, because each would be a way around it.
+
+use keyraft_core::{
+    UserRecord,
+    auth::second_factor::CREDENTIALS,
+    realm::{flows::providers::Authenticator, required_actions::Action},
+};
+use keyraft_model::{FlowId, HasSettings as _, realm_attribute::SECOND_FACTOR_ENROL_BY_EMAIL};
+
+use super::{GUARDED, holds};
+use crate::{
+    actions::{self, Change},
+    auth_context::AuthContext,
+    auth_session::FlowBinding,
+    flow::Prompt,
+};
+
+/// The id of the step that sends the link. It belongs to no flow.
+const STEP: &str = "first-enrolment";
+
+/// Whether a prompt is that of this step.
+pub(crate) fn is_step(prompt: &Prompt) -> bool {
+    prompt.execution.as_str() == STEP
+}
+
+pub(super) fn has_address(user: &UserRecord) -> bool {
+    user.user.email.as_deref().is_some_and(|address| !address.is_empty())
+}
+
+impl AuthContext {
+    /// Whether this login must open the link before it enrols a factor. The credentials must be loaded.
+    pub(crate) fn lacks_enrolment_link(&self) -> bool {
+        self.browser.realm.setting(SECOND_FACTOR_ENROL_BY_EMAIL)
+            && !CREDENTIALS.iter().any(|kind| holds(self, kind))
+            && !self.has_confirmed_owner()
+    }
+
+    /// Whether more than a password shows that this login is the account owner's.
+    pub(super) fn has_confirmed_owner(&self) -> bool {
+        matches!(self.auth_session.binding, FlowBinding::Registration | FlowBinding::Link)
+            || self.has_link_to_address()
+            || self.auth_session.passed.contains_key(&FlowId::from(STEP))
+            || self.all_proofs().iter().any(|kind| GUARDED.contains(kind))
+    }
+
+    /// Returns the prompt for the link, if this login is about to do something that needs it.
+    pub(super) fn enrolment_link_prompt(&self, user: &UserRecord) -> Option<Prompt> {
+        let needs_link = |action: Action| {
+            action.enabled_in(&self.browser.realm.required_actions).is_some()
+                && match actions::of(action).changes(action) {
+                    Some(Change::Credential) => action.enrols().is_some(),
+                    Some(Change::Email) => has_address(user),
+                    Some(Change::FederatedIdentity) => true,
+                    Some(Change::Password) | None => false,
+                }
+        };
+        let is_due = self.lacks_enrolment_link()
+            && (self.links_by_password()
+                || !self.completion.enrolments.is_empty()
+                || self.upcoming_actions(user).into_iter().any(needs_link));
+        is_due.then(|| Prompt {
+            execution: STEP.into(),
+            authenticator: Authenticator::EmailLink,
+            origin: STEP.into(),
+            alternatives: Vec::new(),
+        })
+    }
+}

@@ -1,0 +1,77 @@
+//! Asks login hooks about the user of a grant.
+
+use keyraft_core::{
+    UserRecord,
+    auth::admission::{Admitted, Evidence, Path, login_hook},
+};
+use keyraft_login::custom_steps::hook::{LoginDetails, Question};
+use keyraft_model::UserId;
+
+use super::{GrantContext, GrantError};
+use crate::tokens::GrantedScopes;
+
+impl GrantContext<'_> {
+    /// Asks the realm's login hook about a user whom every other rule admits, and admits them if it allows the login.
+    pub(super) async fn admit_by_hook(
+        &self,
+        path: Path,
+        user: &UserId,
+        evidence: Evidence<'_>,
+        login: GrantLogin<'_>,
+    ) -> Result<Admitted, GrantError> {
+        let (core, realm) = (&self.oidc.core, &self.req.realm);
+        let hooks = Vec::from_iter(login_hook(realm).map(str::to_owned));
+        let record = core.user(realm, user).await?.ok_or(GrantError::UserDisabled)?;
+        self.about.get_or_init(|| user.clone());
+        let identity_provider = evidence.provider.map(|provider| provider.alias.as_str());
+        let details = LoginDetails { identity_provider, ..self.login_details(path, login) };
+        self.ask_login_hooks(&record, &hooks, details).await?;
+        let evidence = Evidence { allowed_by: &hooks, ..evidence };
+        let admitted = core.admit(path, realm, Some(self.client), user, evidence).await?;
+        admitted.map_err(|refusal| self.refused(path, self.client, user, refusal))
+    }
+
+    /// Describes the login of this grant for a hook.
+    pub(crate) fn login_details<'l>(&self, path: Path, login: GrantLogin<'l>) -> LoginDetails<'l> {
+        let scope = login.scope.or_else(|| self.params.standard("scope"));
+        let scopes = GrantedScopes::of(&self.req.realm, self.client, scope);
+        LoginDetails {
+            flow: match path {
+                Path::PasswordGrant => "direct-grant",
+                Path::CibaGrant => "ciba",
+                Path::JwtGrant => "jwt-grant",
+                _ => "token-exchange",
+            },
+            credentials: login.credentials.iter().copied().filter(|kind| !kind.is_empty()).collect(),
+            scopes: scopes.iter().map(|scope| scope.name.clone()).collect(),
+            ..LoginDetails::default()
+        }
+    }
+
+    /// Asks the hooks in turn, until one does not allow the login.
+    pub(crate) async fn ask_login_hooks(
+        &self,
+        user: &UserRecord,
+        hooks: &[String],
+        login: LoginDetails<'_>,
+    ) -> Result<(), GrantError> {
+        let reloaded = self.request_for(user).await?;
+        let req = reloaded.as_deref().unwrap_or(self.req);
+        let client = &self.client.client;
+        let question =
+            Question { realm: &req.realm, client, origin: &req.origin, user, is_new_user: false, login };
+        match question.check_login(&self.oidc.core, hooks).await {
+            Some(rejection) => Err(GrantError::Rejected(Box::new(rejection))),
+            None => Ok(()),
+        }
+    }
+}
+
+/// The facts of a login that a hook cannot get from the token request.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct GrantLogin<'a> {
+    /// The kinds of credentials that the grant has verified.
+    pub(crate) credentials: &'a [&'a str],
+    /// The scope, if an earlier request has named it.
+    pub(crate) scope: Option<&'a str>,
+}

@@ -1,0 +1,83 @@
+//! The hook that a realm asks at every login. `admission.rs` drives it through every path.
+
+use anyhow::Result;
+use http::Method;
+use keyraft_harness::{Agent, Mailbox, provider};
+use serde_json::{Value, json};
+
+use super::{BROWSER, DIRECT, direct_grant, hooked, last_error};
+use crate::{
+    brokering::Broker,
+    console::Console,
+    flow_engine::{assert_page, has_code, registration::register, reset, sign_in},
+    keyraft,
+    shop::Shop,
+    webhooks::call,
+};
+
+const FIELD: &str = "attributes/keyraft.login.hook";
+
+fn asking(hook: &str) -> Value {
+    json!({ "attributes": { "keyraft.login.hook": hook } })
+}
+
+#[tokio::test]
+async fn realm_login_hook_is_one_setting_that_keeps_the_otp_and_covers_admin_cli() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let (realm, mock) = hooked(&keyraft, &[]).await?;
+    let (shop, mut console) = (Shop::open(&realm, "shop").await?, Console::of(&realm).await?);
+    let (alice, bob) = (realm.person_with_otp("alice").await?, realm.person("bob").await?);
+    assert!(console.try_submit("settings/login", &[(FIELD, "risky")]).await?.has("input[aria-invalid]"));
+    console.submit("settings/login", &[(FIELD, "risk")]).await?;
+
+    assert_eq!(direct_grant(&shop, &alice).await?.status, 400);
+    assert!(mock.calls().is_empty(), "without her OTP, she is not authenticated");
+    assert!(has_code(&sign_in(&realm, &shop, &alice, &[]).await?));
+    assert!(mock.calls()[0]["data"]["login"]["credentials"].to_string().contains("otp"));
+
+    let cli = Shop { realm: &realm, client_id: "admin-cli".into(), uuid: String::new() };
+    assert_eq!(direct_grant(&cli, &bob).await?.status, 200);
+    mock.answer(200, json!({ "allow": false, "message": "Suspended" }));
+    assert_eq!(direct_grant(&cli, &bob).await?.text("error_description")?, "Suspended");
+    assert_eq!(last_error(&realm).await?["error"], "hook_denied");
+    assert_eq!(call(&realm, Method::DELETE, "/hooks/risk", &Value::Null).await?.status, 400);
+
+    realm.change(asking("gone")).await?;
+    assert_eq!(direct_grant(&cli, &bob).await?.status, 503);
+    assert!(console.open("home").await?.text().contains("login hook gone, which does not exist"));
+    console.submit("settings/login", &[(FIELD, "")]).await?;
+    assert_eq!(direct_grant(&cli, &bob).await?.status, 200);
+    Ok(())
+}
+
+#[tokio::test]
+async fn realm_login_hook_refuses_a_reset_a_registration_and_a_first_broker_login() -> Result<()> {
+    let (keyraft, mailbox) = (keyraft().await?, Mailbox::start().await?);
+    let (realm, mock) = hooked(&keyraft, &[]).await?;
+    realm.change(json!({ "resetPasswordAllowed": true, "smtpServer": mailbox.settings() })).await?;
+    realm.change(asking("risk")).await?;
+    realm.person("alice").await?;
+    let (broker, mut agent) = (Broker::open(&realm, json!({})).await?, Agent::new(&keyraft));
+    broker.provider.sign_in_as(provider::person("carol"));
+    mock.answer(200, json!({ "allow": false }));
+
+    let link = reset::link(&mut agent, &broker.shop.authorize(&[])?, &mailbox).await?;
+    assert_page(&agent.open(&link).await?, 403, "Access denied");
+    assert_page(&register(&mut agent, &broker.shop).await?, 403, "Access denied");
+    assert_page(&broker.sign_in(&mut broker.agent(), &[]).await?, 403, "Access denied");
+    assert_eq!(keyraft.read(&realm.path("/users/count?username=carol")).await?, 0);
+    Ok(())
+}
+
+#[tokio::test]
+async fn realm_login_hook_that_is_also_a_step_is_asked_once() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let (realm, mock) = hooked(&keyraft, &[BROWSER, DIRECT]).await?;
+    realm.change(asking("risk")).await?;
+    let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+
+    assert!(has_code(&sign_in(&realm, &shop, &alice, &[]).await?));
+    assert_eq!(direct_grant(&shop, &alice).await?.status, 200);
+    assert_eq!(mock.calls().len(), 2);
+    Ok(())
+}
