@@ -17,6 +17,9 @@ pub struct ScimToken {
     /// The organization to whose managed members it is confined.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub organization_id: Option<OrganizationId>,
+    /// Whether it may deactivate administrators, except the last, and remove them from ordinary groups.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_deactivate_administrators: bool,
     /// The time at which it was issued.
     pub created_at: UnixMs,
     /// The time from which it is refused.

@@ -1,7 +1,10 @@
 //! A user: a person, or a client's service account.
 
+mod leaving;
+
 use serde::{Deserialize, Serialize};
 
+pub use self::leaving::{Blocker, RemovedUser};
 use crate::{ClientUuid, JsonObject, Membership, MultiAttributes, OrganizationId, UserId};
 
 /// A user, as Keycloak's `UserRepresentation` without its related entities.

@@ -62,6 +62,7 @@ pub mod realm_lists;
 pub mod realm_migrations;
 pub mod realm_parts;
 pub mod realms;
+pub mod removed_users;
 pub mod required_actions;
 pub mod resource_servers;
 pub mod revisions;
@@ -128,6 +129,7 @@ pub fn statements() -> Vec<Sql> {
         realm_migrations::ALL,
         realm_parts::ALL,
         realms::ALL,
+        removed_users::ALL,
         required_actions::ALL,
         resource_servers::ALL,
         resource_servers::cleanups::ALL,

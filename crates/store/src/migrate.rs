@@ -62,6 +62,7 @@ const FILES: &[(&str, &str)] = &[
     ("0024", include_str!("../../../migrations/0024_provisioning.sql")),
     ("0025", include_str!("../../../migrations/0025_workflows.sql")),
     ("0026", include_str!("../../../migrations/0026_change_times.sql")),
+    ("0027", include_str!("../../../migrations/0027_removed_users.sql")),
 ];
 const LEASE: &str = "migrate";
 const LEASE_MS: i64 = 30_000;

@@ -38,6 +38,7 @@ statements! {
     LIST_DOOMED = "SELECT id FROM doomed_realm ORDER BY id";
     UNDOOM = "DELETE FROM doomed_realm WHERE id = $1";
     SWEEP_USER = sweep!("usr", "id");
+    SWEEP_REMOVED_USER = sweep!("removed_usr", "id");
     SWEEP_SHORTLIST = sweep!("usr_shortlist", "prefix");
     SWEEP_NAMING = sweep!("usr_naming", "username", "id");
     SWEEP_CLIENT = sweep!("client", "id");
@@ -104,6 +105,7 @@ const SWEEPS: &[Sql] = &[
     SWEEP_CLIENT,
     SWEEP_CLIENT_ROLE,
     SWEEP_CLIENT_USES,
+    SWEEP_REMOVED_USER,
     SWEEP_SCOPE,
     SWEEP_SCOPE_ROLE,
     SWEEP_REALM_SCOPE,

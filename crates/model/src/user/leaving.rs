@@ -1,0 +1,141 @@
+//! Records who disabled a user, and that a user was deleted.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    UnixMs, User, UserId,
+    user_attribute::{DISABLED_BY, DISABLED_REASON, OFFBOARDING_REFUSED},
+};
+
+/// The internal field with the user's [`Blocker`].
+const BLOCKER_FIELD: &str = "_disabledBy";
+
+/// The party that disabled a user. Of two, the later variant holds the block.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Blocker {
+    /// A SCIM token of the organization that manages the user.
+    OrganizationScim,
+    /// A SCIM client of the whole realm.
+    Scim,
+    /// A step of a workflow.
+    Workflow,
+    /// An administrator, also through a user job.
+    Administrator,
+}
+
+impl Blocker {
+    fn name(self) -> &'static str {
+        match self {
+            Self::OrganizationScim => "organization-scim",
+            Self::Scim => "scim",
+            Self::Workflow => "workflow",
+            Self::Administrator => "administrator",
+        }
+    }
+
+    /// An unknown name counts as an administrator, whose block nothing else lifts.
+    fn parse(name: &str) -> Self {
+        let others = [Self::OrganizationScim, Self::Scim, Self::Workflow];
+        others.into_iter().find(|other| other.name() == name).unwrap_or(Self::Administrator)
+    }
+}
+
+impl User {
+    /// The party that disabled the user; `None` if the user is enabled or there is no record.
+    pub fn blocker(&self) -> Option<Blocker> {
+        self.extra.get(BLOCKER_FIELD)?.as_str().filter(|_| !self.enabled).map(Blocker::parse)
+    }
+
+    /// Whether brute-force detection disabled the user.
+    pub fn is_locked_out_permanently(&self) -> bool {
+        !self.enabled && self.attribute(DISABLED_REASON).is_some()
+    }
+
+    /// Whether the user is disabled, and neither by a lockout nor by a party other than `by`.
+    pub fn may_be_unblocked_by(&self, by: Blocker) -> bool {
+        !self.enabled && !self.is_locked_out_permanently() && self.blocker().is_none_or(|held| held == by)
+    }
+
+    /// Disables the user.
+    pub fn block(&mut self, by: Blocker) {
+        let holder = self.blocker().map_or(by, |earlier| earlier.max(by));
+        self.extra.insert(BLOCKER_FIELD.into(), holder.name().into());
+        self.enabled = false;
+    }
+
+    /// Enables the user, and forgets why they were disabled.
+    pub fn unblock(&mut self) {
+        if !self.enabled {
+            self.attributes.shift_remove(OFFBOARDING_REFUSED);
+        }
+        self.attributes.shift_remove(DISABLED_REASON);
+        self.extra.shift_remove(BLOCKER_FIELD);
+        self.enabled = true;
+    }
+
+    /// Returns the user with their blocker as an attribute, because an export has no internal fields.
+    pub fn with_exported_blocker(&self) -> Option<Self> {
+        let blocker = self.blocker()?;
+        let mut user = self.clone();
+        user.attributes.insert(DISABLED_BY.into(), vec![blocker.name().into()]);
+        Some(user)
+    }
+
+    /// Reverses [`Self::with_exported_blocker`].
+    pub fn import_blocker(&mut self) {
+        let names = self.attributes.shift_remove(DISABLED_BY).unwrap_or_default();
+        if let Some(name) = names.first().filter(|_| !self.enabled) {
+            self.block(Blocker::parse(name));
+        }
+    }
+}
+
+/// The marker of a deleted user. A legacy user store cannot create a user with its id, username or email address.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RemovedUser {
+    /// The id that the user had.
+    pub id: UserId,
+    /// The username in the store if it is known, and otherwise the last one here.
+    pub username: String,
+    /// The email address, unless the realm's users may share one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub email: Option<String>,
+    /// The time of the deletion.
+    pub removed_at: UnixMs,
+}
+
+impl RemovedUser {
+    /// The start of the realm attributes that hold markers in an export. A stored realm never has them.
+    pub const ATTRIBUTE_PREFIX: &str = "keyraft.removed-user.";
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Blocker::*, *};
+
+    #[test]
+    fn block_is_lifted_only_by_its_holder_also_after_an_export() {
+        for (blockers, by, expected) in [
+            (&[][..], Scim, true),
+            (&[Scim], Scim, true),
+            (&[Scim], OrganizationScim, false),
+            (&[OrganizationScim], Scim, false),
+            (&[OrganizationScim, Scim], Scim, true),
+            (&[Workflow], Scim, false),
+            (&[Administrator, Scim], Scim, false),
+            (&[Scim, Administrator], Scim, false),
+        ] {
+            let mut user = User::default();
+            for blocker in blockers {
+                user.block(*blocker);
+            }
+            let mut restored = user.with_exported_blocker().unwrap_or_default();
+            restored.extra.clear();
+            restored.import_blocker();
+
+            assert_eq!(user.may_be_unblocked_by(by), expected, "{blockers:?} {by:?}");
+            assert_eq!(restored, user);
+        }
+    }
+}

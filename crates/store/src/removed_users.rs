@@ -1,0 +1,78 @@
+//! Stores the markers of deleted users, which keep a legacy user store from creating them again.
+
+use keyraft_model::{RealmId, UnixMs, UserId, user::RemovedUser};
+
+use crate::{
+    Error, Source, Sql, Tx,
+    source::{Row, args},
+    sql::statements,
+};
+
+statements! {
+    MATCHING = "SELECT id, username, email, at_ms FROM removed_usr WHERE realm_id = $1 AND id = $2 \
+                UNION SELECT id, username, email, at_ms FROM removed_usr WHERE realm_id = $1 AND username = $3 \
+                UNION SELECT id, username, email, at_ms FROM removed_usr WHERE realm_id = $1 AND email = $4 AND $4 <> '' \
+                ORDER BY username, id";
+    LIST = "SELECT id, username, email, at_ms FROM removed_usr WHERE realm_id = $1 \
+            ORDER BY username, id LIMIT $2 OFFSET $3";
+    PUT = "INSERT INTO removed_usr (realm_id, id, username, email, at_ms) VALUES ($1, $2, $3, $4, $5) \
+           ON CONFLICT (realm_id, id) DO UPDATE SET username = excluded.username, email = excluded.email, \
+           at_ms = excluded.at_ms";
+    DELETE = "DELETE FROM removed_usr WHERE realm_id = $1 AND id = $2";
+}
+
+fn read(sql: Sql, row: &Row) -> Result<RemovedUser, Error> {
+    Ok(RemovedUser {
+        id: row.id(sql, 0)?,
+        username: row.text(sql, 1)?,
+        email: Some(row.text(sql, 2)?).filter(|address| !address.is_empty()),
+        removed_at: UnixMs(row.int(sql, 3)?),
+    })
+}
+
+/// Returns the markers that have this id, this username or this email address. An empty value matches none.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn matching(
+    on: &impl Source,
+    realm: &RealmId,
+    id: &str,
+    username: &str,
+    email: &str,
+) -> Result<Vec<RemovedUser>, Error> {
+    let rows = on.rows(MATCHING, args![realm.as_str(), id, username, email]).await?;
+    rows.iter().map(|row| read(MATCHING, row)).collect()
+}
+
+/// Returns a page of a realm's markers by username.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn list(
+    on: &impl Source,
+    realm: &RealmId,
+    first: i64,
+    max: i64,
+) -> Result<Vec<RemovedUser>, Error> {
+    on.rows(LIST, args![realm.as_str(), max, first]).await?.iter().map(|row| read(LIST, row)).collect()
+}
+
+/// Stores a marker in place of any with the same id.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn put(tx: &Tx, realm: &RealmId, user: &RemovedUser) -> Result<(), Error> {
+    let email = user.email.as_deref().unwrap_or_default();
+    tx.exec(PUT, args![realm.as_str(), user.id.as_str(), &user.username, email, user.removed_at.0])
+        .await
+        .map(drop)
+}
+
+/// Deletes a marker and returns whether it existed.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete(tx: &Tx, realm: &RealmId, id: &UserId) -> Result<bool, Error> {
+    Ok(tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0)
+}
