@@ -1,4 +1,4 @@
-//! `user-storage` and the tests of LDAP connections.
+//! `user-storage`, `removed-users` and the tests of LDAP connections.
 
 use keyraft_core::{
     directory::{ConnectionTestInput, SyncKind},
@@ -55,6 +55,21 @@ pub(crate) async fn remove_imported(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn unlink(cx: Context) -> Result<Reply, Error> {
     let provider = storage(&cx, "id")?;
     cx.core.admin().unlink_users(&cx.actor, &cx.realm, &provider.id).await?;
+    Ok(Reply::NoContent)
+}
+
+/// `GET removed-users`: the deleted users whom no legacy user store may create again.
+pub(crate) async fn removed_users(cx: Context) -> Result<Reply, Error> {
+    let page = cx.query.page(Some(100))?;
+    let search = cx.query.filled("search");
+    let max = page.limit().unwrap_or(i64::MAX);
+    let found = cx.core.admin().list_removed_users(&cx.actor, &cx.realm, search, page.offset(), max).await?;
+    Ok(Reply::Json(json!(found)))
+}
+
+/// `DELETE removed-users/{id}`.
+pub(crate) async fn forget_removed_user(cx: Context) -> Result<Reply, Error> {
+    cx.core.admin().forget_removed_user(&cx.actor, &cx.realm, &cx.parameter("id").into()).await?;
     Ok(Reply::NoContent)
 }
 

@@ -27,6 +27,7 @@ pub mod persistent_names;
 mod policy_names;
 pub mod recovery_codes;
 pub mod registration;
+pub(crate) mod removal;
 pub mod second_factor;
 pub mod sessions;
 pub(crate) mod timing_equalization;

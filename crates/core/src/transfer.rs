@@ -1,12 +1,15 @@
 //! Reads and writes Keycloak's representations: import, export and the contents of a new realm.
 
 pub mod bootstrap;
+mod expansion;
 pub mod export;
 pub mod import;
+pub mod memory;
 pub mod migrate;
 pub mod new_realm;
 pub mod realm_data;
 pub mod realm_defaults;
+mod removed_users;
 mod scim_tokens;
 
 use crate::{Core, admin::Administration};

@@ -121,6 +121,7 @@ pub(crate) async fn token(State(oidc): State<Oidc>, req: RealmRequest, Form(form
             }
         };
         cors.check(&req, &client)?;
+        oidc.core.issuers.observe(&req.realm.id, &req.issuer);
         let cx = grants::GrantContext {
             oidc: &oidc,
             req: &req,

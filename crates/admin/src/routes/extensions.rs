@@ -11,6 +11,8 @@ routes! {
     POST "~/branding/images" ManageBrandingImages => branding::upload;
     GET "~/branding/images/{id}" AnyAdmin => branding::read;
     DELETE "~/branding/images/{id}" ManageBrandingImages => branding::remove;
+    GET "~/removed-users" ViewUsers => user_storage::removed_users;
+    DELETE "~/removed-users/{id}" ManageUsers => user_storage::forget_removed_user;
     GET "~/scim-tokens" ViewRealm => scim_tokens::list;
     POST "~/scim-tokens" ManageRealm => scim_tokens::create;
     GET "~/scim-tokens/{id}" ViewRealm => scim_tokens::read;

@@ -56,6 +56,7 @@ use crate::{
         admin_roles::{Permission, REALM_MANAGEMENT},
         client_policies::{Event, check_access},
         client_secrets::Rotation,
+        own_settings,
     },
     references::{Names, Rename},
     representation::{input::Input, merge::invalid},
@@ -238,6 +239,7 @@ impl Administration<'_> {
         protocol_defaults::apply(&mut client, representation);
         secrets::start_lifespan(&mut client, rotation, now);
         check_in_realm(realm, &client)?;
+        own_settings::check_client(None, &client)?;
         self.check_sector(&client, &client.protocol_mappers).await?;
         for mapper in &client.protocol_mappers {
             self.check_mapper(realm, mapper, actor).await?;
@@ -370,6 +372,7 @@ impl Administration<'_> {
             actor.require(realm, Permission::ManageClients, Resource::Client(&current.id))?;
         }
         build::check_change(realm, current, &changed)?;
+        own_settings::check_client(Some(current), &changed)?;
         self.check_sector(&changed, &changed.protocol_mappers).await?;
         if sets_mappers {
             // An imported mapper that exceeds the bounds does not run, and must not block updates of its client.
@@ -399,16 +402,16 @@ impl Administration<'_> {
                 let may_grant =
                     actor.has_all_permissions_of(realm, realm.roles.of(Some(id)).map(|role| &role.id));
                 Box::pin(Rename { actor, from, to, may_grant }.follow(&tx, realm)).await?;
-                service_accounts::sync(&tx, actor, realm, &changed, now).await?;
+                let deleted = service_accounts::sync(&tx, actor, realm, &changed, now).await?;
                 if let Some(switch) = switch {
                     switch.write(&tx, realm, &changed, None).await?;
                 }
-                Ok::<_, Error>(())
+                Ok::<_, Error>(deleted)
             })
             .await;
-        written.map_err(|error| taken(error, Conflict::ClientId, &changed.client_id))?;
+        let deleted = written.map_err(|error| taken(error, Conflict::ClientId, &changed.client_id))?;
         self.publish_keys_for(realm, &changed).await;
-        Ok(())
+        self.finish_removal(actor, realm, deleted.as_slice()).await
     }
 
     /// Reads, changes and writes a client in one transaction.
@@ -477,7 +480,7 @@ impl Administration<'_> {
         )
         .await?;
         let account = self.service_account(realm, id).await?.map(|account| account.user.id.clone());
-        let deleted = Deleted::client(realm, id).and(schema::EntityType::Users, account);
+        let deleted = Deleted::client(realm, id);
         let was_there = self
             .delete_in_batches(audit, of, Owner::Client(id), async |tx| clients::delete(&tx, of, id).await)
             .await?;
@@ -490,6 +493,7 @@ impl Administration<'_> {
                 &[keyraft_cluster::session::Kind::Online, keyraft_cluster::session::Kind::Offline],
             )
             .await?;
+        self.finish_removal(actor, realm, account.as_slice()).await?;
         self.remove_admin_permissions(realm, &deleted).await
     }
 
@@ -524,6 +528,6 @@ impl Administration<'_> {
     }
 }
 
-fn scopes_of(client: &Client) -> impl Iterator<Item = &keyraft_model::ScopeId> {
+pub(super) fn scopes_of(client: &Client) -> impl Iterator<Item = &keyraft_model::ScopeId> {
     client.default_client_scopes.iter().chain(&client.optional_client_scopes)
 }

@@ -6,6 +6,7 @@ use keyraft_store::users;
 use super::Administration;
 use crate::{
     Error, RealmView,
+    auth::removal::Removal,
     identity::{
         actor::{Actor, Resource},
         audit::Audit,
@@ -81,7 +82,7 @@ impl Administration<'_> {
         let mut after = String::new();
         while let Some(linked) = self.next_linked(realm, provider, which, &mut after).await? {
             for id in &linked {
-                match self.remove_user(actor, &Audit::default(), realm, id).await {
+                match self.remove_user(actor, &Audit::default(), realm, id, Removal::Copy).await {
                     Ok(()) | Err(Error::NotFound(_)) => {}
                     Err(error) => return Err(error),
                 }

@@ -53,17 +53,6 @@ impl Administration<'_> {
         is_chosen: impl Fn(&UserSession) -> bool,
     ) -> Result<Vec<UserSession>, Error> {
         actor.require_self(realm, user)?;
-        self.end_chosen_sessions(actor, realm, user, is_chosen).await
-    }
-
-    /// Ends online and offline sessions of a user, as part of an operation that has checked its own permission.
-    pub(super) async fn end_chosen_sessions(
-        &self,
-        actor: &Actor,
-        realm: &RealmView,
-        user: &UserId,
-        is_chosen: impl Fn(&UserSession) -> bool,
-    ) -> Result<Vec<UserSession>, Error> {
         let mut sessions = self.sessions.of_user(&realm.id, user, &BOTH_KINDS).await?;
         sessions.retain(|session| is_chosen(session));
         let chosen: Vec<_> = sessions.iter().map(|session| (session.sid.clone(), session.kind)).collect();

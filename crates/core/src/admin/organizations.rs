@@ -22,6 +22,7 @@ pub use routing::{HomeProvider, Routing};
 use super::{Administration, identity_providers, roles::taken};
 use crate::{
     Error, RealmView,
+    auth::removal::Removal,
     identity::{
         actor::{Actor, Resource},
         audit::{Audit, IdPosition},
@@ -160,6 +161,7 @@ impl Administration<'_> {
         let audit =
             audit_membership(actor, view, Operation::Delete, organization, &format!("members/{user}"));
         let (realm, unique_email) = (&view.id, !view.duplicate_emails_allowed);
+        let now = self.sessions.view().await?.now();
         let is_gone = self
             .write_audited(&audit, async |tx| {
                 let mut found =
@@ -169,7 +171,7 @@ impl Administration<'_> {
                     let record =
                         users::load(&tx, realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
                     actor.require_permissions_of_user(view, &record.value)?;
-                    users::delete(&tx, realm, user).await?;
+                    Removal::Final.delete(&tx, view, user, now).await?;
                     return Ok(true);
                 }
                 found.value.organizations.retain(|other| other.id != *id);
@@ -184,7 +186,7 @@ impl Administration<'_> {
             })
             .await?;
         if is_gone {
-            self.log_out_deleted_user(actor, realm, user).await?;
+            self.finish_removal(actor, view, std::slice::from_ref(user)).await?;
         }
         Ok(())
     }

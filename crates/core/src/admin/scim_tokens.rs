@@ -44,6 +44,8 @@ pub struct ScimTokenInput {
     pub organization_id: Option<OrganizationId>,
     /// The lifespan in seconds; no limit if absent or 0.
     pub expiration: Option<i64>,
+    /// See [`ScimToken::may_deactivate_administrators`].
+    pub may_deactivate_administrators: Option<bool>,
 }
 
 impl Input for ScimTokenInput {
@@ -86,7 +88,8 @@ impl Administration<'_> {
     /// Issues a token, and returns its stored state and the token itself.
     ///
     /// # Errors
-    /// [`Error::Denied`] without the roles `manage-realm` and `manage-users`; [`Error::Invalid`].
+    /// [`Error::Denied`] without the roles `manage-realm` and `manage-users`, or without every permission for a token that
+    /// deactivates administrators; [`Error::Invalid`].
     pub async fn create_scim_token(
         &self,
         actor: &Actor,
@@ -96,6 +99,12 @@ impl Administration<'_> {
         actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
         // Prevents privilege escalation. A fine-grained permission is not enough: its exceptions would not bind the token.
         actor.require(realm, Permission::ManageUsers, Resource::Realm)?;
+        let may_deactivate_administrators = input.may_deactivate_administrators == Some(true);
+        if may_deactivate_administrators && !actor.has_every_permission() {
+            return Err(Error::Denied(
+                "the token could deactivate users who have permissions that the caller lacks",
+            ));
+        }
         let name = input.name.as_deref().unwrap_or_default().trim();
         check_name(name)?;
         let lifespan = input.expiration.unwrap_or(0);
@@ -109,6 +118,7 @@ impl Administration<'_> {
             name: name.to_owned(),
             digest: sha256_base64url(secret.expose().as_bytes()),
             organization_id: input.organization_id.clone(),
+            may_deactivate_administrators,
             created_at: now,
             expires_at: (lifespan > 0).then(|| now.plus(DurationMs::from_secs(lifespan))),
             last_used_at: None,

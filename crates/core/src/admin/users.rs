@@ -5,12 +5,15 @@
 //! username must have all permissions of its owner. The same holds for enabling, disabling and deleting an account,
 //! which would let an administrator lock out a more privileged one.
 
+mod disabling;
 mod federated;
 mod input;
 mod own_account;
 pub mod own_email;
 mod own_profile;
 mod patch;
+mod placeholders;
+mod removal;
 
 use std::borrow::Cow;
 
@@ -22,9 +25,11 @@ use keyraft_model::{
 };
 use keyraft_store::{Source, credentials, users};
 pub use keyraft_store::{UserQuery, users::search};
-use serde_json::json;
 
-pub use self::input::{CredentialInput, UserInput, UserPatch};
+pub use self::{
+    disabling::Disabling,
+    input::{CredentialInput, UserInput, UserPatch},
+};
 use super::{
     Administration, account_control::changes_sign_in, federated_identities::FederatedIdentityInput,
     groups::MembershipChange,
@@ -40,7 +45,6 @@ use crate::{
     identity::{
         actor::{Actor, Resource},
         audit::Audit,
-        fine_grained::{Deleted, schema::EntityType},
         memberships::may_join,
         names,
         names::SERVICE_ACCOUNT,
@@ -53,10 +57,7 @@ use crate::{
         user_profile,
         user_profile::{Change, Editor},
     },
-    representation::{
-        input::{Input, MultiAttributesInput},
-        merge::invalid,
-    },
+    representation::{input::MultiAttributesInput, merge::invalid},
 };
 
 /// A password or hash in a user's representation.
@@ -140,6 +141,7 @@ impl Administration<'_> {
         id: UserId,
     ) -> Result<User, Error> {
         let (mut user, groups, now) = self.build_user(actor, realm, input, id).await?;
+        let input = &input.with_real_credentials()?;
         let new = self.new_credentials(realm, &user, input, now, &actor.request().ip).await?;
         add_temporary(&mut user, &new);
         let password = federated::plain_password(input).map(|new| new.password);
@@ -182,7 +184,8 @@ impl Administration<'_> {
         (record, memberships): (&UserRecord, &[MembershipChange<'_>]),
         build_update: &(dyn Fn(&User) -> Result<UserInput, Error> + Sync),
     ) -> Result<(), Error> {
-        let (representation, ip) = (&build_update(&record.user)?, &actor.request().ip);
+        let (representation, ip) =
+            (&build_update(&record.user)?.with_real_credentials()?, &actor.request().ip);
         if representation.credentials.is_some() {
             // Hashing is expensive, so validate first.
             validate_update(&self.store, realm, record, representation, actor).await?;
@@ -193,6 +196,18 @@ impl Administration<'_> {
                 checked.map_err(Error::Password)?;
             }
         }
+        if !representation.credentials().is_empty() && !unlinks(representation) {
+            self.ask_store_before_move(realm, record).await?;
+        }
+        // A block without a record may be an administrator's, and its sessions a thief's.
+        if representation.is_authoritative && representation.enabled == Some(true) && !record.user.enabled {
+            Box::pin(self.end_all_sessions(actor, realm, &record.user.id)).await?;
+        }
+        let disabling = if representation.is_authoritative {
+            Disabling::by_scim(actor)
+        } else {
+            Disabling::by_administrator(false)
+        };
         let now = self.sessions.view().await?.now();
         let (local, for_directory) = federated::split_password(realm, &record.user, representation)?;
         let new = self.new_credentials(realm, &record.user, &local, now, ip).await?;
@@ -214,6 +229,9 @@ impl Administration<'_> {
                 let representation = &build_update(&found.value.user)?;
                 let values = validate_update(&tx, realm, &found.value, representation, actor).await?;
                 let mut user = found.value.user;
+                if blocks(&user, representation) {
+                    user.block(disabling.by);
+                }
                 change(&mut user, values, representation, actions.as_deref());
                 add_temporary(&mut user, new);
                 users::update(&tx, of, &user, found.ver, unique_email).await?;
@@ -242,50 +260,13 @@ impl Administration<'_> {
             attempts::clear(&self.sessions, &realm.id, Some(id)).await?;
         }
         if representation.enabled == Some(false) {
-            if representation.is_authoritative {
-                Box::pin(self.end_chosen_sessions(actor, realm, id, |_| true)).await?;
-            } else {
-                self.log_out_disabled_user(actor, realm, id).await?;
-            }
+            Box::pin(self.finish_disabling(actor, realm, id, disabling)).await?;
         }
         // Last, because a directory's refusal must not keep the sessions of a user who is now disabled.
         if let Some(password) = for_directory {
             self.set_password_audited(audit, realm, id, password, ip).await?;
         }
         Ok(())
-    }
-
-    /// Deletes a user with all their data, and ends their sessions.
-    ///
-    /// # Errors
-    /// [`Error::NotFound`]; [`Error::Denied`], also if the user has permissions that the caller lacks.
-    pub async fn delete_user(&self, actor: &Actor, realm: &RealmView, user: &User) -> Result<(), Error> {
-        self.require_user(actor, realm, Permission::ManageUsers, &user.id).await?;
-        let audit = actor
-            .audit_user(realm, Operation::Delete, &user.id, "")
-            .representation(UserInput::CLASS, || json!({"id": user.id, "username": user.username}));
-        Box::pin(self.delete_entry_as(actor, realm, &user.id)).await?;
-        self.remove_user(actor, &audit, realm, &user.id).await
-    }
-
-    /// Deletes a user as part of an operation that has checked its own permission.
-    pub(crate) async fn remove_user(
-        &self,
-        actor: &Actor,
-        audit: &Audit,
-        realm: &RealmView,
-        id: &UserId,
-    ) -> Result<(), Error> {
-        let of = &realm.id;
-        self.write_audited(audit, async |tx| {
-            let found = users::load(&tx, of, id).await?.ok_or(Error::NotFound(EntityKind::User))?;
-            actor.require_permissions_of_user(realm, &found.value)?;
-            users::delete(&tx, of, id).await?;
-            Ok::<_, Error>(())
-        })
-        .await?;
-        self.log_out_deleted_user(actor, of, id).await?;
-        self.remove_admin_permissions(realm, &Deleted::of(EntityType::Users, [id])).await
     }
 
     /// Sets a user's password. A temporary one must be changed at the next login.
@@ -311,6 +292,7 @@ impl Administration<'_> {
             return Err(invalid(Field::Password, "Can't reset password as account is read only"));
         }
         self.meets_policy(realm, user, &new.password, ip).await?.map_err(Error::Password)?;
+        self.ask_store_before_move(realm, record).await?;
         let audit = actor.audit_user(realm, Operation::Action, &user.id, "/reset-password");
         self.set_password_audited(&audit, realm, &user.id, new, ip).await
     }
@@ -443,7 +425,7 @@ async fn validate_update(
     let stored = user_profile::values_of(&record.user);
     let mut attributes = requested_attributes(representation, Some(&stored));
     federated::keep_metadata(&record.user, &mut attributes);
-    let values = if representation.keeps_profile {
+    let values = if representation.keeps_profile || representation.only_disables() {
         stored.clone()
     } else {
         names::are_free_for_admin(on, realm, &attributes, Some(&record.user.id)).await?;
@@ -482,6 +464,12 @@ fn unlinks(representation: &UserInput) -> bool {
     representation.federation_link.as_deref().is_some_and(|link| link.trim().is_empty())
 }
 
+/// Whether an update sets a block of its own. An administrator who saves a disabled user does not take theirs over.
+fn blocks(stored: &User, representation: &UserInput) -> bool {
+    representation.enabled == Some(false)
+        && (stored.enabled || representation.is_authoritative || representation.only_disables())
+}
+
 /// Protects the stored `enabled` from a read-modify-write.
 ///
 /// A user whose organization or federation provider is disabled is shown with `enabled: false`. Storing that would keep
@@ -491,7 +479,7 @@ fn keep_enabled(realm: &RealmView, stored: &User, representation: &UserInput) ->
     let is_ambiguous = stored.enabled
         && !representation.is_authoritative
         && representation.enabled == Some(false)
-        && representation.to_object().keys().any(|name| name != "enabled");
+        && !representation.only_disables();
     match eligibility::check_account(realm, stored) {
         Err(cause) if is_ambiguous => Err(invalid(
             "enabled",
@@ -511,11 +499,10 @@ fn change(user: &mut User, values: MultiAttributes, representation: &UserInput, 
     if unlinks(representation) {
         federation::unlink(user);
     }
-    if let Some(enabled) = representation.enabled {
-        user.enabled = enabled;
-        if enabled {
-            user.attributes.shift_remove(user_attribute::DISABLED_REASON);
-        }
+    match representation.enabled {
+        Some(true) => user.unblock(),
+        Some(false) => user.enabled = false,
+        None => {}
     }
 }
 
@@ -523,7 +510,7 @@ fn check(
     realm: &RealmView,
     representation: &MultiAttributes,
     stored: Option<(&User, &MultiAttributes)>,
-    may_rename: bool,
+    is_authoritative: bool,
 ) -> Result<MultiAttributes, Error> {
     let is_person = stored.is_none_or(|(user, _)| user.service_account_client.is_none());
     let email_as_username = realm.registration_email_as_username && is_person;
@@ -532,12 +519,13 @@ fn check(
         stored: stored.map(|(_, values)| values),
         submitted: representation,
         // The username follows the email address, or the old address would remain a valid login.
-        username_editable: may_rename || realm.edit_username_allowed || email_as_username,
+        username_editable: is_authoritative || realm.edit_username_allowed || email_as_username,
         email_as_username,
         scopes: &[],
     };
     let profile = stored.map_or_else(|| Cow::Borrowed(realm.profile()), |(user, _)| realm.profile_of(user));
-    profile.check(&change).map_err(Error::Profile)
+    let checked = if is_authoritative { profile.check_changed(&change) } else { profile.check(&change) };
+    checked.map_err(Error::Profile)
 }
 
 /// Returns the attributes of an update: the representation's, or else the stored ones, overridden by its username,

@@ -1,18 +1,21 @@
 //! Ends sessions and queues back-channel logout notifications for their clients.
 //!
-//! A logout token names its issuer, which only the request knows. For an actor whose request has no issuer, sessions
-//! end without notifications.
+//! A logout token names its issuer. If [`Issuers`] finds none, sessions end without notifications.
 
 mod channels;
 mod ending;
+mod issuers;
 mod names;
 mod records;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use keyraft_cluster::{
     backing::SessionOwner,
-    command::{EndUser, NewNotification, NotificationTargets},
+    command::{EndUser, FenceScope, NewNotification, NotificationTargets},
     session::{Kind, UserSession},
 };
 use keyraft_model::{Client, ClientUuid, RealmId, UserId};
@@ -21,6 +24,7 @@ use self::{channels::listens, names::Names};
 pub use self::{
     channels::{BackChannel, Informed, back_channel},
     ending::{end, end_except, end_several},
+    issuers::Issuers,
 };
 use super::sessions::Sessions;
 use crate::{Core, Error, RealmView, identity::actor::Actor};
@@ -42,7 +46,7 @@ fn notification(issuer: &str, session: &UserSession, clients: Vec<ClientUuid>) -
 }
 
 impl Sessions {
-    /// Ends the sessions of a deleted user. With an `issuer`, clients are notified, also of offline sessions.
+    /// Ends the online and offline sessions of a user. With an `issuer`, their clients are notified.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -52,7 +56,8 @@ impl Sessions {
         user: &UserId,
         issuer: Option<&str>,
     ) -> Result<(), Error> {
-        let Some(issuer) = issuer else { return self.end_online(realm, user).await };
+        let scope = FenceScope::User(realm.clone(), user.clone());
+        let Some(issuer) = issuer else { return self.end_before(scope, &BOTH_KINDS).await };
         let (mut seen, mut notifications) = (BTreeSet::new(), Vec::new());
         for session in self.of_user(realm, user, &BOTH_KINDS).await? {
             // An offline session has the `sid` of the online one that it came from.
@@ -71,25 +76,32 @@ impl Sessions {
             notify: NotificationTargets { issuer: issuer.to_owned(), clients: None },
         };
         self.end_user_and_notify(end, online).await?;
+        self.end_before(scope, &[Kind::Offline]).await?;
         self.notify(offline).await
     }
 }
 
 impl Core {
-    /// Ends the sessions of a deleted user, and notifies their clients if the actor's request has an issuer.
-    pub(crate) async fn log_out_deleted_user(
+    /// Ends the online and offline sessions of a user, notifies their clients, and returns the sessions.
+    pub(crate) async fn end_all_sessions(
         &self,
         actor: &Actor,
-        realm: &RealmId,
+        realm: &RealmView,
         user: &UserId,
-    ) -> Result<(), Error> {
-        let issuer = actor.request().issuer.as_deref();
+    ) -> Result<Vec<UserSession>, Error> {
+        let sessions = self.sessions.of_user(&realm.id, user, &BOTH_KINDS).await?;
+        let issuer = self.issuers.resolve(actor, realm).filter(|_| !sessions.is_empty());
         if issuer.is_some() {
-            let sessions = self.sessions.of_user(realm, user, &[Kind::Online]).await?;
             // Every client is in the notification, whose delivery removes the name.
-            Names::of(&sessions, |_| true).keep(self, realm).await;
+            Names::of(&sessions, |_| true).keep(self, &realm.id).await;
+        } else if !sessions.is_empty() {
+            tracing::warn!(realm = realm.name, %user, "sessions end without back-channel logout; set --hostname to a URL");
         }
-        self.sessions.end_of_user(realm, user, issuer).await
+        self.sessions.end_of_user(&realm.id, user, issuer.as_deref()).await?;
+        if issuer.is_some() {
+            self.hurry();
+        }
+        Ok(sessions.into_iter().map(Arc::unwrap_or_clone).collect())
     }
 
     /// Ends those online sessions of a disabled user in which a client expects a back-channel logout.
@@ -101,7 +113,7 @@ impl Core {
         realm: &RealmView,
         user: &UserId,
     ) -> Result<(), Error> {
-        let Some(issuer) = actor.request().issuer.clone() else { return Ok(()) };
+        let Some(issuer) = self.issuers.resolve(actor, realm) else { return Ok(()) };
         let (mut ending, mut listeners) = (BTreeSet::new(), BTreeSet::new());
         let sessions = self.sessions.of_user(&realm.id, user, &[Kind::Online]).await?;
         for session in &sessions {

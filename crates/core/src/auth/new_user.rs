@@ -14,9 +14,11 @@ use keyraft_store::{Tx, credentials, invitations, organizations, role_lists, use
 
 use crate::{
     Core, Error, RealmView, RolesOf, UserRecord,
+    auth::removal::was_removed,
     broker::users::require_unlinked,
     identity::{actor::Actor, audit::Audit},
-    realm::user_profile,
+    realm::{federation, user_profile},
+    representation::merge::invalid,
 };
 
 /// The source of a new user.
@@ -65,7 +67,15 @@ impl Origin<'_> {
                 }
                 Ok(())
             }
-            Self::Registration(None) | Self::Directory => Ok(()),
+            Self::Directory => {
+                if federation::store_of(realm, user, false).is_some()
+                    && was_removed(tx, &realm.id, user).await?
+                {
+                    return Err(invalid("account", "its user was deleted here"));
+                }
+                Ok(())
+            }
+            Self::Registration(None) => Ok(()),
         }
     }
 }

@@ -1,11 +1,13 @@
 //! Routes users to the identity providers of their organizations.
 
 use keyraft_model::{
-    HasSettings as _, IdentityProvider, Organization, User, organization::is_in_domain,
+    HasSettings as _, IdentityProvider, Membership, Organization, User, organization::is_in_domain,
     setting::broker_config,
 };
 
-use crate::{RealmView, realm::organization_index::identity_providers_of};
+use crate::{
+    Error, RealmView, realm::organization_index::identity_providers_of, representation::merge::invalid,
+};
 
 /// The key of the organization's domain whose users a provider serves.
 pub const DOMAIN: &str = "kc.org.domain";
@@ -23,6 +25,24 @@ pub fn fits_organization(realm: &RealmView, provider: &IdentityProvider, email: 
     let has_domain = provider.config(DOMAIN).is_some_and(|domain| !domain.is_empty());
     let organization = of_provider(realm, provider).filter(|own| has_domain && !own.domains.is_empty());
     organization.is_none_or(|own| email.is_some_and(|email| serves(own, provider, email)))
+}
+
+/// Makes a user who is created without a first login a managed member of the provider's organization, if it has one.
+pub(super) fn manage_new_user(
+    realm: &RealmView,
+    provider: &IdentityProvider,
+    user: &mut User,
+) -> Result<(), Error> {
+    // Prevents any account of a public provider, such as Google, from becoming a member.
+    if !fits_organization(realm, provider, user.email.as_deref()) {
+        return Err(invalid(
+            "email",
+            "the email address is not in the domain of the provider's organization",
+        ));
+    }
+    let organization = of_provider(realm, provider);
+    user.organizations.extend(organization.map(|own| Membership { id: own.id.clone(), managed: true }));
+    Ok(())
 }
 
 /// Returns the enabled organization with the most specific domain for an address.

@@ -9,7 +9,7 @@ use keyraft_model::{
     HasSettings as _, UnixMs, User, UserId,
     setting::directory_config,
     text::lower,
-    user_attribute::{DISABLED_REASON, FIRST_NAME, LAST_NAME},
+    user_attribute::{FIRST_NAME, LAST_NAME},
 };
 
 use super::{LdapProvider, groups::Memberships};
@@ -95,8 +95,12 @@ impl Source<'_> {
         if user.email != before.email && before.email_verified {
             user.email_verified &= trusts_email;
         }
-        // A directory's account state does not lift a permanent lockout.
-        user.enabled &= before.enabled || before.attribute(DISABLED_REASON).is_none();
+        // A directory's account state lifts neither a permanent lockout nor a block that was never written to it.
+        let is_blocked_here = before.blocker().is_some() && self.provider.edit_mode() != EditMode::Writable;
+        user.enabled &= !before.is_locked_out_permanently() && !is_blocked_here;
+        if user.enabled && !before.enabled {
+            user.unblock();
+        }
         user.extra.shift_remove(ENTRY_MISSING);
         user.extra.insert(SEEN_UNDER.into(), self.provider.search_digest().into());
         self.memberships.apply(is_new, user, groups, roles);

@@ -19,6 +19,7 @@ use super::{
 };
 use crate::{
     Core, Error, RealmView, UserRecord,
+    identity::actor::Actor,
     realm::federation::{self, EditMode, LDAP_ID},
 };
 
@@ -284,7 +285,12 @@ impl Core {
     /// Writes a batch in one transaction. Returns `false` if a name is taken or a value cannot be stored.
     async fn try_write(&self, realm: &RealmView, batch: &[Pending<'_>]) -> Result<bool, Error> {
         match self.write(async |tx| write(&tx, realm, batch).await).await {
-            Ok(()) => Ok(true),
+            Ok(disabled) => {
+                for id in &disabled {
+                    Box::pin(self.log_out_disabled_user(&Actor::system(), realm, id)).await?;
+                }
+                Ok(true)
+            }
             Err(Error::Conflict { .. } | Error::Invalid { .. }) => Ok(false),
             Err(error) => Err(error),
         }
@@ -300,7 +306,9 @@ impl Pending<'_> {
     }
 }
 
-async fn write(tx: &Tx, realm: &RealmView, batch: &[Pending<'_>]) -> Result<(), Error> {
+/// Writes a batch, and returns the users whom it disables.
+async fn write(tx: &Tx, realm: &RealmView, batch: &[Pending<'_>]) -> Result<Vec<UserId>, Error> {
+    let mut disabled = Vec::new();
     let mut new = Vec::new();
     for one in batch {
         match &one.target {
@@ -309,17 +317,24 @@ async fn write(tx: &Tx, realm: &RealmView, batch: &[Pending<'_>]) -> Result<(), 
                 check_new(realm, user)?;
                 new.push(NewUser { user, credentials: &[], roles, groups, consents: &[] });
             }
-            Target::Known(id) => update(tx, realm, one.source, id).await?,
+            Target::Known(id) => {
+                if update(tx, realm, one.source, id).await? {
+                    disabled.push(id.clone());
+                }
+            }
         }
     }
-    Ok(users::insert_generated(tx, &realm.id, &new, !realm.duplicate_emails_allowed).await?)
+    users::insert_generated(tx, &realm.id, &new, !realm.duplicate_emails_allowed).await?;
+    Ok(disabled)
 }
 
 /// Copies an entry to the user's current row, so that concurrent changes to other fields are kept.
-async fn update(tx: &Tx, realm: &RealmView, source: Source<'_>, id: &UserId) -> Result<(), Error> {
+///
+/// Returns whether that disables the user.
+async fn update(tx: &Tx, realm: &RealmView, source: Source<'_>, id: &UserId) -> Result<bool, Error> {
     let of = &realm.id;
     let found = users::load(tx, of, id).await?;
-    let Some(found) = found.filter(|found| source.provider.owns(&found.value.user)) else { return Ok(()) };
+    let Some(found) = found.filter(|found| source.provider.owns(&found.value.user)) else { return Ok(false) };
     let (before, after) = (&found.value, source.known_user(realm, &found.value));
     if after.user != before.user {
         check_names(&after.user)?;
@@ -336,7 +351,7 @@ async fn update(tx: &Tx, realm: &RealmView, source: Source<'_>, id: &UserId) -> 
         role_lists::remove(tx, of, RolesOf::User(id), &lost).await?;
         role_lists::add(tx, of, RolesOf::User(id), &gained).await?;
     }
-    Ok(())
+    Ok(before.user.enabled && !after.user.enabled)
 }
 
 fn without<T: Clone + PartialEq>(items: &[T], others: &[T]) -> Vec<T> {

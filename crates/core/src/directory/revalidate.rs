@@ -20,7 +20,8 @@ use super::{
 };
 use crate::{
     Core, Error, RealmView, UserRecord,
-    identity::fine_grained::{Deleted, schema::EntityType},
+    auth::removal::Removal,
+    identity::actor::Actor,
     realm::{
         federation,
         federation::{ENTRY_MISSING, LDAP_ID},
@@ -196,15 +197,17 @@ impl Core {
         let is_same = |now: &User| {
             now.federation_link == user.federation_link && now.attribute(LDAP_ID) == user.attribute(LDAP_ID)
         };
+        let now = self.sessions.view().await?.now();
         let removal = self.write(async |tx| match users::find(&tx, of, id).await? {
-            Some(found) if is_same(&found.value) => users::delete(&tx, of, id).await,
+            Some(found) if is_same(&found.value) => {
+                Removal::Final.delete(&tx, realm, id, now).await.map(|()| true)
+            }
             _ => Ok(false),
         });
         if removal.await? {
             tracing::info!(realm = realm.name, user = %id, "removed a user whose LDAP entry is gone");
             self.forget_check(realm, id);
-            self.sessions.end_of_user(of, id, None).await?;
-            Box::pin(self.remove_admin_permissions(realm, &Deleted::of(EntityType::Users, [id]))).await?;
+            self.finish_removal(&Actor::system(), realm, std::slice::from_ref(id)).await?;
         }
         Ok(())
     }

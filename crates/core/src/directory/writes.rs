@@ -124,6 +124,7 @@ impl Core {
         let [old, new] = [before, after].map(|user| {
             let mut values = user_profile::values_of(user);
             values.shift_remove(LOCALE);
+            values.shift_remove(keyraft_model::user_attribute::OFFBOARDING_REFUSED);
             values.shift_remove(keyraft_model::user_attribute::DISABLED_REASON);
             values
         });

@@ -178,6 +178,7 @@ impl Audit {
                 let omitted = [
                     crate::realm::event_senders::ATTRIBUTE_PREFIX,
                     keyraft_model::branding::IMAGE_DATA_PREFIX,
+                    keyraft_model::user::RemovedUser::ATTRIBUTE_PREFIX,
                     ScimToken::ATTRIBUTE_PREFIX,
                 ];
                 map.retain(|name, _| {

@@ -10,6 +10,7 @@ use keyraft_model::{
     Component, Credential, HasSettings as _, Realm, User,
     credential_type::PASSWORD,
     setting::{directory_config, user_store_config},
+    user_attribute::{ACCOUNT_EXPIRED, NAME_IN_STORE},
 };
 
 use crate::RealmView;
@@ -104,11 +105,21 @@ pub fn link(user: &User) -> Option<&str> {
 }
 
 /// Makes a linked user a local one, without the attributes that name their entry.
+///
+/// A user whom the provider refuses is disabled, because its refusal ends with the link.
 pub(crate) fn unlink(user: &mut User) {
     if user.federation_link.take().is_some() {
         user.attributes.retain(|name, _| name != LDAP_ID && name != LDAP_ENTRY_DN);
         user.extra.shift_remove(LAST_COPY);
+        for refusal in [ENTRY_MISSING, ACCOUNT_EXPIRED] {
+            user.enabled &= user.extra.shift_remove(refusal).is_none();
+        }
     }
+}
+
+/// The username by which a legacy user store would know a user, who may have been renamed here.
+pub(crate) fn name_in_store(user: &User) -> &str {
+    user.attribute(NAME_IN_STORE).unwrap_or(&user.username)
 }
 
 fn components_in<'a>(
@@ -228,8 +239,12 @@ pub(crate) fn store_of<'a>(
 }
 
 /// Completes the move of a legacy store's user whose password is now stored here, unless the store keeps its links.
+///
+/// A user whom the store refuses stays linked, so that setting a password does not enable their account.
 pub(crate) fn leave_store(realm: &RealmView, user: &mut User) {
-    if store_of(realm, user, false).is_some_and(|store| store.setting(user_store_config::UNLINKS)) {
+    if !is_entry_missing(user)
+        && store_of(realm, user, false).is_some_and(|store| store.setting(user_store_config::UNLINKS))
+    {
         unlink(user);
     }
 }

@@ -2,9 +2,12 @@
 
 use keyraft_crypto::Secret;
 use keyraft_model::{
-    Client, Consent, Credential, GroupId, JsonObject, Realm, RoleId, ScimToken, UnixMs, User, script::Catalog,
+    Client, Consent, Credential, GroupId, JsonObject, Realm, RoleId, ScimToken, UnixMs, User,
+    script::Catalog, user::RemovedUser,
 };
-use keyraft_store::{Error, RealmParts, Tx, clients, realm_parts, scim_tokens, users, users::NewUser};
+use keyraft_store::{
+    Error, RealmParts, Tx, clients, realm_parts, removed_users, scim_tokens, users, users::NewUser,
+};
 
 use crate::{
     authorization::resource_servers::settings,
@@ -27,6 +30,8 @@ pub struct RealmData {
     pub users: Vec<UserData>,
     /// Branding images, each with the time from which it counts as used.
     pub images: Vec<(Image, UnixMs)>,
+    /// The markers of deleted users.
+    pub removed_users: Vec<RemovedUser>,
     /// The tokens of the SCIM server.
     pub scim_tokens: Vec<ScimToken>,
     /// The scripts of the server that imports it.
@@ -71,6 +76,9 @@ impl RealmData {
             .map(|(client, entry)| (&**client, entry.scope_mappings.as_slice()))
             .collect();
         clients::insert_all(tx, realm, &all).await?;
+        for marker in &self.removed_users {
+            removed_users::put(tx, realm, marker).await?;
+        }
         for token in &self.scim_tokens {
             scim_tokens::insert(tx, realm, token).await?;
         }

@@ -266,6 +266,7 @@ impl AuthContext {
     async fn sign_in(&mut self, session: &UserSession, username: &str, now: UnixMs) -> Result<(), Error> {
         let realm = Arc::clone(&self.browser.realm);
         let issuer = self.browser.origin.issuer(&realm.settings);
+        self.core().issuers.observe(&realm.id, &issuer);
         let signed = identity::sign(self.core(), &realm, &issuer, session, now).await?;
         identity::set(&realm, session, &signed, now, &mut self.browser.cookies);
         self.clear_auth_session();

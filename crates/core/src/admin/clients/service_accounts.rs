@@ -3,13 +3,14 @@
 //! A holder of the client's credentials acts as its service account, so the account may not get a fine-grained admin
 //! permission that the caller lacks.
 
-use keyraft_model::{Client, EntityKind, UnixMs};
+use keyraft_model::{Client, EntityKind, UnixMs, UserId};
 use keyraft_store::{Tx, users};
 
 use crate::{
     Error, RealmView, UserRecord,
     admin::Administration,
     auth::new_user::NewUser,
+    auth::removal::Removal,
     authorization::requester::{CLIENT_CLAIM, USERNAME_CLAIM},
     identity::actor::Actor,
 };
@@ -48,19 +49,20 @@ pub(crate) async fn add(
     checked(actor, realm, client, now)?.insert(tx, realm, &[]).await
 }
 
-/// Creates, renames or deletes the service account to match an updated client.
+/// Creates, renames or deletes the service account to match an updated client. Returns the id of a deleted one.
 pub(super) async fn sync(
     tx: &Tx,
     actor: &Actor,
     realm: &RealmView,
     client: &Client,
     now: UnixMs,
-) -> Result<(), Error> {
+) -> Result<Option<UserId>, Error> {
     let (of, named) = (&realm.id, new_record(realm, client, now).user.username);
     match users::find_service_account(tx, of, &client.id).await? {
         None if client.service_accounts_enabled => add(tx, actor, realm, client, now).await?,
         Some(account) if !client.service_accounts_enabled => {
-            users::delete(tx, of, &account.value.id).await?;
+            Removal::Final.delete(tx, realm, &account.value.id, now).await?;
+            return Ok(Some(account.value.id));
         }
         Some(account) if account.value.username != named => {
             let found =
@@ -73,5 +75,5 @@ pub(super) async fn sync(
         }
         _ => {}
     }
-    Ok(())
+    Ok(None)
 }

@@ -166,7 +166,11 @@ impl Administration<'_> {
                 self.check_join_group(actor, realm, record, group).await?;
                 Operation::Create
             } else {
-                require_manager(actor, realm, record, &group.id)?;
+                if actor.may_offboard(realm, &record.user) {
+                    actor.require(realm, Permission::ManageGroupMembership, Resource::Group(&group.id))?;
+                } else {
+                    require_manager(actor, realm, record, &group.id)?;
+                }
                 require_permissions_of_group(actor, realm, &group.id)?;
                 self.require_control_of_member(actor, realm, record, &group.id).await?;
                 Operation::Delete

@@ -19,12 +19,17 @@ use crate::{
     Error, RealmView, UserRecord,
     admin::Administration,
     identity::actor::{Actor, Resource},
-    realm::admin_roles::Permission,
+    realm::{admin_roles::Permission, federation},
     representation::merge::invalid,
 };
 
+/// The most names in one filter for which a legacy user store is asked.
+const MAX_LOOKUPS: usize = 4;
+
 impl Administration<'_> {
-    /// Returns a page of the matching users by username, without service accounts. No directory is searched.
+    /// Returns a page of the matching users by username, without service accounts.
+    ///
+    /// No directory is searched, but a realm with a legacy user store looks up whole names as a login does.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::Unavailable`]; [`Error::Invalid`] for a filter beyond a limit.
@@ -39,6 +44,9 @@ impl Administration<'_> {
         actor.require(realm, Permission::QueryUsers, Resource::AllUsers)?;
         filter.check(UserCondition::text_test).map_err(invalid_filter)?;
         let Some(scope) = scope_of(actor, realm) else { return Ok(Page::default()) };
+        if federation::has_stores(realm) {
+            Box::pin(self.look_up_names(realm, filter)).await?;
+        }
         let filter = without_hidden_groups(actor, realm, filter)?;
         let page = Box::pin(find_users(&self.store, &realm.id, &scope, &filter, first, max)).await?;
         page.ok_or_else(|| {
@@ -46,6 +54,23 @@ impl Administration<'_> {
                 "The filter compares the names or attributes of more than {MAX_CANDIDATES} users"
             ))
         })
+    }
+
+    /// Copies the accounts that a filter names, so that a leaver who has never signed in here can be found and disabled.
+    async fn look_up_names(&self, realm: &RealmView, filter: &Filter<UserCondition>) -> Result<(), Error> {
+        let mut names = Vec::new();
+        for condition in filter.conditions() {
+            if let UserCondition::Username(test) | UserCondition::Email(test) = condition {
+                names.extend(test.as_equal());
+            }
+        }
+        names.truncate(MAX_LOOKUPS);
+        for name in names {
+            if self.find_stored_user(realm, name).await?.is_none() {
+                self.find_federated_user(realm, name, None).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns a page of the matching top-level groups by name: the realm's, or those of a confined actor's organization.

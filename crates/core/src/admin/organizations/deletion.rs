@@ -1,15 +1,16 @@
 //! Deletes an organization of any size.
 
-use keyraft_model::{EntityKind, GroupId, Operation, OrganizationId, RealmId, ResourceType, UserId};
+use keyraft_model::{EntityKind, GroupId, Operation, OrganizationId, ResourceType, UnixMs, UserId};
 use keyraft_store::{
     Tx,
     dependents::{self, Cursor, Owner},
-    groups, identity_providers, organizations, users,
+    groups, identity_providers, organizations,
 };
 
 use crate::{
     Error, RealmView,
     admin::Administration,
+    auth::removal::Removal,
     identity::{
         actor::{Actor, Resource},
         fine_grained::{Deleted, schema::EntityType},
@@ -46,16 +47,13 @@ impl Administration<'_> {
             ResourceType::Organization,
             format_args!("organizations/{id}"),
         );
-        let realm = &view.id;
+        let now = self.sessions.view().await?.now();
         let mut next = Some(Step::Dependents(Cursor::default()));
         while let Some(step) = next.take() {
             let step = &step;
             let (deleted, rest) =
-                self.write_audited(&audit, async |tx| run(&tx, realm, id, step).await).await?;
-            for user in &deleted {
-                self.log_out_deleted_user(actor, realm, user).await?;
-            }
-            self.remove_admin_permissions(view, &Deleted::of(EntityType::Users, deleted)).await?;
+                self.write_audited(&audit, async |tx| run(&tx, view, id, step, now).await).await?;
+            self.finish_removal(actor, view, &deleted).await?;
             next = rest;
         }
         let deleted = Deleted::groups(view, id.as_str()).and(EntityType::Organizations, [id]);
@@ -66,10 +64,12 @@ impl Administration<'_> {
 /// Runs one transaction, and returns the users that it deleted and the next step.
 async fn run(
     tx: &Tx,
-    realm: &RealmId,
+    view: &RealmView,
     id: &OrganizationId,
     step: &Step,
+    now: UnixMs,
 ) -> Result<(Vec<UserId>, Option<Step>), Error> {
+    let realm = &view.id;
     organizations::find(tx, realm, id).await?.ok_or(Error::NotFound(EntityKind::Organization))?;
     let after = match step {
         Step::Dependents(from) => {
@@ -82,7 +82,7 @@ async fn run(
     };
     let (managed, next) = organizations::managed_after(tx, realm, id, after).await?;
     for user in &managed {
-        users::delete(tx, realm, user).await?;
+        Removal::Final.delete(tx, view, user, now).await?;
     }
     if next.is_none() {
         identity_providers::unlink_all(tx, realm, id).await?;

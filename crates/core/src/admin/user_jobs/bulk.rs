@@ -6,7 +6,10 @@ use super::{
     JobAction, Outcome,
     step::{Report, Step, adding_actions},
 };
-use crate::{Error, directory::Purpose, identity::actor::Resource, realm::admin_roles::Permission};
+use crate::{
+    Error, admin::users::Disabling, directory::Purpose, identity::actor::Resource,
+    realm::admin_roles::Permission,
+};
 
 impl Step<'_> {
     pub(super) async fn apply(&self, id: &UserId, report: &mut Report) -> Result<Outcome, Error> {
@@ -14,7 +17,7 @@ impl Step<'_> {
         let found = admin.current_user(realm, id, Purpose::Administration).await?;
         if found.is_none() && self.is_repeated && job.action == JobAction::Delete && !job.dry_run {
             // The interrupted turn may have ended between the deletion and the logout.
-            admin.log_out_deleted_user(actor, &realm.id, id).await?;
+            admin.finish_removal(actor, realm, std::slice::from_ref(id)).await?;
             return Ok(Outcome::Done);
         }
         // A hidden user fails like a missing one, so that a job discloses no name.
@@ -25,8 +28,8 @@ impl Step<'_> {
         report.result.user_id = Some(id.clone());
         let require_manager = || actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record));
         match &job.action {
-            JobAction::Enable | JobAction::Disable => {
-                let enabled = ("enabled".to_owned(), (job.action == JobAction::Enable).into());
+            JobAction::Enable => {
+                let enabled = ("enabled".to_owned(), true.into());
                 self.patch(record, JsonObject::from_iter([enabled])).await?;
             }
             JobAction::RequireAction { actions } => {
@@ -48,9 +51,12 @@ impl Step<'_> {
             JobAction::Unlock => admin.clear_login_failures(actor, realm, Some(id)).await?,
             JobAction::SignOut if job.dry_run => require_manager()?,
             JobAction::SignOut => admin.log_out_user(actor, realm, id).await?,
-            JobAction::Delete if job.dry_run => {
+            JobAction::Disable { .. } | JobAction::Delete if job.dry_run => {
                 require_manager()?;
                 actor.require_permissions_of_user(realm, record)?;
+            }
+            JobAction::Disable { end_sessions } => {
+                admin.disable_user(actor, realm, record, Disabling::by_administrator(*end_sessions)).await?;
             }
             JobAction::Delete => {
                 admin.delete_user(actor, realm, &record.user).await?;

@@ -51,7 +51,12 @@ pub enum JobAction {
     /// Enables the user.
     Enable,
     /// Disables the user.
-    Disable,
+    #[serde(rename_all = "camelCase")]
+    Disable {
+        /// Whether all of the user's online and offline sessions end.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        end_sessions: bool,
+    },
     /// Adds the user to groups.
     AddToGroup {
         /// The groups.
@@ -77,7 +82,7 @@ pub enum Existing {
     /// The user stays as they are.
     #[default]
     Skip,
-    /// The row's fields are set, and its groups, roles and required actions added. Credentials stay as they are.
+    /// The row's fields are set, and its groups, roles and required actions added. Real credentials stay as they are.
     Update,
 }
 

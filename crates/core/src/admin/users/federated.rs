@@ -7,7 +7,7 @@ use keyraft_model::{MultiAttributes, User, UserId, credential_type::PASSWORD};
 
 use super::{UserInput, own_profile::unchanged, unlinks};
 use crate::{
-    Error, RealmView,
+    Error, RealmView, UserRecord,
     admin::Administration,
     auth::passwords::NewPassword,
     directory::writes::read_only,
@@ -38,6 +38,18 @@ impl Administration<'_> {
             }
             other => other,
         }
+    }
+
+    /// Asks a legacy user store about its user before they get a password here, after which it is not asked again.
+    pub(super) async fn ask_store_before_move(
+        &self,
+        realm: &RealmView,
+        record: &UserRecord,
+    ) -> Result<(), Error> {
+        if federation::store_of(realm, &record.user, false).is_some() {
+            self.refresh_from_store(realm, record).await?;
+        }
+        Ok(())
     }
 
     /// Deletes the entry of a user whom the actor may delete, if the provider is `WRITABLE`.

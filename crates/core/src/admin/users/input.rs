@@ -43,7 +43,8 @@ pub struct UserInput {
     pub groups: Option<List<String>>,
     /// Whether an update comes from the system of record for this user. No request body sets it.
     ///
-    /// Such an update may change the username in any realm, and ends every session of a user whom it disables.
+    /// Such an update may change the username in any realm, has only its changed values validated, and ends every session
+    /// of a user whom it disables or enables.
     #[serde(skip)]
     pub is_authoritative: bool,
     /// Whether an update leaves the profile unchecked and unchanged, so that an invalid one keeps no leaver's account open.
@@ -60,6 +61,11 @@ impl Input for UserInput {
 }
 
 impl UserInput {
+    /// Whether `enabled: false` is the only field, so that it cannot have come from a read.
+    pub(super) fn only_disables(&self) -> bool {
+        self.enabled == Some(false) && self.to_object().keys().all(|name| name == "enabled")
+    }
+
     pub(super) fn credentials(&self) -> &[CredentialInput] {
         self.credentials.as_deref().unwrap_or_default()
     }

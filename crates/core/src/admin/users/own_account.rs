@@ -5,6 +5,7 @@ use keyraft_model::{EntityKind, UserId};
 use crate::{
     Error, RealmView, UserRecord,
     admin::Administration,
+    auth::removal::Removal,
     identity::{actor::Actor, audit::Audit},
     realm::{authz, federation, required_actions::Action},
 };
@@ -43,6 +44,6 @@ impl Administration<'_> {
             return Err(Error::Denied("the user may not delete their account"));
         }
         Box::pin(self.delete_entry_as(actor, realm, user)).await?;
-        self.remove_user(actor, &Audit::default(), realm, user).await
+        self.remove_user(actor, &Audit::default(), realm, user, Removal::Final).await
     }
 }

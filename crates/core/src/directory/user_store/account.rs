@@ -104,6 +104,16 @@ impl Account {
         text(self.email.as_ref()).map(|address| lower(address.trim()))
     }
 
+    /// A user who has only the account's id, username and email address.
+    pub(super) fn names(&self) -> User {
+        User {
+            id: self.id().unwrap_or_default(),
+            username: self.username(),
+            email: self.email(),
+            ..User::default()
+        }
+    }
+
     pub(super) fn required_actions(&self) -> Vec<String> {
         self.required_actions.as_deref().unwrap_or_default().iter().map(|action| action.0.clone()).collect()
     }

@@ -7,8 +7,9 @@ use keyraft_model::{
     Component, CredentialSummary, EntityKind, GroupId, HasSettings as _, RoleId, User, UserId,
     credential_type::{OTP, PASSWORD},
     setting::user_store_config::OVERWRITES_PROFILE,
+    user_attribute::NAME_IN_STORE,
 };
-use keyraft_store::{credentials, role_lists, users};
+use keyraft_store::{UserQuery, credentials, role_lists, users};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -102,6 +103,10 @@ impl Core {
             ..User::default()
         };
         account.copy_profile(&mut user);
+        if account.id().is_none() {
+            self.require_first_move(realm, &user.username).await?;
+            user.attributes.insert(NAME_IN_STORE.into(), vec![user.username.clone()]);
+        }
         user.extra.insert(LAST_COPY.into(), json!(Copied::of(account, &given, !otps.is_empty())));
         self.require_own_names(realm, None, &user).await?;
         let record = UserRecord {
@@ -116,7 +121,7 @@ impl Core {
     }
 
     /// Updates a linked user from their store. One whom it no longer vouches for is kept, and refused until it does.
-    pub(in crate::directory) fn refresh_from_store<'a>(
+    pub(crate) fn refresh_from_store<'a>(
         &'a self,
         realm: &'a RealmView,
         record: &'a UserRecord,
@@ -125,7 +130,8 @@ impl Core {
             let user = &record.user;
             let held = self.credential_summaries_stored(&realm.id, &user.id).await?;
             let has_password = held.iter().any(|held| held.kind == PASSWORD);
-            let Some(store) = federation::store_of(realm, user, has_password) else {
+            let has_moved = has_password && !federation::is_entry_missing(user);
+            let Some(store) = federation::store_of(realm, user, has_moved) else {
                 return self.change_user(realm, &user.id, |user| federation::leave_store(realm, user)).await;
             };
             let found = Client::new(self, realm, &store).find(&user.username, false).await?;
@@ -212,6 +218,17 @@ impl Core {
             Ok::<_, Error>(())
         })
         .await
+    }
+
+    /// Prevents a second account for a user who was renamed here, as directories do with the leavers whom they disable.
+    async fn require_first_move(&self, realm: &RealmView, username: &str) -> Result<(), Error> {
+        let attributes = vec![(NAME_IN_STORE.to_owned(), username.to_owned())];
+        let query = UserQuery { attributes, ..UserQuery::default() };
+        if users::search::search(&self.store, &realm.id, &query, 0, 1).await?.is_empty() {
+            Ok(())
+        } else {
+            Err(unusable("it has moved here already"))
+        }
     }
 
     /// The realm with the roles and groups that were created while the store answered.

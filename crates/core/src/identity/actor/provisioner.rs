@@ -1,7 +1,7 @@
 //! The actor of a SCIM token, which manages the ordinary users and groups of a realm or of one organization.
 //!
 //! It holds no privilege and lacks every fine-grained permission, so the guards against privilege escalation keep every
-//! role and group that grants one out of its reach. Beyond that, it changes nothing at all about an administrator.
+//! role and group that grants one out of its reach. Beyond that, it only takes access from an administrator.
 
 use std::sync::Arc;
 
@@ -45,7 +45,7 @@ impl Core {
         let admin_roles = Arc::clone(&self.management(realm).await?.admin_roles);
         let delegates = self.admin_policies(realm).await?.map(|(_, set)| Delegates::of(set, now));
         let kind = Kind::Provisioner(Arc::new(Provisioner { token, delegates, sign_in_attributes }));
-        Ok(Actor { roles, admin_roles, ..Actor::new(kind, realm.id.clone()) })
+        self.with_triggers(Actor { roles, admin_roles, ..Actor::new(kind, realm.id.clone()) }, realm).await
     }
 }
 
@@ -57,6 +57,13 @@ impl Actor {
     /// Whether the actor is a SCIM token.
     pub fn is_provisioner(&self) -> bool {
         self.as_provisioner().is_some()
+    }
+
+    /// Whether the actor is a SCIM token that may take access from this user even if they are an administrator.
+    pub fn may_offboard(&self, realm: &RealmView, user: &User) -> bool {
+        self.acts_in(realm)
+            && self.as_provisioner().is_some_and(|own| own.token.may_deactivate_administrators)
+            && self.reaches_user(user)
     }
 
     /// The name of the actor's SCIM token.

@@ -30,6 +30,10 @@ pub(super) fn settings(data: &RealmData, options: Options) -> Result<JsonObject,
     let images = data.images.iter().filter(|(image, _)| used.contains(&image.id));
     realm.attributes.extend(images.map(|(image, _)| image.to_attribute()));
     let is_masked = options.secrets == Secrets::Masked;
+    // A partial export is open to callers who may not view users.
+    if !is_masked {
+        crate::transfer::removed_users::export(&mut realm.attributes, &data.removed_users);
+    }
     crate::transfer::scim_tokens::export(
         &mut realm.attributes,
         if is_masked { &[] } else { &data.scim_tokens },

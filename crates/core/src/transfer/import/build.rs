@@ -87,6 +87,7 @@ pub(super) fn realm(
     }
     users::add_service_accounts(&mut data.users, &data.clients, &names, &default_role, &default_groups, now);
     data.parts.realm = settings(representation)?;
+    data.removed_users = crate::transfer::removed_users::take(&mut data.parts.realm.attributes)?;
     data.scim_tokens = crate::transfer::scim_tokens::take(&mut data.parts.realm.attributes)?;
     let endpoints = endpoints::attributes::take_components(&mut data.parts.realm.attributes)?;
     data.parts.components.extend(endpoints);

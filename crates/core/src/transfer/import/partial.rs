@@ -4,6 +4,7 @@
 //! grants a permission that the caller lacks, and does not replace a user, client or role that has one.
 
 mod check;
+mod names;
 mod plan;
 mod rules;
 mod write;
@@ -132,8 +133,7 @@ struct Plan {
     groups: Vec<Planned<keyraft_model::GroupId>>,
     users: Vec<Planned<UserId>>,
     skipped: Vec<ImportResult>,
-    /// The replaced clients that stay in the policies that name them.
-    kept_clients: Vec<ClientUuid>,
+    kept: rules::Kept,
 }
 
 struct Planned<I> {
@@ -175,6 +175,7 @@ impl Transfer<'_> {
         let all_clients = keyraft_store::clients::list(&self.store, &view.id, None, 0, None).await?;
         let client_id_of: Vec<(String, ClientUuid)> =
             all_clients.into_iter().map(|client| (client.value.client_id, client.value.id)).collect();
+        crate::transfer::expansion::check(&document.0, view.default_scopes.len() + view.optional_scopes.len())?;
         let mut input = document.0.clone();
         json::strip_nulls(&mut input);
         let mut masks = masked::in_realm(&mut input, self.masked_secrets());
@@ -184,7 +185,9 @@ impl Transfer<'_> {
         self.may_replace(view, &plan, actor).await?;
         Box::pin(self.keep_rules(actor, view, &mut plan)).await?;
         let mut built = write::build(view, &plan, &client_id_of, now)?;
+        plan.kept.restore_accounts(&mut built);
         self.check_grants(view, &built, &client_id_of, actor).await?;
+        self.check_setting_names(view, &built).await?;
         let policy = view.password_policy.as_deref();
         hash_passwords(&self.hasher, policy, &mut built.users, now, &Progress::default()).await?;
         let done = results(&plan, &built, &client_id_of);
@@ -195,6 +198,14 @@ impl Transfer<'_> {
             Error::Conflict { what: Conflict::Row, .. } => conflict("Duplicate resource error".to_owned()),
             other => other,
         })?;
+        for id in plan.users.iter().filter_map(|planned| planned.replaces.as_ref()) {
+            // A user who keeps their id keeps the admin permissions that protect them.
+            if built.users.iter().any(|new| new.user.id == *id) {
+                Box::pin(self.end_all_sessions(actor, view, id)).await?;
+            } else {
+                self.finish_removal(actor, view, std::slice::from_ref(id)).await?;
+            }
+        }
         for entry in &built.clients {
             self.publish_keys_for(view, &entry.client).await;
         }

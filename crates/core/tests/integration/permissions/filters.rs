@@ -118,8 +118,11 @@ async fn filters_of_a_confined_token_stay_in_its_organization() {
     .await;
     lab.join("alice", "staff").await;
     let (admin, realm) = (lab.core.admin(), &*lab.realm);
-    let input =
-        ScimTokenInput { name: Some("acme".into()), organization_id: Some("acme".into()), expiration: None };
+    let input = ScimTokenInput {
+        name: Some("acme".into()),
+        organization_id: Some("acme".into()),
+        ..ScimTokenInput::default()
+    };
     let (_, secret) = admin.create_scim_token(&Actor::system(), realm, &input).await.expect("creates");
     let token = &admin.scim_token_actor(realm, secret.expose()).await.expect("reads").expect("is valid");
 

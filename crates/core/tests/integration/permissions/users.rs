@@ -96,6 +96,11 @@ async fn user_operations_deny_unprivileged_actors() {
         write update_user(realm, alice, input);
         write patch_user(realm, alice, &UserPatch::default());
         write delete_user(realm, &alice.user);
+        write disable_user(realm, alice, keyraft_core::admin::users::Disabling::by_administrator(true));
+        write report_refused_offboarding(realm, alice);
+        read list_refused_offboardings(realm, 1);
+        read list_removed_users(realm, None, 0, 1);
+        write forget_removed_user(realm, id);
         write update_own_profile(realm, id, &[], Clone::clone);
         write update_own_email(realm, id, &[], keyraft_core::admin::users::own_email::EmailChange::Direct(""));
         write delete_own_account(realm, id);

@@ -186,6 +186,7 @@ fn wanted(realm: &Desired, has: &Value) -> Value {
             realm_attribute::BROWSER_HEADER_PREFIX,
             IMAGE_DATA_PREFIX,
             keyraft_model::ScimToken::ATTRIBUTE_PREFIX,
+            keyraft_model::user::RemovedUser::ATTRIBUTE_PREFIX,
             Webhook::PREFIX,
             Hook::PREFIX,
             provisioning::PREFIX,

@@ -1,0 +1,82 @@
+//! Removes a user, whatever the origin.
+//!
+//! [`Removal::delete`] runs in the caller's transaction, which may also delete an organization or change a client.
+//! [`Core::finish_removal`] follows its commit. `docs/guides/offboarding.md` has the table of origins and effects.
+
+use futures::future::BoxFuture;
+use keyraft_model::{RealmId, UnixMs, User, UserId, user::RemovedUser};
+use keyraft_store::{Source, Tx, removed_users, users};
+
+use crate::{
+    Core, Error, RealmView,
+    identity::{
+        actor::Actor,
+        fine_grained::{Deleted, schema::EntityType},
+    },
+    realm::federation,
+};
+
+/// The reason why a user is deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Removal {
+    /// The account ends, and no legacy user store may create it again.
+    Final,
+    /// A provider's copies are discarded, and it may supply them again.
+    Copy,
+}
+
+impl Removal {
+    /// Deletes a user's rows.
+    pub(crate) async fn delete(
+        self,
+        tx: &Tx,
+        realm: &RealmView,
+        id: &UserId,
+        now: UnixMs,
+    ) -> Result<(), Error> {
+        // Local users too: nothing shows that the store also has a user who was imported or has moved.
+        if self == Self::Final
+            && federation::has_stores(realm)
+            && let Some(found) = users::find(tx, &realm.id, id).await?
+            && found.value.service_account_client.is_none()
+        {
+            let marker = RemovedUser {
+                id: id.clone(),
+                username: federation::name_in_store(&found.value).to_owned(),
+                email: found.value.email.filter(|_| !realm.duplicate_emails_allowed),
+                removed_at: now,
+            };
+            removed_users::put(tx, &realm.id, &marker).await?;
+        }
+        users::delete(tx, &realm.id, id).await?;
+        Ok(())
+    }
+}
+
+/// Whether the account of a legacy user store has the id, the username or the email address of a deleted user.
+pub(crate) async fn was_removed(on: &impl Source, realm: &RealmId, account: &User) -> Result<bool, Error> {
+    let email = account.email.as_deref().unwrap_or_default();
+    Ok(!removed_users::matching(on, realm, account.id.as_str(), &account.username, email).await?.is_empty())
+}
+
+impl Core {
+    /// Ends all sessions of deleted users, notifies their clients, and removes the admin permissions on them.
+    ///
+    /// Otherwise these would apply to a later user with the same id. It is safe to repeat.
+    pub(crate) fn finish_removal<'a>(
+        &'a self,
+        actor: &'a Actor,
+        realm: &'a RealmView,
+        deleted: &'a [UserId],
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            if deleted.is_empty() {
+                return Ok(());
+            }
+            for user in deleted {
+                self.end_all_sessions(actor, realm, user).await?;
+            }
+            self.remove_admin_permissions(realm, &Deleted::of(EntityType::Users, deleted)).await
+        })
+    }
+}
