@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::urn;
 
 /// A refused or failed request.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 #[error("{detail}")]
 pub(crate) struct Error {
     pub(crate) status: StatusCode,
@@ -54,6 +54,16 @@ impl Error {
 
     pub(crate) fn forbidden() -> Self {
         Self::new(StatusCode::FORBIDDEN, "")
+    }
+
+    /// Adds a sentence to the detail.
+    pub(crate) fn followed_by(self, sentence: &str) -> Self {
+        let detail = match (self.detail.trim_end_matches('.'), sentence) {
+            (_, "") => return self,
+            ("", _) => sentence.to_owned(),
+            (first, _) => format!("{first}. {sentence}"),
+        };
+        Self { detail, ..self }
     }
 
     /// Converts the error of a search, whose only input that can be invalid is the filter.

@@ -1,6 +1,7 @@
 //! Turns the body of a POST, PUT or PATCH into edits of single attributes, and applies them without I/O.
 //!
 //! As in Keycloak, unknown and read-only attributes are ignored, so that none holds up the deactivation that comes with it.
+//! For the same reason, reading continues after a malformed operation, and [`Changes::apply`] reports it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -56,6 +57,8 @@ pub(crate) struct Changes<'a> {
     pub(crate) is_whole: bool,
     pub(crate) active: Option<bool>,
     pub(crate) memberships: Memberships,
+    /// The error of the first part that could not be read.
+    fault: Option<Error>,
 }
 
 impl<'a> Changes<'a> {
@@ -73,12 +76,12 @@ impl<'a> Changes<'a> {
             }));
         }
         let mut changes = Self { is_whole: true, ..Self::default() };
-        changes.expand_fields(mapping, Op::Replace, "", body)?;
+        changes.expand_fields(mapping, Op::Replace, "", body);
         // Okta sends `"groups": []` with every user, whatever their groups.
         if mapping.schema == urn::USER && changes.memberships.named.is_empty() {
             changes.memberships.ends_others = false;
         }
-        Ok(changes)
+        Ok(changes.checked())
     }
 
     /// Reads the body of a PATCH (RFC 7644 section 3.5.2).
@@ -91,45 +94,58 @@ impl<'a> Changes<'a> {
         let operations = json::field(body, "Operations").and_then(Value::as_array);
         let mut changes = Self::default();
         for operation in operations.ok_or_else(|| Error::syntax("Operations must be an array"))? {
-            let part = |name| operation.as_object().and_then(|operation| json::field(operation, name));
-            let name = part("op").and_then(Value::as_str).unwrap_or_default();
-            let op = match name.to_ascii_lowercase().as_str() {
-                "add" => Op::Add,
-                "replace" => Op::Replace,
-                "remove" => Op::Remove,
-                "" => return Err(Error::syntax("Missing operation for patch operation")),
-                _ => return Err(Error::syntax(format!("Unsupported patch operation {name}"))),
-            };
-            match (op, part("path").filter(|path| !path.is_null() && *path != ""), part("value")) {
-                (Op::Remove, None, _) => {
-                    return Err(Error::syntax("Missing path for patch operation remove"));
-                }
-                (Op::Add | Op::Replace, _, None) => return Err(Error::value("an operation", "present")),
-                (_, None, Some(Value::Object(fields))) => changes.expand_fields(mapping, op, "", fields)?,
-                (_, None, _) => return Err(Error::value("an operation without a path", "an object")),
-                (_, Some(Value::String(path)), value) => {
-                    changes.expand(mapping, op, Path::parse(path)?, value.unwrap_or(&Value::Null))?;
-                }
-                (_, Some(_), _) => return Err(Error::path("The path must be a string")),
-            }
+            let read = changes.read_operation(mapping, operation);
+            changes.note(read);
         }
-        Ok(changes)
+        Ok(changes.checked())
+    }
+
+    fn note(&mut self, read: Result<(), Error>) {
+        self.fault = self.fault.take().or(read.err());
+    }
+
+    /// Drops the removals that cannot be trusted: a part that was not read may name the members who stay.
+    fn checked(mut self) -> Self {
+        self.memberships.ends_others &= self.fault.is_none();
+        if self.memberships.named.len() > MAX_MEMBERSHIPS {
+            self.memberships.named.clear();
+        }
+        self
+    }
+
+    fn read_operation(&mut self, mapping: &'a Mapping, operation: &'a Value) -> Result<(), Error> {
+        let part = |name| operation.as_object().and_then(|operation| json::field(operation, name));
+        let name = part("op").and_then(Value::as_str).unwrap_or_default();
+        let op = match name.to_ascii_lowercase().as_str() {
+            "add" => Op::Add,
+            "replace" => Op::Replace,
+            "remove" => Op::Remove,
+            "" => return Err(Error::syntax("Missing operation for patch operation")),
+            _ => return Err(Error::syntax(format!("Unsupported patch operation {name}"))),
+        };
+        match (op, part("path").filter(|path| !path.is_null() && *path != ""), part("value")) {
+            (Op::Remove, None, _) => {
+                return Err(Error::syntax("Missing path for patch operation remove"));
+            }
+            (Op::Add | Op::Replace, _, None) => return Err(Error::value("an operation", "present")),
+            (_, None, Some(Value::Object(fields))) => self.expand_fields(mapping, op, "", fields),
+            (_, None, _) => return Err(Error::value("an operation without a path", "an object")),
+            (_, Some(Value::String(path)), value) => {
+                self.expand(mapping, op, Path::parse(path)?, value.unwrap_or(&Value::Null))?;
+            }
+            (_, Some(_), _) => return Err(Error::path("The path must be a string")),
+        }
+        Ok(())
     }
 
     /// Treats each field's name as a path, as Entra ID does with `name.givenName`.
-    fn expand_fields(
-        &mut self,
-        mapping: &'a Mapping,
-        op: Op,
-        prefix: &str,
-        fields: &'a JsonObject,
-    ) -> Result<(), Error> {
+    fn expand_fields(&mut self, mapping: &'a Mapping, op: Op, prefix: &str, fields: &'a JsonObject) {
         for (name, value) in fields {
             if let Ok(path) = Path::parse(&format!("{prefix}{name}")) {
-                self.expand(mapping, op, path, value)?;
+                let read = self.expand(mapping, op, path, value);
+                self.note(read);
             }
         }
-        Ok(())
     }
 
     fn expand(&mut self, mapping: &'a Mapping, op: Op, path: Path, value: &'a Value) -> Result<(), Error> {
@@ -144,7 +160,8 @@ impl<'a> Changes<'a> {
         // Entra ID sends a manager as an id, as an object, or as an array of one object.
         if let ([Value::Object(fields)], Op::Add | Op::Replace, None) = (json::elements(value), op, &selector)
         {
-            return self.expand_fields(mapping, op, &format!("{path}."), fields);
+            self.expand_fields(mapping, op, &format!("{path}."), fields);
+            return Ok(());
         }
         for field in parts {
             self.push(Edit {
@@ -190,6 +207,9 @@ impl<'a> Changes<'a> {
 
     /// Applies the edits in order to stored values.
     pub(crate) fn apply(&self, values: &mut MultiAttributes) -> Result<(), Error> {
+        if let Some(fault) = &self.fault {
+            return Err(fault.clone());
+        }
         let mut lists = BTreeMap::new();
         for edit in &self.edits {
             let field = edit.field;
@@ -212,12 +232,18 @@ impl<'a> Changes<'a> {
 }
 
 impl Memberships {
+    /// Whether the request ends the membership with this id.
+    pub(crate) fn ends(&self, id: &str) -> bool {
+        self.named.get(id).map_or(self.ends_others, |stays| !stays)
+    }
+
     fn record(&mut self, edit: &Edit<'_>) -> Result<(), Error> {
         let path = &edit.field.path;
         let unsupported = || Error::path(format!("Elements of {path} can only be selected with 'value eq'"));
         if edit.sub.is_some_and(|sub| sub != "value") {
             return Ok(());
         }
+        let listed = edit.texts()?;
         if let Some(selector) = &edit.selector {
             let selected = selector.values().ok_or_else(unsupported)?;
             self.named.extend(selected.into_iter().map(|id| (id, edit.op == Op::Add)));
@@ -225,7 +251,7 @@ impl Memberships {
             *self = Self { ends_others: true, named: BTreeMap::new() };
         }
         // Entra ID lists the members to remove in `value`.
-        self.named.extend(edit.texts()?.into_iter().map(|id| (id, edit.op != Op::Remove)));
+        self.named.extend(listed.into_iter().map(|id| (id, edit.op != Op::Remove)));
         if self.named.len() > MAX_MEMBERSHIPS { Err(Error::too_many(path, MAX_MEMBERSHIPS)) } else { Ok(()) }
     }
 }

@@ -7,7 +7,8 @@ use keyraft_core::{
 };
 use keyraft_model::{
     JsonObject, MultiAttributes, User, text,
-    user_attribute::{DISABLED_REASON, SCIM_PREFIX, USERNAME},
+    user::Blocker,
+    user_attribute::{SCIM_PREFIX, USERNAME},
 };
 
 use super::{
@@ -63,6 +64,7 @@ impl Mapping {
         profile: &UserProfile,
         stored: &User,
         changes: &Changes<'_>,
+        client: Blocker,
     ) -> Result<UserInput, Error> {
         let (before, mut values) = (user_profile::values_of(stored), values_of(stored));
         if changes.is_whole {
@@ -87,9 +89,8 @@ impl Mapping {
             }
             to_input(values)
         });
-        // Enabling a user lifts a lockout, which the `active: true` of a routine update must not do.
-        let is_locked_out = stored.attribute(DISABLED_REASON).is_some();
-        let enabled = changes.active.filter(|active| !(*active && (stored.enabled || is_locked_out)));
+        // The `active: true` of a routine update must lift neither a lockout nor another party's block.
+        let enabled = changes.active.filter(|active| !*active || stored.may_be_unblocked_by(client));
         let keeps_profile = attributes.is_none();
         Ok(UserInput { attributes, enabled, is_authoritative: true, keeps_profile, ..UserInput::default() })
     }

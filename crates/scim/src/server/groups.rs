@@ -15,7 +15,7 @@ use keyraft_model::{
 };
 use serde_json::Value;
 
-use super::Context;
+use super::{Context, leaving};
 use crate::{
     error::Error,
     filter::conditions,
@@ -80,10 +80,43 @@ pub(super) async fn create(cx: &Context) -> Result<Value, Error> {
 
 /// PUT and PATCH.
 pub(super) async fn update(cx: &Context, id: &str) -> Result<Value, Error> {
-    let (admin, mapping) = (cx.core.admin(), Mapping::of_groups());
+    let mapping = Mapping::of_groups();
     let group = manageable(cx, id)?;
     let changes = cx.changes(&mapping, id)?;
-    let updated = edited(group, &changes)?;
+    match Box::pin(apply(cx, group, &changes)).await {
+        // As in Keycloak, a change of members leaves `lastModified` as it is.
+        Ok(updated) if updated == *group => get(cx, id).await,
+        Ok(updated) => {
+            let times = cx.core.admin().mark_group_modified(&cx.actor, &cx.realm, group).await?;
+            respond(cx, &updated, times).await
+        }
+        Err(refusal) => {
+            let leavers = leavers(cx, group, &changes.memberships).await?;
+            Err(leaving::remove_despite(cx, &membership_changes(group, &leavers), refusal).await?)
+        }
+    }
+}
+
+/// Returns the members whom a request removes, as far as the caller may view and remove them.
+async fn leavers(cx: &Context, group: &Group, wanted: &Memberships) -> Result<Movers, Error> {
+    let mut leavers = if wanted.ends_others { unnamed_members(cx, group, wanted).await? } else { Vec::new() };
+    for (id, &joins) in &wanted.named {
+        if !joins
+            && let Some(record) = cx.user(id).await?
+            && record.groups.contains(&group.id)
+            && cx.may(Permission::ViewUsers, Resource::UserRecord(&record))
+            && leaving::may_remove(cx, &record)
+        {
+            leavers.push((record, false));
+        }
+    }
+    Ok(leavers)
+}
+
+/// Applies a whole request in one transaction, and returns the changed group.
+async fn apply(cx: &Context, group: &Group, changes: &Changes<'_>) -> Result<Group, Error> {
+    let admin = cx.core.admin();
+    let updated = edited(group, changes)?;
     let mut movers = named_movers(cx, group, &changes.memberships).await?;
     if changes.memberships.ends_others {
         movers.extend(unnamed_members(cx, group, &changes.memberships).await?);
@@ -93,13 +126,12 @@ pub(super) async fn update(cx: &Context, id: &str) -> Result<Value, Error> {
         if !memberships.is_empty() {
             admin.change_memberships(&cx.actor, &cx.realm, &memberships).await?;
         }
-        // As in Keycloak, a change of members leaves `lastModified` as it is.
-        return get(cx, id).await;
+        return Ok(updated);
     }
     // An input without a name is refused.
-    let edit = |stored: &Group| edited(stored, &changes).map(|new| input_of(&new)).unwrap_or_default();
+    let edit = |stored: &Group| edited(stored, changes).map(|new| input_of(&new)).unwrap_or_default();
     admin.edit_group(&cx.actor, &cx.realm, group, &edit, &memberships).await?;
-    respond(cx, &updated, admin.mark_group_modified(&cx.actor, &cx.realm, group).await?).await
+    Ok(updated)
 }
 
 pub(super) async fn delete(cx: &Context, id: &str) -> Result<(), Error> {
@@ -178,7 +210,11 @@ async fn named_movers(cx: &Context, group: &Group, wanted: &Memberships) -> Resu
 ///
 /// It skips those whom the caller may not manage. Otherwise one administrator would block every removal from the group.
 fn is_replaceable(cx: &Context, group: &Group, record: &UserRecord) -> bool {
-    let may = cx.may(Permission::ManageGroupMembership, Resource::UserRecord(record));
+    let may = if record.groups.contains(&group.id) {
+        leaving::may_remove(cx, record)
+    } else {
+        cx.may(Permission::ManageGroupMembership, Resource::UserRecord(record))
+    };
     if !may {
         let (realm, group, user) = (&cx.realm.name, group.id.as_str(), record.user.id.as_str());
         tracing::warn!(

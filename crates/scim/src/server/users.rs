@@ -2,9 +2,14 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use http::Method;
 use keyraft_core::{
-    UserRecord, admin::groups::MembershipChange, identity::actor::Resource, realm::admin_roles::Permission,
+    UserRecord,
+    admin::{
+        groups::MembershipChange,
+        users::{Disabling, UserInput},
+    },
+    identity::actor::Resource,
+    realm::admin_roles::Permission,
     representation::input::List,
 };
 use keyraft_model::{
@@ -14,7 +19,10 @@ use keyraft_model::{
 };
 use serde_json::Value;
 
-use super::Context;
+use super::{
+    Context,
+    leaving::{self, Deactivation},
+};
 use crate::{
     error::Error,
     filter::conditions,
@@ -47,7 +55,7 @@ pub(super) async fn get(cx: &Context, id: &str) -> Result<Value, Error> {
 pub(super) async fn create(cx: &Context) -> Result<Value, Error> {
     let (realm, mapping) = (&*cx.realm, Mapping::of_users(&cx.realm));
     let changes = Changes::of_resource(&mapping, &cx.body, None)?;
-    let mut input = mapping.user_input(realm.profile(), &User::default(), &changes)?;
+    let mut input = input_of(cx, &mapping, &User::default(), &changes)?;
     let mut groups = Vec::new();
     for id in changes.memberships.named.keys() {
         let id = &joinable(cx, id)?.id;
@@ -67,10 +75,63 @@ pub(super) async fn create(cx: &Context) -> Result<Value, Error> {
 
 /// PUT and PATCH.
 pub(super) async fn update(cx: &Context, id: &str) -> Result<Value, Error> {
-    let (admin, mapping) = (cx.core.admin(), Mapping::of_users(&cx.realm));
-    let record = manageable(cx, id).await?;
-    let changes = cx.changes(&mapping, id)?;
-    let input = |stored: &User| mapping.user_input(cx.realm.profile(), stored, &changes);
+    let mapping = Mapping::of_users(&cx.realm);
+    let record = viewable(cx, id).await?;
+    let mut changes = match cx.changes(&mapping, id) {
+        Ok(changes) => changes,
+        Err(error) => return require_manageable(cx, &record).and(Err(error)),
+    };
+    let Err(mut refusal) = Box::pin(apply(cx, &mapping, &record, &changes)).await else {
+        let times = cx.core.admin().mark_user_modified(&cx.actor, &cx.realm, &record).await?;
+        let updated = cx.user(id).await?.ok_or_else(|| Error::not_found(id))?;
+        return Ok(render(cx, &mapping, &updated, times));
+    };
+    let is_manageable = require_manageable(cx, &record).is_ok();
+    if changes.active == Some(false) {
+        let outcome = leaving::deactivate(cx, &record).await?;
+        // The client cannot read an administrator's attributes, so leaving one out of a PUT is no change.
+        changes.is_whole = false;
+        if outcome == Deactivation::Done
+            && !is_manageable
+            && only_deactivates(cx, &mapping, &record, &changes)
+        {
+            return get(cx, id).await;
+        }
+        refusal = outcome.explain(cx, refusal);
+    }
+    if !is_manageable && !cx.actor.may_offboard(&cx.realm, &record.user) {
+        return Err(refusal);
+    }
+    let removals: Vec<_> = direct_groups(cx, &record)
+        .filter(|group| changes.memberships.ends(group.id.as_str()) && !cx.is_admin_group(group))
+        .map(|group| MembershipChange { record: &record, group, joins: false })
+        .collect();
+    Err(leaving::remove_despite(cx, &removals, refusal).await?)
+}
+
+fn input_of(
+    cx: &Context,
+    mapping: &Mapping,
+    stored: &User,
+    changes: &Changes<'_>,
+) -> Result<UserInput, Error> {
+    mapping.user_input(cx.realm.profile(), stored, changes, Disabling::by_scim(&cx.actor).by)
+}
+
+fn only_deactivates(cx: &Context, mapping: &Mapping, record: &UserRecord, changes: &Changes<'_>) -> bool {
+    input_of(cx, mapping, &record.user, changes).is_ok_and(|input| input.keeps_profile)
+        && membership_changes(cx, record, &changes.memberships).is_ok_and(|moves| moves.is_empty())
+}
+
+/// Applies a whole request in one transaction.
+async fn apply(
+    cx: &Context,
+    mapping: &Mapping,
+    record: &UserRecord,
+    changes: &Changes<'_>,
+) -> Result<(), Error> {
+    require_manageable(cx, record)?;
+    let input = |stored: &User| input_of(cx, mapping, stored, changes);
     // This trial keeps the error's `scimType`. In the transaction, only a concurrent change can make the edits fail.
     input(&record.user)?;
     let edit = |stored: &User| {
@@ -79,16 +140,22 @@ pub(super) async fn update(cx: &Context, id: &str) -> Result<Value, Error> {
             rule: error.to_string(),
         })
     };
-    let memberships = membership_changes(cx, &record, &changes.memberships)?;
-    admin.edit_user(&cx.actor, &cx.realm, &record, &edit, &memberships).await?;
-    let times = admin.mark_user_modified(&cx.actor, &cx.realm, &record).await?;
-    let updated = cx.user(id).await?.ok_or_else(|| Error::not_found(id))?;
-    Ok(render(cx, &mapping, &updated, times))
+    let memberships = membership_changes(cx, record, &changes.memberships)?;
+    Ok(cx.core.admin().edit_user(&cx.actor, &cx.realm, record, &edit, &memberships).await?)
 }
 
+/// Deletes a user, or deactivates one who cannot be deleted.
 pub(super) async fn delete(cx: &Context, id: &str) -> Result<(), Error> {
-    let record = manageable(cx, id).await?;
-    Ok(cx.core.admin().delete_user(&cx.actor, &cx.realm, &record.user).await?)
+    let record = viewable(cx, id).await?;
+    let deletion = async {
+        require_manageable(cx, &record)?;
+        Ok::<_, Error>(cx.core.admin().delete_user(&cx.actor, &cx.realm, &record.user).await?)
+    };
+    let Err(refusal) = deletion.await else { return Ok(()) };
+    Err(match cx.user(id).await? {
+        Some(kept) => leaving::deactivate(cx, &kept).await?.explain(cx, refusal),
+        None => refusal,
+    })
 }
 
 async fn viewable(cx: &Context, id: &str) -> Result<Arc<UserRecord>, Error> {
@@ -97,21 +164,9 @@ async fn viewable(cx: &Context, id: &str) -> Result<Arc<UserRecord>, Error> {
     Ok(record)
 }
 
-async fn manageable(cx: &Context, id: &str) -> Result<Arc<UserRecord>, Error> {
-    let record = viewable(cx, id).await?;
-    if cx.may(Permission::ManageUsers, Resource::UserRecord(&record)) && !cx.is_admin(&record) {
-        return Ok(record);
-    }
-    let mapping = Mapping::of_users(&cx.realm);
-    let deactivates = cx.changes(&mapping, id).is_ok_and(|changes| changes.active == Some(false));
-    if record.user.enabled && (deactivates || cx.method == Method::DELETE) {
-        tracing::warn!(
-            realm = cx.realm.name,
-            user = id,
-            "SCIM client may not offboard this user, who stays enabled"
-        );
-    }
-    Err(Error::forbidden())
+fn require_manageable(cx: &Context, record: &UserRecord) -> Result<(), Error> {
+    cx.require(Permission::ManageUsers, Resource::UserRecord(record))?;
+    if cx.is_admin(record) { Err(Error::forbidden()) } else { Ok(()) }
 }
 
 /// Finds a group that a request names in `groups`.
@@ -163,7 +218,8 @@ fn groups(cx: &Context, record: &UserRecord) -> Vec<JsonObject> {
 fn render(cx: &Context, mapping: &Mapping, record: &UserRecord, times: Times) -> Value {
     let (id, projection) = (record.user.id.as_str(), &cx.search.projection);
     if cx.is_admin(record) {
-        let mut name = Contents::default();
+        let active = cx.actor.may_offboard(&cx.realm, &record.user).then_some(record.user.enabled);
+        let mut name = Contents { active, ..Contents::default() };
         set(&mut name.values, USERNAME, [record.user.username.clone()]);
         return cx.with_meta(mapping.render(name, &Projection::default()), "User", id, Times::default());
     }
