@@ -98,7 +98,10 @@ async fn user_is_created_and_edited_by_the_user_profile() -> Result<()> {
         ("requiredActions", "CONFIGURE_TOTP"),
         ("enabled", ""),
     ];
-    assert!(console.submit(&page, &changes).await?.texts(".lede")[0].ends_with("is disabled."));
+    assert!(
+        console.submit(&page, &changes).await?.texts(".lede")[0]
+            .ends_with("is disabled. An administrator did this.")
+    );
     set_profile(&realm, attributes(&admin, &admin)).await?;
     let stored = keyraft.read(&api).await?;
     assert_eq!(

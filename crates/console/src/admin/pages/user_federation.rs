@@ -102,6 +102,7 @@ fn frame(cx: &Context, storage: &Component) -> Page {
             cx.link("Settings", &base),
             cx.link("Mappers", &format!("{base}/mappers")).count(mappers).only_if(is_ldap || mappers > 0),
             cx.link("Sync", &format!("{base}/sync")).only_if(is_ldap),
+            cx.link("Deleted users", super::users::removed::PATH).only_if(federation::is_store(storage)),
             cx.link("History", &format!("{base}/history")),
         ])
         .with_all(

@@ -16,8 +16,10 @@ mod invitation;
 pub(super) mod jobs;
 mod list;
 mod lockout;
+pub(super) mod offboarding;
 mod overview;
 mod profile;
+pub(super) mod removed;
 
 use keyraft_core::{
     UserRecord,
@@ -45,7 +47,9 @@ pub(super) fn routes() -> Vec<Route> {
         jobs::routes(),
         export::routes(),
         bulk::routes(),
+        removed::routes(),
         details::routes(),
+        offboarding::routes(),
         credentials::routes(),
         emails::routes(),
         lockout::routes(),
@@ -85,7 +89,9 @@ pub(super) async fn frame(cx: &Context, record: &UserRecord) -> Result<Page, Err
         .crumb(cx.link("Users", "users"))
         .action(link("Unlock", "unlock").button().post().only_if(lockout.is_some()))
         .action(link("Impersonate…", "impersonate").button().only_if(may_impersonate))
-        .action(link("Delete…", "delete").button().dialog().only_if(is_manageable));
+        .action(link("Disable…", "disable").button().dialog().only_if(is_manageable && user.enabled))
+        .action(link("Delete…", "delete").button().dialog().only_if(is_manageable))
+        .with_all(offboarding::notice(cx, user));
     Ok(page.tabs([
         cx.link("Overview", &base),
         link("Credentials", "credentials"),
@@ -109,7 +115,7 @@ fn lede(cx: &Context, record: &UserRecord, lockout: Option<Lockout>) -> String {
         .is_some_and(|held| held.iter().all(|credential| credential.kind != credential_type::PASSWORD))
         && federation::password_credential(&cx.realm, user).is_none();
     match (eligibility::check_user(&cx.realm, record), lockout) {
-        (Err(Ineligible::UserDisabled), _) => format!("{name} is disabled."),
+        (Err(Ineligible::UserDisabled), _) => format!("{name} is disabled.{}", offboarding::cause(user)),
         (Err(cause), _) => format!("{name} cannot sign in: {cause}."),
         (Ok(()), Some(lockout)) => format!("{name} is locked out {lockout}."),
         _ if user.service_account_client.is_some() => format!("{name} is a client's service account."),

@@ -62,7 +62,8 @@ fn row(cx: &Context, token: &ScimToken) -> Row {
     };
     let [used, expires] =
         [token.last_used_at, token.expires_at].map(|time| time.map_or_else(|| "Never".into(), Text::time));
-    Row::new(&token.name).cell(state).cell(reach(cx, token)).cell(used).cell(expires).action(
+    let option = token.may_deactivate_administrators.then(|| Text::meta("May deactivate administrators"));
+    Row::new(&token.name).cell(state).cell(reach(cx, token) + option).cell(used).cell(expires).action(
         cx.link("Revoke…", &format!("{LIST}/{}/revoke", path!("{}", token.id))).dialog().about(&token.name),
     )
 }
@@ -115,10 +116,13 @@ fn organization_field(cx: &Context, chosen: Option<&Organization>) -> Field {
 async fn create(cx: Context) -> Result<Reply, Error> {
     let organization = chosen(&cx)?;
     let has_choice = cx.realm.organizations_enabled() || organization.is_some();
+    let deactivates = Field::toggle("mayDeactivateAdministrators", "May deactivate administrators")
+        .hint("Never the last one. Otherwise an administrator who leaves is signed out, and stays enabled.");
     let form = Form::action("Create SCIM token")
         .field(Field::text("name", "Name").hint("Admin events show it beside each change.").required())
         .fields(has_choice.then(|| organization_field(&cx, organization)))
         .field(Field::duration("expiration", "Expires after").hint("Such as 365 days. Empty for never."))
+        .fields(cx.actor.has_every_permission().then_some(deactivates))
         .cancel(cx.link("Cancel", LIST));
     form.serve(
         &cx,

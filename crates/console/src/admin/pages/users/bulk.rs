@@ -15,6 +15,7 @@ use super::{
 use crate::admin::prelude::*;
 
 const PATHS_FIELD: &str = "groupPaths";
+const END_SESSIONS_FIELD: &str = "endSessions";
 
 /// The field in which the administrator repeats the number of users.
 const COUNT_FIELD: &str = "count";
@@ -50,7 +51,7 @@ impl Action {
             JobAction::Invite(_) => Self::Invite,
             JobAction::Unlock => Self::Unlock,
             JobAction::Enable => Self::Enable,
-            JobAction::Disable => Self::Disable,
+            JobAction::Disable { .. } => Self::Disable,
             JobAction::AddToGroup { .. } => Self::Join,
             JobAction::RequireAction { .. } => Self::Require,
             JobAction::SignOut => Self::SignOut,
@@ -132,7 +133,7 @@ impl Action {
             Self::Invite => JobAction::Invite(invitation::of(body)),
             Self::Unlock => JobAction::Unlock,
             Self::Enable => JobAction::Enable,
-            Self::Disable => JobAction::Disable,
+            Self::Disable => JobAction::Disable { end_sessions: body[END_SESSIONS_FIELD] == true },
             Self::Join => JobAction::AddToGroup { groups: group_ids(cx, body)? },
             Self::Require => {
                 JobAction::RequireAction { actions: strings(&body[ACTIONS_FIELD]).map(Into::into).collect() }
@@ -226,6 +227,13 @@ async fn confirm(cx: Context, action: Action) -> Result<Reply, Error> {
         .with(selection.table(&cx).await?)
         .with_all((action == Action::Join && !by_filter).then(|| groups::search(&cx)));
     let form = if action == Action::Delete { Form::destructive(phrase) } else { Form::action(phrase) };
+    let form = if action == Action::Disable {
+        let hint = "Otherwise offline sessions stay, and work again when the user is enabled.";
+        form.initial(json!({END_SESSIONS_FIELD: true}))
+            .field(Field::toggle(END_SESSIONS_FIELD, "End all sessions").hint(hint))
+    } else {
+        form
+    };
     let form = form
         .fields(action.field(&cx))
         .consequence(action.consequence())

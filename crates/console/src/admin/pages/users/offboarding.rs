@@ -1,0 +1,99 @@
+//! Disables a user, and shows the administrators whom a SCIM client could not deactivate.
+
+use keyraft_core::admin::{
+    user_jobs::JobAction,
+    users::{Disabling, UserPatch},
+};
+use keyraft_model::{JsonObject, User, user::Blocker, user_attribute::OFFBOARDING_REFUSED};
+
+use super::{is_caller, jobs, question, user_path};
+use crate::admin::{pages::home::Finding, prelude::*};
+
+/// The most leavers that the home page names.
+const MAX_NAMED: i64 = 10;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::action("users/{user-id}/disable", Permission::ManageUsers, disable).fresh().api([jobs::START]),
+        Route::action("users/{user-id}/keep", Permission::ManageUsers, keep).api(["PATCH users/{user-id}"]),
+    ]
+}
+
+/// A sentence that follows "… is disabled.", with its leading space; empty if the cause is unknown.
+pub(super) fn cause(user: &User) -> &'static str {
+    match user.blocker() {
+        Some(Blocker::Administrator) => " An administrator did this.",
+        Some(Blocker::Workflow) => " A workflow did this.",
+        Some(Blocker::Scim) => " A SCIM client did this.",
+        Some(Blocker::OrganizationScim) => " Their organization's SCIM client did this.",
+        None if user.is_locked_out_permanently() => " Brute force detection did this.",
+        None => "",
+    }
+}
+
+/// The warning on the pages of an administrator who has left.
+pub(super) fn notice(cx: &Context, user: &User) -> Option<Notice> {
+    (user.enabled && user.attribute(OFFBOARDING_REFUSED).is_some()).then(|| {
+        let keep = cx.link("keep the account", &format!("{}/keep", user_path(user)));
+        Notice::warning(
+            Text::from("A SCIM client could not deactivate this administrator. Disable them, or ")
+                + keep
+                + ".",
+        )
+    })
+}
+
+/// The administrators who have left and are still enabled.
+pub(in crate::admin::pages) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
+    if !cx.actor.has(Permission::ViewUsers) {
+        return Ok(Vec::new());
+    }
+    let leavers = cx.core.admin().list_refused_offboardings(&cx.actor, &cx.realm, MAX_NAMED).await?;
+    let finding = |user: &User| {
+        Finding::new(
+            format!("A SCIM client could not deactivate the administrator {}.", user.username),
+            "Their sessions were ended, but they can sign in again until you disable them.",
+            "Open the user",
+            &user_path(user),
+        )
+    };
+    Ok(leavers.iter().map(finding).collect())
+}
+
+async fn disable(cx: Context) -> Result<Reply, Error> {
+    let record = cx.user().await?;
+    let user = &record.user;
+    let job = json!({"action": JobAction::Disable { end_sessions: true }, "userIds": [user.id]});
+    let mut form = Form::destructive("Disable and end all sessions")
+        .consequence("The user cannot sign in until an administrator enables them.")
+        .consequence("Their online and offline sessions end for good, and their applications are notified.")
+        .api_calls(|_| vec![jobs::start_call(&job)])
+        .cancel(cx.link("Cancel", &user_path(user)));
+    if is_caller(&cx, user) {
+        form = form.consequence(Text::strong("This is your own account. You lose access to this console."));
+    }
+    form.serve(&cx, question(&cx, user, "Disable", format!("Disable {}?", user.username)), async |_| {
+        cx.core
+            .admin()
+            .disable_user(&cx.actor, &cx.realm, &record, Disabling::by_administrator(true))
+            .await?;
+        Ok(cx.done(&user_path(user), format!("{} is disabled and signed out.", user.username)))
+    })
+    .await
+}
+
+async fn keep(cx: Context) -> Result<Reply, Error> {
+    let record = cx.user().await?;
+    let user = &record.user;
+    let patch =
+        UserPatch(JsonObject::from_iter([("attributes".to_owned(), json!({OFFBOARDING_REFUSED: [""]}))]));
+    let form = Form::action("Keep the account")
+        .consequence("The warning goes away until a SCIM client tries to deactivate the user again.")
+        .api_calls(|_| vec![ApiCall::new("PATCH", user_path(user)).json(&json!(patch.0))])
+        .cancel(cx.link("Cancel", &user_path(user)));
+    form.serve(&cx, question(&cx, user, "Keep", format!("Keep {} enabled?", user.username)), async |_| {
+        cx.core.admin().patch_user(&cx.actor, &cx.realm, &record, &patch).await?;
+        Ok(cx.done(&user_path(user), "The warning is removed."))
+    })
+    .await
+}
