@@ -70,9 +70,10 @@ async fn members_reset_the_passwords_of_users_but_not_of_administrators_or_membe
     let group = first(&realm, "/groups", "search=help-desk").await?;
     keyraft.admin(Method::PUT, &realm.path(&format!("/users/{}{group}", bob.id)), None).await?;
     delete(&realm, &format!("/users/{}{group}", dana.id)).await?;
-    assert!(root.open("home").await?.text().contains("can reset the password of bob"));
+    assert_eq!(reset(&mut member, &bob).await?, 403, "a member who joined through the group");
     root.submit(PAGE, &[]).await?;
-    assert!(!root.open("home").await?.text().contains("can reset the password"));
+    assert_eq!(reset(&mut member, &dana).await?, 200);
+    delete(&realm, &first(&realm, &policies(&realm).await?, "name=help-desk-protection").await?).await?;
     assert_eq!((reset(&mut member, &bob).await?, reset(&mut member, &dana).await?), (403, 200));
 
     keyraft.admin(Method::PUT, &realm.path(&group.replace("/groups", "/default-groups")), None).await?;

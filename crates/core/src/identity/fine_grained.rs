@@ -7,6 +7,7 @@
 mod check;
 mod editors;
 mod exchange;
+pub mod help_desk;
 mod lifecycle;
 pub mod schema;
 mod switches;

@@ -10,7 +10,7 @@ use keyraft_authz::PolicySet;
 use keyraft_model::{GroupId, RoleId, authorization::Policy};
 
 use super::{
-    Check, ClientAction, Grants, Listing, OrganizationAction, RoleAction, Visible, is_admin_role,
+    Check, ClientAction, Grants, Listing, OrganizationAction, RoleAction, Visible, help_desk, is_admin_role,
     permission_for_container, roles_suffice,
     schema::{EntityType, MEMBER_SCOPES},
 };
@@ -30,6 +30,8 @@ pub(super) enum Reach {
     AllGroups,
     /// It is for all entities of the type.
     All,
+    /// It is the help desk's, and the user is a member.
+    HelpDesk,
 }
 
 /// An entity, or with `id` of `None` all entities of a type.
@@ -81,6 +83,7 @@ pub(super) fn covering<'a>(
         }
         if !groups.is_empty() {
             add(Reach::AllGroups, permissions(set, EntityType::Groups, EntityType::Groups.name()));
+            add(Reach::HelpDesk, Vec::from_iter(help_desk::permission_of(set, realm, target.groups)));
         }
         add(Reach::All, on_all);
     } else {
@@ -113,7 +116,7 @@ impl<'a> Votes<'a> {
         votes.any(|(_, permission, _)| {
             let has = |scope: &str| self.has_scope(permission, scope);
             match (reach, is_granted) {
-                (Reach::Entity, _) | (Reach::All, true) => has(scope),
+                (Reach::Entity | Reach::HelpDesk, _) | (Reach::All, true) => has(scope),
                 // In Keycloak this denies every scope, not only its own.
                 (Reach::All, false) => true,
                 // In Keycloak, a denial of `view` or `manage` on a group also applies to its members.
@@ -126,7 +129,9 @@ impl<'a> Votes<'a> {
     /// Whether the permissions grant a scope.
     pub(super) fn grant(&self, scope: &str) -> bool {
         let (grants, denies) = (|reach| self.any(reach, true, scope), |reach| self.any(reach, false, scope));
-        if denies(Reach::Entity) || denies(Reach::Group) {
+        // Prevents account takeover among the members of a help desk.
+        let resets_member = scope == "reset-password" && grants(Reach::HelpDesk);
+        if denies(Reach::Entity) || denies(Reach::Group) || resets_member {
             return false;
         }
         let is_specific = grants(Reach::Entity) || grants(Reach::Group) && !denies(Reach::All);

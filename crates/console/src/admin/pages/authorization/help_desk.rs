@@ -21,21 +21,16 @@ pub(super) fn route() -> Route {
     Route::action(PATH, AUTHOR, show).fresh()
 }
 
-/// Reports a help desk that users join by another way than the set-up.
+/// Reports a help desk that every new user joins.
 pub(in crate::admin::pages) async fn finding(cx: &Context) -> Result<Option<Finding>, Error> {
     if !cx.has(AUTHOR) || !cx.core.admin_permissions_enabled(&cx.realm) {
         return Ok(None);
     }
     let desk = HelpDesk::read(cx, &cx.realm).await?;
     let Some(group) = desk.established_group(&cx.realm) else { return Ok(None) };
-    if parts::is_default(&cx.realm, group) {
+    Ok(parts::is_default(&cx.realm, group).then(|| {
         let (problem, hint) = ("Every new user joins the help desk.", "Remove it from the default groups.");
-        return Ok(Some(Finding::new(problem, hint, "Open default groups", "groups/defaults")));
-    }
-    let members = parts::members(cx, group).await?;
-    Ok(members.iter().find(|user| !desk.protects(user)).map(|user| {
-        let problem = format!("Other members of the help desk can reset the password of {}.", user.username);
-        Finding::new(problem, "Update the help desk to prevent it.", "Open the help desk", PATH)
+        Finding::new(problem, hint, "Open default groups", "groups/defaults")
     }))
 }
 
@@ -50,7 +45,7 @@ async fn show(cx: Context) -> Result<Reply, Error> {
         .detail("They cannot unlock users: that needs the scope manage, which also changes and deletes them.")
         .with_all(desk.conflict(&cx).map(Notice::warning));
     let form = if let Some(group) = desk.established_group(&cx.realm) {
-        page = page.with(status(&cx, &desk, group).await?);
+        page = page.with(status(&cx, group).await?);
         Form::action("Update help desk").field(members_field("New members"))
     } else {
         first_form(&cx)
@@ -92,16 +87,10 @@ fn first_form<'a>(cx: &Context) -> Form<'a> {
     )
 }
 
-async fn status(cx: &Context, desk: &HelpDesk, group: &Group) -> Result<Section, Error> {
+async fn status(cx: &Context, group: &Group) -> Result<Section, Error> {
     let (members, pager) = Paging::of(cx).slice(cx, parts::members(cx, group).await?);
-    let rows = members.iter().map(|user| {
-        Row::new(cx.link(&user.username, &path!("users/{}", user.id))).cell(if desk.protects(user) {
-            Text::state(State::On, "Protected from other members")
-        } else {
-            Text::state(State::Care, "Not protected") + Text::meta("Update the help desk to protect it.")
-        })
-    });
-    let table = Table::new("Members", [Column::new("Member"), Column::new("Password")]).rows(rows);
+    let rows = members.iter().map(|user| Row::new(cx.link(&user.username, &path!("users/{}", user.id))));
+    let table = Table::new("Members", [Column::new("Member")]).rows(rows);
     let facts = Facts::new()
         .with(
             "They sign in at",

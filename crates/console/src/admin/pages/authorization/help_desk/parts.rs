@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_authz::PolicySet;
+pub(super) use keyraft_core::identity::fine_grained::help_desk::ACCESS;
 use keyraft_core::{
     ClientView, RealmView,
     identity::fine_grained::schema::{self, EntityType},
@@ -16,11 +17,9 @@ use crate::admin::prelude::*;
 
 /// The policy that grants the group's members.
 pub(super) const MEMBERS: &str = "help-desk-members";
-/// The permission to view all users and reset their passwords.
-pub(super) const ACCESS: &str = "help-desk-access";
 /// The policy that never grants, because it ended at [`LONG_AGO`].
 pub(super) const NOBODY: &str = "help-desk-nobody";
-/// The permission that denies `reset-password` on the members. It names each, because groups have no such scope.
+/// The permission that denies `reset-password` on each member, for Keycloak and older nodes, which do not go by membership.
 pub(super) const PROTECTION: &str = "help-desk-protection";
 
 pub(super) const LONG_AGO: &str = "2000-01-01 00:00:00";
@@ -63,19 +62,6 @@ impl HelpDesk {
     /// Whether [`NOBODY`] exists and never grants.
     pub(super) fn has_denial(&self) -> bool {
         matches!(self.positive_rule(NOBODY), Some(Rule::Time(time)) if time.not_on_or_after.as_deref() == Some(LONG_AGO))
-    }
-
-    /// Whether members are denied to reset this user's password.
-    pub(super) fn protects(&self, user: &User) -> bool {
-        let (Some(permission), Some(resource)) =
-            (self.set.policy_by_name(PROTECTION), self.set.resource_by_name(None, user.id.as_str()))
-        else {
-            return false;
-        };
-        permission.resources.contains(&resource.id)
-            && self.scopes(permission).any(|scope| scope == "reset-password")
-            && self.applies(PROTECTION, NOBODY)
-            && self.has_denial()
     }
 
     /// Whether a permission applies a policy.
