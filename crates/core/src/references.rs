@@ -7,7 +7,9 @@
 mod follow;
 mod names;
 mod policies;
+mod restricting;
 mod sites;
+mod user_stores;
 
 use std::{collections::HashSet, fmt};
 
@@ -18,9 +20,12 @@ use keyraft_model::{
 };
 use keyraft_store::clients;
 
-pub(crate) use self::follow::Rename;
 pub use self::names::Names;
-use self::sites::{Document, Visit};
+pub(crate) use self::{follow::Rename, restricting::Restricting};
+use self::{
+    sites::{Document, Visit},
+    user_stores::StoreKind,
+};
 use crate::{
     Core, Error, RealmView,
     auth::client_access::AccessList,
@@ -44,6 +49,8 @@ enum Kind {
     GroupName,
     /// A path within the organization of the mapper's provider.
     OrganizationGroup,
+    /// A name in the settings of a user store.
+    InStore(StoreKind),
     Client,
     ClientScope,
     Flow,
@@ -58,6 +65,8 @@ impl From<Target> for Kind {
             Target::Role => Self::Role,
             Target::Group => Self::Group,
             Target::GroupName => Self::GroupName,
+            Target::StoreRole => Self::InStore(StoreKind::Role),
+            Target::StoreGroup => Self::InStore(StoreKind::Group),
             Target::Client => Self::Client,
             Target::ClientScope => Self::ClientScope,
             Target::Flow => Self::Flow,
@@ -72,6 +81,8 @@ impl From<Target> for Kind {
 pub enum Owner {
     /// The realm's requirement of a second factor.
     SecondFactor,
+    /// The realm's login settings.
+    LoginSettings,
     /// One of the realm's flow bindings.
     FlowBinding,
     /// The realm's user profile.
@@ -113,6 +124,7 @@ impl fmt::Display for Owner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::SecondFactor => f.write_str("the realm's second factor requirement"),
+            Self::LoginSettings => f.write_str("the realm's login settings"),
             Self::FlowBinding => f.write_str("a flow binding of the realm"),
             Self::UserProfile => f.write_str("the user profile"),
             Self::FlowStep(_, alias) => write!(f, "the flow step configuration '{alias}'"),
@@ -157,6 +169,15 @@ pub(crate) fn sign_in_attributes(realm: &RealmView) -> Vec<String> {
     names
 }
 
+/// Visits every document of a realm other than its clients.
+fn visit_realm(realm: &RealmView, visit: &mut Visit<'_>) {
+    visit_all([&*realm.settings], visit);
+    visit_flow_steps(realm, visit);
+    visit_all(&realm.components, visit);
+    visit_all(&realm.required_actions, visit);
+    visit_all(realm.scopes.values(), visit);
+}
+
 fn visit_flow_steps(realm: &RealmView, visit: &mut Visit<'_>) {
     let used: Vec<_> = realm
         .flows
@@ -189,10 +210,10 @@ impl Core {
         Ok(!self.referrers(realm, names, &|site| site.effect == Effect::Restricts).await?.is_empty())
     }
 
-    /// Returns the ids of the entities without which an authorization policy would grant more.
-    pub(crate) async fn restricting_ids(&self, realm: &RealmView) -> Result<HashSet<String>, Error> {
-        let servers = self.resource_servers(realm).await?;
-        Ok(servers.iter().flat_map(|(_, set)| policies::restricting_ids(set)).map(str::to_owned).collect())
+    /// Returns the entities that decide whether a rule applies.
+    pub(crate) async fn restricting(&self, realm: &RealmView) -> Result<Restricting, Error> {
+        let sets: Vec<_> = self.resource_servers(realm).await?.into_iter().map(|(_, set)| set).collect();
+        Restricting::of(&self.store, realm, &sets).await
     }
 
     /// Refuses the deletion of an entity that decides whether a rule applies. The rules of `deleted_clients` go with it.
@@ -269,15 +290,11 @@ impl Core {
         let servers = if names.ids.is_empty() { Vec::new() } else { self.resource_servers(realm).await? };
         let mut owners = Vec::new();
         let visit: &mut Visit<'_> = &mut |site, name| {
-            if names.find(site, name).is_some() && counts(site) && !owners.contains(site.owner) {
+            if names.include(site, name) && counts(site) && !owners.contains(site.owner) {
                 owners.push(site.owner.clone());
             }
         };
-        visit_all([&*realm.settings], visit);
-        visit_flow_steps(realm, visit);
-        visit_all(&realm.components, visit);
-        visit_all(&realm.required_actions, visit);
-        visit_all(realm.scopes.values(), visit);
+        visit_realm(realm, visit);
         visit_all(&clients, visit);
         for (server, set) in &servers {
             for (policy, effect) in policies::naming(set, &names.ids) {

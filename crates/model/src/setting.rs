@@ -28,6 +28,28 @@ pub use self::{
 };
 use crate::{HookKind, names::named_enum};
 
+/// The settings of every module that declares some. A test fails if one is missing.
+pub const DECLARED: &[&[Setting]] = &[
+    action_config::ALL,
+    broker_config::ALL,
+    broker_mapper_config::ALL,
+    directory_config::ALL,
+    extension_config::ALL,
+    flow_config::ALL,
+    key_config::ALL,
+    ldap_mapper_config::ALL,
+    mapper_config::ALL,
+    registration_config::ALL,
+    smtp_config::ALL,
+    user_store_config::ALL,
+    validator_config::ALL,
+    x509_config::ALL,
+    crate::client_attribute::ALL,
+    crate::realm_attribute::ALL,
+    crate::saml_attribute::ALL,
+    crate::scope_attribute::ALL,
+];
+
 named_enum! {
     /// The `type` of Keycloak's `ConfigPropertyRepresentation`, which selects the control in a form.
     Kind {
@@ -83,6 +105,10 @@ pub enum Target {
     Group,
     /// A group, by its name without its ancestors.
     GroupName,
+    /// A role as a user store names it: without its client.
+    StoreRole,
+    /// A group as a user store names it: without its ancestors, and in any letter case.
+    StoreGroup,
     /// A client, by its `client_id`.
     Client,
     /// A client scope, by its name.

@@ -117,7 +117,7 @@ impl Picker {
             Target::Hook(HookKind::Login) => Some(Self::LoginHook),
             Target::Hook(HookKind::UserStore) => Some(Self::UserStoreHook),
             Target::Hook(HookKind::Sms) => Some(Self::SmsHook),
-            Target::Attribute => None,
+            Target::Attribute | Target::StoreRole | Target::StoreGroup => None,
         }
     }
 

@@ -12,7 +12,7 @@ use futures::{FutureExt as _, future::BoxFuture};
 use keyraft_authz::{Changes, Edit, EditError, PolicySet};
 use keyraft_model::{ClientUuid, EntityKind, RealmId};
 use keyraft_store::{
-    Error as StoreError, clients,
+    Error as StoreError, Tx, clients,
     resource_servers::{self as rows, Update, cleanups},
 };
 use tokio::time::{Instant, sleep, timeout_at};
@@ -26,6 +26,15 @@ use crate::{
 
 /// The time for which a change waits for its turn among those of this node and of others.
 const MAX_WAIT: Duration = Duration::from_secs(30);
+
+/// Reads every resource server of a realm, for a caller that holds a transaction and so cannot wait for the cache.
+pub(crate) async fn read_all(tx: &Tx, realm: &RealmId) -> Result<Vec<Arc<PolicySet>>, Error> {
+    let mut all = Vec::new();
+    for head in rows::list(tx, realm).await? {
+        all.extend(Revision::read(tx, realm, &head.server.id, None).await?.map(|found| found.value.set));
+    }
+    Ok(all)
+}
 
 impl From<EditError> for Error {
     fn from(error: EditError) -> Self {

@@ -6,7 +6,7 @@
 mod account;
 mod client;
 mod copy;
-mod memberships;
+pub(crate) mod memberships;
 mod rest;
 
 use futures::future::BoxFuture;
@@ -22,7 +22,7 @@ use self::client::Client;
 pub(super) use self::client::StoreFailure;
 use crate::{
     Core, Error, RealmView,
-    auth::passwords,
+    auth::{passwords, removal::was_removed},
     realm::{endpoints::check_url, federation, policies::password::PasswordPolicy, required_actions::Action},
     representation::merge::invalid,
 };
@@ -40,7 +40,7 @@ pub(crate) fn check(store: &Component) -> Result<(), Error> {
     } else if federation::setting(store, config::HOOK.key).is_none() {
         return Err(invalid(config::HOOK.key, "a hook is required"));
     }
-    for key in [config::ROLE_MAP.key, config::GROUP_MAP.key] {
+    for key in config::MAPS {
         if let Some(line) = memberships::lines(store, key).find(|line| !line.contains(':')) {
             return Err(invalid(key, format!("the mapping {line:?} must have the form old:new")));
         }
@@ -106,6 +106,8 @@ impl Core {
     }
 
     /// Prevents name squatting: refuses a new username or email address that another account of a store has.
+    ///
+    /// The names of a deleted user are free, because their account cannot move here again.
     pub(super) fn require_free_in_stores<'a>(
         &'a self,
         realm: &'a RealmView,
@@ -134,7 +136,9 @@ impl Core {
                 }
                 for store in &stores {
                     let found = Client::new(self, realm, store).find(&name, true).await?;
-                    if found.is_some_and(|account| account.username() != before.username) {
+                    if let Some(account) = found.filter(|account| account.username() != before.username)
+                        && !was_removed(&self.store, &realm.id, &account.names()).await?
+                    {
                         return Err(Error::Conflict { what, name });
                     }
                 }

@@ -3,7 +3,7 @@
 use keyraft_model::{EntityKind, Group, RealmId};
 use keyraft_store::{Tx, client_scopes, clients, components, flows, groups, realms, roles};
 
-use super::{Effect, Kind, Names, Owner, Site, sites::Document};
+use super::{Effect, Kind, Names, Owner, Site, names::role_readings, sites::Document};
 use crate::{
     Error, RealmView,
     auth::client_access::AccessList,
@@ -31,39 +31,41 @@ impl Rename<'_> {
     pub(crate) async fn follow(&self, tx: &Tx, realm: &RealmView) -> Result<(), Error> {
         let may_take_any = self.may_grant
             && self.actor.has(Permission::ManageRealm)
-            && self.actor.has(Permission::ManageClients);
+            && self.actor.has(Permission::ManageClients)
+            && self.actor.has(Permission::ViewUsers);
         if self.from == self.to || (self.from.all.is_empty() && may_take_any) {
             return Ok(());
         }
+        Box::pin(self.follow_in_stores(tx, realm)).await?;
         let (of, written) = (&realm.id, &mut Vec::new());
         let found = realms::find(tx, of).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
-        if let Some(changed) = self.rewritten(&found.value, written)? {
+        if let Some(changed) = self.rewritten(realm, &found.value, written)? {
             realms::update(tx, &changed, found.ver).await?;
         }
         for found in flows::list_configs(tx, of).await? {
-            if let Some(changed) = self.rewritten(&found.value, written)? {
+            if let Some(changed) = self.rewritten(realm, &found.value, written)? {
                 flows::update_config(tx, of, &changed, found.ver).await?;
             }
         }
         for found in components::list(tx, of).await? {
-            if let Some(changed) = self.rewritten(&found.value, written)? {
+            if let Some(changed) = self.rewritten(realm, &found.value, written)? {
                 components::update(tx, of, &changed, found.ver).await?;
             }
         }
         for found in client_scopes::list(tx, of).await? {
-            if let Some(changed) = self.rewritten(&found.value, written)? {
+            if let Some(changed) = self.rewritten(realm, &found.value, written)? {
                 client_scopes::update(tx, of, &changed, found.ver).await?;
             }
         }
         let mut affected = std::collections::BTreeSet::new();
         for marker in [self.from.marker_in_clients(), self.to.marker_in_clients()].into_iter().flatten() {
             for client in clients::containing(tx, of, &marker).await? {
-                affected.extend(self.rewritten(&client, written)?.map(|changed| changed.id));
+                affected.extend(self.rewritten(realm, &client, written)?.map(|changed| changed.id));
             }
         }
         for id in affected {
             if let Some(found) = clients::find(tx, of, &id).await?
-                && let Some(changed) = self.rewritten(&found.value, written)?
+                && let Some(changed) = self.rewritten(realm, &found.value, written)?
             {
                 clients::update(tx, of, &changed, found.ver).await?;
             }
@@ -99,11 +101,7 @@ impl Rename<'_> {
                     .any(|group| !is_own(group.id.as_str()) && organization(group) == own))
             }
             Kind::Role | Kind::WorkflowRole | Kind::Listed(AccessList::ClientRoles) => {
-                let mut readings = Vec::from_iter((!matches!(kind, Kind::Listed(_))).then_some((None, name)));
-                for (at, _) in name.match_indices(if kind == Kind::WorkflowRole { '/' } else { '.' }) {
-                    let client = clients::find_by_client_id(tx, of, &name[..at]).await?;
-                    readings.extend(client.map(|found| (Some(found.value.id), &name[at + 1..])));
-                }
+                let readings = role_readings(tx, of, kind, name).await?;
                 let mut all = roles::list(tx, of).await?.into_iter().map(|found| found.value);
                 Ok(all.any(|role| {
                     !is_own(role.id.as_str())
@@ -117,6 +115,7 @@ impl Rename<'_> {
     /// Returns a document with the new names, or `None` if it stays as it is. Adds the names that must be unambiguous.
     fn rewritten<D: Document>(
         &self,
+        realm: &RealmView,
         stored: &D,
         written: &mut Vec<(Kind, String)>,
     ) -> Result<Option<D>, Error> {
@@ -124,7 +123,7 @@ impl Rename<'_> {
         changed.visit(&mut |site, name| {
             let before = name.clone();
             if result.is_ok() {
-                result = self.rewrite(site, name);
+                result = self.rewrite(realm, site, name);
             }
             if *name != before && !written.contains(&(site.kind, name.clone())) {
                 written.push((site.kind, name.clone()));
@@ -135,10 +134,10 @@ impl Rename<'_> {
         result.map(|()| (changed != *stored).then_some(changed))
     }
 
-    fn rewrite(&self, site: Site<'_>, reference: &mut String) -> Result<(), Error> {
+    fn rewrite(&self, realm: &RealmView, site: Site<'_>, reference: &mut String) -> Result<(), Error> {
         let Some((at, rest)) = self.from.find(site, reference) else {
             return if self.to.find(site, reference).is_some() {
-                self.require_may_take(site)
+                self.require_may_take(realm, site)
             } else {
                 Ok(())
             };
@@ -157,12 +156,16 @@ impl Rename<'_> {
     }
 
     /// Prevents privilege escalation: taking a referenced name has the same effect as editing the reference.
-    fn require_may_take(&self, site: Site<'_>) -> Result<(), Error> {
+    fn require_may_take(&self, realm: &RealmView, site: Site<'_>) -> Result<(), Error> {
         let (may_take, reason) = match (site.effect, site.owner) {
             (Effect::Describes, _) => return Ok(()),
             (Effect::Grants, _) => (
                 self.may_grant,
                 "a mapper or workflow gives users what has this name, and it carries permissions that the caller lacks",
+            ),
+            (Effect::Admits, Owner::Client(id, _)) if realm.provisioning_of(id).is_some() => (
+                self.actor.has(Permission::ManageClients) && self.actor.has(Permission::ViewUsers),
+                "an application receives the users who have this name, so taking it needs manage-clients and view-users",
             ),
             (Effect::Admits | Effect::Restricts, Owner::Client(..)) => (
                 self.actor.has(Permission::ManageClients),

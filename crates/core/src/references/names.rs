@@ -1,9 +1,12 @@
 //! The names by which documents refer to an entity.
 
-use keyraft_model::{EntityKind, Group, ListKey, Role};
+use keyraft_model::{ClientUuid, EntityKind, Group, ListKey, RealmId, Role};
 use keyraft_store::{Source, clients, groups};
 
-use super::{Kind, Owner, Site};
+use super::{
+    Kind, Owner, Site,
+    user_stores::{StoreKind, StoreName},
+};
 use crate::{
     Error, RealmView,
     auth::client_access::{AccessList, client_role_name, group_path},
@@ -15,6 +18,8 @@ use crate::{
 pub struct Names {
     /// `None` is a name that this kind of reference cannot express.
     pub(super) all: Vec<(Kind, Option<String>)>,
+    /// The names in user stores, which several entities can share.
+    pub(super) in_stores: Vec<StoreName>,
     /// For an organization's group, the aliases of the providers whose mappers can name it.
     providers: Vec<String>,
     /// The ids of the entity and of what is deleted with it.
@@ -30,6 +35,17 @@ impl Names {
     #[must_use]
     pub fn with_ids(self, ids: impl IntoIterator<Item = impl ToString>) -> Self {
         Self { ids: ids.into_iter().map(|id| id.to_string()).collect(), ..self }
+    }
+
+    /// Adds the ids of roles, and their names in user stores.
+    fn with_roles(self, roles: &[&Role]) -> Self {
+        let in_store = |role: &&Role| StoreName {
+            kind: StoreKind::Role,
+            id: role.id.to_string(),
+            name: role.name.clone(),
+        };
+        Self { in_stores: roles.iter().map(in_store).collect(), ..self }
+            .with_ids(roles.iter().map(|role| &role.id))
     }
 
     /// Returns the name of a client scope.
@@ -49,10 +65,9 @@ impl Names {
 
     /// Returns the names of a client and its roles.
     pub fn of_client(realm: &RealmView, client: &keyraft_model::Client) -> Self {
-        let roles =
-            realm.roles.of(Some(&client.id)).flat_map(|role| role_names(Some(&client.client_id), role));
-        Self::of(roles.chain([(Kind::Client, client.client_id.clone())]))
-            .with_ids(realm.roles.of(Some(&client.id)).map(|role| &role.id))
+        let roles: Vec<_> = realm.roles.of(Some(&client.id)).collect();
+        let of_roles = roles.iter().flat_map(|role| role_names(Some(&client.client_id), role));
+        Self::of(of_roles.chain([(Kind::Client, client.client_id.clone())])).with_roles(&roles)
     }
 
     /// Returns the names of a role.
@@ -60,9 +75,9 @@ impl Names {
     /// # Errors
     /// [`Error::NotFound`] if its client was deleted; [`Error::Unavailable`].
     pub async fn of_role(on: &impl Source, realm: &RealmView, role: &Role) -> Result<Self, Error> {
-        let Some(id) = &role.client else { return Ok(Self::of(role_names(None, role)).with_ids([&role.id])) };
+        let Some(id) = &role.client else { return Ok(Self::of(role_names(None, role)).with_roles(&[role])) };
         let owner = clients::find(on, &realm.id, id).await?.ok_or(Error::NotFound(EntityKind::Client))?;
-        Ok(Self::of(role_names(Some(&owner.value.client_id), role)).with_ids([&role.id]))
+        Ok(Self::of(role_names(Some(&owner.value.client_id), role)).with_roles(&[role]))
     }
 
     /// Returns the names of a group, with its ancestors as they are stored now. Its paths cover its subgroups.
@@ -94,7 +109,17 @@ impl Names {
             (Kind::Listed(AccessList::Groups), group_path(&line.iter().collect::<Vec<_>>())),
             (Kind::GroupName, Some(group.name.clone())),
         ];
-        Ok(Self { all, ..Self::default() }.with_ids(subtree))
+        let in_stores =
+            vec![StoreName { kind: StoreKind::Group, id: group.id.to_string(), name: group.name.clone() }];
+        Ok(Self { all, in_stores, ..Self::default() }.with_ids(subtree))
+    }
+
+    /// Whether a reference uses one of the names.
+    pub(super) fn include(&self, site: Site<'_>, reference: &str) -> bool {
+        match site.kind {
+            Kind::InStore(kind) => self.in_stores.iter().any(|own| own.kind == kind && own.is(reference)),
+            _ => self.find(site, reference).is_some(),
+        }
     }
 
     /// Returns the position of the name that a reference uses, and the rest of its path below a group.
@@ -124,6 +149,27 @@ impl Names {
         let json = serde_json::Value::from(names.min_by_key(|name| name.len())?).to_string();
         Some(json[1..json.len() - 1].to_owned())
     }
+}
+
+/// Returns each client and role name that a reference can mean, since both may contain the separator. `None` is the realm.
+pub(super) async fn role_readings<'a>(
+    on: &impl Source,
+    realm: &RealmId,
+    kind: Kind,
+    name: &'a str,
+) -> Result<Vec<(Option<ClientUuid>, &'a str)>, Error> {
+    let (mut readings, separator) = match kind {
+        Kind::Role => (vec![(None, name)], '.'),
+        Kind::WorkflowRole => (vec![(None, name)], '/'),
+        Kind::Listed(AccessList::ClientRoles) => (Vec::new(), '.'),
+        Kind::Listed(AccessList::RealmRoles) => return Ok(vec![(None, name)]),
+        _ => return Ok(Vec::new()),
+    };
+    for (at, _) in name.match_indices(separator) {
+        let client = clients::find_by_client_id(on, realm, &name[..at]).await?;
+        readings.extend(client.map(|found| (Some(found.value.id), &name[at + 1..])));
+    }
+    Ok(readings)
 }
 
 fn role_names(client_id: Option<&str>, role: &Role) -> [(Kind, String); 3] {

@@ -2,9 +2,12 @@
 
 use keyraft_model::{
     Attributes, AuthenticatorConfig, Client, ClientScope, Component, JsonObject, ProtocolMapper,
-    ProviderDescriptor, Realm, RequiredAction, Setting,
+    ProviderDescriptor, Realm, RequiredAction, Setting, client_attribute,
     component::USER_PROFILE_PROVIDER,
-    setting::{action_config, broker_mapper_config, flow_config, mapper_config, user_store_config},
+    realm_attribute,
+    setting::{
+        action_config, broker_mapper_config, extension_config, flow_config, mapper_config, user_store_config,
+    },
     workflow::{self, NameKind},
 };
 use serde_json::Value;
@@ -37,6 +40,7 @@ pub(super) trait Document: Clone + PartialEq {
 impl Document for Realm {
     fn visit(&mut self, visit: &mut Visit<'_>) {
         in_requirement(&Owner::SecondFactor, &mut self.attributes, visit);
+        in_config(&Owner::LoginSettings, realm_attribute::ALL, &mut self.attributes, visit);
         for binding in [
             &mut self.browser_flow,
             &mut self.registration_flow,
@@ -78,6 +82,7 @@ impl Document for AuthenticatorConfig {
     fn visit(&mut self, visit: &mut Visit<'_>) {
         let owner = &Owner::FlowStep(self.id.clone(), self.alias.clone());
         in_config(owner, flow_config::ALL, &mut self.config, visit);
+        in_config(owner, extension_config::ALL, &mut self.config, visit);
         for mut name in x509::user_attributes(self) {
             visit(Site { owner, kind: Kind::Attribute, effect: Grants }, &mut name);
         }
@@ -93,7 +98,7 @@ impl Document for RequiredAction {
 impl Document for Component {
     fn visit(&mut self, visit: &mut Visit<'_>) {
         match self.provider_type.as_str() {
-            workflow::WORKFLOW_PROVIDER => return in_workflow(self.id.to_string(), Admits, self, visit),
+            workflow::WORKFLOW_PROVIDER => return in_workflow(self.id.to_string(), Restricts, self, visit),
             workflow::STEP_PROVIDER => return in_workflow(self.parent_id.clone(), Grants, self, visit),
             _ => {}
         }
@@ -111,8 +116,12 @@ impl Document for Component {
             (user_store_config::ALL, Owner::Directory(self.id.to_string(), name))
         };
         for (key, site) in declared(&owner, settings) {
-            for name in self.config.get_mut(key).into_iter().flatten() {
-                visit(site, name);
+            for line in self.config.get_mut(key).into_iter().flatten() {
+                if user_store_config::MAPS.contains(&key) {
+                    in_pair(site, line, visit);
+                } else {
+                    visit(site, line);
+                }
             }
         }
     }
@@ -139,6 +148,7 @@ impl Document for Client {
             );
         }
         in_requirement(owner, &mut self.attributes, visit);
+        in_config(owner, client_attribute::ALL, &mut self.attributes, visit);
         in_mappers(owner, &mut self.protocol_mappers, visit);
     }
 }
@@ -185,6 +195,16 @@ fn in_requirement(owner: &Owner, attributes: &mut Attributes, visit: &mut Visit<
         if matches!(Requirement::of(attributes), Requirement::Listed(_)) { Restricts } else { Describes };
     for (list, key) in second_factor::LISTS {
         in_list(Site { owner, kind: Kind::Listed(list), effect }, attributes.get_mut(key), visit);
+    }
+}
+
+/// Visits the realm's name in a pair of a user store.
+fn in_pair(site: Site<'_>, line: &mut String, visit: &mut Visit<'_>) {
+    let Some((foreign, stored)) = line.trim().split_once(':') else { return };
+    let mut name = stored.to_owned();
+    visit(site, &mut name);
+    if name != stored {
+        *line = format!("{foreign}:{name}");
     }
 }
 

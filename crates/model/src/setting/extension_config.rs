@@ -1,6 +1,6 @@
 //! The configuration of the flow providers of Keycloak extensions, under the extensions' own keys.
 
-use super::{Kind, Setting, declare};
+use super::{Effect, Kind, Setting, Target, declare};
 
 declare!(
     pub const ACCESS_PROVIDER: Setting = Setting::choice("accessProviderId", "Access provider")
@@ -14,7 +14,8 @@ declare!(
     );
     pub const HOME_ATTRIBUTE: Setting = Setting::text("userAttribute", "User attribute")
         .help("The attribute whose domain selects the identity provider of a known user.")
-        .initial("email");
+        .initial("email")
+        .refers_to(Target::Attribute, Effect::Restricts);
     pub const HOME_UNVERIFIED: Setting<bool> =
         Setting::flag("forwardUnverifiedEmail", "Also use unverified email addresses");
     pub const HOME_LINKED: Setting<bool> =

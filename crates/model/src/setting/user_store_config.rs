@@ -1,6 +1,6 @@
 //! The configuration of legacy user stores. The keys in capitals are those of the extension `keycloak-user-migration`.
 
-use super::{Kind, Setting, declare};
+use super::{Effect, Kind, Setting, Target, declare};
 use crate::HookKind;
 
 const SYNC_MODES: &[&str] = &["SYNC_FIRST_LOGIN", "SYNC_EVERY_LOGIN", "SYNC_EVERY_LOGIN_ONLY_ADD", "NO_SYNC"];
@@ -27,19 +27,24 @@ declare!(
             .help("The URL of a password check then ends in the ID instead of the username.");
     pub const ROLE_MAP: Setting = Setting::text("ROLE_MAP", "Role mapping")
         .help("One old:new pair of names on each line.")
+        .refers_to(Target::StoreRole, Effect::Grants)
         .kind(Kind::MultivaluedString);
     pub const UNMAPPED_ROLES: Setting<bool> = Setting::flag("MIGRATE_UNMAPPED_ROLES", "Take unmapped roles")
         .help("They keep their names. A role that does not exist is created.");
     pub const IGNORED_ROLES: Setting = Setting::text("IGNORED_SYNC_ROLES", "Ignored roles")
         .help("The store neither adds nor removes these. One name on each line; * matches any text.")
+        .refers_to(Target::StoreRole, Effect::Describes)
         .kind(Kind::MultivaluedString);
-    pub const GROUP_MAP: Setting =
-        Setting::text("GROUP_MAP", "Group mapping").help(ROLE_MAP.help).kind(Kind::MultivaluedString);
+    pub const GROUP_MAP: Setting = Setting::text("GROUP_MAP", "Group mapping")
+        .help(ROLE_MAP.help)
+        .refers_to(Target::StoreGroup, Effect::Grants)
+        .kind(Kind::MultivaluedString);
     pub const UNMAPPED_GROUPS: Setting<bool> =
         Setting::flag("MIGRATE_UNMAPPED_GROUPS", "Take unmapped groups")
             .help("They keep their names. A group that does not exist is created.");
     pub const IGNORED_GROUPS: Setting = Setting::text("IGNORED_SYNC_GROUPS", "Ignored groups")
         .help(IGNORED_ROLES.help)
+        .refers_to(Target::StoreGroup, Effect::Describes)
         .kind(Kind::MultivaluedString);
     pub const UNLINKS: Setting<bool> =
         Setting::flag("SEVER_FEDERATION_LINK", "Unlink users who have a password here")
@@ -58,6 +63,9 @@ declare!(
         .options(SYNC_MODES)
         .initial(SYNC_MODES[0]);
 );
+
+/// The keys whose lines are pairs of the store's name and the realm's, separated by a colon.
+pub const MAPS: [&str; 2] = [ROLE_MAP.key, GROUP_MAP.key];
 
 /// The keys of the secrets.
 pub const SECRETS: [&str; 2] = [TOKEN.key, BASIC_PASSWORD.key];

@@ -136,14 +136,6 @@ mod tests {
     }
 
     #[test]
-    fn every_setting_that_picks_a_role_or_group_declares_its_reference() {
-        for setting in declared() {
-            let is_picker = matches!(setting.kind, Kind::Role | Kind::Group | Kind::ClientList);
-            assert!(!is_picker || setting.reference.is_some(), "{}", setting.key);
-        }
-    }
-
-    #[test]
     fn role_setting_gets_a_picker_instead_of_the_hint_about_keycloaks_button() {
         let setting = keyraft_model::setting::flow_config::COND_USER_ROLE;
         let role = field("config", setting);
@@ -154,31 +146,12 @@ mod tests {
 
     /// Every declared setting.
     fn declared() -> Vec<Setting> {
-        use keyraft_model::{client_policy::PolicyList, setting::*, *};
+        use keyraft_model::{client_policy::PolicyList, setting::DECLARED};
         let policies = [PolicyList::Policies, PolicyList::Profiles]
             .map(keyraft_core::realm::client_policies::descriptions);
-        let modules = [
-            action_config::ALL,
-            broker_config::ALL,
-            broker_mapper_config::ALL,
-            directory_config::ALL,
-            flow_config::ALL,
-            keyraft_model::setting::extension_config::ALL,
-            keyraft_model::setting::user_store_config::ALL,
-            key_config::ALL,
-            ldap_mapper_config::ALL,
-            mapper_config::ALL,
-            registration_config::ALL,
-            smtp_config::ALL,
-            validator_config::ALL,
-            x509_config::ALL,
-            client_attribute::ALL,
-            realm_attribute::ALL,
-            saml_attribute::ALL,
-            scope_attribute::ALL,
-        ];
-        modules
-            .into_iter()
+        DECLARED
+            .iter()
+            .copied()
             .chain(policies.iter().flatten().map(|provider| provider.settings))
             .flatten()
             .copied()

@@ -6,7 +6,7 @@ use keyraft_model::{
     Component, Group, GroupId, HasSettings as _, Role, RoleId, Setting, setting::user_store_config as config,
     text::lower,
 };
-use keyraft_store::{groups, roles};
+use keyraft_store::{Source, clients, groups, roles};
 
 use super::account::{Account, Scalar};
 use crate::{Core, Error, RealmView, realm::federation};
@@ -33,15 +33,15 @@ enum Mode {
 }
 
 /// A store's rules for either roles or groups.
-pub(super) struct Rules<'a> {
+pub(crate) struct Rules<'a> {
     mode: Mode,
     mapping: Vec<(&'a str, &'a str)>,
     takes_unmapped: bool,
-    ignored: Vec<&'a str>,
+    pub(crate) ignored: Vec<&'a str>,
 }
 
 impl<'a> Rules<'a> {
-    pub(super) fn for_roles(store: &'a Component) -> Self {
+    pub(crate) fn for_roles(store: &'a Component) -> Self {
         let rules = Self::read(
             store,
             [config::ROLE_SYNC.key, config::ROLE_MAP.key, config::IGNORED_ROLES.key],
@@ -50,7 +50,7 @@ impl<'a> Rules<'a> {
         if rules.ignored.is_empty() { Self { ignored: IGNORED_ROLES.into(), ..rules } } else { rules }
     }
 
-    pub(super) fn for_groups(store: &'a Component) -> Self {
+    pub(crate) fn for_groups(store: &'a Component) -> Self {
         Self::read(
             store,
             [config::GROUP_SYNC.key, config::GROUP_MAP.key, config::IGNORED_GROUPS.key],
@@ -72,7 +72,17 @@ impl<'a> Rules<'a> {
         }
     }
 
-    pub(super) fn ignores(&self, name: &str) -> bool {
+    /// The local names of the pairs.
+    pub(crate) fn mapped(&self) -> impl Iterator<Item = &str> {
+        self.mapping.iter().map(|(_, new)| *new)
+    }
+
+    /// Whether the store can give this name without a pair.
+    pub(crate) fn takes(&self, name: &str) -> bool {
+        self.takes_unmapped && self.mode != Mode::Never && !self.ignores(name)
+    }
+
+    pub(crate) fn ignores(&self, name: &str) -> bool {
         self.ignored.iter().any(|pattern| matches(pattern, name))
     }
 
@@ -112,20 +122,36 @@ fn matches(pattern: &str, name: &str) -> bool {
 }
 
 /// Finds a role as the extension does: the realm's, or else that of the first client by client ID.
-async fn find_role(core: &Core, realm: &RealmView, name: &str) -> Result<Option<RoleId>, Error> {
+pub(crate) async fn find_role(
+    on: &impl Source,
+    realm: &RealmView,
+    name: &str,
+) -> Result<Option<RoleId>, Error> {
     if let Some(role) = realm.roles.find_by_name(None, name) {
         return Ok(Some(role.id.clone()));
     }
     let named: Vec<&Role> = realm.roles.iter().filter(|role| role.name == name).collect();
+    if let [only] = named.as_slice() {
+        return Ok(Some(only.id.clone()));
+    }
     let mut by_client = BTreeMap::new();
     for role in named {
         if let Some(owner) = &role.client
-            && let Some(view) = core.client_by_id(realm, owner).await?
+            && let Some(found) = clients::find(on, &realm.id, owner).await?
         {
-            by_client.insert(view.client.client_id.clone(), role.id.clone());
+            by_client.insert(found.value.client_id, role.id.clone());
         }
     }
     Ok(by_client.into_values().next())
+}
+
+/// Finds a group as the extension does: at any depth and in any letter case.
+pub(crate) fn find_group<'a>(realm: &'a RealmView, name: &str) -> Option<&'a Group> {
+    let folded = lower(name);
+    realm
+        .groups
+        .find_by_name(None, name)
+        .or_else(|| realm.groups.iter().find(|group| lower(&group.name) == folded))
 }
 
 /// The roles and groups that a store gives an account.
@@ -139,7 +165,6 @@ pub(super) struct Memberships {
 }
 
 impl Memberships {
-    /// As in the extension, a group is found at any depth and in any letter case.
     pub(super) async fn of(
         core: &Core,
         realm: &RealmView,
@@ -151,7 +176,7 @@ impl Memberships {
             if all.new_roles.iter().any(|role| role.name == name) {
                 continue;
             }
-            let found = find_role(core, realm, name).await?;
+            let found = find_role(&core.store, realm, name).await?;
             let id = found.clone().unwrap_or_else(RoleId::random);
             if found.is_none() {
                 all.new_roles.push(Role { id: id.clone(), name: name.to_owned(), ..Role::default() });
@@ -162,10 +187,8 @@ impl Memberships {
         }
         let rules = Rules::for_groups(store);
         for name in rules.names(account.groups.as_deref()) {
-            let (found, folded) = (realm.groups.find_by_name(None, name), lower(name));
-            let found = found.or_else(|| {
-                realm.groups.iter().chain(&all.new_groups).find(|group| lower(&group.name) == folded)
-            });
+            let found = find_group(realm, name)
+                .or_else(|| all.new_groups.iter().find(|group| lower(&group.name) == lower(name)));
             let id = found.map_or_else(GroupId::random, |group| group.id.clone());
             match found {
                 Some(group) if rules.ignores(&group.name) || all.groups.contains(&id) => continue,

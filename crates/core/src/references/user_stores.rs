@@ -1,0 +1,213 @@
+//! Keeps each name that a user store gives pointed at the same role or group.
+//!
+//! A store names roles without their client and groups without their ancestors, and creates those that it does not find. After
+//! a rename, or beside a new namesake, its users would otherwise get another role or group, which no rule covers.
+
+use keyraft_model::{Component, setting::user_store_config as config, text::lower};
+use keyraft_store::{Tx, components};
+
+use super::{Effect, Kind, Rename, Restricting, sites::Document as _};
+use crate::{
+    Error, RealmView,
+    authorization::resource_servers,
+    directory::user_store::memberships::{Rules, find_group, find_role},
+    realm::{admin_roles::Permission, federation},
+    representation::merge::invalid,
+};
+
+/// The length up to which renames extend a list of ignored names.
+const MAX_IGNORED: usize = 1_000;
+
+/// The kinds of entity that a store names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum StoreKind {
+    Role,
+    Group,
+}
+
+/// A role or group, with the name by which a store knows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct StoreName {
+    pub(super) kind: StoreKind,
+    pub(super) id: String,
+    pub(super) name: String,
+}
+
+impl StoreName {
+    /// Whether a store takes `name` for this one.
+    pub(super) fn is(&self, name: &str) -> bool {
+        match self.kind {
+            StoreKind::Role => self.name == name,
+            StoreKind::Group => lower(&self.name) == lower(name),
+        }
+    }
+
+    fn rules<'a>(&self, store: &'a Component) -> Rules<'a> {
+        match self.kind {
+            StoreKind::Role => Rules::for_roles(store),
+            StoreKind::Group => Rules::for_groups(store),
+        }
+    }
+
+    fn has_pair(&self, store: &Component) -> bool {
+        self.rules(store).mapped().any(|name| self.is(name))
+    }
+
+    /// The ids of the other entities with this name.
+    fn namesakes<'a>(&self, realm: &'a RealmView) -> Vec<&'a str> {
+        let other = |id: &'a str, name: &str| (id != self.id && self.is(name)).then_some(id);
+        match self.kind {
+            StoreKind::Role => {
+                realm.roles.iter().filter_map(|role| other(role.id.as_str(), &role.name)).collect()
+            }
+            StoreKind::Group => {
+                realm.groups.iter().filter_map(|group| other(group.id.as_str(), &group.name)).collect()
+            }
+        }
+    }
+
+    /// Whether a store that gives `name` has so far found this entity, rather than a namesake.
+    async fn is_found_by(&self, tx: &Tx, realm: &RealmView, name: &str) -> Result<bool, Error> {
+        Ok(self.is(name)
+            && match self.kind {
+                StoreKind::Role => find_role(tx, realm, name).await?.is_some_and(|id| id.as_str() == self.id),
+                StoreKind::Group => find_group(realm, name).is_some_and(|group| group.id.as_str() == self.id),
+            })
+    }
+}
+
+impl Rename<'_> {
+    /// Checks the change against each store, and updates the store's settings.
+    pub(super) async fn follow_in_stores(&self, tx: &Tx, realm: &RealmView) -> Result<(), Error> {
+        if self.to.in_stores.is_empty() || !realm.components.iter().any(federation::is_store) {
+            return Ok(());
+        }
+        let mut stores = components::list(tx, &realm.id).await?;
+        stores.retain(|found| federation::is_store(&found.value));
+        for found in stores {
+            let mut store = found.value.clone();
+            for (at, new) in self.to.in_stores.iter().enumerate() {
+                let old = self.from.in_stores.get(at);
+                self.require_may_place(tx, realm, &store, old, new).await?;
+                if let Some(old) = old.filter(|old| old.name != new.name) {
+                    follow_pairs(tx, realm, &mut store, old, new).await?;
+                    keep_ignored(&mut store, old, new)?;
+                }
+            }
+            if store != found.value {
+                components::update(tx, &realm.id, &store, found.ver).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Prevents privilege escalation: deciding which entity a name stands for has the same effect as editing the store.
+    async fn require_may_place(
+        &self,
+        tx: &Tx,
+        realm: &RealmView,
+        store: &Component,
+        old: Option<&StoreName>,
+        new: &StoreName,
+    ) -> Result<(), Error> {
+        let keeps_name = old.is_some_and(|old| old.is(&new.name));
+        if new.has_pair(store) && !keeps_name && !self.may_grant {
+            return Err(Error::Denied(
+                "a user store gives users what has this name, and it carries permissions that the caller lacks",
+            ));
+        }
+        let namesakes = new.namesakes(realm);
+        if namesakes.is_empty() || self.actor.has(Permission::ManageRealm) {
+            return Ok(());
+        }
+        // A move, or a new ID for a role's client, can change the order of namesakes in either direction.
+        if new.has_pair(store)
+            || (new.rules(store).takes(&new.name)
+                && (keeps_name || any_restricts(tx, realm, new.kind, &namesakes).await?))
+        {
+            return Err(Error::Denied(
+                "a user store finds another role or group by this name, so sharing it needs manage-realm",
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// Gives the new name to the pairs that stood for the entity.
+async fn follow_pairs(
+    tx: &Tx,
+    realm: &RealmView,
+    store: &mut Component,
+    old: &StoreName,
+    new: &StoreName,
+) -> Result<(), Error> {
+    let rules = old.rules(store);
+    let mapped: Vec<_> = rules.mapped().map(str::to_owned).collect();
+    let mut followed = Vec::new();
+    for name in mapped {
+        if old.is_found_by(tx, realm, &name).await? {
+            followed.push(name);
+        }
+    }
+    let is_findable = new.name.trim() == new.name
+        && new.namesakes(realm).is_empty()
+        && (rules.ignores(&old.name) || !rules.ignores(&new.name));
+    if followed.is_empty() {
+        // No pair is added, because only the store knows how it spells the name.
+        if rules.takes(&old.name)
+            && !(is_findable && old.is(&new.name))
+            && old.is_found_by(tx, realm, &old.name).await?
+            && any_restricts(tx, realm, old.kind, &[old.id.as_str()]).await?
+        {
+            return Err(invalid(
+                "name",
+                "A rule depends on it, and a user store finds it by its name. Add it to the store's mapping first.",
+            ));
+        }
+    } else if !is_findable {
+        return Err(invalid(
+            "name",
+            "A user store maps users to it. The new name must be unique, have no outer spaces, and not be one that the store ignores.",
+        ));
+    }
+    store.visit(&mut |site, name| {
+        if site.kind == Kind::InStore(old.kind) && site.effect == Effect::Grants && followed.contains(name) {
+            name.clone_from(&new.name);
+        }
+    });
+    Ok(())
+}
+
+/// Adds the new name of an ignored entity to the list. The old one stays, because the store still gives it.
+fn keep_ignored(store: &mut Component, old: &StoreName, new: &StoreName) -> Result<(), Error> {
+    let rules = old.rules(store);
+    if !rules.ignores(&old.name) || rules.ignores(&new.name) {
+        return Ok(());
+    }
+    // As a pattern, or trimmed, the name would make the store ignore others.
+    if new.name.contains('*') || new.name.trim() != new.name || rules.ignored.len() >= MAX_IGNORED {
+        return Err(invalid(
+            "name",
+            format!(
+                "A user store ignores it by name. It lists up to {MAX_IGNORED} names without * or outer spaces."
+            ),
+        ));
+    }
+    let names = rules.ignored.iter().copied().chain([new.name.as_str()]).map(str::to_owned).collect();
+    let list = match old.kind {
+        StoreKind::Role => config::IGNORED_ROLES,
+        StoreKind::Group => config::IGNORED_GROUPS,
+    };
+    store.config.insert(list.key.to_owned(), names);
+    Ok(())
+}
+
+/// Whether one of these entities brings its users under a rule.
+async fn any_restricts(tx: &Tx, realm: &RealmView, kind: StoreKind, ids: &[&str]) -> Result<bool, Error> {
+    let sets = resource_servers::read_all(tx, &realm.id).await?;
+    let restricting = Restricting::of(tx, realm, &sets).await?;
+    Ok(ids.iter().any(|&id| match kind {
+        StoreKind::Role => restricting.covers_role(realm, &id.into()),
+        StoreKind::Group => restricting.covers_group(realm, &id.into()),
+    }))
+}
