@@ -1,5 +1,7 @@
 //! References by name follow renames and moves, and keep the target of a restricting rule from being deleted.
 
+mod overwrite;
+
 use anyhow::Result;
 use http::Method;
 use keyraft_harness::Agent;

@@ -109,13 +109,28 @@ pub async fn lock_tree(tx: &Tx, realm: &RealmId) -> Result<(), Error> {
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn delete(tx: &Tx, realm: &RealmId, id: &GroupId) -> Result<bool, Error> {
+    delete_for_replacement(tx, realm, id, &[]).await
+}
+
+/// Like [`delete`], but the members of `kept` stay, for groups that take those ids in this transaction.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete_for_replacement(
+    tx: &Tx,
+    realm: &RealmId,
+    id: &GroupId,
+    kept: &[GroupId],
+) -> Result<bool, Error> {
     let mut to_delete = vec![id.clone()];
     let mut is_gone = false;
     // Children are queued before their parent's row is deleted. A cycle terminates because its rows are gone.
     while let Some(id) = to_delete.pop() {
         to_delete.extend(children(tx, realm, &id).await?);
         tx.exec(DELETE_ROLES, args![realm.as_str(), id.as_str()]).await?;
-        Rows::GroupMembers.delete_all(tx, realm, id.as_str()).await?;
+        if !kept.contains(&id) {
+            Rows::GroupMembers.delete_all(tx, realm, id.as_str()).await?;
+        }
         is_gone |= tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0;
         tx.changed_part(realm.as_str(), id.as_str());
     }

@@ -140,9 +140,16 @@ pub async fn delete(tx: &Tx, realm: &RealmId, id: &RoleId) -> Result<bool, Error
     if tx.exec(DELETE_OF_SCOPES, args![realm.as_str(), id.as_str()]).await? > 0 {
         tx.changed(Kind::Realm, realm.as_str(), realm.as_str(), None);
     }
-    for sql in [DELETE_COMPOSITE, DELETE_OF_CLIENTS] {
-        tx.exec(sql, args![realm.as_str(), id.as_str()]).await?;
-    }
+    tx.exec(DELETE_OF_CLIENTS, args![realm.as_str(), id.as_str()]).await?;
+    delete_for_replacement(tx, realm, id).await
+}
+
+/// Like [`delete`], but the mappings stay, for a role that takes the id in this transaction.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn delete_for_replacement(tx: &Tx, realm: &RealmId, id: &RoleId) -> Result<bool, Error> {
+    tx.exec(DELETE_COMPOSITE, args![realm.as_str(), id.as_str()]).await?;
     tx.changed_part(realm.as_str(), id.as_str());
     Ok(tx.exec(DELETE, args![realm.as_str(), id.as_str()]).await? > 0)
 }

@@ -4,14 +4,15 @@ use keyraft_core::{
     admin::realms::RealmDocument,
     representation::json,
     transfer::{
-        export::PartialExport,
+        export::PartialExport, memory,
         import::partial::{IfExists, PartialImport},
     },
 };
 use keyraft_model::Conflict;
+use keyraft_web::body::reserve_total;
 
 use super::{read_upload, report};
-use crate::admin::prelude::*;
+use crate::admin::{error::refused_body, prelude::*};
 
 const CLIENTS_FIELD: &str = "exportClients";
 const ROLES_FIELD: &str = "exportGroupsAndRoles";
@@ -42,6 +43,7 @@ pub(super) async fn import(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let mut document = read_upload(&submission, |bytes| json::object(bytes, "RealmRepresentation"))?;
         json::strip_nulls(&mut document);
+        reserve_total(memory::of_realm(&document)).await.map_err(refused_body)?;
         let report =
             cx.core.transfer().create_realm(&cx.actor, RealmDocument(document)).await.map_err(at_file)?;
         Ok(report::of_realm(&cx, &report).into())
@@ -58,7 +60,8 @@ pub(super) async fn import_partially(cx: Context) -> Result<Reply, Error> {
         Choice::new("FAIL", "Fail").hint("Nothing is imported."),
         Choice::new("SKIP", "Skip").hint("The existing one stays as it is."),
         Choice::new("OVERWRITE", "Overwrite").hint(
-            "The existing one is deleted with everything that belongs to it, and created from the file.",
+            "The existing one is deleted with everything that belongs to it, and created from the file. A role \
+             or group keeps its users if an access rule restricts them by it.",
         ),
     ];
     let form = Form::action("Import")
@@ -75,6 +78,7 @@ pub(super) async fn import_partially(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", "settings"));
     form.serve(&cx, page, async |submission| {
         let document = read_upload(&submission, PartialImport::read)?;
+        reserve_total(memory::of_partial_import(&document.0)).await.map_err(refused_body)?;
         let if_exists = IfExists::from_name(submission.text("ifResourceExists")).unwrap_or(IfExists::Fail);
         let results = cx.core.transfer().import_partially(&cx.actor, &cx.realm, &document, if_exists).await;
         Ok(report::of_parts(&cx, &results.map_err(at_file)?).into())

@@ -125,14 +125,18 @@ pub(super) async fn all(tx: &Tx, view: &RealmView, plan: &Plan, built: &Built) -
         user_rows::delete(tx, of, id).await?;
     }
     for id in plan.groups.iter().filter_map(|planned| planned.replaces.as_ref()) {
-        group_rows::delete(tx, of, id).await?;
+        group_rows::delete_for_replacement(tx, of, id, &plan.kept.groups).await?;
     }
     let replaced = plan.realm_roles.iter().chain(plan.client_roles.iter().map(|(_, planned)| planned));
     for id in replaced.filter_map(|planned| planned.replaces.as_ref()) {
-        role_rows::delete(tx, of, id).await?;
+        if plan.kept.roles.contains(id) {
+            role_rows::delete_for_replacement(tx, of, id).await?;
+        } else {
+            role_rows::delete(tx, of, id).await?;
+        }
     }
     for id in plan.clients.iter().filter_map(|planned| planned.replaces.as_ref()) {
-        if plan.kept_clients.contains(id) {
+        if plan.kept.clients.contains(id) {
             client_rows::delete_for_replacement(tx, of, id).await?;
         } else {
             client_rows::delete(tx, of, id).await?;
