@@ -14,7 +14,7 @@ use crate::{
         eligibility,
     },
     identity::actor::{Actor, Resource},
-    realm::{admin_roles::Permission, federation},
+    realm::{admin_roles::Permission, federation, required_actions::Action},
     representation::merge::invalid,
     services::{
         mail,
@@ -116,7 +116,8 @@ impl Administration<'_> {
     /// Emails a user a link with an action token.
     ///
     /// # Errors
-    /// As [`Self::check_action_email`]; [`Error::Invalid`] for an unknown action, or a password of a federated user.
+    /// As [`Self::check_action_email`]; [`Error::Invalid`] for an unknown action, or a password of a federated user;
+    /// [`Error::Denied`] for a link that changes how a user with more permissions signs in.
     pub async fn send_action_email(
         &self,
         actor: &Actor,
@@ -135,6 +136,13 @@ impl Administration<'_> {
             LinkAction::Execute(actions) => ("/execute-actions-email", Some(actions)),
         };
         check_actions(realm, user, actions.as_deref().unwrap_or_default())?;
+        require_control_of_link(
+            actor,
+            realm,
+            record,
+            actions.as_deref().unwrap_or_default(),
+            options.lifespan,
+        )?;
         let purpose = if actions.is_some() { Purpose::ExecuteActions } else { Purpose::VerifyEmail };
         let seconds = options.lifespan.unwrap_or(realm.action_token_generated_by_admin_lifespan);
         let (lifespan, now) = (DurationMs::from_secs(seconds.max(0)), self.sessions.view().await?.now());
@@ -188,6 +196,31 @@ pub(super) fn check_actions(realm: &RealmView, user: &User, actions: &[String]) 
         return Err(invalid("actions", "Can't reset password as account is read only"));
     }
     Ok(())
+}
+
+/// Prevents account takeover through the mailbox of a stronger user, whom a link asks for no credential.
+///
+/// Without that user's permissions, a link may verify the address, ask for the terms or reset the password, for no longer than
+/// the realm allows by default.
+pub(super) fn require_control_of_link(
+    actor: &Actor,
+    realm: &RealmView,
+    record: &UserRecord,
+    actions: &[String],
+    lifespan: Option<i64>,
+) -> Result<(), Error> {
+    let is_routine = |alias: &String| {
+        matches!(Action::parse(alias), Some(Action::VerifyEmail | Action::Terms | Action::UpdatePassword))
+    };
+    // A link also leads to the actions that are due already.
+    let enrols = |alias: &String| Action::parse(alias).and_then(Action::enrols).is_some();
+    if actions.iter().all(is_routine)
+        && !record.user.required_actions.iter().any(enrols)
+        && lifespan.is_none_or(|seconds| seconds <= realm.action_token_generated_by_admin_lifespan)
+    {
+        return Ok(());
+    }
+    actor.require_permissions_of_user(realm, record)
 }
 
 fn address_of(user: &User) -> Option<&str> {

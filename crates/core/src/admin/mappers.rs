@@ -5,6 +5,7 @@
 
 pub mod bounds;
 pub mod external;
+pub(super) mod own_clients;
 pub mod pairwise;
 pub mod saml;
 
@@ -25,6 +26,7 @@ use crate::{
     },
     realm::{
         admin_roles::Permission,
+        own_settings,
         settings::mappers::{MAPPERS, available, is_hook},
     },
     representation::{
@@ -272,7 +274,7 @@ impl Administration<'_> {
             self.check_mapper(realm, mapper, actor).await?;
         }
         self.check_owner(realm, owner, added).await?;
-        self.change_mappers(audit, realm, owner, |mappers| {
+        self.change_mappers(actor, audit, realm, owner, |mappers| {
             for mapper in added {
                 if mappers.iter().any(|other| is_same_name(other, mapper) || other.id == mapper.id) {
                     return Err(Error::Conflict {
@@ -317,7 +319,7 @@ impl Administration<'_> {
         self.check_mapper(realm, &mapper, actor).await?;
         self.check_owner(realm, owner, std::slice::from_ref(&mapper)).await?;
         let audit = owner.audit(actor, realm, Operation::Update, &format!("models/{id}")).input(input);
-        self.change_mappers(&audit, realm, owner, |mappers| {
+        self.change_mappers(actor, &audit, realm, owner, |mappers| {
             let stored = mappers.iter_mut().find(|stored| stored.id == id);
             let stored = stored.ok_or(Error::NotFound(EntityKind::ProtocolMapper))?;
             // Store type and configuration as they were checked together: with another type, the same configuration may
@@ -342,7 +344,7 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageClients, owner.resource())?;
         let audit = owner.audit(actor, realm, Operation::Delete, &format!("models/{id}"));
-        self.change_mappers(&audit, realm, owner, |mappers| {
+        self.change_mappers(actor, &audit, realm, owner, |mappers| {
             mappers.retain(|mapper| mapper.id != id);
             Ok(())
         })
@@ -387,14 +389,22 @@ impl Administration<'_> {
 
     async fn change_mappers(
         &self,
+        actor: &Actor,
         audit: &Audit,
         realm: &RealmView,
         owner: &MapperOwner,
         change: impl Fn(&mut Vec<ProtocolMapper>) -> Result<(), Error> + Send + Sync,
     ) -> Result<(), Error> {
+        if let MapperOwner::Client(id) = owner {
+            self.require_changeable(realm, id).await?;
+        }
+        let before = self.mappers(realm, owner).await?;
+        let mut after = before.clone();
+        change(&mut after)?;
+        own_settings::check_mappers(&before, &after)?;
+        Box::pin(self.require_control_of_mappers(actor, realm, owner, &before, &after)).await?;
         match owner {
             MapperOwner::Client(id) => {
-                self.require_changeable(realm, id).await?;
                 self.change_client(audit, realm, id, |client| change(&mut client.protocol_mappers)).await
             }
             MapperOwner::Scope(id) => {
