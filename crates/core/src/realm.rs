@@ -18,6 +18,8 @@ pub mod keys;
 pub mod level_names;
 pub mod limits;
 pub mod organization_index;
+pub mod own_settings;
+pub mod pattern_settings;
 pub mod policies;
 pub mod protected_claims;
 pub mod provisioning;

@@ -36,7 +36,10 @@ pub const RADIUS: &str = "keyraft.branding.radius";
 /// The largest corner radius, in pixels.
 pub const MAX_RADIUS: u8 = 16;
 
-const IMAGE_KEYS: [&str; 5] = [LOGO.light, LOGO.dark, BACKGROUND.light, BACKGROUND.dark, FAVICON];
+/// The attributes that hold a colour or a size.
+pub const STYLE_KEYS: [&str; 5] = [ACCENT.light, ACCENT.dark, PAPER.light, PAPER.dark, RADIUS];
+/// The attributes that hold the id of an image.
+pub const IMAGE_KEYS: [&str; 5] = [LOGO.light, LOGO.dark, BACKGROUND.light, BACKGROUND.dark, FAVICON];
 
 /// A value for each colour scheme.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]

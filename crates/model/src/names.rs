@@ -35,10 +35,12 @@ macro_rules! named_enum {
 }
 pub(crate) use named_enum;
 
-/// Declares a constant for each attribute key.
+/// Declares a constant for each attribute key, and lists them in `KEYS`.
 macro_rules! attribute_keys {
     ($($name:ident = $key:literal,)*) => {
         $(#[doc = concat!("`", $key, "`.")] pub const $name: &str = $key;)*
+        /// The keys of this module that are not declared as a [`Setting`](crate::Setting).
+        pub const KEYS: &[&str] = &[$($name),*];
     };
 }
 pub(crate) use attribute_keys;

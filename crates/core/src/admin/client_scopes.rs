@@ -18,7 +18,7 @@ use crate::{
         actor::{Actor, Resource},
         audit::Audit,
     },
-    realm::{admin_roles::Permission, scope_parameters},
+    realm::{admin_roles::Permission, own_settings, scope_parameters},
     references::{Names, Rename},
     representation::{
         input::{AttributesInput, Input, List},
@@ -112,6 +112,8 @@ impl Administration<'_> {
         fits("id", id.as_str(), 36)?;
         let mut scope = ClientScope { id, protocol_mappers, ..ClientScope::default() };
         input.apply_to(&mut scope);
+        own_settings::check(None, &scope.attributes)?;
+        own_settings::check_mappers(&[], &scope.protocol_mappers)?;
         self.check_scope_parameter(&scope)?;
         let audit = actor.audit(realm, Operation::Create, ResourceType::ClientScope, "client-scopes");
         let audit = audit.created(&scope.id);
@@ -150,7 +152,11 @@ impl Administration<'_> {
                 .ok_or(Error::NotFound(EntityKind::ClientScope))?;
             let from = Names::of_client_scope(&found.value.name);
             input.apply_to(&mut found.value);
-            self.check_scope_parameter(&found.value)?;
+            own_settings::check(Some(&current.attributes), &found.value.attributes)?;
+            // An imported pattern that is not supported must not block other changes.
+            if found.value.attributes != current.attributes {
+                self.check_scope_parameter(&found.value)?;
+            }
             client_scopes::update(&tx, &realm.id, &found.value, found.ver).await?;
             let to = Names::of_client_scope(&found.value.name);
             Box::pin(Rename { actor, from, to, may_grant: true }.follow(&tx, realm)).await

@@ -25,7 +25,7 @@ use crate::{
     },
     realm::{
         admin_roles::{MASTER, Permission},
-        branding,
+        branding, own_settings,
         policies::password::PasswordPolicy,
     },
     references::{Names, Rename},
@@ -145,8 +145,11 @@ impl Administration<'_> {
             return Err(invalid("enabled", "Can't disable master realm"));
         }
         check(&wanted, view)?;
+        own_settings::check(Some(&view.attributes), &wanted.attributes)?;
         self.check_admin_permissions_switch(view, &wanted).await?;
-        check_password_policy(input.password_policy.as_deref()).await?;
+        let policy = input.password_policy.as_deref();
+        let policy = policy.map(|line| crate::realm::pattern_settings::without_kept_patterns(line, view));
+        check_password_policy(policy.as_deref()).await?;
         let default_groups = default_groups(view, input, actor)?;
         let master = self.realm(MASTER).await?;
         let id = &view.id;

@@ -3,6 +3,7 @@
 mod audit;
 mod branding_images;
 mod cut_off;
+mod declarations;
 mod deletion;
 mod entities;
 mod events;

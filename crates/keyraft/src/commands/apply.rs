@@ -162,6 +162,9 @@ fn warn(checked: &Checked) {
         print_error(&format!("warning: {warning}"));
     }
     let report = &checked.job.preview.report;
+    for setting in &report.unknown_settings {
+        print_error(&format!("warning: {setting}"));
+    }
     for placeholder in &report.literals {
         print_error(&format!("warning: {placeholder} was not substituted"));
     }

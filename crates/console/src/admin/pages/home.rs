@@ -3,6 +3,8 @@
 mod activity;
 mod attention;
 mod checklist;
+mod unusable;
+mod unknown_settings;
 
 use keyraft_cluster::session::Kind;
 use keyraft_core::admin::events::AdminFilter;

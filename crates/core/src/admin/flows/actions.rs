@@ -14,7 +14,10 @@ use crate::{
         actor::Actor,
         audit::{Audit, IdPosition},
     },
-    realm::{flows::catalog, settings::required_actions::ACTIONS, sms::SmsSettings, user_profile::Fault},
+    realm::{
+        flows::catalog, own_settings, settings::required_actions::ACTIONS, sms::SmsSettings,
+        user_profile::Fault,
+    },
     representation::input::AttributesInput,
 };
 
@@ -78,7 +81,7 @@ impl Administration<'_> {
         let path = format!("required-actions/{alias}");
         let audit =
             authorize(actor, realm, Operation::Update, ResourceType::RequiredAction, path)?.input(input);
-        let config = validated(input.config.as_ref(), |_, _| true)?;
+        let config = validated(realm, alias, input.config.as_ref(), |_, _| true)?;
         self.change_required_action(&audit, realm, alias, |action| {
             if let Some(name) = &input.name {
                 action.name.clone_from(name);
@@ -110,7 +113,7 @@ impl Administration<'_> {
         let properties = realm.required_action_properties(alias)?;
         let is_known = |name: &str| properties.iter().any(|property| property.key == name);
         let entries = input.and_then(|input| input.config.as_ref());
-        let config = validated(entries, |name, value| is_known(name) && !value.is_empty())?;
+        let config = validated(realm, alias, entries, |name, value| is_known(name) && !value.is_empty())?;
         if let Some(input) = input {
             audit = audit.input(input);
         }
@@ -210,10 +213,14 @@ impl RealmView {
 
 /// The entries that `keep` accepts by name and value.
 fn validated(
+    realm: &RealmView,
+    alias: &str,
     entries: Option<&AttributesInput>,
     keep: impl Fn(&str, &str) -> bool,
 ) -> Result<Attributes, Error> {
     let mut config = entries.map(AttributesInput::to_attributes).unwrap_or_default();
+    let stored = realm.required_actions.iter().find(|action| action.alias == alias);
+    own_settings::check(stored.map(|action| &action.config), &config)?;
     config.retain(|name, value| keep(name, value));
     // A negative age is refused here, but applies if it was imported.
     let numbers = [action_config::MAX_AUTH_AGE.untyped(), action_config::WARNING_THRESHOLD.untyped()];

@@ -2,7 +2,7 @@
 
 use std::net::IpAddr;
 
-use keyraft_model::{DurationMs, Realm, realm_attribute};
+use keyraft_model::{DurationMs, Realm, realm_attribute, spelling::nearest};
 
 use super::network::{self, Network};
 use crate::{Error, representation::merge::invalid};
@@ -221,6 +221,10 @@ pub(crate) fn check_settings(realm: &Realm) -> Result<(), Error> {
             format!(
                 "must be off, or a count from 1 to {MAX_COUNT} and a window from 1s to 1h, such as 100/5m"
             )
+        } else if let Some(meant) =
+            nearest(name, Limit::ALL.map(Limit::name).into_iter().chain([EXEMPT, SHARED]))
+        {
+            format!("is not an abuse limit setting. Did you mean {PREFIX}{meant}?")
         } else {
             "is not an abuse limit setting".to_owned()
         };

@@ -18,8 +18,8 @@ use crate::{
     admin::realms::check::check_own_attributes,
     admin::workflow_runs::approve_imported,
     auth::cut_off::{CutOff, Revocations, Route, keys::brings_key},
-    realm::{branding, key_providers, policies::password::PasswordPolicy},
-    representation::json,
+    realm::{branding, key_providers, own_settings::Contents, policies::password::PasswordPolicy},
+    representation::{json, merge::invalid},
     services::keystores::{Keystores, load_imported},
     transfer::{realm_data::RealmData, realm_defaults},
 };
@@ -82,6 +82,7 @@ pub(super) async fn prepare(
     let (mut data, mut names, members) = build::realm(representation, now)?;
     data.scripts = source.scripts;
     check_own_attributes(&data.parts.realm)?;
+    let unknown_settings = unknown_settings(&data, is_export)?;
     data.images =
         branding::take_images(&mut data.parts.realm)?.into_iter().map(|image| (image, now)).collect();
 
@@ -117,6 +118,7 @@ pub(super) async fn prepare(
     findings.literals.extend(literals);
     let mut report = Report::of(&data, findings, completion);
     report.masked = masked;
+    report.unknown_settings = unknown_settings;
     // In an export, such text is more likely a stored value.
     report.expects_variables = source.is_substituted && !is_export;
     report.add_unbuilt(unresolved.unwrap_or_default());
@@ -137,6 +139,16 @@ pub(super) async fn prepare(
         is_export,
         has_foreign_keys,
     })
+}
+
+/// Describes the `keyraft.*` names without effect. A near miss is refused, except in an export: a backup must be restorable.
+fn unknown_settings(data: &RealmData, is_export: bool) -> Result<Vec<String>, Error> {
+    let clients = data.clients.iter().map(|entry| &entry.client);
+    let unknown = Contents::of_parts(&data.parts).unknown_settings_with(clients);
+    match unknown.iter().find(|setting| setting.intended.is_some()) {
+        Some(near_miss) if !is_export => Err(invalid(&near_miss.key, near_miss.to_string())),
+        _ => Ok(unknown.iter().map(ToString::to_string).collect()),
+    }
 }
 
 /// Adds the members that are still in files.

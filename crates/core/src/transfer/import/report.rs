@@ -5,6 +5,7 @@ mod clients;
 mod flows;
 mod integrations;
 mod mappers;
+mod patterns;
 mod policies;
 mod profile;
 pub(super) mod remedy;
@@ -95,6 +96,8 @@ pub struct Report {
     pub(in crate::transfer) remedies: Vec<&'static str>,
     /// Settings that are configured but not built, and cause no refusal. Each line states the effect.
     pub ignored: Vec<String>,
+    /// A sentence about each `keyraft.*` name that has no effect.
+    pub unknown_settings: Vec<String>,
     /// The changes that were made because an older Keycloak wrote the file.
     pub migrated: Vec<String>,
     /// The secrets that were `**********`, by path, each with what became of it.
@@ -151,6 +154,8 @@ impl Report {
         report.advise(remedy::POLICY);
         profile::profile(data, &mut report.unbuilt);
         report.advise(remedy::PROFILE);
+        patterns::patterns(data, &mut report.unbuilt);
+        report.advise(crate::realm::pattern_settings::UnsupportedPattern::REMEDY);
         mappers::mappers(data, &mut report.unbuilt, &mut report.ignored);
         report.advise(remedy::MAPPER);
         settings::realm(data, &completion.contradicting, &mut report.unbuilt, &mut report.ignored);
@@ -211,6 +216,7 @@ impl Report {
             unbuilt: Vec::new(),
             remedies: Vec::new(),
             ignored: Vec::new(),
+            unknown_settings: Vec::new(),
             migrated: Vec::new(),
             masked: Vec::new(),
             literals: Vec::new(),
@@ -244,6 +250,7 @@ impl fmt::Display for Report {
         for (title, lines) in [
             ("  NOT BUILT in this release; requests that depend on it are refused:", &self.unbuilt),
             ("  NOT BUILT in this release; ignored, and no request is refused:", &self.ignored),
+            ("  unknown settings, which have no effect:", &self.unknown_settings),
             ("  migrated, because an older Keycloak wrote the file:", &self.migrated),
             ("  secrets that are masked in the file:", &self.masked),
             (literals, &self.literals),

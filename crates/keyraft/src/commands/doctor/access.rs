@@ -3,13 +3,16 @@
 use keyraft_core::{
     admin::access_warnings::{self, AccessWarning},
     features::Features,
-    realm::admin_roles::MASTER,
+    realm::{
+        admin_roles::MASTER,
+        own_settings::{Contents, UnknownSetting},
+    },
     storage::{
         migration::{self, Migration, Phase},
         seal,
     },
 };
-use keyraft_store::{Db, realms};
+use keyraft_store::{Db, realm_parts, realms};
 
 use super::Finding;
 use crate::{assemble, config::Config};
@@ -55,6 +58,16 @@ async fn examine(db: &Db, features: Features) -> anyhow::Result<Vec<Finding>> {
     }
     for stored in all {
         let realm = &stored.value;
+        findings.extend(of_unusable_settings(db, &realm.id).await?);
+        if let Some(parts) = realm_parts::load(db, &realm.id).await? {
+            for setting in Contents::of_parts(&parts).unknown_settings(db).await? {
+                findings.push(Finding::warning(
+                    AREA,
+                    format!("realm {}: {setting}", realm.name),
+                    UnknownSetting::REMEDY,
+                ));
+            }
+        }
         for warning in access_warnings::of_realm(db, realm, features).await? {
             findings.push(Finding::warning(
                 AREA,
@@ -64,6 +77,14 @@ async fn examine(db: &Db, features: Features) -> anyhow::Result<Vec<Finding>> {
         }
     }
     Ok(findings)
+}
+
+async fn of_unusable_settings(db: &Db, id: &keyraft_model::RealmId) -> anyhow::Result<Vec<Finding>> {
+    let Some(parts) = keyraft_store::realm_parts::load(db, id).await? else { return Ok(Vec::new()) };
+    let realm = keyraft_core::RealmView::of(parts);
+    let found = keyraft_core::admin::unusable_settings::of_realm(db, &realm, None).await?.into_iter();
+    let name = &realm.name;
+    Ok(found.map(|one| Finding::warning(AREA, format!("realm {name}: {one}"), one.remedy())).collect())
 }
 
 fn of_closed_realm(migration: &Migration) -> Finding {

@@ -182,6 +182,7 @@ fn sort(preview: &Preview, is_export: bool, findings: &mut Findings) {
     }
     for (prefix, lines) in [
         ("", &report.ignored),
+        ("", &report.unknown_settings),
         ("upgraded as by a newer Keycloak: ", &report.migrated),
         ("omitted: ", &report.dropped),
         ("created: ", &report.made),
