@@ -30,6 +30,7 @@ impl RenderedEmail {
         let custom = |part: &str| t.fill_custom(&format!("{key}{part}"), &arguments, str::to_owned);
         let subject = subject
             .map(|own| t.with(own, &arguments).into_owned())
+            .filter(|text| !is_subject_key(text))
             .or_else(|| custom("Subject"))
             .unwrap_or_else(|| {
                 t.with("mailEventSubject", &[t.appearance().realm_title.as_str()]).into_owned()
@@ -60,6 +61,13 @@ impl RenderedEmail {
         let fields = || json!({"daysRemaining": days, "reason": reason, "nextStepType": next_step});
         email.themed(head, "workflow-notification", &fields)
     }
+}
+
+/// Whether a subject is a key of Keycloak's messages, such as `accountDisableNotificationSubject`, and not a text.
+fn is_subject_key(subject: &str) -> bool {
+    subject.starts_with(|first: char| first.is_ascii_lowercase())
+        && subject.ends_with("Subject")
+        && !subject.contains(char::is_whitespace)
 }
 
 fn join(parts: &[MessagePart<'_>], escape: fn(&str) -> String) -> String {
