@@ -5,6 +5,7 @@
 //! user, a group, a role, a scope, a client, a token and brokered users. Every attempt must be rejected and change no
 //! permissions.
 
+mod automation;
 mod borrowed;
 mod coverage;
 mod delegated;
@@ -14,6 +15,7 @@ mod jobs;
 mod policies;
 mod sign_in;
 mod stronger;
+mod workflows;
 
 use anyhow::{Context as _, Result};
 use http::Method;

@@ -12,7 +12,7 @@ use crate::{
 };
 
 pub(crate) const WORKFLOW: &str = "org.keycloak.models.workflow.WorkflowProvider";
-const STEP: &str = "org.keycloak.models.workflow.WorkflowStepProvider";
+pub(crate) const STEP: &str = "org.keycloak.models.workflow.WorkflowStepProvider";
 
 /// A realm with the user `mia`, a role, a client role and a group.
 pub(crate) async fn shop<'a>(keyraft: &'a Keyraft, name: &str) -> Result<Realm<'a>> {
@@ -34,7 +34,7 @@ pub(crate) fn components() -> Value {
     json!({WORKFLOW: [{"id": "leavers", "providerId": "default", "config": config, "subComponents": {STEP: steps}}]})
 }
 
-/// Stops the workflow of [`components`]: an administrator saves it, and is deleted.
+/// Orphans the workflow of [`components`]: an administrator saves it, and is deleted.
 pub(crate) async fn lose_author(realm: &Realm<'_>) -> Result<()> {
     let author = administrator(realm, "author", &["realm-admin"]).await?;
     Console::as_user(realm, &author).await?.submit("workflows/leavers/enable", &[]).await?;
@@ -53,7 +53,7 @@ pub(crate) async fn read(realm: &Realm<'_>, path: &str) -> Result<Value> {
     Ok(serde_json::from_str(&get(realm, path, "application/json").await?)?)
 }
 
-async fn post_yaml(realm: &Realm<'_>, yaml: &str) -> Result<(u16, String)> {
+pub(crate) async fn post_yaml(realm: &Realm<'_>, yaml: &str) -> Result<(u16, String)> {
     let keyraft = realm.keyraft();
     let request = keyraft.http().post(format!("{}{}", keyraft.url(), realm.path("/workflows")));
     let request = request.bearer_auth(keyraft.token().await?).header("content-type", "application/yaml");

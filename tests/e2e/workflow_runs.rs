@@ -1,8 +1,11 @@
 //! The runs of workflows: their events, steps, timing and guards.
 
+mod authors;
 mod guards;
+mod mistakes;
 mod steps;
 mod timing;
+mod triggers;
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +14,10 @@ use http::Method;
 use keyraft_harness::{Keyraft, Realm};
 use serde_json::{Value, json};
 
-use crate::in_process;
+use crate::{
+    in_process,
+    workflow_definitions::{STEP, WORKFLOW},
+};
 
 /// A realm with the users `ada`, `bob` and `cyd`. Every id is the entity's name.
 struct Firm<'a>(Realm<'a>);
@@ -22,6 +28,18 @@ async fn server() -> Result<Keyraft> {
 
 impl<'a> Firm<'a> {
     async fn open(keyraft: &'a Keyraft, name: &str) -> Result<Self> {
+        Self::with_components(keyraft, name, json!({})).await
+    }
+
+    /// Imports the realm with the workflow `w`, which has that configuration and one step.
+    async fn with_stored(keyraft: &'a Keyraft, name: &str, mut config: Value, step: Value) -> Result<Self> {
+        config["name"] = json!(["w"]);
+        let workflow =
+            json!({"id": "w", "providerId": "default", "config": config, "subComponents": {STEP: [step]}});
+        Self::with_components(keyraft, name, json!({WORKFLOW: [workflow]})).await
+    }
+
+    async fn with_components(keyraft: &'a Keyraft, name: &str, components: Value) -> Result<Self> {
         let user = |name| {
             json!({
                 "id": name, "username": name, "enabled": true, "email": format!("{name}@example.test"),
@@ -31,7 +49,7 @@ impl<'a> Firm<'a> {
         let named = |name| json!({"id": name, "name": name});
         let users = ["ada", "bob", "cyd"].map(user);
         let file = json!({
-            "adminEventsEnabled": true, "users": users,
+            "adminEventsEnabled": true, "users": users, "components": components,
             "clients": [{"id": "till", "clientId": "till", "secret": "till", "serviceAccountsEnabled": true}],
             "roles": {"realm": [named("trial"), named("gold")], "client": {"till": [named("refund")]}},
             "groups": [
@@ -45,6 +63,24 @@ impl<'a> Firm<'a> {
 
     async fn send(&self, method: Method, path: &str, body: Value) -> Result<()> {
         self.0.keyraft().admin(method, &self.0.path(path), (!body.is_null()).then_some(body)).await.map(drop)
+    }
+
+    /// Sends a request such as `PUT /users/ada` with a token, and returns the status.
+    async fn try_as(&self, token: &str, request: &str, body: &Value) -> Result<u16> {
+        let keyraft = self.0.keyraft();
+        let (method, path) = request.split_once(' ').context("no method")?;
+        let base = if path.starts_with("/scim/") {
+            self.0.issuer()
+        } else {
+            format!("{}{}", keyraft.url(), self.0.path(""))
+        };
+        let request = keyraft.http().request(method.parse()?, format!("{base}{path}"));
+        Ok(request.bearer_auth(token).json(body).send().await?.status().as_u16())
+    }
+
+    /// The errors and warnings of a workflow, as JSON text.
+    async fn state(&self, id: &str) -> Result<String> {
+        Ok(self.read(&format!("/workflows/{id}")).await?["state"].to_string())
     }
 
     /// Reads a path as JSON, also if it is an error.

@@ -37,11 +37,10 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
         (Some(search), name) => text::lower(name).contains(&text::lower(search)),
     });
     found.sort_by_key(|&workflow| workflows::name_of(workflow));
-    let (page, mut shown) = (cx.query.page(Some(DEFAULT_MAX))?.of(found), Vec::new());
-    for workflow in page {
-        shown.push(cx.core.admin().read_workflow(&cx.actor, &cx.realm, &workflow.id).await?.to_json());
-    }
-    Ok(negotiated(&cx, shown.into()))
+    let page = cx.query.page(Some(DEFAULT_MAX))?.of(found);
+    let ids: Vec<_> = page.into_iter().map(|workflow| workflow.id.clone()).collect();
+    let shown = cx.core.admin().read_workflows(&cx.actor, &cx.realm, &ids).await?;
+    Ok(negotiated(&cx, shown.iter().map(Definition::to_json).collect()))
 }
 
 /// `POST workflows`.
@@ -53,7 +52,9 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
 
 /// `GET workflows/{id}`.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    let found = cx.core.admin().read_workflow(&cx.actor, &cx.realm, workflow_id(&cx)?).await?;
+    let ids = std::slice::from_ref(workflow_id(&cx)?);
+    let found =
+        cx.core.admin().read_workflows(&cx.actor, &cx.realm, ids).await?.pop().ok_or_else(Error::no_path)?;
     let shown = if cx.query.flag("includeId") == Some(false) { found.without_ids() } else { found };
     Ok(negotiated(&cx, shown.to_json()))
 }

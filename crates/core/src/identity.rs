@@ -8,3 +8,4 @@ pub mod memberships;
 mod named_users;
 pub(crate) mod names;
 pub(crate) mod new_client;
+pub mod workflows;

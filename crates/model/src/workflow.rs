@@ -2,6 +2,7 @@
 
 mod duration;
 mod expression;
+mod flaws;
 mod names;
 mod notification;
 mod parse;
@@ -11,11 +12,12 @@ mod tests;
 pub use self::{
     duration::parse_duration,
     expression::{Call, Expression, escape},
-    names::{NameKind, rewrite_names},
+    flaws::{Flaw, Impact},
+    names::{NameKind, names_action, rewrite_names},
     notification::{MessagePart, Notification},
     parse::{MAX_BATCH, steps_of},
 };
-use crate::{ComponentId, DurationMs, MultiAttributes, names::named_enum};
+use crate::{ComponentId, DurationMs, MultiAttributes, Setting, names::named_enum};
 
 /// `providerType` of a workflow.
 pub const WORKFLOW_PROVIDER: &str = "org.keycloak.models.workflow.WorkflowProvider";
@@ -25,6 +27,12 @@ pub const STEP_PROVIDER: &str = "org.keycloak.models.workflow.WorkflowStepProvid
 pub const EVENT_DETAIL: &str = "workflow";
 /// The most workflows in a realm.
 pub const MAX_WORKFLOWS: usize = 100;
+
+/// The author's waiver of the guard against privilege escalation. A stored workflow without it, which comes from Keycloak or
+/// from release 0.2, counts as waived.
+pub const LENDS_ADMIN_ACCESS: Setting<bool> =
+    Setting::flag("keyraft.lends-admin-access", "Lend admin access")
+        .help("Whoever can cause its event and meet its condition gets the admin access that it gives.");
 
 /// The configuration keys of workflows and steps.
 pub mod key {
@@ -44,6 +52,15 @@ pub mod key {
         ROLE = "role",
         GROUP = "group",
         POSITION = "position",
+        ACTION = "action",
+        ATTRIBUTE = "attribute",
+        IDP = "idp",
+        TO = "to",
+        SUBJECT = "subject",
+        MESSAGE = "message",
+        REASON = "reason",
+        END_SESSIONS = "end-sessions",
+        PROPAGATE = "propagate-to-provider",
     }
 }
 
@@ -113,6 +130,43 @@ impl EventKind {
 }
 
 impl StepKind {
+    /// The key under `with` that names the things that it gives or takes.
+    pub fn required_key(self) -> Option<&'static str> {
+        match self {
+            Self::GrantRole | Self::RevokeRole => Some(key::ROLE),
+            Self::JoinGroup | Self::LeaveGroup => Some(key::GROUP),
+            Self::AddRequiredAction | Self::RemoveRequiredAction => Some(key::ACTION),
+            Self::RemoveUserAttribute => Some(key::ATTRIBUTE),
+            Self::UnlinkUser => Some(key::IDP),
+            _ => None,
+        }
+    }
+
+    /// The other keys that it reads under `with`.
+    fn optional_keys(self) -> &'static [&'static str] {
+        match self {
+            Self::NotifyUser => &[key::TO, key::SUBJECT, key::MESSAGE, key::REASON],
+            Self::DisableUser => &[key::END_SESSIONS],
+            Self::DeleteUser => &[key::PROPAGATE],
+            Self::Restart => &[key::POSITION],
+            _ => &[],
+        }
+    }
+
+    /// Whether it takes access away.
+    pub fn removes_access(self) -> bool {
+        matches!(
+            self,
+            Self::RevokeRole
+                | Self::LeaveGroup
+                | Self::UnlinkUser
+                | Self::DisableUser
+                | Self::DeleteUser
+                | Self::DisableClient
+                | Self::DeleteClient
+        )
+    }
+
     /// The kind of entity that it acts on; `None` if it suits any.
     pub fn resource(self) -> Option<ResourceKind> {
         match self {
@@ -144,7 +198,12 @@ pub struct Workflow {
     pub names: Vec<(NameKind, String)>,
     /// Its definition without [`Self::names`]. Stored approvals hold a digest of it, so its format must not change.
     pub outline: String,
-    on: Option<Expression<EventKind>>,
+    /// The value of [`LENDS_ADMIN_ACCESS`].
+    pub lends_admin_access: bool,
+    /// The fields of the workflow and its steps that have no meaning.
+    pub unknown_fields: Vec<Flaw>,
+    /// The events that start it.
+    pub on: Option<Expression<EventKind>>,
     restart: Concurrency,
     cancel: Concurrency,
 }
@@ -180,6 +239,26 @@ impl Step {
     /// The first value of a configuration key, unless it is blank.
     pub fn value(&self, key: &str) -> Option<&str> {
         self.values(key).first().map(String::as_str).filter(|value| !value.trim().is_empty())
+    }
+
+    /// The values of its [`StepKind::required_key`].
+    pub fn objects(&self) -> &[String] {
+        self.kind.required_key().map(|key| self.values(key)).unwrap_or_default()
+    }
+
+    /// The attributes that it writes. One without values is removed.
+    pub fn attributes(&self) -> MultiAttributes {
+        match self.kind {
+            StepKind::SetUserAttribute => {
+                let mut config = self.config.clone();
+                config.retain(|name, _| name != key::AFTER && name != key::PRIORITY);
+                config
+            }
+            StepKind::RemoveUserAttribute => {
+                self.objects().iter().map(|name| (name.clone(), Vec::new())).collect()
+            }
+            _ => MultiAttributes::default(),
+        }
     }
 
     /// The index at which a `restart` step continues; `None` if it is not a number.
@@ -260,13 +339,23 @@ impl Workflow {
     /// Whether some event of that kind can cause a reaction.
     pub fn listens_to(&self, kind: EventKind) -> bool {
         let may_match = |events: &Expression<EventKind>| events.mentions(kind) || events.evaluate(&|_| false);
-        let may_apply =
-            |setting: &Concurrency| matches!(setting, Concurrency::On(events) if may_match(events));
-        self.enabled
-            && kind.resource() == self.supports
-            && (self.on.as_ref().is_some_and(may_match)
-                || may_apply(&self.restart)
-                || may_apply(&self.cancel))
+        self.enabled && kind.resource() == self.supports && self.events().any(may_match)
+    }
+
+    /// The events that start, restart or cancel its runs.
+    pub fn events(&self) -> impl Iterator<Item = &Expression<EventKind>> {
+        let others = [&self.restart, &self.cancel].into_iter().filter_map(|setting| match setting {
+            Concurrency::On(events) => Some(events),
+            Concurrency::Never | Concurrency::OnStart => None,
+        });
+        self.on.iter().chain(others)
+    }
+
+    /// Whether a later step takes away other access than `step` gives, so that waiting at `step` would preserve that access.
+    pub fn precedes_removal(&self, step: &Step) -> bool {
+        let undoes = |later: &Step| !later.objects().is_empty() && later.objects() == step.objects();
+        let mut rest = self.steps.iter().skip_while(|other| other.id != step.id).skip(1);
+        rest.any(|later| later.kind.removes_access() && !undoes(later))
     }
 
     /// Whether events can restart or cancel its runs.

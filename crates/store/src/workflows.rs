@@ -20,6 +20,7 @@ statements! {
         WHERE (SELECT min(e.at_ms) FROM workflow_event e WHERE e.realm_id = w.realm_id) IS NOT NULL \
         OR (w.resume_ms <= $1 AND (w.search_ms <= $1 OR (SELECT min(x.due_ms) FROM workflow_run x \
          WHERE x.realm_id = w.realm_id AND x.workflow_id = w.id) <= $1))";
+    REALMS = "SELECT DISTINCT realm_id FROM workflow ORDER BY realm_id";
     PAUSE = "UPDATE workflow SET resume_ms = $4 WHERE realm_id = $1 AND id = $2 AND approval = $3";
     SEARCHED = "UPDATE workflow SET search_ms = $6, search_after = $7, search_found = $8 \
                 WHERE realm_id = $1 AND id = $2 AND approval = $3 AND search_ms = $4 AND search_after = $5";
@@ -125,6 +126,14 @@ pub async fn list(on: &impl Source, realm: &RealmId) -> Result<Vec<State>, Error
         });
     }
     Ok(states)
+}
+
+/// Returns the realms that have workflows.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn realms(db: &Db) -> Result<Vec<RealmId>, Error> {
+    db.rows(REALMS, args![]).await?.iter().map(|row| row.id(REALMS, 0)).collect()
 }
 
 /// Returns the realms that have an event, a step or a search to attend to.

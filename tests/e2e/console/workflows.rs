@@ -71,7 +71,7 @@ async fn workflow_editor_keeps_the_text_on_an_error() -> Result<()> {
 }
 
 #[tokio::test]
-async fn stopped_workflow_is_enabled_and_its_steps_are_started_moved_and_cancelled() -> Result<()> {
+async fn workflow_is_taken_over_and_its_steps_are_started_moved_and_cancelled() -> Result<()> {
     let keyraft = keyraft().await?;
     let file =
         json!({"components": components(), "users": [{"id": "mia", "username": "mia", "enabled": true}]});
@@ -81,11 +81,9 @@ async fn stopped_workflow_is_enabled_and_its_steps_are_started_moved_and_cancell
     let mut manager = Console::as_user(&realm, &manager).await?;
 
     lose_author(&realm).await?;
-    assert!(console.open("home").await?.text().contains("The workflow leavers is stopped."));
-    assert!(console.open("workflows").await?.text().contains("Stopped"));
-    assert!(
-        console.submit("workflows/leavers/enable", &[]).await?.text().contains("This workflow is enabled.")
-    );
+    assert!(console.open("home").await?.text().contains("The workflow leavers runs only in part."));
+    assert!(console.open("workflows").await?.text().contains("Runs in part"));
+    assert!(console.submit("workflows/leavers/enable", &[]).await?.text().contains("leavers is taken over."));
     console.submit("workflows/leavers/start", &[("name", "mia")]).await?;
     assert!(console.open("users/mia").await?.text().contains("1. disable-user"));
     assert!(!manager.open("users/mia").await?.text().contains("disable-user"));

@@ -149,6 +149,30 @@ async fn user_store_outage_is_no_failure_but_wrong_passwords_lock_out() -> Resul
 }
 
 #[tokio::test]
+async fn user_store_answer_triggers_no_workflow_that_gives_admin_access() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("store", json!({ "groups": [{ "name": "it" }] })).await?;
+    let (shop, hook) = (open_shop(&realm).await?, add_store(&realm, &json!({})).await?);
+    let workflow = json!({
+        "name": "w", "schedule": { "after": "1d" }, "if": "is-member-of(/it) or has-user-attribute(dept:IT)",
+        "steps": [{ "uses": "grant-role", "with": { "role": "realm-management/realm-admin" } }],
+    });
+    realm.create("/workflows", workflow).await?;
+
+    for stage in ["new", "copied"] {
+        for changes in [json!({ "groups": ["it"] }), json!({ "attributes": { "dept": ["IT"] } })] {
+            serve(&hook, &changes);
+            let reply = grant(&shop, "old", PASSWORD).await?;
+            assert_eq!(reply.refusal().1, "invalid_grant", "{stage} {changes}");
+        }
+        serve(&hook, &json!({}));
+        grant(&shop, "old", "wrong").await?;
+    }
+    assert_eq!(grant(&shop, "old", PASSWORD).await?.status, 200);
+    Ok(())
+}
+
+#[tokio::test]
 async fn user_store_answer_takes_no_account_and_grants_no_admin_role() -> Result<()> {
     let keyraft = keyraft().await?;
     let admins = json!({ "name": "admins", "clientRoles": { "realm-management": ["view-users"] }, "subGroups": [{ "name": "night" }] });

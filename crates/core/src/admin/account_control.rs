@@ -15,6 +15,7 @@ use super::{
     Administration,
     holders::stand_ins,
     identity_providers::{self, without_appearance},
+    mappers::own_clients::changes_deciding_mappers,
 };
 use crate::{
     Error, RealmView, RolesOf, UserRecord,
@@ -169,7 +170,7 @@ impl Administration<'_> {
         if actor.has(Permission::ManageRealm) || !OWN_CLIENTS.contains(&before.client_id.as_str()) {
             return Ok(());
         }
-        if changes_logins(before, after) || self.changes_deciding_scopes(realm, before, after).await? {
+        if changes_logins(before, after) || changes_deciding_mappers(realm, before, after) || self.changes_deciding_scopes(realm, before, after).await? {
             self.require_control_of(actor, realm, &|record| record.user.service_account_client.is_none())
                 .await?;
         }
@@ -271,7 +272,7 @@ impl Administration<'_> {
         self.require_control_of(actor, realm, &is_member).await
     }
 
-    /// Whether a flow or a requirement that the actor cannot edit treats the holders of these roles and groups differently.
+    /// Whether a flow, workflow or requirement that the actor cannot edit treats the holders of these roles and groups differently.
     async fn decides_sign_in(
         &self,
         actor: &Actor,
@@ -288,7 +289,8 @@ impl Administration<'_> {
                 .iter()
                 .any(|group| changes_sign_in(realm, &group.attributes, &MultiAttributes::default()))
         };
-        if holder.groups.iter().any(has_attribute)
+        if actor.steers_workflow(realm, holder)
+            || holder.groups.iter().any(has_attribute)
             || !self.roles_of_conditions(realm).await?.held_by(realm, Some(holder)).is_empty()
         {
             return Ok(true);

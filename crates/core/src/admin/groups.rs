@@ -356,10 +356,10 @@ pub fn visible_defaults<'a>(realm: &'a RealmView, actor: &Actor) -> Vec<&'a Grou
     realm.default_groups.iter().filter(is_visible).filter_map(|id| realm.groups.find(id)).collect()
 }
 
-/// Prevents privilege escalation through fine-grained permissions, which subgroups inherit: a group that gets a new parent,
+/// Prevents privilege escalation through fine-grained permissions and workflows, which subgroups inherit: a group that gets a new parent,
 /// or is deleted, must not change who has such a permission, nor put its members within the caller's reach.
 fn check_move(realm: &RealmView, id: &GroupId, parent: Option<&GroupId>, actor: &Actor) -> Result<(), Error> {
-    if !actor.has_grants() && !actor.is_provisioner() {
+    if !actor.has_grants() && !actor.is_provisioner() && realm.workflows.is_empty() {
         return Ok(());
     }
     let mut moved = realm.tree_of(id).with_descendants(id).into_iter();
@@ -376,7 +376,11 @@ fn check_move(realm: &RealmView, id: &GroupId, parent: Option<&GroupId>, actor: 
 
 /// Rejects deleting a group if it, an ancestor or a subgroup grants a permission that the caller lacks.
 pub(crate) fn may_delete(realm: &RealmView, id: &GroupId, actor: &Actor) -> Result<(), Error> {
-    check_revocation(realm, realm.groups.with_descendants(id), actor)
+    let subtree = realm.groups.with_descendants(id);
+    if subtree.iter().any(|group| actor.is_guarded_group(realm, &group.id)) {
+        return Err(Error::Denied("the group decides on admin permissions that the caller lacks"));
+    }
+    check_revocation(realm, subtree, actor)
 }
 
 /// Rejects changing the roles of these groups' members if they include a permission that the caller lacks.

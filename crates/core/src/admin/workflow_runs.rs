@@ -8,9 +8,9 @@ mod approval;
 mod attempt;
 mod changes;
 mod commit;
-mod lockout;
+mod health;
+pub(super) mod lockout;
 mod notify;
-mod resolved;
 pub mod runner;
 mod search;
 mod triggers;
@@ -23,14 +23,18 @@ pub use keyraft_store::workflows::runs::{Run, StepCount};
 use keyraft_store::workflows::{NEVER, runs};
 
 pub(crate) use self::approval::approve_imported;
-use self::resolved::Resolved;
-pub use self::search::{Affected, Preview};
+pub(super) use self::approval::asks_for_author;
+pub use self::{
+    health::WorkflowHealth,
+    search::{Affected, Preview},
+};
 use super::Administration;
 use crate::{
     Error, RealmView,
     identity::{
         actor::{Actor, Resource},
         audit::Audit,
+        workflows::Resolved,
     },
     realm::admin_roles::Permission,
     representation::merge::invalid,

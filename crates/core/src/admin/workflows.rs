@@ -8,7 +8,10 @@ mod text;
 use futures::future::BoxFuture;
 use keyraft_model::{
     Component, ComponentId, Conflict, EntityKind, Operation, RealmId, ResourceType,
-    workflow::{MAX_WORKFLOWS, STEP_PROVIDER, WORKFLOW_PROVIDER, Workflow, key, steps_of},
+    workflow::{
+        Flaw, Impact, LENDS_ADMIN_ACCESS, MAX_WORKFLOWS, STEP_PROVIDER, WORKFLOW_PROVIDER, Workflow, key,
+        steps_of,
+    },
 };
 use keyraft_store::{Tx, components, workflows};
 
@@ -17,7 +20,11 @@ pub use self::{
     text::Unreadable,
 };
 use super::{Administration, user_jobs::Submitter, workflow_runs::require_workflow_admin};
-use crate::{Error, RealmView, identity::actor::Actor, representation::merge::invalid};
+use crate::{
+    Error, RealmView,
+    identity::{actor::Actor, workflows::Resolved},
+    representation::merge::invalid,
+};
 
 /// The `providerId` of every workflow.
 pub const PROVIDER_ID: &str = "default";
@@ -72,7 +79,20 @@ impl Draft {
                 step.id.clone_from(&stored.id);
             }
         }
-        let workflow = Workflow::parse(&component, &steps).map_err(|rule| invalid(DEFINITION, rule))?;
+        let parse = |component: &Component| {
+            Workflow::parse(component, &steps).map_err(|rule| invalid(DEFINITION, rule))
+        };
+        if !component.config.contains_key(LENDS_ADMIN_ACCESS.key)
+            && !predates_guard(realm, &parse(&component)?)
+        {
+            component.config.insert(LENDS_ADMIN_ACCESS.key.to_owned(), vec![false.to_string()]);
+        }
+        let mut workflow = parse(&component)?;
+        // Once it is stored, a misspelled field of `set-user-attribute` looks like an attribute.
+        for (written, step) in definition.steps.iter().zip(&workflow.steps) {
+            let flaws = written.extra.keys().filter_map(|name| Flaw::of_step_field(step.kind, name));
+            workflow.unknown_fields.extend(flaws.filter(|flaw| flaw.is_mistake));
+        }
         component.config.insert(key::SUPPORTS.to_owned(), vec![workflow.supports.to_string()]);
         Ok(Self { workflow, component, steps })
     }
@@ -118,6 +138,16 @@ impl Draft {
     }
 }
 
+/// Whether a workflow is stored without [`LENDS_ADMIN_ACCESS`], and its new version has the same steps and names.
+fn predates_guard(realm: &RealmView, new: &Workflow) -> bool {
+    let is_alike = |stored: &Workflow| {
+        stored.names == new.names
+            && stored.steps.iter().map(|step| step.kind).eq(new.steps.iter().map(|step| step.kind))
+    };
+    find(&realm.components, &new.id).is_ok_and(|stored| !stored.config.contains_key(LENDS_ADMIN_ACCESS.key))
+        && realm.workflow(&new.id).is_some_and(is_alike)
+}
+
 fn require_unique_name(workflow: &Component, all: &[Component]) -> Result<(), Error> {
     let name = name_of(workflow);
     if among(all).any(|other| other.id != workflow.id && name_of(other) == name) {
@@ -143,21 +173,23 @@ fn new_id(definition: &Definition) -> Result<ComponentId, Error> {
 }
 
 impl Administration<'_> {
-    /// Returns a workflow, with the reason why it does not run, if there is one.
+    /// Returns the workflows with these ids, each with its state.
     ///
     /// # Errors
     /// [`Error::Denied`], [`Error::NotFound`].
-    pub async fn read_workflow(
+    pub async fn read_workflows(
         &self,
         actor: &Actor,
         realm: &RealmView,
-        id: &ComponentId,
-    ) -> Result<Definition, Error> {
-        require_workflow_admin(actor, realm)?;
-        let mut definition = Definition::of(find(&realm.components, id)?, &realm.components);
-        let reason = self.workflow_stop_reason(actor, realm, id).await?;
-        definition.state = reason.map(|reason| State { errors: vec![reason] });
-        Ok(definition)
+        ids: &[ComponentId],
+    ) -> Result<Vec<Definition>, Error> {
+        let all = &realm.components;
+        let examined = ids.iter().zip(self.examine_workflows(actor, realm, ids).await?);
+        examined
+            .map(|(id, health)| {
+                Ok(Definition { state: State::of(health), ..Definition::of(find(all, id)?, all) })
+            })
+            .collect()
     }
 
     /// Creates a workflow, and returns its id.
@@ -217,6 +249,21 @@ impl Administration<'_> {
         .await
     }
 
+    /// Refuses the mistakes that a definition adds. Those that are stored can be saved back, for example to disable it.
+    pub(super) async fn require_no_new_mistake(
+        &self,
+        realm: &RealmView,
+        workflow: &Workflow,
+    ) -> Result<(), Error> {
+        let known = match realm.workflow(&workflow.id) {
+            Some(stored) => Resolved::of(self, realm, stored).await?.flaws(),
+            None => Vec::new(),
+        };
+        let flaws = Resolved::of(self, realm, workflow).await?.flaws();
+        let new = flaws.into_iter().find(|flaw| flaw.is_mistake && !known.contains(flaw));
+        new.map_or(Ok(()), |flaw| Err(invalid(DEFINITION, flaw.message)))
+    }
+
     fn save_workflow<'a>(
         &'a self,
         actor: &'a Actor,
@@ -226,6 +273,17 @@ impl Administration<'_> {
         operation: Operation,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
+            self.require_no_new_mistake(realm, &draft.workflow).await?;
+            let Workflow { name, unknown_fields, .. } = &draft.workflow;
+            if let Some(flaw) = unknown_fields.iter().find(|flaw| flaw.impact == Impact::Ignored) {
+                tracing::warn!(
+                    realm = realm.name,
+                    workflow = name,
+                    reason = flaw.message,
+                    "workflow has an ignored field"
+                );
+            }
+            let now = self.sessions.view().await?.now();
             let approval = &self.approve_workflow(actor, realm, author, &draft.workflow).await?;
             let (id, of) = (&draft.component.id, &realm.id);
             let audit = if operation == Operation::Create {
@@ -237,6 +295,7 @@ impl Administration<'_> {
             self.write_audited(&audit, |tx| async move {
                 draft.store(&tx, of, operation).await?;
                 workflows::approve(&tx, of, approval).await?;
+                workflows::runs::retry_failed(&tx, of, id, now).await?;
                 Ok::<_, Error>(())
             })
             .await

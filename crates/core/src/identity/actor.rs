@@ -56,6 +56,8 @@ pub struct Actor {
     admin_roles: Arc<RolePrivileges>,
     /// The caller's fine-grained permissions in that realm.
     delegation: Option<Arc<Delegation>>,
+    /// The workflows that limit the caller in that realm.
+    triggers: Option<Arc<guarded::Triggers>>,
     request: RequestInfo,
     /// The revision that the next audited write commits.
     pub(crate) stage: Stage,
@@ -136,7 +138,7 @@ impl Actor {
 
     fn new(kind: Kind, realm: RealmId) -> Self {
         let (roles, held, admin_roles, request, stage) = Default::default();
-        Self { kind, realm, roles, held, admin_roles, delegation: None, request, stage }
+        Self { kind, realm, roles, held, admin_roles, delegation: None, triggers: None, request, stage }
     }
 
     /// Attaches the request that the actor sent.
@@ -320,10 +322,12 @@ impl Core {
             }
             other => other?,
         };
-        Ok(Actor { roles: held.roles(id), held, admin_roles, delegation, ..Actor::new(kind, id.clone()) })
+        let actor =
+            Actor { roles: held.roles(id), held, admin_roles, delegation, ..Actor::new(kind, id.clone()) };
+        self.with_triggers(actor, target).await
     }
 
-    /// The actor of the workflows in a realm's file. It holds every admin role of that realm, and its events name no user.
+    /// The actor of the workflows that have no author. It holds every admin role of that realm, and its events name no user.
     pub(crate) async fn importer(&self, realm: &RealmView) -> Result<Actor, Error> {
         let admin_roles = Arc::clone(&self.management(realm).await?.admin_roles);
         let kind = Kind::Administrator(AuthDetails { realm_id: realm.id.clone(), ..AuthDetails::default() });

@@ -23,6 +23,8 @@ pub struct Call<K> {
     pub kind: K,
     /// The text between its parentheses without escapes, unless that is empty.
     pub parameter: Option<String>,
+    /// Whether an odd number of `not` applies to it.
+    pub is_negated: bool,
     /// The bytes of the parameter in the expression.
     pub(super) span: Range<usize>,
 }
@@ -37,6 +39,18 @@ enum Node {
 }
 
 impl Node {
+    fn mark_negated<K>(&self, is_negated: bool, calls: &mut [Call<K>]) {
+        match self {
+            Self::Call(index) => calls[*index].is_negated = is_negated,
+            Self::Not(inner) => inner.mark_negated(!is_negated, calls),
+            Self::All(nodes) | Self::Any(nodes) => {
+                for node in nodes {
+                    node.mark_negated(is_negated, calls);
+                }
+            }
+        }
+    }
+
     fn evaluate(&self, is_met: &dyn Fn(usize) -> bool) -> bool {
         match self {
             Self::Call(index) => is_met(*index),
@@ -47,7 +61,7 @@ impl Node {
     }
 }
 
-impl<K: Copy + PartialEq> Expression<K> {
+impl<K> Expression<K> {
     /// Parses an expression. `kind_of` gets each name in lower case, with hyphens for underscores.
     pub(super) fn parse(text: &str, kind_of: fn(&str) -> Option<K>) -> Result<Self, String> {
         if text.chars().count() > MAX_LENGTH {
@@ -64,8 +78,14 @@ impl<K: Copy + PartialEq> Expression<K> {
             let kind =
                 kind_of(&name).ok_or_else(|| format!("Could not find provider factory with id: {name}"))?;
             let parameter = text[span.clone()].replace("\\)", ")").replace("\\\\", "\\");
-            calls.push(Call { kind, parameter: (!parameter.is_empty()).then_some(parameter), span });
+            calls.push(Call {
+                kind,
+                parameter: (!parameter.is_empty()).then_some(parameter),
+                is_negated: false,
+                span,
+            });
         }
+        root.mark_negated(false, &mut calls);
         Ok(Self { root, calls })
     }
 
@@ -74,12 +94,31 @@ impl<K: Copy + PartialEq> Expression<K> {
         self.root.evaluate(&|index| is_met(&self.calls[index]))
     }
 
+    /// Whether it is true if each call whose value is unknown (`None`) has the value that favours it.
+    pub fn may_hold(&self, value_of: &dyn Fn(&K) -> Option<bool>) -> bool {
+        self.evaluate(&|call| value_of(&call.kind).unwrap_or(!call.is_negated))
+    }
+
+    /// Returns the same expression with another kind for each call.
+    pub fn map<T>(&self, kind_of: impl Fn(&Call<K>) -> T) -> Expression<T> {
+        let calls = self.calls.iter().map(|call| Call {
+            kind: kind_of(call),
+            parameter: call.parameter.clone(),
+            is_negated: call.is_negated,
+            span: call.span.clone(),
+        });
+        Expression { root: self.root.clone(), calls: calls.collect() }
+    }
+
     /// Its calls, from left to right.
     pub fn calls(&self) -> &[Call<K>] {
         &self.calls
     }
 
-    pub(super) fn mentions(&self, kind: K) -> bool {
+    pub(super) fn mentions(&self, kind: K) -> bool
+    where
+        K: Copy + PartialEq,
+    {
         self.calls.iter().any(|call| call.kind == kind)
     }
 }

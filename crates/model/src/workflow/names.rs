@@ -16,6 +16,11 @@ pub enum NameKind {
     Client,
 }
 
+/// Whether a step's `action` names the required action with this alias.
+pub fn names_action(name: &str, alias: &str) -> bool {
+    alias == name || alias.eq_ignore_ascii_case(&name.replace('-', "_"))
+}
+
 type Rewrite<'a> = dyn FnMut(NameKind, &str) -> Option<String> + 'a;
 
 /// Passes each name in a workflow or step to `rewrite`, and replaces those for which it returns another.

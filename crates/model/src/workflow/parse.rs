@@ -1,8 +1,9 @@
 //! Validates a workflow's components, with Keycloak's messages in Keycloak's order.
 
 use super::{
-    Concurrency, ConditionKind, EventKind, Expression, NameKind, ResourceKind, STEP_PROVIDER, Schedule, Step,
-    StepKind, WORKFLOW_PROVIDER, Workflow, duration::signed_millis, key, parse_duration, rewrite_names,
+    Concurrency, ConditionKind, EventKind, Expression, Flaw, LENDS_ADMIN_ACCESS, NameKind, ResourceKind,
+    STEP_PROVIDER, Schedule, Step, StepKind, WORKFLOW_PROVIDER, Workflow, duration::signed_millis, key,
+    parse_duration, rewrite_names,
 };
 use crate::{Component, DurationMs};
 
@@ -65,6 +66,9 @@ impl Workflow {
             ));
         }
         let (outline, names) = outline(&parts);
+        let of_workflow = workflow.config.iter().filter_map(|(name, values)| Flaw::of_field(name, values));
+        let blank = Flaw::of_blank(workflow.config(key::CONDITIONS), "An empty 'if' selects everybody.");
+        let unknown_fields = of_workflow.chain(blank).chain(steps.iter().flat_map(Flaw::of_step)).collect();
         Ok(Self {
             id: workflow.id.clone(),
             name: name.to_owned(),
@@ -75,6 +79,10 @@ impl Workflow {
             steps,
             names,
             outline,
+            lends_admin_access: workflow
+                .config(LENDS_ADMIN_ACCESS.key)
+                .is_none_or(|flag| flag.eq_ignore_ascii_case("true")),
+            unknown_fields,
             on,
             restart,
             cancel,

@@ -68,6 +68,34 @@ fn operators_bind_in_the_order_not_and_or() {
 }
 
 #[test]
+fn unknown_call_takes_the_value_that_favours_the_expression() {
+    for (text, expected) in [
+        ("maybe and not maybe", true),
+        ("maybe and false", false),
+        ("not (maybe or false)", true),
+        ("not (not maybe or false)", true),
+        ("not (maybe or true)", false),
+    ] {
+        let expression = Expression::parse(text, |name| Some(name.parse::<bool>().ok())).unwrap();
+        assert_eq!(expression.may_hold(&|value| *value), expected, "{text}");
+    }
+}
+
+#[test]
+fn step_precedes_a_removal_unless_that_only_undoes_it() {
+    let cases: [((_, Pairs<'_>), _); 4] = [
+        (("revoke-role", &[("role", "a")]), false),
+        (("revoke-role", &[("role", "b")]), true),
+        (("disable-user", &[]), true),
+        (("notify-user", &[]), false),
+    ];
+    for (later, expected) in cases {
+        let workflow = parse(&[], &[("grant-role", &[("role", "a")]), later]).unwrap();
+        assert_eq!(workflow.precedes_removal(&workflow.steps[0]), expected, "{later:?}");
+    }
+}
+
+#[test]
 fn malformed_expression_is_refused_with_its_position() {
     let nested = |depth| format!("{}true{}", "(".repeat(depth), ")".repeat(depth));
     assert_eq!(value(&nested(10)), Ok(true));

@@ -32,6 +32,9 @@ statements! {
     CLAIM = "DELETE FROM workflow_run WHERE realm_id = $1 AND workflow_id = $2 AND resource_id = $3 AND fence = $4";
     DELETE = "DELETE FROM workflow_run WHERE realm_id = $1 AND workflow_id = $2 AND resource_id = $3";
     DELETE_OF_RESOURCE = "DELETE FROM workflow_run WHERE realm_id = $1 AND resource_id = $2";
+    RETRY = "UPDATE workflow_run SET due_ms = $3 WHERE realm_id = $1 AND workflow_id = $2 AND resource_id IN \
+             (SELECT resource_id FROM workflow_run WHERE realm_id = $1 AND workflow_id = $2 AND failure <> '' \
+              ORDER BY resource_id LIMIT 1000)";
     DELETE_BATCH = "DELETE FROM workflow_run WHERE realm_id = $1 AND workflow_id = $2 AND resource_id IN \
                     (SELECT resource_id FROM workflow_run WHERE realm_id = $1 AND workflow_id = $2 \
                      ORDER BY resource_id LIMIT 1000)";
@@ -229,4 +232,17 @@ pub(crate) async fn delete_of_resource(tx: &Tx, realm: &RealmId, resource: &str)
 
 pub(super) async fn delete_batch(tx: &Tx, realm: &RealmId, workflow: &ComponentId) -> Result<u64, Error> {
     tx.exec(DELETE_BATCH, args![realm.as_str(), workflow.as_str()]).await
+}
+
+/// Makes up to 1,000 of a workflow's failed steps due.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn retry_failed(
+    tx: &Tx,
+    realm: &RealmId,
+    workflow: &ComponentId,
+    now: UnixMs,
+) -> Result<(), Error> {
+    tx.exec(RETRY, args![realm.as_str(), workflow.as_str(), now.0]).await.map(drop)
 }

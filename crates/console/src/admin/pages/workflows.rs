@@ -1,14 +1,22 @@
 //! Workflows: their list, their definitions in YAML, and enabling and deleting them.
 
 mod affected;
+pub(super) mod authored;
 pub(super) mod scheduled;
 mod templates;
 
 use keyraft_core::{
-    admin::workflows::{self, DEFINITION, Definition},
+    admin::{
+        workflow_runs::WorkflowHealth,
+        workflows::{self, DEFINITION, Definition},
+    },
+    identity::workflows::Lending,
     representation::yaml,
 };
-use keyraft_model::{ComponentId, workflow::Workflow};
+use keyraft_model::{
+    ComponentId, EntityKind,
+    workflow::{LENDS_ADMIN_ACCESS, Workflow},
+};
 
 use crate::admin::{
     history,
@@ -41,6 +49,7 @@ pub(super) fn routes() -> Vec<Route> {
         Route::page("workflows/{id}/affected", RealmAdmin, affected::show),
         Route::action("workflows/{id}/enable", RealmAdmin, |cx| switch(cx, true)).fresh().api([UPDATE]),
         Route::action("workflows/{id}/disable", RealmAdmin, |cx| switch(cx, false)).fresh().api([UPDATE]),
+        Route::action("workflows/{id}/guard", RealmAdmin, guard).fresh().api([UPDATE]),
         Route::action("workflows/{id}/start", RealmAdmin, scheduled::start)
             .fresh()
             .api(["POST workflows/{id}/activate/{type}/{resourceId}"]),
@@ -61,20 +70,34 @@ struct Stored {
     name: String,
     /// The definition, without ids and state.
     definition: Definition,
-    /// The reason why it does not run.
-    error: Option<String>,
+    health: WorkflowHealth,
 }
 
 impl Stored {
     async fn in_path(cx: &Context) -> Result<Self, Error> {
-        Self::read(cx, cx.parameter("id").into()).await
+        Self::read(cx, vec![cx.parameter("id").into()])
+            .await?
+            .pop()
+            .ok_or(Error::NotFound(EntityKind::Workflow))
     }
 
-    async fn read(cx: &Context, id: ComponentId) -> Result<Self, Error> {
-        let mut definition = cx.core.admin().read_workflow(&cx.actor, &cx.realm, &id).await?.without_ids();
-        let name = workflows::name_of(workflows::find(&cx.realm.components, &id)?).to_owned();
-        let error = definition.state.take().map(|state| state.errors.join(" "));
-        Ok(Self { id, name, definition, error })
+    /// The realm's workflows, by name.
+    async fn all(cx: &Context) -> Result<Vec<Self>, Error> {
+        let ids: Vec<_> =
+            workflows::among(&cx.realm.components).map(|workflow| workflow.id.clone()).collect();
+        let mut all = if ids.is_empty() { Vec::new() } else { Self::read(cx, ids).await? };
+        all.sort_by(|a, b| a.name.cmp(&b.name));
+        Ok(all)
+    }
+
+    async fn read(cx: &Context, ids: Vec<ComponentId>) -> Result<Vec<Self>, Error> {
+        let examined = cx.core.admin().examine_workflows(&cx.actor, &cx.realm, &ids).await?;
+        let stored = ids.into_iter().zip(examined).map(|(id, health)| {
+            let component = workflows::find(&cx.realm.components, &id)?;
+            let definition = Definition::of(component, &cx.realm.components).without_ids();
+            Ok(Self { id, name: workflows::name_of(component).to_owned(), definition, health })
+        });
+        stored.collect()
     }
 
     fn valid<'a>(&self, cx: &'a Context) -> Result<&'a Workflow, Error> {
@@ -86,7 +109,7 @@ impl Stored {
     }
 
     fn runs(&self) -> bool {
-        self.is_enabled() && self.error.is_none()
+        self.is_enabled() && !self.health.is_stopped
     }
 
     fn path(&self) -> String {
@@ -103,15 +126,26 @@ impl Stored {
 
     /// The head and tabs of its pages.
     fn frame(&self, cx: &Context) -> Page {
-        let lede = match (self.is_enabled(), &self.error) {
+        let lede = match (self.is_enabled(), self.health.is_stopped) {
             (false, _) => "This workflow is disabled.",
-            (true, Some(_)) => "This workflow is stopped.",
-            (true, None) => "This workflow is enabled.",
+            (true, true) => "This workflow is stopped.",
+            (true, false) => "This workflow is enabled.",
         };
         let is_valid = self.valid(cx).is_ok();
         Page::new(&self.name, lede)
             .crumb(cx.link("Workflows", "workflows"))
             .action(self.link(cx, "Enable…", "enable").button().only_if(is_valid && !self.runs()))
+            .action(
+                self.link(cx, "Take over…", "enable")
+                    .button()
+                    .only_if(self.runs() && self.health.needs_author()),
+            )
+            .action(
+                self.link(cx, "Guard…", "guard")
+                    .button()
+                    .dialog()
+                    .only_if(self.health.lending == Some(Lending::Waived)),
+            )
             .action(self.link(cx, "Start for…", "start").button().only_if(self.runs()))
             .action(
                 self.link(cx, "Disable…", "disable").button().dialog().only_if(is_valid && self.is_enabled()),
@@ -123,7 +157,7 @@ impl Stored {
                 self.link(cx, "Definition", "definition"),
                 self.link(cx, "History", "history"),
             ])
-            .with_all(self.error.as_ref().map(Notice::warning))
+            .with_all(self.health.errors.iter().chain(&self.health.warnings).map(Notice::warning))
     }
 
     /// A page below it, without its tabs.
@@ -152,14 +186,20 @@ fn are_shown(cx: &Context) -> bool {
     cx.core.features().workflows && cx.has(Permission::RealmAdmin)
 }
 
-/// The workflows that are enabled but stopped, for the home page.
+/// The workflows that are enabled but do not run as written, or lend admin access, for the home page.
 pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
-    let all: Vec<_> = workflows::among(&cx.realm.components).filter(|_| are_shown(cx)).collect();
+    let all = if are_shown(cx) { Stored::all(cx).await? } else { Vec::new() };
     let mut found = Vec::new();
-    for workflow in all {
-        let stored = Stored::read(cx, workflow.id.clone()).await?;
-        if let Some(error) = stored.error.as_ref().filter(|_| stored.is_enabled()) {
-            let problem = format!("The workflow {} is stopped.", stored.name);
+    for stored in all.iter().filter(|stored| stored.is_enabled()) {
+        // The remedy saves the workflow, which must not take one over unseen.
+        if stored.health.lending == Some(Lending::Waived) && !stored.health.needs_author() {
+            let problem = format!("The workflow {} lends admin access.", stored.name);
+            let path = format!("{}/guard", stored.path());
+            found.push(Finding::with_remedy(problem, LENDS_ADMIN_ACCESS.help, "Guard the workflow", &path));
+        }
+        if let Some(error) = stored.health.errors.first() {
+            let state = if stored.health.is_stopped { "is stopped" } else { "runs only in part" };
+            let problem = format!("The workflow {} {state}.", stored.name);
             found.push(Finding::new(problem, error, "Open the workflow", &stored.path()));
         }
     }
@@ -167,15 +207,14 @@ pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
 }
 
 async fn list(cx: Context) -> Result<Page, Error> {
-    let mut all: Vec<_> = workflows::among(&cx.realm.components).collect();
-    all.sort_by_key(|&workflow| workflows::name_of(workflow));
+    let all = Stored::all(&cx).await?;
     let lede = count(all.len(), "workflow acts", "workflows act") + " on this realm's users and clients.";
     let mut rows = Vec::new();
-    for workflow in all {
-        let stored = Stored::read(&cx, workflow.id.clone()).await?;
+    for stored in all {
         let (waiting, failing) = scheduled::totals(&cx, &stored).await?;
-        let state = match &stored.error {
+        let state = match stored.health.errors.first() {
             _ if !stored.is_enabled() => Text::enabled(false),
+            Some(error) if stored.runs() => Text::state(State::Care, "Runs in part") + Text::meta(error),
             Some(error) => Text::state(State::Failed, "Stopped") + Text::meta(error),
             None if failing > 0 => Text::state(State::Care, count(failing, "step fails", "steps fail")),
             None => Text::enabled(true),
@@ -201,7 +240,7 @@ fn with_editor(form: Form<'_>) -> Form<'_> {
         // A misspelled `if` would select everybody, and a misspelled `after` would run its step at once.
         let mut unknown =
             definition.extra.keys().chain(definition.steps.iter().flat_map(|step| step.extra.keys()));
-        match unknown.next() {
+        match unknown.find(|name| *name != LENDS_ADMIN_ACCESS.key) {
             Some(name) => Err(invalid(DEFINITION, format!("A workflow has no field {name} at that place."))),
             None => Ok(definition.to_json()),
         }
@@ -240,7 +279,9 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
 
 async fn switch(cx: Context, is_on: bool) -> Result<Reply, Error> {
     let stored = Stored::in_path(&cx).await?;
-    let (verb, done, consequence) = if is_on {
+    let (verb, done, consequence) = if is_on && stored.runs() && stored.health.needs_author() {
+        ("Take over", "taken over", "All its steps run again, with your permissions.")
+    } else if is_on {
         ("Enable", "enabled", "It runs with your permissions. Scheduled steps that are overdue run at once.")
     } else {
         ("Disable", "disabled", "It starts for nobody, and its scheduled steps wait until it is enabled.")
@@ -259,6 +300,25 @@ async fn switch(cx: Context, is_on: bool) -> Result<Reply, Error> {
     form.serve(&cx, page, async |_| {
         stored.update(&cx, &changed).await?;
         Ok(cx.done(&stored.path(), format!("The workflow {} is {done}.", stored.name)))
+    })
+    .await
+}
+
+/// Withdraws the waiver of the guard against privilege escalation.
+async fn guard(cx: Context) -> Result<Reply, Error> {
+    let stored = Stored::in_path(&cx).await?;
+    let mut changed = stored.definition.clone();
+    changed.extra.insert(LENDS_ADMIN_ACCESS.key.to_owned(), false.into());
+    let form = Form::action("Guard workflow")
+        .initial(changed.to_json())
+        .consequence("Only those who have the admin access that it gives can change the roles, groups and attributes that start it.")
+        .consequence("If anybody could start it, the steps that give admin access are skipped.")
+        .consequence("It runs with your permissions.")
+        .cancel(cx.link("Cancel", &stored.path()));
+    let page = stored.below(&cx, "Guard workflow", &format!("Guard the workflow {}?", stored.name));
+    form.serve(&cx, page, async |_| {
+        stored.update(&cx, &changed).await?;
+        Ok(cx.done(&stored.path(), format!("The workflow {} is guarded.", stored.name)))
     })
     .await
 }

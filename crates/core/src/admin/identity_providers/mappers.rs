@@ -3,6 +3,7 @@
 use keyraft_model::{
     Conflict, EntityKind, IdentityProviderMapper, JsonList, JsonObject, ListKey, Operation, Realm,
     ResourceType,
+    setting::broker_mapper_config::{ATTRIBUTE, SOCIAL_USER_ATTRIBUTE, USER_ATTRIBUTE},
 };
 
 use super::{IdentityProviderMapperInput, PATH, input::filled};
@@ -14,7 +15,7 @@ use crate::{
         audit::Audit,
         memberships::may_join,
     },
-    realm::admin_roles::Permission,
+    realm::{pattern_settings::HasPatterns as _, admin_roles::Permission, own_settings},
     representation::{input::Input as _, merge::fits},
 };
 
@@ -74,6 +75,8 @@ impl Administration<'_> {
         let mapper = stored(input);
         self.require_control_of_mapper(actor, view, &mapper).await?;
         fits("id", &mapper.id, 36)?;
+        mapper.check_patterns(None)?;
+        own_settings::check_config(None, mapper.config.as_ref())?;
         let path = format!("{PATH}/{alias}/mappers");
         let audit = actor.audit(view, Operation::Create, ResourceType::IdentityProviderMapper, path);
         // An id that the caller chose may be taken under another alias.
@@ -112,6 +115,8 @@ impl Administration<'_> {
         self.require_control_of_mapper(actor, view, &mapper).await?;
         let was = find_mapper(view, id).ok_or(Error::NotFound(EntityKind::Mapper))?;
         self.require_control_of_mapper(actor, view, &was).await?;
+        own_settings::check_config(was.config.as_ref(), mapper.config.as_ref())?;
+        mapper.check_patterns(Some(&was))?;
         let audit = audit(actor, view, Operation::Update, id)?.input(input);
         let confined_to = was.identity_provider_alias.as_deref().filter(|alias| mapper.belongs_to(alias));
         self.change_provider_mappers(&audit, view, confined_to, &|mappers| {
@@ -177,7 +182,7 @@ impl Administration<'_> {
         }
     }
 
-    /// Rejects a mapper that grants a role or group that the caller may not grant.
+    /// Rejects a mapper that grants a role, group or attribute that the caller may not grant.
     pub(crate) async fn check_identity_provider_mapper_grants(
         &self,
         view: &RealmView,
@@ -190,6 +195,12 @@ impl Administration<'_> {
             && !actor.may_grant(view, &role)
         {
             return Err(Error::Denied("a mapper gives a role with more authority than its maker has"));
+        }
+        let written = [ATTRIBUTE, SOCIAL_USER_ATTRIBUTE, USER_ATTRIBUTE].map(|setting| named(setting.key));
+        if written.into_iter().flatten().any(|name| actor.is_guarded_attribute(name.trim())) {
+            return Err(Error::Denied(
+                "a mapper sets an attribute that gives more authority than its maker has",
+            ));
         }
         if let Some(path) = named("group")
             && let Some(group) = view.groups.find_by_path(path)

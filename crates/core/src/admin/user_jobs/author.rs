@@ -3,14 +3,14 @@
 //! A job stores who they are, never what they may do. Otherwise an administrator could keep their permissions after a
 //! dismissal by starting long jobs before it.
 
-use std::collections::HashSet;
+use std::{collections::HashSet, sync::Arc};
 
-use keyraft_model::{ClientUuid, RealmId, RoleId, UserId};
+use keyraft_model::{Client, ClientUuid, RealmId, RoleId, UserId};
 use serde::{Deserialize, Serialize};
 
 use super::Submitter;
 use crate::{
-    Core, Error, RealmView,
+    ClientView, Core, Error, RealmView,
     auth::eligibility,
     directory::Purpose,
     identity::actor::{Actor, RequestInfo, Resource},
@@ -100,8 +100,42 @@ impl Author {
         if let Err(cause) = eligibility::check(&principal.realm, &principal.client, &principal.user) {
             return Ok(Err(format!("The author of this {work} can no longer sign in: {cause}.")));
         }
+        self.acting_as(core, &principal, target).await.map(Ok)
+    }
+
+    /// Returns a person who can still sign in with all their roles, whatever has become of the client that they used.
+    pub(in crate::admin) async fn in_person(
+        &self,
+        core: &Core,
+        target: &RealmView,
+    ) -> Result<Option<Actor>, Error> {
+        let Some(realm) = core.realm_by_id(&self.realm).await? else { return Ok(None) };
+        let Some(user) = core.current_user(&realm, &self.user, Purpose::Token).await? else {
+            return Ok(None);
+        };
+        let client =
+            Client { id: self.client.clone(), enabled: true, full_scope_allowed: true, ..Client::default() };
+        let client = Arc::new(ClientView { client, ver: 0, scope_mappings: Vec::new() });
+        if user.user.service_account_client.is_some() || eligibility::check(&realm, &client, &user).is_err() {
+            return Ok(None);
+        }
+        let principal = Principal { realm, user, client, scopes: Vec::new(), token_roles: None };
+        self.acting_as(core, &principal, target).await.map(Some)
+    }
+
+    /// Whether the author is that user of that realm.
+    pub(in crate::admin) fn is(&self, realm: &RealmId, user: &UserId) -> bool {
+        self.realm == *realm && self.user == *user
+    }
+
+    async fn acting_as(
+        &self,
+        core: &Core,
+        principal: &Principal,
+        target: &RealmView,
+    ) -> Result<Actor, Error> {
         let request = RequestInfo { ip: self.ip.clone(), issuer: self.issuer.clone(), resource_path: None };
-        Ok(Ok(core.administrator(&principal, target).await?.with_request(request)))
+        Ok(core.administrator(principal, target).await?.with_request(request))
     }
 
     async fn principal(&self, core: &Core) -> Result<Option<Principal>, Error> {

@@ -3,9 +3,11 @@
 //! The approval is sealed and is no part of the components. A definition that is written in any other way has none, so
 //! nobody can put steps under another administrator's name.
 
+use std::sync::Arc;
+
 use keyraft_crypto::digest::sha256_base64url;
 use keyraft_model::{
-    Component, ComponentId, RealmId, UnixMs,
+    Component, ComponentId, RealmId, UnixMs, UserId,
     workflow::{MAX_WORKFLOWS, WORKFLOW_PROVIDER, Workflow},
 };
 use keyraft_store::{
@@ -14,18 +16,33 @@ use keyraft_store::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{require_workflow_admin, resolved::Resolved};
+use super::require_workflow_admin;
 use crate::{
     Core, Error, RealmView,
     admin::{
         Administration,
         user_jobs::{Submitter, author::Author},
     },
-    identity::actor::Actor,
+    identity::{actor::Actor, workflows::Resolved},
+    realm::admin_roles::{MASTER, Permission},
 };
 
 pub(super) const NOT_APPROVED: &str =
     "This workflow has no author in its current form. It runs once an administrator saves it.";
+
+const TAKE_OVER: &str = "Save it to take it over from";
+
+/// Whether one of a workflow's errors ends when an administrator saves it.
+pub(in crate::admin) fn asks_for_author(error: &str) -> bool {
+    error == NOT_APPROVED || error.contains(TAKE_OVER)
+}
+
+/// The permissions with which a workflow's steps run.
+pub(super) struct Mandate {
+    pub(super) actor: Actor,
+    /// The reason why the author no longer counts. The actor is then the realm itself, and only removes access.
+    pub(super) lapse: Option<String>,
+}
 
 /// The sealed document of an approval.
 #[derive(Serialize, Deserialize)]
@@ -38,6 +55,12 @@ struct Document {
     names: Vec<(String, Option<String>)>,
 }
 
+impl Document {
+    fn of(state: &State) -> Option<Self> {
+        serde_json::from_str(state.approval.as_deref()?).ok()
+    }
+}
+
 /// A workflow that is as its author saved it.
 pub(super) struct Approved<'a> {
     pub(super) resolved: Resolved<'a>,
@@ -46,7 +69,7 @@ pub(super) struct Approved<'a> {
 
 impl<'a> Approved<'a> {
     pub(super) async fn of(core: &Core, realm: &'a RealmView, state: &State) -> Result<Option<Self>, Error> {
-        let saved = state.approval.as_deref().and_then(|text| serde_json::from_str::<Document>(text).ok());
+        let saved = Document::of(state);
         let Some((workflow, saved)) = realm.workflow(&state.id).zip(saved) else { return Ok(None) };
         let resolved = Resolved::of(core, realm, workflow).await?;
         let is_same = saved.digest == sha256_base64url(workflow.outline.as_bytes())
@@ -57,18 +80,29 @@ impl<'a> Approved<'a> {
     }
 
     /// Returns the author with their current permissions. The inner error says why the workflow is stopped.
-    pub(super) async fn actor(&self, core: &Core) -> Result<Result<Actor, String>, Error> {
+    pub(super) async fn mandate(&self, core: &Core) -> Result<Result<Mandate, String>, Error> {
         if let Some(defect) = self.resolved.defect() {
-            return Ok(Err(defect));
+            return Ok(Err(defect.to_owned()));
         }
         let realm = self.resolved.realm;
-        let Some(author) = &self.author else { return Ok(Ok(core.importer(realm).await?)) };
+        let full = |actor| Ok(Ok(Mandate { actor, lapse: None }));
+        let suffices = |actor: &Actor| require_workflow_admin(actor, realm).is_ok();
+        let Some(author) = &self.author else { return full(core.importer(realm).await?) };
         let reason = match author.current(core, realm, "workflow").await? {
-            Ok(actor) if require_workflow_admin(&actor, realm).is_ok() => return Ok(Ok(actor)),
+            Ok(actor) if suffices(&actor) => return full(actor),
             Ok(_) => "The author of this workflow has lost an admin role.".to_owned(),
             Err(reason) => reason,
         };
-        Ok(Err(format!("{reason} Save it to take it over from {}.", author.username)))
+        // Otherwise whoever manages clients could stop the workflow, by changing the one through which it was saved.
+        if let Some(actor) = Box::pin(author.in_person(core, realm)).await?.filter(suffices) {
+            return full(actor);
+        }
+        let reason = format!("{reason} {TAKE_OVER} {}.", author.username);
+        if !self.resolved.workflow.steps.iter().any(|step| step.kind.removes_access()) {
+            return Ok(Err(reason));
+        }
+        let lapse = Some(format!("{reason} Until then it only removes access."));
+        Ok(Ok(Mandate { actor: core.importer(realm).await?, lapse }))
     }
 }
 
@@ -128,27 +162,33 @@ impl Administration<'_> {
         approval(&Resolved::of(self, realm, workflow).await?, Some(Author::new(actor, submitter)?), now)
     }
 
-    /// Returns the reason why a workflow performs no steps even if it is enabled.
+    /// Lists the workflows that run in a user's name, in the realms in which the actor has every admin role.
     ///
     /// # Errors
-    /// [`Error::Denied`].
-    pub async fn workflow_stop_reason(
+    /// [`Error::Denied`] unless the actor may manage the user.
+    pub async fn workflows_of_author(
         &self,
         actor: &Actor,
-        realm: &RealmView,
-        id: &ComponentId,
-    ) -> Result<Option<String>, Error> {
-        require_workflow_admin(actor, realm)?;
-        if realm.workflow(id).is_none() {
-            let component = realm.components.iter().find(|component| component.id == *id);
-            return Ok(component.and_then(|component| Workflow::parse(component, &realm.components).err()));
+        home: &RealmView,
+        user: &UserId,
+    ) -> Result<Vec<(Arc<RealmView>, ComponentId)>, Error> {
+        self.require_user(actor, home, Permission::ManageUsers, user).await?;
+        let mut realms =
+            if home.name == MASTER { workflows::realms(&self.store).await? } else { vec![home.id.clone()] };
+        realms.retain(|realm| actor.has_in(realm, Permission::RealmAdmin));
+        let mut found = Vec::new();
+        for id in &realms {
+            for state in workflows::list(&self.store, id).await? {
+                if Document::of(&state)
+                    .and_then(|saved| saved.author)
+                    .is_some_and(|author| author.is(&home.id, user))
+                    && let Some(realm) = self.realm_by_id(id).await?
+                    && Approved::of(self, &realm, &state).await?.is_some()
+                {
+                    found.push((Arc::clone(&realm), state.id));
+                }
+            }
         }
-        let state = workflows::list(&self.store, &realm.id).await?.into_iter().find(|state| state.id == *id);
-        if let Some(state) = state
-            && let Some(approved) = Approved::of(self, realm, &state).await?
-        {
-            return Ok(Box::pin(approved.actor(self)).await?.err());
-        }
-        Ok(Some(NOT_APPROVED.to_owned()))
+        Ok(found)
     }
 }

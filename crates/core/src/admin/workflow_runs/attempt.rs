@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use keyraft_model::{
     DurationMs, UnixMs, UserId,
-    workflow::{Reaction, ResourceKind, Step, StepKind},
+    workflow::{Reaction, ResourceKind, Step, StepKind, key},
 };
 use keyraft_store::{
     sessions::last_sign_ins,
@@ -17,14 +17,14 @@ use super::{
     approval::Approved,
     changes,
     commit::Advance,
-    first_run,
+    first_run, health,
     lockout::{self, Loss, Risk},
     run_at,
 };
 use crate::{
     Core, Error, RealmView, UserRecord,
     admin::{clients::ClientPatch, user_jobs::worker::Texts},
-    identity::actor::Actor,
+    identity::{actor::Actor, workflows::Lending},
     representation::merge::invalid,
 };
 
@@ -47,6 +47,10 @@ pub(super) struct Attempt<'a> {
     pub(super) realm: &'a Arc<RealmView>,
     pub(super) approved: &'a Approved<'a>,
     pub(super) actor: &'a Actor,
+    /// The reason why the actor only stands in for the author.
+    pub(super) lapse: Option<String>,
+    /// The state of the step's guard, if it leads to admin access.
+    pub(super) lending: Option<Lending>,
     pub(super) now: UnixMs,
     /// The run as it was last stored.
     pub(super) run: Run,
@@ -56,7 +60,7 @@ pub(super) struct Attempt<'a> {
 pub(super) type Outcome = &'static str;
 pub(super) const DONE: Outcome = "done";
 pub(super) const SKIPPED: Outcome = "skipped";
-pub(super) const FAILED: Outcome = "failed";
+const FAILED: Outcome = "failed";
 
 impl Attempt<'_> {
     /// Performs the step. If it fails, the run keeps the reason and waits for another attempt.
@@ -84,7 +88,7 @@ impl Attempt<'_> {
         Ok(())
     }
 
-    pub(super) fn warn(&self, step: &Step, reason: &str) {
+    fn warn(&self, step: &Step, reason: &str) {
         let (realm, workflow) = (&self.realm.name, &self.approved.resolved.workflow.name);
         tracing::warn!(realm, workflow, step = %step.kind, resource = self.run.resource, reason, "workflow step failed");
     }
@@ -105,11 +109,42 @@ impl Attempt<'_> {
             let restarted = first_run(resolved.workflow, &self.run.resource, at);
             return self.skip_to((reaction == Reaction::Start).then_some(restarted)).await;
         }
+        // Prevents privilege escalation: whoever registers or edits their profile would become an administrator.
+        if self.lending == Some(Lending::Withheld) {
+            return self.give_up(step, &health::withheld()).await;
+        }
+        if let Some(reason) = self.lapse.clone().filter(|_| self.needs_author(step)) {
+            return self.wait_or_give_up(step, reason).await;
+        }
         match (step.kind, record) {
             (StepKind::NotifyUser, record) => self.notify(step, &record.unwrap_or_default().user).await,
             (_, Some(record)) => self.change_user(step, &record).await,
             (_, None) => self.skip_to(None).await,
         }
+    }
+
+    /// Whether a step could serve an author who has left, by giving access or by emailing a user's data to them.
+    fn needs_author(&self, step: &Step) -> bool {
+        match step.kind {
+            StepKind::Restart => false,
+            StepKind::NotifyUser => step.value(key::TO).is_some(),
+            kind => !kind.removes_access() || self.lending.is_some(),
+        }
+    }
+
+    /// Fails a step that cannot run until an administrator acts, or skips it if the user would keep access meanwhile.
+    async fn wait_or_give_up(&mut self, step: &Step, reason: String) -> Result<Outcome, Error> {
+        if self.approved.resolved.workflow.precedes_removal(step) {
+            self.give_up(step, &reason).await
+        } else {
+            Err(invalid("with", reason))
+        }
+    }
+
+    /// Continues the run without this step.
+    pub(super) async fn give_up(&mut self, step: &Step, reason: &str) -> Result<Outcome, Error> {
+        self.warn(step, reason);
+        self.advance(self.next(step)).await.map(|_| FAILED)
     }
 
     /// Finds a sign-in whose event was lost, because its node crashed or runs an earlier release.
@@ -121,8 +156,10 @@ impl Attempt<'_> {
 
     async fn change_user(&mut self, step: &Step, record: &UserRecord) -> Result<Outcome, Error> {
         let Self { core, realm, approved, actor, .. } = *self;
-        let changes =
-            changes::plan(&approved.resolved, step, record).map_err(|reason| invalid("with", reason))?;
+        let changes = match changes::plan(&approved.resolved, step, record) {
+            Ok(changes) => changes,
+            Err(reason) => return self.wait_or_give_up(step, reason).await,
+        };
         if changes.is_empty() {
             return self.skip_to(self.next(step)).await;
         }

@@ -2,29 +2,26 @@
 
 use keyraft_model::{
     Group, JsonObject, MultiAttributes, Operation, Role, User,
-    workflow::{Step, StepKind, key},
+    workflow::{Step, StepKind, key, names_action},
 };
 use serde_json::{Value, json};
 
-use super::{lockout::Loss, resolved::Resolved};
+use super::lockout::Loss;
 use crate::{
     Error, RealmView, RolesOf, UserRecord,
     admin::{
         Administration,
         role_lists::RoleList,
         roles::RoleInput,
-        users::{UserInput, UserPatch},
+        users::{Disabling, UserPatch},
     },
-    identity::actor::Actor,
+    auth::removal::Removal,
+    identity::{actor::Actor, workflows::Resolved},
     realm::{
         federation,
         user_profile::{self, Editor},
     },
 };
-
-const ACTION: &str = "action";
-const ATTRIBUTE: &str = "attribute";
-const IDP: &str = "idp";
 
 /// One operation on a user, which is one transaction.
 pub(super) enum Change<'a> {
@@ -32,7 +29,7 @@ pub(super) enum Change<'a> {
     Patch(&'static str, Value),
     /// Sets attributes that the user profile does not offer to administrators, as Keycloak's step does. No value removes one.
     Unmanaged(MultiAttributes),
-    Disable,
+    Disable(Disabling),
     Grant(&'a Role),
     Revoke(&'a Role),
     Join(&'a Group),
@@ -49,7 +46,7 @@ pub(super) fn plan<'a>(
     step: &Step,
     record: &UserRecord,
 ) -> Result<Vec<Change<'a>>, String> {
-    if let Some(name) = required_key(step.kind).filter(|name| step.value(name).is_none()) {
+    if let Some(name) = step.kind.required_key().filter(|name| step.value(name).is_none()) {
         return Err(format!("The step needs '{name}' under 'with'."));
     }
     let (realm, user) = (resolved.realm, &record.user);
@@ -74,7 +71,7 @@ pub(super) fn plan<'a>(
         StepKind::SetUserAttribute | StepKind::RemoveUserAttribute => attributes(realm, step, user),
         StepKind::UnlinkUser => {
             let is_named = |alias: &String| {
-                step.values(IDP).iter().any(|name| ["*", alias.as_str()].contains(&name.trim()))
+                step.values(key::IDP).iter().any(|name| ["*", alias.as_str()].contains(&name.trim()))
             };
             user.federated_identities()
                 .map(|link| link.identity_provider)
@@ -82,10 +79,17 @@ pub(super) fn plan<'a>(
                 .map(Change::Unlink)
                 .collect()
         }
-        StepKind::DisableUser => Vec::from_iter(user.enabled.then_some(Change::Disable)),
+        StepKind::DisableUser => {
+            let ends_sessions =
+                step.value(key::END_SESSIONS).is_some_and(|flag| flag.eq_ignore_ascii_case("true"));
+            let change = Change::Disable(Disabling::by_workflow(ends_sessions));
+            Vec::from_iter((user.enabled || ends_sessions).then_some(change))
+        }
+        StepKind::DeleteUser if federation::outlasts_deletion(realm, user) => {
+            vec![Change::Disable(Disabling::by_workflow(true))]
+        }
         StepKind::DeleteUser => {
-            let propagates =
-                step.value("propagate-to-provider").is_some_and(|flag| flag.eq_ignore_ascii_case("true"));
+            let propagates = step.value(key::PROPAGATE).is_some_and(|flag| flag.eq_ignore_ascii_case("true"));
             vec![if propagates || federation::link(user).is_none() {
                 Change::Delete
             } else {
@@ -98,21 +102,10 @@ pub(super) fn plan<'a>(
     })
 }
 
-fn required_key(kind: StepKind) -> Option<&'static str> {
-    match kind {
-        StepKind::GrantRole | StepKind::RevokeRole => Some(key::ROLE),
-        StepKind::JoinGroup | StepKind::LeaveGroup => Some(key::GROUP),
-        StepKind::AddRequiredAction | StepKind::RemoveRequiredAction => Some(ACTION),
-        StepKind::RemoveUserAttribute => Some(ATTRIBUTE),
-        StepKind::UnlinkUser => Some(IDP),
-        _ => None,
-    }
-}
-
 fn actions(realm: &RealmView, step: &Step, user: &User) -> Result<Option<Change<'static>>, String> {
     let mut due = user.required_actions.clone();
-    for name in step.values(ACTION) {
-        let is_named = |alias: &str| alias == name || alias.eq_ignore_ascii_case(&name.replace('-', "_"));
+    for name in step.values(key::ACTION) {
+        let is_named = |alias: &str| names_action(name, alias);
         if step.kind == StepKind::RemoveRequiredAction {
             due.retain(|alias| !is_named(alias));
         } else if !due.iter().any(|alias| is_named(alias)) {
@@ -128,13 +121,7 @@ fn actions(realm: &RealmView, step: &Step, user: &User) -> Result<Option<Change<
 
 fn attributes(realm: &RealmView, step: &Step, user: &User) -> Vec<Change<'static>> {
     let (stored, profile) = (user_profile::values_of(user), realm.profile_of(user));
-    let mut wanted: MultiAttributes = if step.kind == StepKind::SetUserAttribute {
-        let mut config = step.config.clone();
-        config.retain(|name, _| name != key::AFTER && name != key::PRIORITY);
-        config
-    } else {
-        step.values(ATTRIBUTE).iter().map(|name| (name.clone(), Vec::new())).collect()
-    };
+    let mut wanted = step.attributes();
     wanted.retain(|name, values| stored.get(name).map_or(!values.is_empty(), |held| *held != *values));
     let (declared, hidden): (MultiAttributes, MultiAttributes) = wanted.into_iter().partition(|(name, _)| {
         user_profile::ROOT.contains(&name.as_str())
@@ -152,7 +139,7 @@ pub(super) fn patch_of(field: &str, value: Value) -> JsonObject {
 impl Change<'_> {
     pub(super) fn loss(&self) -> Option<Loss> {
         match self {
-            Self::Disable | Self::Unlink(_) | Self::Delete | Self::DeleteCopy => Some(Loss::Access),
+            Self::Disable(_) | Self::Unlink(_) | Self::Delete | Self::DeleteCopy => Some(Loss::Access),
             Self::Revoke(role) => Some(Loss::Role(role.id.clone())),
             Self::Leave(group) => Some(Loss::Group(group.id.clone())),
             Self::Patch(..) | Self::Unmanaged(_) | Self::Grant(_) | Self::Join(_) => None,
@@ -180,10 +167,7 @@ impl Change<'_> {
                 let audit = audit.verbatim(|| json!({"attributes": attributes}));
                 admin.change_user_audited(&audit, realm, id, change).await
             }
-            Self::Disable => {
-                let input = UserInput { enabled: Some(false), keeps_profile: true, ..UserInput::default() };
-                admin.update_user(actor, realm, record, &input).await
-            }
+            Self::Disable(disabling) => admin.disable_user(actor, realm, record, *disabling).await,
             Self::Grant(role) | Self::Revoke(role) => {
                 let list = RoleList { holder: RolesOf::User(id), client: role.client.as_ref() };
                 let roles = [RoleInput {
@@ -202,7 +186,8 @@ impl Change<'_> {
             Self::Unlink(alias) => admin.remove_federated_identity(actor, realm, record, alias).await,
             Self::Delete => admin.delete_user(actor, realm, &record.user).await,
             Self::DeleteCopy => {
-                admin.remove_user(actor, &actor.audit_user(realm, Operation::Delete, id, ""), realm, id).await
+                let audit = actor.audit_user(realm, Operation::Delete, id, "");
+                admin.remove_user(actor, &audit, realm, id, Removal::Final).await
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Keeps workflows from locking every administrator out of a realm.
+//! Keeps workflows and SCIM tokens from locking every administrator out of a realm.
 
 use keyraft_model::{ClientUuid, GroupId, RoleId, User, UserId};
 use keyraft_store::{Error as StoreError, Source, groups, roles, users};
@@ -68,17 +68,28 @@ impl Risk {
     }
 }
 
+/// Refuses to disable the last holder of `role`, if one is given.
+pub(in crate::admin) async fn require_other_holder(
+    on: &impl Source,
+    realm: &RealmView,
+    user: &UserId,
+    role: Option<&RoleId>,
+) -> Result<(), StoreError> {
+    let Some(role) = role else { return Ok(()) };
+    Risk { user: user.clone(), loss: Loss::Access, role: role.clone() }.check(on, realm).await
+}
+
 fn can_sign_in(realm: &RealmView, user: &User) -> bool {
     user.enabled && user.service_account_client.is_none() && eligibility::check_account(realm, user).is_ok()
 }
 
 /// Whether a user has a role directly, through a group or through a composite role.
-pub(super) fn holds(realm: &RealmView, record: &UserRecord, role: &RoleId) -> bool {
+pub(in crate::admin) fn holds(realm: &RealmView, record: &UserRecord, role: &RoleId) -> bool {
     authz::held_roles(realm, record).iter().any(|held| held.id == *role)
 }
 
 /// Returns the role that makes an administrator: `admin` in `master`, and `realm-admin` elsewhere.
-pub(super) async fn admin_role(core: &Core, realm: &RealmView) -> Result<Option<RoleId>, Error> {
+pub(in crate::admin) async fn admin_role(core: &Core, realm: &RealmView) -> Result<Option<RoleId>, Error> {
     let role = if realm.name == MASTER {
         realm.roles.find_by_name(None, ADMIN)
     } else {

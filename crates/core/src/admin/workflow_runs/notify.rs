@@ -5,10 +5,10 @@
 
 use keyraft_model::{
     Operation, User,
-    workflow::{MessagePart, Notification, Step},
+    workflow::{MessagePart, Notification, Step, key},
 };
 
-use super::attempt::{Attempt, DONE, FAILED, Outcome, SKIPPED};
+use super::attempt::{Attempt, DONE, Outcome, SKIPPED};
 use crate::{
     Error, admin::emails::EmailContent, realm::user_profile, representation::merge::invalid,
     services::mail::MailError,
@@ -21,7 +21,7 @@ impl Attempt<'_> {
     pub(super) async fn notify(&mut self, step: &Step, user: &User) -> Result<Outcome, Error> {
         let Self { core, realm, base_url, actor, .. } = *self;
         let Some(to) =
-            step.value("to").or(user.email.as_deref()).filter(|_| self.run.attempts < MAX_ATTEMPTS)
+            step.value(key::TO).or(user.email.as_deref()).filter(|_| self.run.attempts < MAX_ATTEMPTS)
         else {
             return self.skip_to(self.next(step)).await;
         };
@@ -44,10 +44,7 @@ impl Attempt<'_> {
             {
                 Err(invalid("email", error.to_string()))
             }
-            Err(error) => {
-                self.warn(step, &error.to_string());
-                self.advance(self.next(step)).await.map(|_| FAILED)
-            }
+            Err(error) => self.give_up(step, &error.to_string()).await,
         }
     }
 
@@ -63,9 +60,9 @@ impl Attempt<'_> {
             _ => values.get(name.strip_prefix("user.")?)?.first().cloned(),
         };
         Notification {
-            subject: step.value("subject"),
-            message: step.value("message").map(|text| MessagePart::split(text, &value_of)),
-            reason: step.value("reason"),
+            subject: step.value(key::SUBJECT),
+            message: step.value(key::MESSAGE).map(|text| MessagePart::split(text, &value_of)),
+            reason: step.value(key::REASON),
             next_step: next.map(|next| next.kind),
             at: self.now.plus(delay),
             days,

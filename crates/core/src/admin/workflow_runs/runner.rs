@@ -17,12 +17,15 @@ use keyraft_store::{
 use tokio::{sync::Semaphore, task::JoinSet, time::Instant};
 
 use super::{
-    approval::{Approved, NOT_APPROVED},
+    approval::{Approved, Mandate, NOT_APPROVED},
     attempt::Attempt,
     search, triggers,
 };
 use crate::{
-    Core, Error, RealmView, admin::user_jobs::worker::Texts, error::chain, identity::actor::RequestInfo,
+    Core, Error, RealmView,
+    admin::user_jobs::worker::Texts,
+    error::chain,
+    identity::{actor::RequestInfo, workflows::PrivilegedSteps},
     runtime::supervised_tasks::TaskHeartbeat,
 };
 
@@ -78,6 +81,10 @@ pub fn run(core: Core, settings: Arc<Settings>, heartbeat: TaskHeartbeat) -> Box
                         continue;
                     }
                 }
+            }
+            if core.cluster.is_suspended() {
+                heartbeat.tick();
+                continue;
             }
             let found = workflows::busy_realms(&core.store, core.workflow_watcher.now()).await;
             let found =
@@ -169,10 +176,11 @@ impl Turn {
             }
         }
 
+        let privileged = Box::pin(core.privileged_workflow_steps(realm)).await?;
         for state in &states {
             if realm.components.iter().any(|component| component.id == state.id) {
                 let own = approved.iter().find(|approved| approved.resolved.workflow.id == state.id);
-                has_worked |= self.attend(realm, state, own).await?;
+                has_worked |= self.attend(realm, state, own, &privileged).await?;
             } else {
                 self.purge(state).await?;
                 has_worked = true;
@@ -187,6 +195,7 @@ impl Turn {
         realm: &Arc<RealmView>,
         state: &State,
         approved: Option<&Approved<'_>>,
+        privileged: &PrivilegedSteps,
     ) -> Result<bool, Error> {
         let (core, now, end) = (&self.core, self.now().await?, Instant::now() + SLICE);
         if state.paused_until > now {
@@ -210,8 +219,8 @@ impl Turn {
             if (has_worked && Instant::now() > end) || !self.is_current(realm).await? {
                 return Ok(true);
             }
-            let actor = &match approved.actor(core).await? {
-                Ok(actor) => actor.with_request(request.clone()),
+            let Mandate { actor, lapse } = match Box::pin(approved.mandate(core)).await? {
+                Ok(mandate) => mandate,
                 Err(reason) => return self.stop(state, &reason).await,
             };
             // A waiting event may restart or cancel the run.
@@ -222,7 +231,9 @@ impl Turn {
                     base_url,
                     realm,
                     approved,
-                    actor,
+                    actor: &actor.with_request(request.clone()),
+                    lapse,
+                    lending: privileged.get(&run.step).copied(),
                     now: self.now().await?,
                     run,
                 }

@@ -14,8 +14,12 @@ use keyraft_store::{
     },
 };
 
-use super::{first_run, lockout, require_workflow_admin, resolved::Resolved};
-use crate::{Core, Error, RealmView, admin::Administration, identity::actor::Actor};
+use super::{first_run, lockout, require_workflow_admin};
+use crate::{
+    Core, Error, RealmView,
+    admin::Administration,
+    identity::{actor::Actor, workflows::Resolved},
+};
 
 /// The most users or clients that a preview examines.
 const MAX_EXAMINED: usize = 10_000;
@@ -121,7 +125,7 @@ impl Administration<'_> {
     /// Finds the users or clients that a schedule of this workflow would reach. The workflow need not be saved.
     ///
     /// # Errors
-    /// [`Error::Denied`].
+    /// [`Error::Denied`]; [`Error::Invalid`] for a mistake with which it could not be saved.
     pub async fn preview_workflow(
         &self,
         actor: &Actor,
@@ -129,6 +133,7 @@ impl Administration<'_> {
         workflow: &Workflow,
     ) -> Result<Preview, Error> {
         require_workflow_admin(actor, realm)?;
+        self.require_no_new_mistake(realm, workflow).await?;
         let resolved = Resolved::of(self, realm, workflow).await?;
         let (mut preview, mut after, mut left) = (Preview::default(), String::new(), MAX_EXAMINED);
         for (name, id) in workflow.names.iter().zip(&resolved.ids) {

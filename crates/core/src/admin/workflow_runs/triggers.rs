@@ -9,8 +9,8 @@ use keyraft_store::{
     },
 };
 
-use super::{approval::Approved, first_run, resolved::Resolved};
-use crate::{Core, Error, RealmView, UserRecord};
+use super::{approval::Approved, first_run};
+use crate::{Core, Error, RealmView, UserRecord, identity::workflows::Resolved};
 
 /// The most runs in a row that each start the next by an event of their steps.
 const MAX_CHAIN: i64 = 10;

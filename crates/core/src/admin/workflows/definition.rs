@@ -2,12 +2,15 @@
 
 use keyraft_model::{
     Component, ComponentId, JsonObject, MultiAttributes, RealmId,
-    workflow::{STEP_PROVIDER, WORKFLOW_PROVIDER, key, parse_duration, steps_of},
+    workflow::{Flaw, LENDS_ADMIN_ACCESS, STEP_PROVIDER, WORKFLOW_PROVIDER, key, parse_duration, steps_of},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::{admin::workflow_runs::Run, representation::json::strip_nulls};
+use crate::{
+    admin::workflow_runs::{Run, WorkflowHealth, asks_for_author},
+    representation::json::strip_nulls,
+};
 
 /// A workflow, as Keycloak's `WorkflowRepresentation`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -24,8 +27,8 @@ pub struct Definition {
     pub condition: Option<String>,
     pub steps: Vec<Step>,
     pub state: Option<State>,
-    /// The other fields of an input. As in Keycloak, one that is named like a stored key sets that key.
-    #[serde(flatten, skip_serializing)]
+    /// The other fields, such as [`LENDS_ADMIN_ACCESS`]. As in Keycloak, one that is named like a stored key sets that key.
+    #[serde(flatten)]
     pub extra: JsonObject,
 }
 
@@ -53,8 +56,24 @@ pub struct Concurrency {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct State {
-    /// The reasons why the workflow does not run.
+    /// The reasons why some or all of the workflow does not run.
     pub errors: Vec<String>,
+    /// Its ignored fields, and its waiver. Keycloak does not have this field.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+}
+
+impl State {
+    /// Represents a workflow's problems; `None` if it has none.
+    pub(super) fn of(health: WorkflowHealth) -> Option<Self> {
+        let state = Self { errors: Vec::from_iter(health.errors), warnings: Vec::from_iter(health.warnings) };
+        (state != Self::default()).then_some(state)
+    }
+
+    /// Whether saving the workflow would let more of it run.
+    pub fn needs_author(&self) -> bool {
+        self.errors.iter().any(|error| asks_for_author(error))
+    }
 }
 
 /// A step, as Keycloak's `WorkflowStepRepresentation`. The time, status and id of an input are ignored.
@@ -96,6 +115,16 @@ impl Definition {
             cancel_in_progress: text(key::CANCEL_IN_PROGRESS),
             restart_in_progress: text(key::RESTART_IN_PROGRESS),
         };
+        // A misspelled `if` is shown, or saving the workflow back would drop it and select everybody.
+        let misspelled = workflow
+            .config
+            .iter()
+            .filter(|(name, values)| Flaw::of_field(name, values).is_some_and(|flaw| flaw.is_mistake));
+        let mut extra: JsonObject =
+            misspelled.map(|(name, values)| (name.clone(), values.join(" ").into())).collect();
+        if workflow.config(LENDS_ADMIN_ACCESS.key).is_some_and(|flag| flag.eq_ignore_ascii_case("true")) {
+            extra.insert(LENDS_ADMIN_ACCESS.key.to_owned(), true.into());
+        }
         Self {
             id: Some(workflow.id.to_string()),
             name: text(key::NAME).unwrap_or_default(),
@@ -105,7 +134,8 @@ impl Definition {
             concurrency: (concurrency != Concurrency::default()).then_some(concurrency),
             condition: text(key::CONDITIONS),
             steps: steps_of(workflow, all).into_iter().map(Step::of).collect(),
-            ..Self::default()
+            state: None,
+            extra,
         }
     }
 
@@ -155,17 +185,22 @@ impl Definition {
             (key::CANCEL_IN_PROGRESS, concurrency.cancel_in_progress),
             (key::RESTART_IN_PROGRESS, concurrency.restart_in_progress),
             (key::CONDITIONS, self.condition.clone()),
+            (LENDS_ADMIN_ACCESS.key, None),
         ];
         let config = entries.into_iter().filter_map(|(name, value)| {
             let value = value.or_else(|| strings(self.extra.get(name)?).into_iter().next())?;
             Some((name.to_owned(), vec![value]))
         });
+        // Unknown fields are stored, so that the workflow's state can name them.
+        let others = self.extra.iter().map(|(name, value)| (name.clone(), strings(value)));
+        let unknown =
+            others.filter(|(name, values)| !values.is_empty() && Flaw::of_field(name, values).is_some());
         let workflow = Component {
             id: id.clone(),
             provider_id: super::PROVIDER_ID.to_owned(),
             provider_type: WORKFLOW_PROVIDER.to_owned(),
             parent_id: realm.to_string(),
-            config: config.collect(),
+            config: config.chain(unknown).collect(),
             ..Component::default()
         };
         (workflow, self.steps.iter().zip(1..).map(|(step, priority)| step.component(id, priority)).collect())

@@ -65,8 +65,11 @@ fn read(bytes: &[u8], first_line: usize, is_yaml: bool) -> Result<Definition, Un
     })?;
     if let Some(fields) = value.as_object_mut() {
         json::strip_nulls(fields);
-        // Keycloak ignores it, whatever its type.
-        fields.shift_remove("with");
+        // Keycloak ignores it, whatever its type. Its entries count as unknown fields, so that an `if` there is not lost.
+        if let Some(Value::Object(mut with)) = fields.shift_remove("with") {
+            with.retain(|name, _| !fields.contains_key(name));
+            fields.extend(with.into_iter().map(|(name, value)| (format!("with.{name}"), value)));
+        }
     }
     let definition: Definition =
         serde_json::from_value(value).map_err(|error| Unreadable::Mismatch(error.to_string()))?;

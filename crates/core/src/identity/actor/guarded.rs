@@ -1,10 +1,11 @@
 //! Extends the guards against privilege escalation to fine-grained admin permissions.
 //!
 //! A role, group, user or client that a policy names carries the permissions that apply the policy. It is guarded like an
-//! admin role from a caller who lacks one of them.
+//! admin role from a caller who lacks one of them. So is whatever `triggers` a workflow that gives more than the caller has.
 
 mod delegates;
 mod gains;
+mod triggers;
 
 use std::collections::HashSet;
 
@@ -15,14 +16,17 @@ use keyraft_model::{
     claim_path,
 };
 
-pub(super) use self::delegates::Delegates;
+pub(super) use self::{delegates::Delegates, triggers::Triggers};
 use super::Actor;
 use crate::{
     Core, Error, RealmView, UserRecord,
     authorization::requester::{CLIENT_ATTRIBUTE, CLIENT_CLAIM, NAME_CLAIMS},
-    identity::fine_grained::{
-        Check, ClientAction, GroupAction, OrganizationAction, RoleAction, UserAction, applied_policies,
-        schema::EntityType,
+    identity::{
+        fine_grained::{
+            Check, ClientAction, GroupAction, OrganizationAction, RoleAction, UserAction, applied_policies,
+            schema::EntityType,
+        },
+        workflows::{Footprint, facts::Fact},
     },
     realm::{admin_roles::Permission, authz},
 };
@@ -102,6 +106,11 @@ impl Guarded {
         guarded
     }
 
+    /// Whether a user's name, email address or id can gain one of the permissions.
+    fn tests_names(&self) -> bool {
+        NAME_CLAIMS.iter().chain(&["sub"]).any(|claim| self.tests(claim))
+    }
+
     /// Whether the value of a claim can gain one of the permissions. Excluding a client restricts that client, not its users.
     fn tests(&self, claim: &str) -> bool {
         self.admitted.claims.contains(claim)
@@ -141,20 +150,25 @@ impl Actor {
         }))
     }
 
-    /// Whether gaining or losing a role decides on a fine-grained permission that the actor lacks.
+    /// Whether gaining or losing a role decides, by a policy or a workflow, on a permission that the actor lacks.
     pub(super) fn is_guarded_role(&self, realm: &RealmView, id: &RoleId) -> bool {
         self.guarded(realm)
             .is_some_and(|own| own.admitted.roles.contains(id) || own.excluded.roles.contains(id))
+            || self.guarded_facts().any(|fact| matches!(fact, Fact::Role(role) if role == id))
     }
 
-    /// Whether joining or leaving a group decides on a fine-grained permission that the actor lacks.
+    /// Whether joining or leaving a group decides, by a policy or a workflow, on a permission that the actor lacks.
     pub(crate) fn is_guarded_group(&self, realm: &RealmView, id: &GroupId) -> bool {
         self.guarded(realm)
             .is_some_and(|own| own.admitted.has_group(realm, id) || own.excluded.has_group(realm, id))
+            || self.guarded_facts().any(|fact| fact.holds(realm, &member_of(Some(id))))
     }
 
-    /// Whether another user may have a fine-grained permission that the actor lacks.
+    /// Whether another user may have a fine-grained permission that the actor lacks, or get any such permission from a workflow.
     pub(super) fn is_guarded_user(&self, realm: &RealmView, record: &UserRecord) -> bool {
+        if self.may_be_promoted(realm, record) {
+            return true;
+        }
         if let Some(own) = self.as_provisioner() {
             return own.delegates.as_ref().is_some_and(|delegates| delegates.include(realm, record));
         }
@@ -178,15 +192,20 @@ impl Actor {
                 || !self.advantages(realm, record, None).is_empty())
     }
 
-    /// The users whom the policies of a permission name that the actor lacks.
+    /// The users whom the policies of a permission name that the actor lacks, and those whom a run will give one.
     pub(crate) fn guarded_users(&self, realm: &RealmView) -> Vec<UserId> {
-        self.guarded(realm).into_iter().flat_map(|own| own.admitted.users.iter().cloned()).collect()
+        let named = self.guarded(realm).into_iter().flat_map(|own| &own.admitted.users);
+        named.chain(self.pending_promotions()).cloned().collect()
     }
 
-    /// Whether a user's name or address decides on a fine-grained permission that the actor lacks.
+    /// Whether a user can be guarded although none of their roles and groups is by itself: by their name, their address, or the
+    /// condition of a workflow that has yet to promote them.
     pub(crate) fn has_guarded_claims(&self, realm: &RealmView) -> bool {
-        self.guarded(realm)
-            .is_some_and(|own| NAME_CLAIMS.iter().chain(&["sub"]).any(|claim| own.tests(claim)))
+        let needs_more = |workflow: &Footprint| {
+            !matches!(workflow.needs.as_slice(), [(Fact::Role(_) | Fact::Group(_) | Fact::GroupTree(_), _)])
+        };
+        self.guarded(realm).is_some_and(Guarded::tests_names)
+            || self.promoting_workflows().any(|workflow| workflow.waits && needs_more(workflow))
     }
 
     /// Refuses client scopes that decide on a fine-grained permission that the actor lacks, unless every new client has them.

@@ -15,7 +15,8 @@ async fn even_reading_a_workflow_is_denied_to_viewers() {
     let author = Submitter { principal, base_url: "" };
 
     denied! { lab;
-        write read_workflow(realm, &"id".into());
+        write read_workflows(realm, &[]);
+        write workflows_of_author(realm, &"alice".into());
         write create_workflow(realm, author, &Definition::default());
         write update_workflow(realm, author, &"id".into(), &Definition::default());
         write delete_workflow(realm, &"id".into());
@@ -48,7 +49,7 @@ async fn runs_are_denied_to_viewers_and_stop_when_a_step_is_changed_behind_its_a
         write list_workflow_runs(realm, workflow, 0, 1);
         write count_workflow_runs(realm, workflow);
         write preview_workflow(realm, workflow);
-        write workflow_stop_reason(realm, id);
+        write examine_workflows(realm, &[]);
     }
     for (uses, role, is_stopped) in [
         ("grant-role", "realm-management/realm-admin", true),
@@ -67,9 +68,9 @@ async fn runs_are_denied_to_viewers_and_stop_when_a_step_is_changed_behind_its_a
             .expect("updates");
 
         let changed = view().await;
-        let reason = admin.workflow_stop_reason(owner, &changed, id).await.expect("reads");
+        let health = admin.examine_workflows(owner, &changed, std::slice::from_ref(id)).await.expect("reads");
         assert_eq!(
-            reason.is_some_and(|reason| reason.contains("has no author")),
+            health[0].is_stopped && health[0].errors[0].contains("has no author"),
             is_stopped,
             "{uses} {role}"
         );

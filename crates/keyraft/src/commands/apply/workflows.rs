@@ -36,9 +36,10 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
             pass.create(&title, PATH, &body).await?;
             continue;
         };
-        let has = unmatched.remove(at);
+        let mut has = unmatched.remove(at);
         let path = path_of(PATH, has.id.as_deref().unwrap_or_default());
-        // The state counts as a difference: saving starts a workflow that has lost its author.
+        // A lost author counts as a difference, because saving takes the workflow over.
+        has.state.take_if(|state| !state.needs_author());
         let lines = differences(&body, &has.without_ids().to_json());
         if !lines.is_empty() {
             pass.plan.change(&title, &lines);

@@ -7,7 +7,7 @@ use keyraft_model::credential_type;
 use super::{
     credentials, frame, groups, is_caller, overview, profile, question, required_actions, user_path,
 };
-use crate::admin::prelude::*;
+use crate::admin::{pages::workflows::authored::AuthoredWorkflows, prelude::*};
 
 pub(super) fn routes() -> Vec<Route> {
     use Permission::{ManageUsers, ViewUsers};
@@ -117,7 +117,12 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
     if user.service_account_client.is_some() {
         form = form.consequence("This is a client's service account. The client loses its roles.");
     }
-    form.serve(&cx, question(&cx, user, "Delete", format!("Delete the user {name}?")), async |_| {
+    let authored = AuthoredWorkflows::of(&cx, user).await?;
+    let form = authored.add_to(&cx, form, is_caller(&cx, user));
+    form.serve(&cx, question(&cx, user, "Delete", format!("Delete the user {name}?")), async |submission| {
+        if submission.is_on(AuthoredWorkflows::TAKE_OVER) {
+            authored.take_over(&cx).await?;
+        }
         cx.core.admin().delete_user(&cx.actor, &cx.realm, user).await?;
         Ok(cx.done("users", format!("The user {name} is deleted.")))
     })

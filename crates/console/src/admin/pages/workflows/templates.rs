@@ -76,7 +76,7 @@ fn inactive_fields() -> Vec<Field> {
             .default("90")
             .required(),
         Field::text("group", "Except the members of")
-            .hint("The path of a group, such as that of your emergency accounts. If a workflow disables its author, it stops.")
+            .hint("The path of a group, such as that of your emergency accounts.")
             .picker(Picker::Group),
     ]
 }
@@ -88,7 +88,7 @@ fn inactive(answers: &Answers) -> Result<Value, Error> {
         "schedule": hourly(),
         "concurrency": {"restart-in-progress": "true"},
         "if": answers.group.as_ref().map(|group| format!("not is-member-of({})", escape(group))),
-        "steps": [{"uses": "disable-user", "after": answers.after()?}],
+        "steps": [{"uses": "disable-user", "after": answers.after()?, "with": {"end-sessions": "true"}}],
     }))
 }
 

@@ -59,7 +59,7 @@ impl Delegates {
 }
 
 /// Whether a policy is a permission whose own policies describe administrators, and not impersonated users or clients.
-fn makes_administrators(set: &PolicySet, policy: &Policy) -> bool {
+pub(super) fn makes_administrators(set: &PolicySet, policy: &Policy) -> bool {
     let mut scopes = policy.scopes.iter().filter_map(|id| set.scope(id));
     policy.rule.is_permission()
         && !policy.policies.is_empty()

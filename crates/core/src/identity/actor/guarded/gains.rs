@@ -80,6 +80,7 @@ impl Actor {
         before: Option<&UserRecord>,
         after: &UserRecord,
     ) -> Result<(), Error> {
+        self.require_no_trigger(realm, before, &after.user)?;
         if let Some(own) = self.as_provisioner() {
             return own.check_user(self, realm, before, after);
         }

@@ -75,6 +75,7 @@ impl Transfer<'_> {
             }
         }
         for user in &built.users {
+            actor.require_no_trigger(view, None, &user.user)?;
             let may_join = user.groups.iter().all(|group| may_join(view, group, actor));
             if !actor.has_all_permissions_of(view, &user.roles) || !may_join {
                 return denied();

@@ -9,7 +9,7 @@ use keyraft_model::{
     HasSettings as _, IdentityProvider, Realm, Setting,
     component::KEY_PROVIDER,
     setting::broker_config,
-    workflow::{MAX_WORKFLOWS, Workflow},
+    workflow::{Impact, MAX_WORKFLOWS, Workflow},
 };
 
 use super::{
@@ -167,9 +167,11 @@ pub(super) fn workflows(data: &RealmData, ignored: &mut Vec<String>) {
     let (all, mut valid) = (&data.parts.components, 0);
     for workflow in workflows::among(all) {
         let cause = match Workflow::parse(workflow, all) {
-            Ok(_) if valid < MAX_WORKFLOWS => {
+            Ok(parsed) if valid < MAX_WORKFLOWS => {
                 valid += 1;
-                continue;
+                let mut flaws = parsed.unknown_fields.into_iter();
+                let Some(flaw) = flaws.find(|flaw| flaw.impact == Impact::Stops) else { continue };
+                flaw.message.replace(char::is_control, " ")
             }
             Ok(_) => format!("a realm has at most {MAX_WORKFLOWS} workflows"),
             Err(_) if workflow.config.is_empty() => {

@@ -1,0 +1,53 @@
+//! The workflows of a user who is about to be deleted, and the offer to take them over.
+
+use std::sync::Arc;
+
+use keyraft_core::{
+    RealmView,
+    admin::{
+        user_jobs::Submitter,
+        workflows::{self, Definition},
+    },
+};
+use keyraft_model::{ComponentId, User};
+
+use crate::admin::prelude::*;
+
+/// The workflows that run in a user's name, as far as the administrator may manage them.
+pub(in crate::admin) struct AuthoredWorkflows(Vec<(Arc<RealmView>, ComponentId)>);
+
+impl AuthoredWorkflows {
+    /// The key of the switch that accepts the offer.
+    pub(in crate::admin) const TAKE_OVER: &str = "takeOverWorkflows";
+
+    pub(in crate::admin) async fn of(cx: &Context, user: &User) -> Result<Self, Error> {
+        Ok(Self(Box::pin(cx.core.admin().workflows_of_author(&cx.actor, &cx.realm, &user.id)).await?))
+    }
+
+    /// Names them in a form, and makes the offer unless the administrator deletes their own account.
+    pub(in crate::admin) fn add_to<'a>(&self, cx: &Context, form: Form<'a>, is_own: bool) -> Form<'a> {
+        if self.0.is_empty() {
+            return form;
+        }
+        let links = self.0.iter().filter_map(|(realm, id)| {
+            let name = format!("{} in {}", realm.workflow(id)?.name, realm.name);
+            Some(Text::from(Link::to(name, cx.url_in(&realm.name, &path!("workflows/{}", id)))))
+        });
+        let lead = "These workflows lose their author, and only remove access until an administrator takes them over: ";
+        let offer = Field::toggle(Self::TAKE_OVER, "Take over the workflows")
+            .hint("They then run with your permissions.");
+        form.consequence(Text::from(lead) + Text::join(links, ", ") + ".").fields((!is_own).then_some(offer))
+    }
+
+    /// Makes the administrator their author.
+    pub(in crate::admin) async fn take_over(&self, cx: &Context) -> Result<(), Error> {
+        for (realm, id) in &self.0 {
+            let actor = cx.actor_in(realm).await?;
+            let author =
+                Submitter { principal: cx.principal(), base_url: cx.origin.realm_base(&realm.settings) };
+            let definition = Definition::of(workflows::find(&realm.components, id)?, &realm.components);
+            cx.core.admin().update_workflow(&actor, realm, author, id, &definition).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,192 @@
+//! Extends the guards against privilege escalation to the roles, groups and attributes that trigger workflows.
+
+use std::{
+    collections::{BTreeSet, HashSet},
+    sync::Arc,
+};
+
+use keyraft_model::{ComponentId, RoleId, User, UserId, workflow::Workflow};
+use keyraft_store::workflows::{NEVER, runs};
+
+use super::{Guarded, delegates::makes_administrators};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    identity::{
+        actor::Actor,
+        workflows::{Footprint, StepEffect, facts::Fact, privileged_steps},
+    },
+    realm::{admin_roles::Permission, authz, user_profile},
+};
+
+/// The most runs that are read of the workflows that give more than an actor has. From there on, every user is protected.
+const MAX_RUNS: u16 = 10_000;
+
+/// A realm's workflows, as they limit one actor.
+#[derive(Debug)]
+pub(in crate::identity::actor) struct Triggers {
+    all: Vec<Footprint>,
+    /// The facts that help to start a workflow that gives a permission that the actor lacks.
+    guarded: Vec<Fact>,
+    /// The indexes of those workflows, unless their steps are withheld.
+    promoting: BTreeSet<usize>,
+    /// The users whose runs have such a step ahead; `None` if there are too many runs to tell.
+    pending: Option<HashSet<UserId>>,
+}
+
+/// Whether a run that waits for the step `next` has one of these steps ahead.
+fn has_ahead(workflow: &Workflow, next: &ComponentId, steps: &HashSet<ComponentId>) -> bool {
+    let ahead = std::iter::successors(workflow.step(next), |step| workflow.step_after(step));
+    ahead.take(workflow.steps.len()).any(|step| steps.contains(&step.id))
+}
+
+/// Whether a step gives a role that `is_lacked`, or one of the `guarded` permissions.
+fn gives_more(
+    realm: &RealmView,
+    StepEffect { objects, is_gain, .. }: &StepEffect,
+    guarded: Option<&Guarded>,
+    is_lacked: impl Fn(&RoleId) -> bool,
+) -> bool {
+    let named = guarded.map(|guarded| if *is_gain { &guarded.admitted } else { &guarded.excluded });
+    named.is_some_and(|named| named.has_user(realm, objects))
+        || guarded.is_some_and(|guarded| guarded.tests_names() && sets_name(&objects.user))
+        || (*is_gain && authz::held_roles(realm, objects).iter().any(|role| is_lacked(&role.id)))
+}
+
+fn sets_name(objects: &User) -> bool {
+    user_profile::ROOT.iter().any(|name| objects.attributes.contains_key(*name))
+}
+
+impl Core {
+    /// Adds the limits that follow from the realm's workflows to an otherwise complete actor.
+    pub(in crate::identity::actor) async fn with_triggers(
+        &self,
+        actor: Actor,
+        realm: &RealmView,
+    ) -> Result<Actor, Error> {
+        if realm.workflows.is_empty() || (!actor.is_provisioner() && actor.has_every_permission()) {
+            return Ok(actor);
+        }
+        let all = Box::pin(self.workflow_footprints(realm)).await?;
+        let steps = privileged_steps(realm, &all, |effect| {
+            gives_more(realm, effect, actor.guarded(realm), |role| !actor.holds(role))
+        });
+        let privileged = steps.iter().map(|(_, effect)| effect.step.clone()).collect();
+        let mut promoting: BTreeSet<_> =
+            steps.into_iter().map(|(at, _)| at).filter(|at| !all[*at].is_waived).collect();
+        let guarded = promoting.iter().flat_map(|at| &all[*at].needs).map(|(fact, _)| fact.clone()).collect();
+        promoting.retain(|at| !all[*at].is_open(realm));
+        let workflows: Vec<_> = promoting.iter().filter_map(|at| realm.workflow(&all[*at].id)).collect();
+        let pending = Box::pin(self.users_awaiting(realm, &workflows, &privileged)).await?;
+        Ok(Actor { triggers: Some(Arc::new(Triggers { all, guarded, promoting, pending })), ..actor })
+    }
+
+    /// Returns the users whose runs have one of these steps ahead; `None` from [`MAX_RUNS`] on.
+    async fn users_awaiting(
+        &self,
+        realm: &RealmView,
+        workflows: &[&Workflow],
+        steps: &HashSet<ComponentId>,
+    ) -> Result<Option<HashSet<UserId>>, Error> {
+        let mut users = HashSet::new();
+        let mut read = 0;
+        for workflow in workflows {
+            let found =
+                runs::due_by(&self.store, &realm.id, &workflow.id, NEVER, (0, MAX_RUNS.into())).await?;
+            read += found.len();
+            if read >= usize::from(MAX_RUNS) {
+                return Ok(None);
+            }
+            let waiting = found.iter().filter(|run| has_ahead(workflow, &run.step, steps));
+            users.extend(waiting.map(|run| UserId::from(run.resource.as_str())));
+        }
+        Ok(Some(users))
+    }
+
+    /// Returns the [`privileged_steps`] for a caller who has no permission at all.
+    pub(in crate::identity) async fn steps_to_admin_access<'a>(
+        &self,
+        realm: &RealmView,
+        all: &'a [Footprint],
+    ) -> Result<Vec<(usize, &'a StepEffect)>, Error> {
+        let admin_roles = &self.management(realm).await?.admin_roles;
+        let policies = self.admin_policies(realm).await?;
+        let guarded = policies.map(|(_, set)| {
+            Guarded::of(&set, set.policies().filter(|policy| makes_administrators(&set, policy)))
+        });
+        Ok(privileged_steps(realm, all, |effect| {
+            gives_more(realm, effect, guarded.as_ref(), |role| admin_roles.get(role).is_some())
+        }))
+    }
+}
+
+impl Actor {
+    fn footprints(&self) -> impl Iterator<Item = &Footprint> {
+        self.triggers.iter().flat_map(|own| &own.all)
+    }
+
+    /// The facts that the actor may change for nobody.
+    pub(super) fn guarded_facts(&self) -> impl Iterator<Item = &Fact> {
+        self.triggers.iter().flat_map(|own| &own.guarded)
+    }
+
+    /// The workflows that give a permission that the actor lacks.
+    pub(super) fn promoting_workflows(&self) -> impl Iterator<Item = &Footprint> {
+        self.triggers.iter().flat_map(|own| own.promoting.iter().map(|at| &own.all[*at]))
+    }
+
+    /// The users whose runs will give them a permission that the actor lacks.
+    pub(super) fn pending_promotions(&self) -> impl Iterator<Item = &UserId> {
+        self.triggers.iter().flat_map(|own| own.pending.iter().flatten())
+    }
+
+    /// Prevents the takeover of an account that a workflow is about to give a permission that the actor lacks.
+    pub(super) fn may_be_promoted(&self, realm: &RealmView, record: &UserRecord) -> bool {
+        self.triggers
+            .iter()
+            .any(|own| own.pending.as_ref().is_none_or(|users| users.contains(&record.user.id)))
+            || self.promoting_workflows().any(|workflow| workflow.may_start_for(realm, record))
+    }
+
+    /// Whether a workflow that the actor cannot edit reacts if a user gains or loses the roles and groups of a stand-in.
+    pub(crate) fn steers_workflow(&self, realm: &RealmView, holder: &UserRecord) -> bool {
+        self.footprints().any(|workflow| workflow.reacts_to(realm, holder))
+    }
+
+    /// Whether an attribute helps to start a workflow that gives a permission that the actor lacks.
+    pub(crate) fn is_guarded_attribute(&self, attribute: &str) -> bool {
+        self.guarded_facts().any(|fact| matches!(fact, Fact::Attribute { name, .. } if name == attribute))
+    }
+
+    /// Refuses the deletion of an identity provider that a workflow's condition names, which would stop the workflow.
+    pub(crate) fn require_no_workflow_on_provider(&self, alias: &str) -> Result<(), Error> {
+        let link = Fact::Link(alias.to_owned());
+        if !self.has(Permission::ManageRealm)
+            && self.footprints().any(|workflow| workflow.reads.contains(&link))
+        {
+            return Err(Error::Denied(
+                "a workflow depends on the provider, so deleting it needs manage-realm",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Refuses the attributes of a new or changed user if a workflow would then do what the actor may not.
+    pub(crate) fn require_no_trigger(
+        &self,
+        realm: &RealmView,
+        before: Option<&UserRecord>,
+        after: &User,
+    ) -> Result<(), Error> {
+        let nobody = User::default();
+        let is_changed =
+            |fact: &Fact| fact.differs_by_attribute(before.map_or(&nobody, |record| &record.user), after);
+        if self.guarded_facts().any(is_changed) {
+            return Err(Error::Denied(
+                "a workflow gives admin permissions that the caller lacks by this attribute",
+            ));
+        }
+        let steers = !self.has(Permission::ManageRealm)
+            && self.footprints().flat_map(|workflow| &workflow.reads).any(is_changed);
+        before.filter(|_| steers).map_or(Ok(()), |record| self.require_permissions_of_user(realm, record))
+    }
+}

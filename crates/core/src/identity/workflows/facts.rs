@@ -1,0 +1,113 @@
+//! The facts about a user that a workflow reads.
+
+use keyraft_model::{GroupId, RoleId, User};
+
+use crate::{RealmView, UserRecord, realm::user_profile};
+
+/// Something that is true or false of a user.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::identity) enum Fact {
+    /// They have the role, directly or in a composite. As in Keycloak, the roles of their groups do not count.
+    Role(RoleId),
+    /// They are a direct member of the group.
+    Group(GroupId),
+    /// They are a member of the group or of a subgroup.
+    GroupTree(GroupId),
+    /// They have the attribute, with the values in the list unless that is empty.
+    Attribute { name: String, list: String },
+    /// They are linked to the identity provider with this alias.
+    Link(String),
+}
+
+impl Fact {
+    /// Reads the parameter of `has-user-attribute`.
+    pub(super) fn attribute(parameter: &str) -> Self {
+        let (name, list) = split_property(parameter);
+        Self::Attribute { name, list }
+    }
+
+    pub(in crate::identity) fn holds(&self, realm: &RealmView, record: &UserRecord) -> bool {
+        match self {
+            Self::Role(id) => record.roles.iter().any(|held| realm.roles.includes(held, id)),
+            Self::Group(id) => record.groups.contains(id),
+            Self::GroupTree(id) => record
+                .groups
+                .iter()
+                .flat_map(|own| realm.groups.with_ancestors(own))
+                .any(|held| held.id == *id),
+            Self::Attribute { name, list } => has_attribute(&record.user, name, list),
+            Self::Link(alias) => {
+                record.user.federated_identities().any(|link| link.identity_provider == *alias)
+            }
+        }
+    }
+
+    /// Whether it concerns an attribute, and is true of only one of two users.
+    pub(in crate::identity) fn differs_by_attribute(&self, one: &User, other: &User) -> bool {
+        matches!(self, Self::Attribute { name, list } if has_attribute(one, name, list) != has_attribute(other, name, list))
+    }
+
+    /// Whether only administrators, and the sources of users that they configure, decide it.
+    pub(super) fn is_administered(&self, realm: &RealmView) -> bool {
+        match self {
+            Self::Role(_) | Self::Group(_) | Self::GroupTree(_) => true,
+            Self::Attribute { name, .. } => realm.profile().is_administered(name),
+            Self::Link(_) => false,
+        }
+    }
+}
+
+/// Whether a user has any value for `name`, or exactly the values of a `list` such as `one,two`.
+fn has_attribute(user: &User, name: &str, list: &str) -> bool {
+    let mut values = user_profile::values_of(user).swap_remove(name).unwrap_or_default();
+    if list.is_empty() {
+        return !values.is_empty();
+    }
+    let mut expected: Vec<_> = list.trim_end_matches(',').split(',').collect();
+    expected.sort_unstable();
+    values.sort_unstable();
+    values == expected
+}
+
+/// Splits a line of Java properties at the first `:`, `=` or space that no backslash escapes.
+pub(super) fn split_property(line: &str) -> (String, String) {
+    let mut rest = line.trim_start();
+    let key = unescape_until(&mut rest, &[':', '=', ' ', '\t']);
+    rest = rest.trim_start();
+    rest = rest.strip_prefix([':', '=']).unwrap_or(rest).trim_start();
+    (key, unescape_until(&mut rest, &[]))
+}
+
+fn unescape_until(rest: &mut &str, ends: &[char]) -> String {
+    let (mut letters, mut text) = (rest.chars(), String::new());
+    while let Some(letter) = letters.next().filter(|letter| !ends.contains(letter)) {
+        text.extend(if letter == '\\' { letters.next() } else { Some(letter) });
+        *rest = letters.as_str();
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn attribute_condition_needs_any_value_or_exactly_the_listed_ones() {
+        let mut user = User { username: "ada".into(), ..User::default() };
+        user.attributes.insert("site".into(), vec!["Rome".into(), "New York".into()]);
+        user.attributes.insert("urn:x".into(), vec!["a:b".into()]);
+        for (parameter, expected) in [
+            ("site", true),
+            ("site:", true),
+            (" site = New York,Rome", true),
+            ("site:Rome", false),
+            ("site:rome,new york", false),
+            ("urn\\:x:a:b", true),
+            ("username ada", true),
+            ("email", false),
+        ] {
+            let (name, list) = split_property(parameter);
+            assert_eq!(has_attribute(&user, &name, &list), expected, "{parameter}");
+        }
+    }
+}

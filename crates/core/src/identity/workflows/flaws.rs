@@ -1,0 +1,124 @@
+//! Finds the parameters of a workflow that name nothing, or that are written in a syntax that it does not have.
+
+use keyraft_model::workflow::{
+    Call, ConditionKind, EventKind, Expression, Flaw, Impact, NameKind, Step, StepKind, names_action,
+};
+
+use super::{Resolved, facts::split_property};
+
+const QUOTES: [char; 7] = ['\'', '"', '`', '\u{2018}', '\u{2019}', '\u{201c}', '\u{201d}'];
+const PROVIDER: &str = "identity provider";
+
+impl Resolved<'_> {
+    /// Returns everything in the workflow that does not do what it seems to.
+    pub(crate) fn flaws(&self) -> Vec<Flaw> {
+        let workflow = self.workflow;
+        let mut all = workflow.unknown_fields.clone();
+        all.extend(
+            workflow.condition.iter().flat_map(Expression::calls).filter_map(|call| self.of_condition(call)),
+        );
+        all.extend(workflow.events().flat_map(Expression::calls).filter_map(|call| self.of_event(call)));
+        for step in &workflow.steps {
+            let lacking = step.kind.required_key().filter(|key| step.value(key).is_none());
+            all.extend(lacking.map(|key| {
+                Flaw::tolerated(
+                    Impact::Impairs,
+                    format!("The step '{}' needs '{key}' under 'with'.", step.kind),
+                )
+            }));
+            all.extend(step.objects().iter().filter_map(|name| self.of_object(step, name)));
+        }
+        all
+    }
+
+    /// A condition without a value stops the workflow. Were it false, `not` would expose those whom it exempts.
+    fn of_condition(&self, call: &Call<ConditionKind>) -> Option<Flaw> {
+        let Some(name) = call.parameter.as_deref().filter(|text| !text.trim().is_empty()) else {
+            return Some(Flaw::tolerated(
+                Impact::Stops,
+                format!("The condition '{}' needs a parameter.", call.kind),
+            ));
+        };
+        let (noun, exists) = match call.kind {
+            ConditionKind::HasRole => ("role", self.role(name).is_ok()),
+            ConditionKind::IsMemberOf => ("group", self.group(name).is_ok()),
+            ConditionKind::HasIdentityProviderLink => {
+                (PROVIDER, self.realm.identity_provider(name).is_some())
+            }
+            ConditionKind::HasUserAttribute => return of_attribute_test(name),
+        };
+        (!exists).then(|| missing(Impact::Stops, noun, name))
+    }
+
+    fn of_event(&self, call: &Call<EventKind>) -> Option<Flaw> {
+        let name = call.parameter.as_deref()?;
+        let (noun, exists) = match (call.kind, call.kind.parameter()) {
+            (_, Some(NameKind::Role)) => {
+                ("role", self.role(name).is_ok() || self.realm.roles.iter().any(|role| role.name == name))
+            }
+            (_, Some(NameKind::Group)) => ("group", self.group(name).is_ok()),
+            (_, Some(NameKind::Client)) => ("client", self.id_of(NameKind::Client, name).is_some()),
+            (EventKind::UserFederatedIdentityAdded | EventKind::UserFederatedIdentityRemoved, None) => {
+                (PROVIDER, self.realm.identity_provider(name).is_some())
+            }
+            (kind, None) => {
+                let message =
+                    format!("The event '{kind}' takes no parameter, so '{name}' would not limit it.");
+                return (!name.trim().is_empty()).then(|| Flaw::mistake(Impact::Stops, message));
+            }
+        };
+        // A misread event may be the one that was to cancel the run.
+        let impact = if advice(name).is_some() { Impact::Stops } else { Impact::Impairs };
+        (!exists).then(|| missing(impact, noun, name))
+    }
+
+    fn of_object(&self, step: &Step, name: &str) -> Option<Flaw> {
+        let realm = self.realm;
+        let (noun, exists) = match step.kind {
+            StepKind::GrantRole | StepKind::RevokeRole => ("role", self.role(name).is_ok()),
+            StepKind::JoinGroup | StepKind::LeaveGroup => ("group", self.group(name).is_ok()),
+            StepKind::AddRequiredAction | StepKind::RemoveRequiredAction => (
+                "required action",
+                realm.required_actions.iter().any(|action| names_action(name, &action.alias)),
+            ),
+            StepKind::UnlinkUser => {
+                (PROVIDER, name.trim() == "*" || realm.identity_provider(name.trim()).is_some())
+            }
+            // An attribute need not be declared.
+            _ => ("attribute", advice(name).is_none()),
+        };
+        (!exists).then(|| missing(Impact::Impairs, noun, name))
+    }
+}
+
+/// The flaw of a name that nothing has. Without a sign of another syntax, the entity may be created later.
+fn missing(impact: Impact, noun: &str, name: &str) -> Flaw {
+    let message = format!("The {noun} '{name}' does not exist.");
+    match advice(name) {
+        Some(advice) => Flaw::mistake(impact, format!("{message} {advice}")),
+        None => Flaw::tolerated(impact, message),
+    }
+}
+
+fn advice(name: &str) -> Option<&'static str> {
+    if name.trim_start().starts_with(QUOTES) {
+        Some("Write it without quotes.")
+    } else if name.contains(',') {
+        Some("A comma does not separate names: write a list in a step, and 'or' in an expression.")
+    } else {
+        (name.trim() != name).then_some("Write it without the spaces around it.")
+    }
+}
+
+fn of_attribute_test(parameter: &str) -> Option<Flaw> {
+    let (name, list) = split_property(parameter);
+    let has_quotes = parameter.split([':', '=', ',']).any(|part| part.trim_start().starts_with(QUOTES));
+    let has_operator = name.contains([',', '!', '<', '>']) || list.starts_with([',', '=', '!', '<', '>']);
+    let has_padding = list.split(',').any(|value| value.trim() != value);
+    // A backslash shows that the author knows the syntax, and is the way to test for such a value.
+    let is_foreign = !parameter.contains('\\') && (has_operator || has_padding || list.starts_with(QUOTES));
+    (has_quotes || is_foreign).then(|| {
+        let rule = "Write has-user-attribute(name:one,two), without quotes, other operators or spaces around a value";
+        Flaw::mistake(Impact::Stops, format!("{rule}, instead of has-user-attribute({parameter})."))
+    })
+}

@@ -1,0 +1,160 @@
+//! Resolves the names in a workflow, and evaluates its condition and the parameters of its events.
+
+use std::{collections::HashMap, sync::OnceLock};
+
+use keyraft_model::{
+    ClientUuid, Group, Role,
+    workflow::{Call, ConditionKind, EventKind, Expression, Impact, NameKind, Workflow},
+};
+use keyraft_store::{Source, Tx, clients::find_by_client_id, users, workflows::events::Event};
+
+use super::facts::Fact;
+use crate::{Core, Error, RealmView, UserRecord};
+
+/// The most slashes in a role's name that are tried as the end of a client id.
+const MAX_SLASHES: usize = 25;
+
+type Clients<'a> = HashMap<&'a str, ClientUuid>;
+
+/// A workflow in one version of its realm.
+pub(crate) struct Resolved<'a> {
+    pub(crate) realm: &'a RealmView,
+    pub(crate) workflow: &'a Workflow,
+    /// The id for each of [`Workflow::names`] that exists.
+    pub(crate) ids: Vec<Option<String>>,
+    defect: OnceLock<Option<String>>,
+}
+
+impl<'a> Resolved<'a> {
+    pub(crate) async fn of(core: &Core, realm: &'a RealmView, workflow: &'a Workflow) -> Result<Self, Error> {
+        let mut clients = Clients::new();
+        for name in client_names(workflow) {
+            if let Some(view) = core.client(realm, name).await? {
+                clients.insert(name, view.client.id.clone());
+            }
+        }
+        Ok(Self::with(realm, workflow, &clients))
+    }
+
+    /// Like [`Self::of`], for a realm that the transaction is writing.
+    pub(crate) async fn within(tx: &Tx, realm: &'a RealmView, workflow: &'a Workflow) -> Result<Self, Error> {
+        let mut clients = Clients::new();
+        for name in client_names(workflow) {
+            if let Some(found) = find_by_client_id(tx, &realm.id, name).await? {
+                clients.insert(name, found.value.id);
+            }
+        }
+        Ok(Self::with(realm, workflow, &clients))
+    }
+
+    fn with(realm: &'a RealmView, workflow: &'a Workflow, clients: &Clients<'_>) -> Self {
+        let of_client =
+            |(client, role): (&str, &str)| realm.roles.find_by_name(Some(clients.get(client)?), role);
+        let ids = workflow.names.iter().map(|(kind, name)| match kind {
+            NameKind::Role => {
+                let role = realm.roles.find_by_name(None, name).or_else(|| splits(name).find_map(of_client));
+                role.map(|role| role.id.to_string())
+            }
+            NameKind::Group => realm.groups.find_by_path(name).map(|group| group.id.to_string()),
+            NameKind::Client => clients.get(name.as_str()).map(ClientUuid::to_string),
+        });
+        Self { realm, workflow, ids: ids.collect(), defect: OnceLock::new() }
+    }
+
+    /// Returns the id for one of the workflow's names.
+    pub(super) fn id_of(&self, kind: NameKind, name: &str) -> Option<&str> {
+        let index = self.workflow.names.iter().position(|(of, known)| *of == kind && known == name)?;
+        self.ids[index].as_deref()
+    }
+
+    /// Returns a role that the workflow names, or the message that it is missing.
+    pub(crate) fn role(&self, name: &str) -> Result<&'a Role, String> {
+        let role = self.id_of(NameKind::Role, name).and_then(|id| self.realm.roles.find(&id.into()));
+        role.ok_or_else(|| format!("The role '{name}' does not exist."))
+    }
+
+    /// Returns a group, or the message that it is missing.
+    pub(crate) fn group(&self, path: &str) -> Result<&'a Group, String> {
+        self.realm.groups.find_by_path(path).ok_or_else(|| format!("The group '{path}' does not exist."))
+    }
+
+    /// The reason why it cannot tell whom to act on, or when.
+    pub(crate) fn defect(&self) -> Option<&str> {
+        let find = || self.flaws().into_iter().find(|flaw| flaw.impact == Impact::Stops);
+        self.defect.get_or_init(|| find().map(|flaw| flaw.message)).as_deref()
+    }
+
+    /// Whether the condition holds, and the workflow has no defect. `record` is `None` for a client or a deleted user.
+    pub(crate) fn admits(&self, record: Option<&UserRecord>) -> bool {
+        let is_met = |condition: &Expression<ConditionKind>| {
+            record.is_some_and(|record| {
+                condition
+                    .evaluate(&|call| self.tested(call).is_some_and(|fact| fact.holds(self.realm, record)))
+            })
+        };
+        self.defect().is_none() && self.workflow.condition.as_ref().is_none_or(is_met)
+    }
+
+    /// Like [`Self::admits`], for the id of a user or client.
+    pub(crate) async fn admits_stored(&self, on: &impl Source, id: &str) -> Result<bool, Error> {
+        let found = users::load(on, &self.realm.id, &id.into()).await?;
+        Ok(self.admits(found.as_ref().map(|found| &found.value)))
+    }
+
+    /// Returns the fact that a condition tests; `None` if it names nothing.
+    pub(super) fn tested(&self, call: &Call<ConditionKind>) -> Option<Fact> {
+        let parameter = call.parameter.as_deref()?;
+        Some(match call.kind {
+            ConditionKind::HasRole => Fact::Role(self.role(parameter).ok()?.id.clone()),
+            ConditionKind::IsMemberOf => Fact::GroupTree(self.group(parameter).ok()?.id.clone()),
+            ConditionKind::HasUserAttribute => Fact::attribute(parameter),
+            ConditionKind::HasIdentityProviderLink => Fact::Link(parameter.to_owned()),
+        })
+    }
+
+    /// Returns the one role or group whose gain or loss is an event.
+    pub(super) fn awaited(&self, call: &Call<EventKind>) -> Option<Fact> {
+        let parameter = call.parameter.as_deref()?;
+        match call.kind.parameter()? {
+            NameKind::Role => Some(Fact::Role(self.role(parameter).ok()?.id.clone())),
+            NameKind::Group => Some(Fact::Group(self.group(parameter).ok()?.id.clone())),
+            NameKind::Client => None,
+        }
+    }
+
+    /// Whether the parameter of an event in an expression names the subject of `event`.
+    pub(crate) fn names_subject(&self, parameter: &str, event: &Event) -> bool {
+        let subject = event.subject.as_str();
+        match (event.kind, event.kind.parameter()) {
+            (EventKind::UserCreated | EventKind::ClientCreated | EventKind::ClientAuthenticated, _) => true,
+            // Keycloak matches a bare name with the roles of every client. Here a realm role wins, or whoever manages a
+            // client could start the workflow with a role of the same name.
+            (_, Some(NameKind::Role)) => match self.role(parameter) {
+                Ok(role) => role.id.as_str() == subject,
+                Err(_) => self.realm.roles.find(&subject.into()).is_some_and(|role| role.name == parameter),
+            },
+            (_, Some(NameKind::Group)) => {
+                self.group(parameter).is_ok_and(|group| group.id.as_str() == subject)
+            }
+            _ => parameter == subject,
+        }
+    }
+}
+
+/// The ways to read a name as `clientId/role`. Both parts may contain slashes.
+fn splits(name: &str) -> impl Iterator<Item = (&str, &str)> {
+    name.rmatch_indices('/').take(MAX_SLASHES).map(move |(slash, _)| (&name[..slash], &name[slash + 1..]))
+}
+
+/// The client ids that a workflow may name.
+fn client_names(workflow: &Workflow) -> Vec<&str> {
+    let mut found = Vec::new();
+    for (kind, name) in &workflow.names {
+        match kind {
+            NameKind::Role => found.extend(splits(name).map(|(client, _)| client)),
+            NameKind::Client => found.push(name.as_str()),
+            NameKind::Group => {}
+        }
+    }
+    found
+}

@@ -1,0 +1,160 @@
+//! Tells a misspelled field, which changes what a workflow does, from one that merely has no meaning.
+
+use super::{ConditionKind, EventKind, Expression, LENDS_ADMIN_ACCESS, Step, StepKind, key};
+use crate::spelling::nearest;
+
+/// The keys under which a workflow is stored.
+const STORED: [&str; 10] = [
+    key::NAME,
+    key::ENABLED,
+    key::ON,
+    key::CONDITIONS,
+    key::SUPPORTS,
+    key::RESTART_IN_PROGRESS,
+    key::CANCEL_IN_PROGRESS,
+    key::SCHEDULE_AFTER,
+    key::SCHEDULE_BATCH_SIZE,
+    key::LAST_RUN,
+];
+
+// Each list has a field, and then the words that other tools use for it.
+const IF: &[&str] = &["if", key::CONDITIONS, "when", "where", "unless", "filter", "only-if"];
+const AFTER: &[&str] = &[
+    key::AFTER,
+    "delay",
+    "wait",
+    "sleep",
+    "timeout",
+    "after-days",
+    "wait-for",
+    "duration",
+    "days",
+    "hours",
+    "minutes",
+    "seconds",
+];
+const ENABLED: &[&str] = &[key::ENABLED, "disabled", "active"];
+const OF_WORKFLOW: [&[&str]; 7] = [
+    IF,
+    ENABLED,
+    &[key::ON, "event", "trigger"],
+    &["schedule", key::SCHEDULE_AFTER, key::SCHEDULE_BATCH_SIZE, "batch-size", "cron"],
+    &["concurrency", key::RESTART_IN_PROGRESS, key::CANCEL_IN_PROGRESS],
+    &["steps"],
+    &[LENDS_ADMIN_ACCESS.key, "lends-admin-access"],
+];
+
+/// A part of a valid workflow that does not do what it seems to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Flaw {
+    /// A sentence for the administrator.
+    pub message: String,
+    /// Its effect on a stored workflow.
+    pub impact: Impact,
+    /// Whether its author evidently meant something else, so that it is refused when it is first saved.
+    pub is_mistake: bool,
+}
+
+/// The effect of a [`Flaw`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Impact {
+    /// The workflow runs as if the part were not there.
+    Ignored,
+    /// An event never happens, or a step does less than it says.
+    Impairs,
+    /// The workflow could act on the wrong users or too early, so it does not run.
+    Stops,
+}
+
+impl Flaw {
+    /// A flaw with which a workflow can be saved.
+    pub fn tolerated(impact: Impact, message: String) -> Self {
+        Self { message, impact, is_mistake: false }
+    }
+
+    /// A flaw that is refused.
+    pub fn mistake(impact: Impact, message: String) -> Self {
+        Self { message, impact, is_mistake: true }
+    }
+
+    /// Judges an entry in the configuration of a workflow.
+    pub fn of_field(name: &str, values: &[String]) -> Option<Self> {
+        let value = values.first().map_or("", String::as_str);
+        if name == LENDS_ADMIN_ACCESS.key {
+            return Self::of_flag(name, value);
+        }
+        if STORED.contains(&name) {
+            return None;
+        }
+        let word = name.strip_prefix("with.").unwrap_or(name);
+        let meant = if Expression::parse(value, ConditionKind::from_name).is_ok() {
+            Some(IF[0])
+        } else if let Some(words) = OF_WORKFLOW.into_iter().find(|words| resembles(word, words)) {
+            Some(words[0])
+        } else {
+            Expression::parse(value, EventKind::from_name).is_ok().then_some(key::ON)
+        };
+        let unknown = format!("A workflow has no field '{name}'.");
+        Some(match meant {
+            Some(field) => Self::mistake(Impact::Stops, format!("{unknown} Did you mean '{field}'?")),
+            None if resembles(word, AFTER) => {
+                Self::mistake(Impact::Stops, format!("{unknown} A delay is the 'after' of a step."))
+            }
+            None => Self::tolerated(Impact::Ignored, format!("{unknown} It is ignored.")),
+        })
+    }
+
+    /// Judges a field of a step, or an entry of its `with`.
+    pub fn of_step_field(kind: StepKind, name: &str) -> Option<Self> {
+        let own = || kind.optional_keys().iter().copied().chain(kind.required_key());
+        if own().chain([key::AFTER, key::PRIORITY]).any(|known| known == name) {
+            return None;
+        }
+        let unknown = format!("The step '{kind}' has no field '{name}'.");
+        // `end-all-sessions` has every word of `end-sessions`.
+        let is_spelled_out = |known: &&str| {
+            known.contains('-') && known.split('-').all(|word| name.to_lowercase().contains(word))
+        };
+        Some(if let Some(meant) = nearest(name, own()).or_else(|| own().find(is_spelled_out)) {
+            Self::mistake(Impact::Impairs, format!("{unknown} Did you mean '{meant}'?"))
+        } else if resembles(name, AFTER) {
+            Self::mistake(Impact::Stops, format!("{unknown} Did you mean 'after'?"))
+        } else if resembles(name, ENABLED) {
+            Self::mistake(Impact::Impairs, format!("{unknown} Only the whole workflow can be disabled."))
+        } else if resembles(name, IF) {
+            Self::mistake(Impact::Stops, format!("{unknown} Only the whole workflow has an 'if'."))
+        } else {
+            Self::tolerated(Impact::Ignored, format!("{unknown} It is ignored."))
+        })
+    }
+
+    /// Judges the configuration of a step. In `set-user-attribute`, any name is an attribute.
+    pub(super) fn of_step(step: &Step) -> impl Iterator<Item = Self> {
+        let names = step.config.keys().filter(|_| step.kind != StepKind::SetUserAttribute);
+        let flags = step
+            .kind
+            .optional_keys()
+            .iter()
+            .filter(|name| [key::END_SESSIONS, key::PROPAGATE].contains(name));
+        let flags = flags.filter_map(|name| Self::of_flag(name, step.value(name)?));
+        let delay = Self::of_blank(
+            step.values(key::AFTER).first().map(String::as_str),
+            "An empty 'after' is no delay.",
+        );
+        names.filter_map(|name| Self::of_step_field(step.kind, name)).chain(flags).chain(delay)
+    }
+
+    /// Warns of a field that is present but empty, as a template with an unset variable leaves it.
+    pub(super) fn of_blank(value: Option<&str>, message: &str) -> Option<Self> {
+        value?.trim().is_empty().then(|| Self::tolerated(Impact::Ignored, message.to_owned()))
+    }
+
+    fn of_flag(name: &str, value: &str) -> Option<Self> {
+        let is_flag = value.to_ascii_lowercase().parse::<bool>().is_ok();
+        (!is_flag).then(|| Self::mistake(Impact::Ignored, format!("'{name}' must be true or false.")))
+    }
+}
+
+fn resembles(name: &str, words: &[&str]) -> bool {
+    words.contains(&name) || nearest(name, words.iter().copied()).is_some()
+}
