@@ -6,4 +6,5 @@ pub(crate) mod java_order;
 pub mod json;
 pub(crate) mod merge;
 pub(crate) mod merge_patch;
+pub mod passwords;
 pub mod yaml;

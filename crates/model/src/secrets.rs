@@ -3,6 +3,28 @@
 /// The text that replaces a secret in a response. In a request, it stands for the stored secret.
 pub const MASKED: &str = "**********";
 
+/// The characters of which a mask consists.
+const MASK_MARKS: [char; 7] = ['*', '•', '●', '·', '∗', '＊', '#'];
+
+/// The words that programs write for a value that is absent or withheld.
+const PLACEHOLDERS: [&str; 4] = ["null", r"\N", "undefined", "redacted"];
+
+/// The words that are placeholders only in brackets or between asterisks, as in `<hidden>`.
+const BRACKETED_PLACEHOLDERS: [&str; 12] = [
+    "hidden",
+    "masked",
+    "filtered",
+    "removed",
+    "secret",
+    "sensitive",
+    "sensitive value",
+    "encrypted",
+    "empty",
+    "none",
+    "nil",
+    "not set",
+];
+
 const VAULT_PREFIX: &str = "${vault.";
 
 /// The fields and settings whose secret may be in the vault.
@@ -33,6 +55,28 @@ pub fn names_vault(text: &str) -> bool {
 /// Whether a field or setting of this name may hold a vault expression.
 pub fn takes_vault(name: &str) -> bool {
     VAULT_FIELDS.contains(&name) || crate::setting::user_store_config::SECRETS.contains(&name)
+}
+
+/// Whether a text is what an export writes in place of a secret: a mask or a null. Everybody can guess it.
+pub fn is_placeholder(text: &str) -> bool {
+    let text = text.trim().trim_matches(['\'', '"']);
+    let word = text.trim_matches(|c| MASK_MARKS.contains(&c) || "<>[]() ".contains(c));
+    let is_among = |words: &[&str]| words.iter().any(|own| own.eq_ignore_ascii_case(word));
+    let is_bracketed = !text.starts_with(word) && !text.ends_with(word);
+    (word.is_empty() && text.contains(MASK_MARKS))
+        || ((is_bracketed || word == text) && is_among(&PLACEHOLDERS))
+        || (is_bracketed && is_among(&BRACKETED_PLACEHOLDERS))
+}
+
+/// Whether the value of a field or setting is a placeholder. Keycloak also masks settings that are not known to be
+/// secret, and there only its own mask counts, because `*` or `null` may be meant.
+pub fn is_withheld(name: &str, text: &str) -> bool {
+    let is_secret = takes_vault(name)
+        || crate::AuthenticatorConfig::is_secret_key(name)
+        || crate::Client::is_secret_attribute(name)
+        || crate::Component::is_secret_key(name)
+        || crate::IdentityProvider::SECRETS.contains(&name);
+    text == MASKED || (is_secret && is_placeholder(text))
 }
 
 /// Replaces a secret with [`MASKED`]. As in Keycloak, a vault expression stays.
@@ -71,6 +115,36 @@ macro_rules! redacted_debug {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
+    #[test]
+    fn masks_and_nulls_are_placeholders() {
+        for text in [
+            "*",
+            "****",
+            MASKED,
+            " •••• ",
+            "'****",
+            "NULL",
+            "(null)",
+            r"\N",
+            "[REDACTED]",
+            "<hidden>",
+            "***Removed***",
+        ] {
+            assert!(is_placeholder(text), "{text}");
+        }
+        for text in ["", "hidden", "secret", "secret*", "#null", "null1", "a****", "()", "${vault.null}"] {
+            assert!(!is_placeholder(text), "{text}");
+        }
+    }
+
+    #[test]
+    fn setting_that_is_no_secret_is_withheld_only_by_the_mask_of_keycloak() {
+        assert!(is_withheld("clientSecret", "*") && is_withheld("hostedDomain", MASKED));
+        assert!(!is_withheld("hostedDomain", "*"));
+    }
+
     #[test]
     fn debug_output_names_a_client_and_omits_its_secret() {
         let client =

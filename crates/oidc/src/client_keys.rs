@@ -59,8 +59,13 @@ pub(crate) fn check_secret<T>(
     client: &Client,
     verify: impl FnMut(&Secret) -> Option<T>,
 ) -> Result<(T, Generation), SecretError> {
-    let read =
-        |stored: &str| oidc.core.vault.resolve(&req.realm.name, stored).map_err(|error| error.reason());
+    let read = |stored: &str| {
+        // Prevents impersonation of a client that an earlier release has created from a masked export.
+        if keyraft_model::secrets::is_placeholder(stored) && !oidc.core.is_kept_mask(stored) {
+            return Err("the client secret is a placeholder; generate a new one");
+        }
+        oidc.core.vault.resolve(&req.realm.name, stored).map_err(|error| error.reason())
+    };
     client_secrets::check(client, req.origin.at, read, verify)
 }
 

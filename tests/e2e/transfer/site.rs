@@ -40,7 +40,7 @@ impl Site {
         Ok(std::fs::write(path, contents)?)
     }
 
-    fn settings<'a>(&'a self, more: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
+    pub(crate) fn settings<'a>(&'a self, more: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
         let database = self.database.iter().map(|(_, url)| ("KEYRAFT_DB_URL", url.as_str()));
         database.chain([("KEYRAFT_MASTER_KEY", KEY)]).chain(more.iter().copied()).collect()
     }

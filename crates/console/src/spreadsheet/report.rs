@@ -1,6 +1,9 @@
 //! Words the results of a user job, for the console and the command line.
 
-use keyraft_core::admin::user_jobs::{JobAction, Outcome, Problem, RowResult, UserJob};
+use keyraft_core::{
+    admin::user_jobs::{JobAction, Outcome, Problem, RowResult, UserJob},
+    representation::passwords::PasswordKind,
+};
 
 use super::csv;
 
@@ -37,6 +40,43 @@ pub fn summary(job: &UserJob) -> String {
     };
     let parts: Vec<_> = outcomes(job).map(part).collect();
     if parts.is_empty() { "No results".to_owned() } else { parts.join(", ") }
+}
+
+/// Returns the number of each kind of password as a sentence, if the rows have any.
+pub fn passwords(job: &UserJob) -> Option<String> {
+    let counts = job.passwords?;
+    let kinds = [
+        (counts.plain, "in plain text"),
+        (counts.hashes, "hashed"),
+        (counts.placeholders, "masked or null"),
+        (counts.unsupported_hashes, "hashed in an unsupported way"),
+    ];
+    let found = kinds.into_iter().filter(|(rows, _)| *rows > 0);
+    let parts: Vec<_> = found.map(|(rows, kind)| format!("{} {kind}", crate::admin::number(rows))).collect();
+    Some(format!("Passwords: {}.", parts.join(", ")))
+}
+
+/// Returns the warnings about the passwords of an import.
+pub fn password_warnings(job: &UserJob) -> impl Iterator<Item = &'static str> + use<> {
+    let counts = job.passwords.unwrap_or_default();
+    let warnings = [
+        counts.all_equal.then_some(
+            "All passwords are equal, so anybody who knows one can sign in as any of these users.",
+        ),
+        (counts.placeholders + counts.unsupported_hashes > 0).then_some(
+            "A mask, a null or an unsupported hash sets no password. Invite these users to choose one.",
+        ),
+    ];
+    warnings.into_iter().flatten()
+}
+
+/// Returns the reason why a new user does not get their row's password.
+pub fn missing_password(row: &RowResult) -> Option<&'static str> {
+    match row.password? {
+        PasswordKind::Plain | PasswordKind::Hash => None,
+        PasswordKind::Placeholder => Some("No password: the row has a mask or a null."),
+        PasswordKind::UnsupportedHash => Some("No password: the row has a hash that cannot be verified."),
+    }
 }
 
 /// Returns the problems of a row, each after the name of its field.

@@ -8,7 +8,7 @@ use keyraft_core::{
     realm::user_profile::UserProfile,
     representation::input::List,
 };
-use keyraft_model::{MultiAttributes, credential_type};
+use keyraft_model::{MultiAttributes, credential_type, secrets::is_placeholder};
 
 use super::{Grants, Target, VALUE_SEPARATOR, quoted, target::is_settable_attribute};
 
@@ -20,6 +20,9 @@ const FALSE: &str = "false f no n 0 off falsch nein faux non falso não onwaar n
 /// The texts that a spreadsheet saves for a formula that failed.
 const FORMULA_ERRORS: [&str; 8] =
     ["#N/A", "#REF!", "#NAME?", "#VALUE!", "#DIV/0!", "#NUM!", "#NULL!", "#ERROR!"];
+
+/// The spellings of a database's null. `Null` is not among them, because it is a surname.
+const NULLS: [&str; 7] = ["NULL", "null", r"\N", "(null)", "(NULL)", "<null>", "[NULL]"];
 
 /// A row that is being filled.
 pub(super) struct RowBuilder<'a> {
@@ -34,9 +37,9 @@ impl<'a> RowBuilder<'a> {
         Self { profile, row: ImportRow { line, ..ImportRow::default() }, values: 0 }
     }
 
-    /// Reads a cell, or adds a problem to the row. An empty cell sets nothing.
+    /// Reads a cell, or adds a problem to the row. An empty cell or a null sets nothing.
     pub(super) fn set(&mut self, target: &Target, cell: &str) {
-        if cell.is_empty() || *target == Target::Skip {
+        if cell.is_empty() || *target == Target::Skip || is_absent(target, cell) {
             return;
         }
         let before = self.values;
@@ -121,6 +124,17 @@ impl<'a> RowBuilder<'a> {
                 (role, _) => self.row.realm_roles.push(role.unwrap_or(name).into()),
             }
         }
+    }
+}
+
+/// Whether a cell stands for a value that the file does not have. The job decides that for passwords, and counts them.
+fn is_absent(target: &Target, cell: &str) -> bool {
+    match target {
+        Target::Password => false,
+        Target::Username | Target::Email | Target::FirstName | Target::LastName => {
+            cell != "Null" && is_placeholder(cell)
+        }
+        _ => NULLS.contains(&cell),
     }
 }
 

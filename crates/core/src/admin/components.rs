@@ -9,7 +9,7 @@ mod providers;
 use keyraft_model::{
     Component, ComponentId, Conflict, EntityKind, JsonObject, MultiAttributes, Operation, ResourceType,
     component::KEY_PROVIDER,
-    secrets::{MASKED, mask},
+    secrets::{is_withheld, mask},
     setting::{registration_config, user_store_config},
 };
 use keyraft_store::components;
@@ -30,7 +30,7 @@ use crate::{
         endpoints::{Endpoint as _, is_endpoint},
         federation,
         federation::{LDAP_MAPPER, is_ldap},
-        key_providers,
+        key_providers, own_settings,
         user_profile::UserProfile,
     },
     representation::{
@@ -259,6 +259,7 @@ impl Administration<'_> {
         }
         fits("name", component.name.as_deref().unwrap_or_default(), 255)?;
         fits("parentId", &component.parent_id, 36)?;
+        own_settings::check(was.map(|was| &was.config), &component.config)?;
         match component.provider_type.as_str() {
             KEY_PROVIDER => {
                 key_providers::check(component)?;
@@ -297,8 +298,12 @@ fn created(realm: &RealmView, input: &ComponentInput) -> Result<Component, Error
         config: without_blanks(input.config()),
         ..Component::default()
     };
-    component.config.retain(|_, values| !values.iter().any(|value| value == MASKED));
+    component.config.retain(|name, values| !has_placeholder(name, values));
     Ok(component)
+}
+
+fn has_placeholder(name: &str, values: &[String]) -> bool {
+    values.iter().any(|value| is_withheld(name, value))
 }
 
 /// Applies an input to a stored component.
@@ -323,16 +328,16 @@ fn changed(was: &Component, input: &ComponentInput) -> Result<Component, Error> 
     let mut keeps_secret = true;
     let config = input.config();
     let kept = user_store_config::SECRETS
-        .map(|name| (name, config.get(name).is_none_or(|values| values.iter().any(|value| value == MASKED))));
+        .map(|name| (name, config.get(name).is_none_or(|values| has_placeholder(name, values))));
     // An entry that is `null` or an empty list removes the stored one.
     component.config.retain(|name, _| {
         config.contains_key(name) || input.config.as_ref().is_none_or(|named| !named.0.contains_key(name))
     });
     for (name, values) in config {
-        keeps_secret &= name != BIND_SECRET || values.iter().any(|value| value == MASKED);
+        keeps_secret &= name != BIND_SECRET || has_placeholder(&name, &values);
         if values.iter().all(|value| value.trim().is_empty()) {
             component.config.shift_remove(&name);
-        } else if !values.iter().any(|value| value == MASKED) {
+        } else if !has_placeholder(&name, &values) {
             component.config.insert(name, values);
         }
     }
@@ -370,7 +375,9 @@ fn check_profile(realm: &RealmView, component: &Component) -> Result<(), Error> 
     let representation: JsonObject =
         serde_json::from_str(line).map_err(|error| invalid(PROFILE, error.to_string()))?;
     let scopes: Vec<&str> = realm.scopes.values().map(|scope| scope.name.as_str()).collect();
-    UserProfile::parse(&representation, &scopes).map(drop).map_err(|message| invalid(PROFILE, message))
+    UserProfile::parse(&representation, &scopes, realm.profile())
+        .map(drop)
+        .map_err(|message| invalid(PROFILE, message))
 }
 
 /// Validates the configuration of a client registration policy.

@@ -15,7 +15,7 @@ use keyraft_crypto::random;
 use keyraft_model::{
     Attributes, Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, JsonObject, ListKey,
     Operation, Organization, ProviderEntries, Realm, ResourceType,
-    secrets::{MASKED, mask, names_vault},
+    secrets::{is_placeholder, mask, names_vault},
     setting::broker_config,
 };
 use serde_json::{Value, json};
@@ -38,7 +38,7 @@ use crate::{
         audit::Audit,
         fine_grained::Deleted,
     },
-    realm::admin_roles::Permission,
+    realm::{admin_roles::Permission, own_settings},
     representation::{input::Input as _, merge::invalid},
 };
 
@@ -127,7 +127,7 @@ fn stored(input: &IdentityProviderInput, was: Option<&IdentityProvider>) -> Iden
     let legacy = broker_config::HIDE_ON_LOGIN_PAGE;
     let is_hidden = legacy.optional().parse(config.shift_remove(legacy.key).as_deref());
     for key in IdentityProvider::SECRETS {
-        if config.get(key).is_some_and(|value| value == MASKED) {
+        if config.get(key).is_some_and(|value| is_placeholder(value)) {
             config.shift_remove(key);
             config.extend(
                 was.and_then(|was| was.config(key)).map(|secret| (key.to_owned(), secret.to_owned())),
@@ -216,7 +216,7 @@ fn require_vault_access(
 /// have a secret that they cannot read sent to their own server.
 fn check_secret_destination(input: &IdentityProviderInput, was: &IdentityProvider) -> Result<(), Error> {
     let secret = IdentityProvider::CLIENT_SECRET;
-    if input.config(secret) == Some(MASKED)
+    if input.config(secret).is_some_and(is_placeholder)
         && was.config(secret).is_some()
         && !has_same_destination(input, was)
     {
@@ -350,6 +350,7 @@ impl Administration<'_> {
         if input.alias.is_none() {
             return Err(invalid("alias", "path is null"));
         }
+        own_settings::check_config(None, idp.config.as_ref())?;
         require_vault_access(actor, input, None)?;
         Box::pin(self.require_control_of_provider(actor, view, None, &idp)).await?;
         Ok(idp)
@@ -368,6 +369,7 @@ impl Administration<'_> {
         let idp = stored(input, Some(&was));
         check::all(view, input, &idp)?;
         check_secret_destination(input, &was)?;
+        own_settings::check_config(was.config.as_ref(), idp.config.as_ref())?;
         if input.alias.as_deref().is_some_and(|representation| representation != alias) {
             return Err(invalid("alias", "Identity Provider alias cannot be changed"));
         }
@@ -423,6 +425,7 @@ impl Administration<'_> {
     ) -> Result<(), Error> {
         actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
         find(&view.settings, alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
+        actor.require_no_workflow_on_provider(alias)?;
         Box::pin(self.require_control_of_linked_users(actor, view, alias)).await?;
         // Delete federated identities first: after a failure, none may be left for a later provider with the same
         // alias.
@@ -442,6 +445,7 @@ impl Administration<'_> {
 
 #[cfg(test)]
 mod tests {
+    use keyraft_model::secrets::MASKED;
     use super::*;
 
     fn representation(value: &Value) -> IdentityProviderInput {

@@ -3,7 +3,7 @@
 use futures::future::BoxFuture;
 use keyraft_model::{
     Client, ClientUuid, EntityKind, Operation, ResourceType, UnixMs,
-    secrets::{MASKED, names_vault},
+    secrets::{is_placeholder, names_vault},
 };
 use keyraft_store::{
     Tx, components,
@@ -53,7 +53,7 @@ impl ProvisioningInput {
     fn applied(&self, actor: &Actor, stored: Option<&Target>) -> Result<Settings, Error> {
         let was = stored.map(|target| target.settings.clone()).unwrap_or_default();
         let (input, kept) = (self.clone(), was.clone());
-        let secret = input.secret.filter(|secret| secret != MASKED);
+        let secret = input.secret.filter(|secret| !is_placeholder(secret));
         let keeps_secret = secret.is_none() && !was.secret.is_empty();
         let settings = Settings {
             enabled: input.enabled.unwrap_or(kept.enabled),

@@ -7,6 +7,7 @@ pub(super) mod author;
 mod bulk;
 mod import;
 mod input;
+mod passwords;
 mod plan;
 mod status;
 mod step;
@@ -25,6 +26,7 @@ use tokio::time::Instant;
 
 pub use self::{
     input::{Existing, ImportRow, Invitation, JobAction, JobInput, Subjects, Submitter},
+    passwords::PasswordCounts,
     status::{Counts, Outcome, Problem, RowResult, UserJob},
     uploads::{MAX_UPLOAD, Upload},
 };

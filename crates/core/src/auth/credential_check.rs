@@ -4,6 +4,8 @@
 //! An unknown username, a user without a password and a locked-out user are all checked against a decoy hash with the
 //! algorithm and cost of the realm's hashes.
 
+use std::sync::atomic::Ordering::Relaxed;
+
 use keyraft_cluster::command::{AttemptOutcome, Lockout, OnceKey, OnceKind};
 use keyraft_crypto::{
     Secret, digest,
@@ -21,6 +23,7 @@ use crate::{
         sessions::predates_epoch,
     },
     realm::{federation, policies::password::PasswordPolicy},
+    representation::passwords::PasswordKind,
 };
 
 /// The maximum length of a password that is checked, in bytes.
@@ -70,6 +73,17 @@ impl Core {
         self.end_limited_login(limited, result).await
     }
 
+    /// Whether a text is Keycloak's mask on a development server, where it works because sample realms depend on that.
+    pub fn is_kept_mask(&self, text: &str) -> bool {
+        text == keyraft_model::secrets::MASKED && self.keeps_masked_secrets.load(Relaxed)
+    }
+
+    /// Prevents account takeover: Keycloak and earlier releases have stored placeholders and hash texts as passwords.
+    fn may_be_password(&self, text: &str) -> bool {
+        (1..=MAX_PASSWORD).contains(&text.len())
+            && (PasswordKind::of(text) == PasswordKind::Plain || self.is_kept_mask(text))
+    }
+
     async fn verify_password(
         &self,
         realm: &RealmView,
@@ -80,7 +94,7 @@ impl Core {
     ) -> Result<CredentialCheck, Error> {
         // No password can be right, and settings that hide an entry must not lead to a lockout.
         let user = user.filter(|user| !federation::is_entry_missing(&user.user));
-        let is_possible = !password.is_empty() && password.expose().len() <= MAX_PASSWORD;
+        let is_possible = self.may_be_password(password.expose());
         let id = user.map(|user| &user.user.id);
         let mut reservation = match attempts::reserve(&self.sessions, &realm.settings, id).await? {
             Admission::Allowed(reservation) => reservation,

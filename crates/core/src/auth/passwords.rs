@@ -22,10 +22,14 @@ use crate::{
         policies::password::{PasswordPolicy, Subject, Violation},
         user_profile::Editor,
     },
+    representation::passwords::PasswordKind,
 };
 
 /// The password belongs to a user federation provider.
 const READ_ONLY: Violation = Violation { key: "readOnlyPasswordMessage", argument: None };
+
+/// The text is a placeholder or a hash, which no realm accepts.
+const NOT_A_PASSWORD: Violation = Violation { key: "invalidPasswordBlacklistedMessage", argument: None };
 
 /// One day in milliseconds.
 const DAY_MS: i64 = 86_400_000;
@@ -97,6 +101,21 @@ impl Core {
             }
         }
         Ok(Ok(()))
+    }
+
+    /// Returns the user's stored password if it was made from `text`. It counts as no login attempt.
+    pub(crate) async fn password_made_from(
+        &self,
+        realm: &RealmId,
+        user: &UserId,
+        text: &str,
+        ip: &str,
+    ) -> Result<Option<Credential>, Error> {
+        let stored = self.credentials(realm, user).await?.into_iter().find(|held| held.kind == PASSWORD);
+        let hash = stored.as_ref().map(|held| Hash::from_keycloak(&held.credential_data, &held.secret_data));
+        let Some(Ok(hash)) = hash else { return Ok(None) };
+        let is_match = self.hasher.verify(ip, &hash, Secret::new(text)).await.map_err(hashing::error)?;
+        Ok(stored.filter(|_| is_match))
     }
 
     /// Creates a password credential, hashed according to the realm's policy.
@@ -257,6 +276,9 @@ fn successor(previous: &Credential, password: &Credential) -> Credential {
 pub async fn check_new(policy: &PasswordPolicy, user: &User, password: &Secret) -> Result<(), Violation> {
     if password.expose().len() > MAX_PASSWORD {
         return Err(Violation::generic());
+    }
+    if PasswordKind::of(password.expose()) != PasswordKind::Plain {
+        return Err(NOT_A_PASSWORD);
     }
     policy.check(password.expose(), Subject { username: &user.username, email: user.email.as_deref() }).await
 }

@@ -6,7 +6,7 @@ use keyraft_model::{
     client_attribute::{
         SECRET_EXPIRATION_TIME, SECRET_ROTATED, SECRET_ROTATED_CREATION_TIME, SECRET_ROTATED_EXPIRATION_TIME,
     },
-    secrets::MASKED,
+    secrets::is_placeholder,
 };
 
 /// The periods of the executor `secret-rotation`, in seconds.
@@ -90,7 +90,7 @@ pub fn check<T>(
 ) -> Result<(T, Generation), SecretError> {
     let current = client.secret.as_deref().filter(|text| !text.is_empty()).ok_or(SecretError::Missing)?;
     // A client copied from a masked export would keep a guessable secret after its current one is set.
-    let previous = rotated(client).filter(|text| *text != MASKED);
+    let previous = rotated(client).filter(|text| !is_placeholder(text));
     let is_in_grace = is_in_grace_period(client, now);
     let mut attempt = |text: &str| read(text).map(|secret| verify(&secret).filter(|_| !secret.is_empty()));
     let found = match (attempt(current), previous.map_or(Ok(None), attempt)) {
@@ -106,6 +106,8 @@ pub fn check<T>(
 
 #[cfg(test)]
 mod tests {
+    use keyraft_model::secrets::MASKED;
+
     use super::{
         Generation::{Current, Rotated},
         SecretError::{Expired, Missing, Unreadable, Wrong},

@@ -6,7 +6,7 @@
 use indexmap::IndexMap;
 use keyraft_model::{
     Attributes, Client, ClientUuid, Component,
-    secrets::{MASKED, mask},
+    secrets::{is_placeholder, mask},
 };
 use keyraft_store::{provisioning::PROVIDER_TYPE, webhook_messages::Queue};
 use serde::{Deserialize, Serialize};
@@ -263,7 +263,7 @@ pub(crate) fn take_components(
     let stored = take(attributes)?.into_iter().map(|(client_id, mut settings)| {
         let unknown = || invalid(&path(&format!("{PREFIX}{client_id}.url")), "the file has no such client");
         let client = clients.iter().find(|client| client.client_id == client_id).ok_or_else(unknown)?;
-        if settings.secret == MASKED {
+        if is_placeholder(&settings.secret) {
             (settings.enabled, settings.secret) = (false, String::new());
         }
         Ok(Target::new(&client.id, settings).to_component())

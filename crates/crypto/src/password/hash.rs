@@ -96,7 +96,7 @@ impl Hash {
     }
 
     /// Checks the limits, and the lengths of the salt and the value.
-    fn checked(self) -> Result<Self, Error> {
+    pub(super) fn checked(self) -> Result<Self, Error> {
         let Self { parameters, salt, value } = &self;
         parameters.check()?;
         let least =

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `bcrypt` | modular crypt: `$2a$`, `$2b$` or `$2y$` |
 //! | `scrypt` | base64, with `N`, `r` and `p` among the additional parameters; a PHC string; or `$s0$` |
-//! | `argon2` | a PHC string |
+//! | `argon2`, `pbkdf2`, `pbkdf2-sha256`, `pbkdf2-sha512` | a PHC string, or Django's form |
 //!
 //! `hashIterations` is not read: the plugins store −1 or the policy's value there, whatever the hash's cost.
 
@@ -17,12 +17,15 @@ use serde::Deserialize;
 use zeroize::Zeroizing;
 
 use super::hash::Hash;
-use super::parameters::{Argon2Variant, Argon2Version, HashParameters};
+use super::parameters::{Argon2Variant, Argon2Version, HashParameters, Pbkdf2Digest};
 use crate::{Error, encoding};
 
 /// bcrypt's base64. Some generators leave the unused bits of the salt's last character set.
 const BCRYPT_BASE64: GeneralPurpose =
     GeneralPurpose::new(&alphabet::BCRYPT, NO_PAD.with_decode_allow_trailing_bits(true));
+
+/// The most fields that a supported format separates by `$`.
+const MAX_FIELDS: usize = 6;
 
 /// The characters of a bcrypt salt.
 const BCRYPT_SALT_CHARS: usize = 22;
@@ -44,22 +47,60 @@ struct SecretData {
 pub(super) fn read(credential_data: &str, secret_data: &str) -> Option<Result<Hash, Error>> {
     let credential: CredentialData = serde_json::from_str(credential_data).ok()?;
     let secret: SecretData = serde_json::from_str(secret_data).ok()?;
-    let fields: Vec<&str> = secret.value.split('$').collect();
-    let hash = match (credential.algorithm.as_str(), fields.as_slice()) {
-        ("bcrypt", ["", "2a" | "2b" | "2y", cost, rest]) => bcrypt(cost, rest),
-        ("scrypt", ["", "scrypt", costs, salt, value]) => phc_scrypt(costs, salt, value),
-        ("scrypt", ["", "s0", costs, salt, value]) => packed_scrypt(costs, salt, value),
-        ("scrypt", [value]) => return Some(plain_scrypt(&credential, secret.salt.as_deref(), value)),
-        ("argon2", ["", variant, "v=19", costs, salt, value]) => {
+    let hash = from_text(&secret.value).filter(|hash| hash.parameters().algorithm() == credential.algorithm);
+    match (hash, credential.algorithm.as_str(), secret.value.contains('$')) {
+        (Some(hash), ..) => Some(Ok(hash)),
+        (None, "scrypt", false) => Some(plain_scrypt(&credential, secret.salt.as_deref(), &secret.value)),
+        (None, "bcrypt", _) | (None, "scrypt" | "argon2", true) => Some(Err(Error::HashMalformed("value"))),
+        _ => None,
+    }
+}
+
+/// Reads a hash that is one text, without checking its limits. Django puts its hasher's name before the first `$`.
+pub(super) fn from_text(text: &str) -> Option<Hash> {
+    let fields: Vec<&str> = text.splitn(MAX_FIELDS + 1, '$').collect();
+    match fields.as_slice() {
+        ["", "2a" | "2b" | "2y", cost, rest] | ["bcrypt", "", "2a" | "2b" | "2y", cost, rest] => {
+            bcrypt(cost, rest)
+        }
+        ["", "scrypt", costs, salt, value] => phc_scrypt(costs, salt, value),
+        ["", "s0", costs, salt, value] => packed_scrypt(costs, salt, value),
+        ["scrypt", cost, salt, block_size, lanes, value] => {
+            let salt = encoding::base64(salt.as_bytes());
+            scrypt(cost.parse().ok()?, block_size.parse().ok()?, lanes.parse().ok()?, &salt, value)
+        }
+        ["", name, costs, salt, value] if name.starts_with("pbkdf2") => {
+            // Passlib writes the bare number of rounds, and `.` for `+`.
+            let rounds = phc_number(costs, "i").or_else(|| costs.parse().ok())?;
+            pbkdf2(name, rounds, encoding::from_base64(&salt.replace('.', "+"))?, &value.replace('.', "+"))
+        }
+        [name, rounds, salt, value] if name.starts_with("pbkdf2_") => {
+            pbkdf2(&name.replace('_', "-"), rounds.parse().ok()?, salt.as_bytes().to_vec(), value)
+        }
+        ["" | "argon2", variant, "v=19", costs, salt, value] => {
             phc_argon2(variant, Argon2Version::V13, costs, salt, value)
         }
-        ("argon2", ["", variant, "v=16", costs, salt, value] | ["", variant, costs, salt, value]) => {
+        ["" | "argon2", variant, "v=16", costs, salt, value]
+        | ["" | "argon2", variant, costs, salt, value] => {
             phc_argon2(variant, Argon2Version::V10, costs, salt, value)
         }
-        ("bcrypt" | "scrypt", _) => None,
+        _ => None,
+    }
+}
+
+fn pbkdf2(name: &str, iterations: u32, salt: Vec<u8>, value: &str) -> Option<Hash> {
+    let digest = match name {
+        "pbkdf2" | "pbkdf2-sha1" => Pbkdf2Digest::Sha1,
+        "pbkdf2-sha256" => Pbkdf2Digest::Sha256,
+        "pbkdf2-sha512" => Pbkdf2Digest::Sha512,
         _ => return None,
     };
-    Some(hash.ok_or(Error::HashMalformed("value")))
+    let value = encoding::from_base64(value)?;
+    Some(Hash::from_parts(
+        HashParameters::Pbkdf2 { digest, iterations, hash_length: value.len() },
+        salt,
+        value,
+    ))
 }
 
 /// Returns a bcrypt hash in the modular crypt format.

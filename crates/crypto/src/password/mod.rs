@@ -17,9 +17,11 @@ mod parameters;
 mod queue;
 #[cfg(test)]
 mod tests;
+mod text;
 
 pub use decoy::decoy;
 pub use derive::Memory;
 pub use hash::Hash;
 pub use hasher::Hasher;
 pub use parameters::{Argon2Variant, Argon2Version, HashParameters, Pbkdf2Digest, VERIFIED_ONLY, limits};
+pub use text::{is_hash_text, may_be_hash_text};

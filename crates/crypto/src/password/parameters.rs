@@ -8,8 +8,8 @@ pub mod limits {
     pub const ARGON2_MEMORY_KIB: u32 = 256 * 1024;
     /// Argon2 passes.
     pub const ARGON2_ITERATIONS: u32 = 20;
-    /// Argon2 lanes.
-    pub const ARGON2_PARALLELISM: u32 = 4;
+    /// Argon2 lanes. They divide the memory, and add no work.
+    pub const ARGON2_PARALLELISM: u32 = 16;
     /// PBKDF2 rounds.
     pub const PBKDF2_ITERATIONS: u32 = 5_000_000;
     /// bcrypt cost: the binary logarithm of its rounds.

@@ -101,7 +101,7 @@ fn too_costly_hash_error_names_the_limit() {
     for (credential, parameter, limit) in [
         (argon2("id", "1.3", "262145", 1, "1"), "Argon2 memory KiB", 262_144),
         (argon2("id", "1.3", "7168", 21, "1"), "Argon2 iterations", 20),
-        (argon2("id", "1.3", "7168", 1, "5"), "Argon2 parallelism", 4),
+        (argon2("id", "1.3", "7168", 1, "17"), "Argon2 parallelism", 16),
         (
             r#"{"hashIterations":5000001,"algorithm":"pbkdf2-sha256"}"#.to_owned(),
             "PBKDF2 iterations",

@@ -74,7 +74,13 @@ async fn import(server: &mut Server, sheet: &Sheet, options: &ImportUsers) -> an
     let label = options.file.file_name().unwrap_or_default().to_string_lossy();
     let dry_run = options.dry_run || !options.skip_invalid_rows;
     let body = json!({"action": action, "dryRun": dry_run, "label": label, "rows": rows});
-    let started = server.post("user-jobs", Some(&body)).await?;
+    let started: UserJob = server.post("user-jobs", Some(&body)).await?;
+    if let Some(counts) = report::passwords(&started) {
+        print_line(&counts);
+    }
+    for warning in report::password_warnings(&started) {
+        print_error(&format!("warning: {warning}"));
+    }
     let mut job = progress::follow(server, started).await?;
     if job.dry_run && !options.dry_run && job.state == JobState::Finished && job.counts.failed == 0 {
         let started = server.post(&format!("{}/run", progress::path(&job)), None).await?;

@@ -1,17 +1,17 @@
 //! Builds a new or changed client from an input, without I/O.
 
-use keyraft_model::{Client, ClientUuid, JsonObject, ScopeId, UnixMs, client_attribute};
+use keyraft_model::{
+    Client, ClientUuid, JsonObject, ScopeId, UnixMs, client_attribute, secrets::is_placeholder,
+};
 
 use super::{
     ClientInput, SERVICE_ACCOUNT_SCOPE, UNMERGED_FIELDS, access, authorization, levels, rules, session_limits,
 };
 use crate::{
     Error, RealmView,
-    admin::{
-        mappers::{initial_mappers_of, replaced_mappers},
-        realms::MASKED,
-    },
+    admin::mappers::{initial_mappers_of, replaced_mappers},
     identity::new_client::{Origin, RealmScopes, fill_defaults, generate_secret, new_client},
+    realm::pattern_settings::HasPatterns as _,
     representation::{
         input::{Input, List},
         merge::{fits, invalid, merge},
@@ -55,9 +55,7 @@ pub(crate) fn requested_client(
             (client.standard_flow_enabled, client.direct_access_grants_enabled) = (!only, only);
         }
         authorization::apply(&mut client, None, representation);
-        if let Some(attributes) = &representation.attributes {
-            attributes.merge_dropping_empty(&mut client.attributes);
-        }
+        merge_attributes(&mut client, representation);
         set_flow_overrides(realm, &mut client, representation)?;
         client.protocol_mappers =
             initial_mappers_of(representation.protocol_mappers.as_deref().unwrap_or_default())?;
@@ -129,14 +127,7 @@ pub(super) fn changed_client(
     now: UnixMs,
 ) -> Result<Client, Error> {
     let mut client: Client = merge(current, &normalize(representation), &UNMERGED_FIELDS)?;
-    if let Some(attributes) = &representation.attributes {
-        let mut attributes = attributes.clone();
-        // A masked value keeps the stored secret.
-        attributes
-            .0
-            .retain(|name, value| !(Client::is_secret_attribute(name) && value.as_deref() == Some(MASKED)));
-        attributes.merge_dropping_empty(&mut client.attributes);
-    }
+    merge_attributes(&mut client, representation);
     if representation.redirect_uris.is_some()
         && representation.web_origins.is_none()
         && client.web_origins.is_empty()
@@ -168,9 +159,19 @@ pub(super) fn changed_client(
     Ok(client)
 }
 
-/// The fields of an input, without the empty and duplicate URIs that Keycloak ignores.
+/// Sets the attributes of an input. A placeholder keeps the stored secret, if there is one.
+fn merge_attributes(client: &mut Client, representation: &ClientInput) {
+    let Some(mut attributes) = representation.attributes.clone() else { return };
+    attributes.0.retain(|name, value| {
+        !(Client::is_secret_attribute(name) && value.as_deref().is_some_and(is_placeholder))
+    });
+    attributes.merge_dropping_empty(&mut client.attributes);
+}
+
+/// The fields of an input, without a secret's placeholder, and the empty and duplicate URIs that Keycloak ignores.
 fn normalize(representation: &ClientInput) -> JsonObject {
     let mut representation = representation.clone();
+    representation.secret.take_if(|secret| is_placeholder(secret));
     for uris in [&mut representation.redirect_uris, &mut representation.web_origins].into_iter().flatten() {
         uris.0 = unique(uris.0.drain(..).filter(|uri| !uri.is_empty()));
     }
@@ -184,6 +185,7 @@ pub(super) fn check_in_realm(realm: &RealmView, client: &Client) -> Result<(), E
 
 /// Validates the client that replaces `stored`, including the rules that depend on its realm.
 pub(super) fn check_change(realm: &RealmView, stored: &Client, client: &Client) -> Result<(), Error> {
+    client.check_patterns(Some(stored))?;
     let mut results = levels::validate(realm, client);
     results.extend(session_limits::validate(&realm.settings, client));
     results.extend(super::ciba::validate(realm, client));

@@ -1,13 +1,20 @@
 //! Creates, replaces, deletes and masks authenticator configurations.
 
-use keyraft_model::{AuthenticatorConfig, FlowId, Operation, ResourceType, secrets::mask};
+use keyraft_model::{
+    AuthenticatorConfig, FlowId, Operation, ResourceType,
+    secrets::{is_withheld, mask},
+};
 
 use super::{ConfigInput, FlowError, authorize, validate_alias};
 use crate::{
     RealmView,
-    admin::{Administration, realms::MASKED},
+    admin::Administration,
     identity::{actor::Actor, audit::IdPosition},
-    realm::flows::{catalog, code_options::CodeOptions, providers::Config},
+    realm::{
+        flows::{catalog, code_options::CodeOptions, providers::Config},
+        own_settings,
+        pattern_settings::HasPatterns as _,
+    },
     representation::input::AttributesInput,
 };
 
@@ -29,10 +36,13 @@ impl Administration<'_> {
         let path = execution.map_or_else(|| "config".to_owned(), |id| format!("executions/{id}/config"));
         let audit = authorize(actor, realm, Operation::Create, RESOURCE, path)?;
         let id = input.id.as_deref().filter(|id| !id.is_empty()).map_or_else(FlowId::random, FlowId::from);
-        let config = validated(id, input)?;
+        let mut config = validated(id, input)?;
+        config.config.retain(|name, value| !is_withheld(name, value));
+        config.check_patterns(None)?;
         if config.alias.is_empty() {
             return Err(FlowError::NoAlias);
         }
+        own_settings::check(None, &config.config)?;
         let audit = match execution {
             Some(_) => audit.input_with_id(input, &config.id, IdPosition::First),
             None => audit.created(&config.id).input(input),
@@ -62,10 +72,12 @@ impl Administration<'_> {
         if config.alias.is_empty() {
             config.alias.clone_from(&stored.alias);
         }
-        for (name, value) in config.config.iter_mut().filter(|(_, value)| *value == MASKED) {
+        for (name, value) in config.config.iter_mut().filter(|(name, value)| is_withheld(name, value)) {
             value.clone_from(stored.config.get(name).unwrap_or(&String::new()));
         }
         config.config.retain(|_, value| !value.is_empty());
+        config.check_patterns(Some(stored))?;
+        own_settings::check(Some(&stored.config), &config.config)?;
         self.change_flows(&audit, realm, |flows| flows.reconfigure(config.clone())).await
     }
 

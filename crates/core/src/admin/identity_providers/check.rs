@@ -8,7 +8,7 @@ use keyraft_federation::{
 };
 use keyraft_model::{
     HasSettings as _, IdentityProvider,
-    secrets::{MASKED, vault_key},
+    secrets::{is_placeholder, vault_key},
     setting::broker_config,
 };
 use keyraft_wire::saml::uri::NAME_ID_TRANSIENT;
@@ -17,6 +17,7 @@ use url::{Host, Url};
 use super::{IdentityProviderInput, provider};
 use crate::{
     Error, Field, RealmView,
+    realm::pattern_settings::HasPatterns as _,
     representation::merge::{fits, invalid},
 };
 
@@ -83,6 +84,7 @@ pub(super) fn all(
         return Err(invalid("userInfoUrl", "User Info URL not provided"));
     }
     protocol(kind, input, idp)?;
+    idp.check_patterns(super::find(&view.settings, &idp.alias).as_ref())?;
     if kind == "saml" {
         saml(view, idp)?;
     }
@@ -127,7 +129,9 @@ fn protocol(kind: &str, input: &IdentityProviderInput, idp: &IdentityProvider) -
             return Err(invalid(key, rule));
         }
     }
-    let secret = input.config(IdentityProvider::CLIENT_SECRET).filter(|text| !["", MASKED].contains(text));
+    let secret = input
+        .config(IdentityProvider::CLIENT_SECRET)
+        .filter(|text| !text.is_empty() && !is_placeholder(text));
     if kind == "apple" && secret.is_some_and(|text| !is_apple_key(text) && vault_key(text).is_none()) {
         return Err(invalid(
             IdentityProvider::CLIENT_SECRET,

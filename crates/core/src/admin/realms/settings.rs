@@ -6,14 +6,18 @@ use indexmap::IndexSet;
 use keyraft_model::{
     Attributes, HasSettings as _, IdentityProvider, IdentityProviderMapper, JsonObject, Realm,
     WebAuthnPolicy, WebAuthnPolicyKind, realm_attribute,
+    secrets::is_placeholder,
     setting::{smtp_config, whole_number},
 };
 use serde_json::{Value, json};
 
-use super::{MASKED, RealmInput};
+use super::RealmInput;
 use crate::{
     Error,
-    realm::policies::password::PasswordPolicy,
+    realm::{
+        pattern_settings::{check_client_profiles, without_kept_patterns},
+        policies::password::PasswordPolicy,
+    },
     representation::{
         input::Input as _,
         merge::{invalid, merge},
@@ -133,9 +137,11 @@ pub(crate) fn changed(current: &Realm, input: &RealmInput) -> Result<Realm, Erro
         }
     }
     if let Some(line) = &input.password_policy {
-        PasswordPolicy::parse(line).map_err(|message| invalid("passwordPolicy", message))?;
+        PasswordPolicy::parse(&without_kept_patterns(line, current))
+            .map_err(|message| invalid("passwordPolicy", message))?;
         realm.password_policy = Some(PasswordPolicy::canonical(line)).filter(|line| !line.is_empty());
     }
+    check_client_profiles(&realm.client_profiles().unwrap_or_default(), current)?;
     realm.ssl_required.make_ascii_lowercase();
     resolve_email_settings(&mut realm, input);
     Ok(realm)
@@ -171,7 +177,7 @@ pub fn is_smtp_credential(name: &str) -> bool {
 /// read.
 fn unmasked(mut representation: Attributes, stored: &Attributes) -> Result<Attributes, Error> {
     for name in Realm::SMTP_SECRETS {
-        if representation.get(name).is_none_or(|value| value != MASKED) {
+        if representation.get(name).is_none_or(|value| !is_placeholder(value)) {
             continue;
         }
         representation.shift_remove(name);
@@ -216,6 +222,9 @@ fn update_attributes(realm: &mut Realm, input: &RealmInput) -> Result<(), Error>
         // Tools replay exports as updates. These would put the secrets of endpoints into the realm's representation.
         realm.attributes.retain(|name, _| crate::realm::endpoints::attributes::prefix_of(name).is_none());
         realm.attributes.retain(|name, _| !name.starts_with(keyraft_model::ScimToken::ATTRIBUTE_PREFIX));
+        realm
+            .attributes
+            .retain(|name, _| !name.starts_with(keyraft_model::user::RemovedUser::ATTRIBUTE_PREFIX));
     }
     for (name, first) in DEFAULT_ATTRIBUTES {
         let submitted = input.attributes.as_ref().and_then(|attributes| attributes.0.get(name)?.as_deref());
@@ -322,6 +331,7 @@ fn resolve_email_settings(realm: &mut Realm, input: &RealmInput) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use keyraft_model::secrets::MASKED;
 
     fn input(representation: &Value) -> RealmInput {
         serde_json::from_value(representation.clone()).expect("an input")

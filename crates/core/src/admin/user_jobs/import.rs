@@ -42,6 +42,7 @@ impl Step<'_> {
         require_known_actions(self.realm, row.user.required_actions.as_deref().unwrap_or_default())?;
         let found = users::find_by_username(&self.admin.store, &self.realm.id, &item.username).await?;
         let Some(other) = found.filter(|found| found.value.id != item.id) else {
+            report.result.password = item.password.as_ref().map(|password| password.kind);
             return self.create(&item.id, row, invitation, report).await.map(|()| Outcome::Created);
         };
         let record = self.record(&other.value.id).await?;
@@ -49,10 +50,12 @@ impl Step<'_> {
             return Err(Error::Conflict { what: Conflict::Username, name: item.username.clone() });
         }
         report.result.user_id = Some(other.value.id);
-        match existing {
-            Existing::Skip => Ok(Outcome::Skipped),
-            Existing::Update => self.update(&record, row).await.map(|()| Outcome::Done),
-        }
+        let outcome = match existing {
+            Existing::Skip => Outcome::Skipped,
+            Existing::Update => self.update(&record, row).await.map(|()| Outcome::Done)?,
+        };
+        Box::pin(self.correct_password(&record, item, existing)).await?;
+        Ok(outcome)
     }
 
     async fn create(

@@ -9,7 +9,7 @@ use keyraft_model::{
 use keyraft_store::{UserQuery, users::search};
 
 use super::{
-    ImportRow, JobAction, MAX_ROWS, Problem, Subjects,
+    ImportRow, JobAction, MAX_ROWS, PasswordCounts, Problem, Subjects, passwords,
     stored::{self, Item, PART_ROWS},
 };
 use crate::{Core, Error, RealmView, identity::actor::Actor, representation::merge::invalid, runtime};
@@ -23,6 +23,7 @@ const PAGE: u16 = 5_000;
 pub(super) struct Plan {
     pub(super) total: u32,
     pub(super) parts: Vec<String>,
+    pub(super) passwords: Option<PasswordCounts>,
 }
 
 /// The realm's settings that decide whether two rows conflict.
@@ -54,7 +55,7 @@ pub(super) async fn of(
             check_total(ids.len())?;
             let mut seen = HashSet::new();
             let distinct = ids.into_iter().filter(|id| seen.insert(id.clone()));
-            distinct.map(|id| Item { id, username: String::new(), row: None }).collect()
+            distinct.map(|id| Item { id, username: String::new(), row: None, password: None }).collect()
         }
         (false, Subjects::Matching(query)) => matching(core, actor, realm, &query).await?,
         _ => {
@@ -98,6 +99,7 @@ async fn matching(
                     id: user.value.id,
                     username: user.value.username,
                     row: None,
+                    password: None,
                 }));
                 if is_last || items.len() > MAX_ROWS {
                     return Ok(items);
@@ -128,7 +130,8 @@ fn imported(rows: Vec<ImportRow>, naming: Naming) -> Vec<Item> {
             }
             None => lines.extend(names.into_iter().map(|(_, name)| (name, row.line))),
         }
-        Item { id: UserId::random(), username, row: Some(Box::new(row)) }
+        let password = passwords::screen(&mut row);
+        Item { id: UserId::random(), username, row: Some(Box::new(row)), password }
     };
     (1..).zip(rows).map(item).collect()
 }
@@ -141,7 +144,8 @@ async fn encode(items: impl FnOnce() -> Vec<Item> + Send + 'static) -> Result<Pl
             Ok(format!("[{}]", items.iter().map(encode_item).collect::<Result<Vec<_>, Error>>()?.join(",")))
         };
         let total = check_total(items.len())?;
-        Ok(Plan { total, parts: items.chunks(PART_ROWS as usize).map(part).collect::<Result<_, Error>>()? })
+        let parts = items.chunks(PART_ROWS as usize).map(part).collect::<Result<_, Error>>()?;
+        Ok(Plan { total, parts, passwords: PasswordCounts::of(&items) })
     };
     runtime::blocking(work).await?
 }
@@ -155,7 +159,12 @@ fn encode_item(item: &Item) -> Result<String, Error> {
     let line = item.row.as_ref().ok_or_else(|| invalid("userIds", "A user id is too long."))?.line;
     let problems = vec![Problem::at("", format!("A row may have {} KiB.", MAX_ROW_BYTES >> 10))];
     let row = Some(Box::new(ImportRow { line, problems, ..ImportRow::default() }));
-    stored::encode(&Item { id: item.id.clone(), username: stored::shortened(&item.username), row })
+    stored::encode(&Item {
+        id: item.id.clone(),
+        username: stored::shortened(&item.username),
+        row,
+        password: None,
+    })
 }
 
 #[cfg(test)]

@@ -3,7 +3,8 @@
 use keyraft_model::{UnixMs, UserId};
 use serde::{Deserialize, Serialize};
 
-use super::{JobAction, JobState};
+use super::{JobAction, JobState, PasswordCounts};
+use crate::representation::passwords::PasswordKind;
 
 /// An import or a bulk action.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -30,6 +31,9 @@ pub struct UserJob {
     pub total: u32,
     /// The numbers of finished rows.
     pub counts: Counts,
+    /// The kinds of passwords in all rows of an import, if they have any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub passwords: Option<PasswordCounts>,
     /// The reason for [`JobState::Stopped`], as a sentence.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
@@ -111,6 +115,9 @@ pub struct RowResult {
     /// The reasons for [`Outcome::Failed`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<Problem>,
+    /// The thing that a new user's row had in the password's place.
+    #[serde(rename = "passwordKind", skip_serializing_if = "Option::is_none")]
+    pub password: Option<PasswordKind>,
 }
 
 /// One thing that is wrong with a row.

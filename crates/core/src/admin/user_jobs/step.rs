@@ -47,6 +47,7 @@ impl Step<'_> {
             user_id: None,
             outcome: Outcome::Failed,
             problems: Vec::new(),
+            password: None,
         };
         let mut report = Report { result, mailed: None };
         let outcome = match (&self.job.action, &item.row) {
@@ -102,7 +103,9 @@ impl Step<'_> {
             return Err(invalid("email", "An invitation needs an email address."));
         }
         self.admin.check_action_email(self.actor, self.realm, record, &LinkOptions::default(), self).await?;
-        emails::check_actions(self.realm, &record.user, &invitation.actions)
+        let Invitation { actions, lifespan } = invitation;
+        emails::check_actions(self.realm, &record.user, actions)?;
+        emails::require_control_of_link(self.actor, self.realm, record, actions, *lifespan)
     }
 
     /// Sends an invitation that [`Self::check_invitation`] has passed.

@@ -4,7 +4,10 @@ use keyraft_model::{EntityKind, UnixMs, UserId};
 use keyraft_store::user_jobs::{self, Key, Record};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::{Counts, INPUT_RETENTION, ImportRow, JobAction, JobState, UserJob, author::Author};
+use super::{
+    Counts, INPUT_RETENTION, ImportRow, JobAction, JobState, PasswordCounts, UserJob, author::Author,
+    passwords::ListedPassword,
+};
 use crate::{Core, Error};
 
 /// The number of rows in each part of a job's input. Stored jobs depend on it.
@@ -23,6 +26,8 @@ pub(super) struct Definition {
     pub(super) dry_run: bool,
     pub(super) total: u32,
     pub(super) author: Author,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) passwords: Option<PasswordCounts>,
 }
 
 /// The part of a job that is written with its results.
@@ -45,6 +50,8 @@ pub(super) struct Item {
     pub(super) username: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) row: Option<Box<ImportRow>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) password: Option<ListedPassword>,
 }
 
 pub(super) fn encode(value: &impl Serialize) -> Result<String, Error> {
@@ -65,7 +72,7 @@ pub(super) fn shortened(name: &str) -> String {
 
 pub(super) fn status(record: &Record) -> Result<UserJob, Error> {
     let state = record.state.ok_or(Error::NotFound(EntityKind::Job))?;
-    let Definition { label, action, dry_run, total, author } = decode(&record.doc)?;
+    let Definition { label, action, dry_run, total, author, passwords } = decode(&record.doc)?;
     let Progress { counts, error, .. } = decode(&record.progress)?;
     Ok(UserJob {
         id: record.key.id.clone(),
@@ -78,6 +85,7 @@ pub(super) fn status(record: &Record) -> Result<UserJob, Error> {
         expires: (state != JobState::Running).then_some(record.due),
         total,
         counts,
+        passwords,
         error: error.filter(|_| state == JobState::Stopped),
     })
 }

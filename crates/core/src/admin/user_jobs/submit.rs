@@ -58,10 +58,12 @@ impl Administration<'_> {
         Box::pin(async move {
             let (owner, author) = (author::require_manager(actor, realm)?, Author::new(actor, submitter)?);
             self.check_job(actor, realm, &action).await?;
-            let plan::Plan { total, parts } = plan::of(self, actor, realm, &action, subjects).await?;
+            let plan::Plan { total, parts, passwords } =
+                plan::of(self, actor, realm, &action, subjects).await?;
             let (key, now) = (key(realm, &keyraft_crypto::random::uuid()), self.sessions.view().await?.now());
             let draft = stored::write_input(self, key, now, parts).await?;
-            let definition = Definition { label: stored::shortened(&label), action, dry_run, total, author };
+            let definition =
+                Definition { label: stored::shortened(&label), action, dry_run, total, author, passwords };
             let record = running(draft.key, owner, now, &definition)?;
             let job = stored::status(&record)?;
             let audit = audit(actor, realm, Operation::Create, "").created(&job.id).verbatim(|| json!(job));
@@ -126,7 +128,7 @@ impl Administration<'_> {
             }
             JobAction::Unlock
             | JobAction::Enable
-            | JobAction::Disable
+            | JobAction::Disable { .. }
             | JobAction::SignOut
             | JobAction::Delete => {}
         }

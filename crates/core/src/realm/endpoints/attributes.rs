@@ -3,7 +3,7 @@
 //! Keycloak imports and keeps unknown attributes. Keyraft never stores these, because they hold secrets.
 
 use indexmap::IndexMap;
-use keyraft_model::{Attributes, Component, secrets::MASKED};
+use keyraft_model::{Attributes, Component, secrets::is_placeholder};
 
 use super::{
     Endpoint, Hook, MAX_ENDPOINTS, Webhook,
@@ -84,7 +84,7 @@ pub fn take<E: Endpoint>(attributes: &mut Attributes) -> Result<Vec<E>, Error> {
 fn read<E: Endpoint>(id: &str, settings: &Attributes) -> Result<E, Error> {
     let mut endpoint = E::from_settings(id, settings)?;
     let secret = &mut endpoint.secrets_mut().current;
-    if secret.is_empty() || secret.as_str() == MASKED {
+    if secret.is_empty() || is_placeholder(secret) {
         *secret = new_secret();
     }
     endpoint.check()?;

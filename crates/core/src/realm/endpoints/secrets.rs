@@ -3,7 +3,7 @@
 use keyraft_crypto::{encoding, random};
 use keyraft_model::{
     Attributes, UnixMs,
-    secrets::{MASKED, mask, vault_key},
+    secrets::{is_placeholder, mask, vault_key},
 };
 use serde_json::Value;
 
@@ -56,7 +56,7 @@ impl SigningSecrets {
 
     /// Replaces both secrets at once. The mask and the current secret change nothing.
     pub(crate) fn replace(&mut self, secret: Option<String>) {
-        if let Some(current) = secret.filter(|secret| secret != MASKED && *secret != self.current) {
+        if let Some(current) = secret.filter(|secret| !is_placeholder(secret) && *secret != self.current) {
             *self = Self { current, previous: None };
         }
     }

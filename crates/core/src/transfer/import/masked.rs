@@ -1,14 +1,22 @@
-//! Handles secrets that are `**********`, the mask that a partial export puts in their place.
+//! Handles secrets that are placeholders, such as the mask `**********` of a partial export.
 //!
 //! Stored as it is, the mask is a working secret that everyone knows.
 
 use std::sync::atomic::Ordering::Relaxed;
 
 use keyraft_crypto::random;
-use keyraft_model::{Client, JsonObject, Realm, component::KEY_PROVIDER, secrets::MASKED};
+use keyraft_model::{
+    Client, JsonObject, Realm,
+    component::KEY_PROVIDER,
+    secrets::{MASKED, is_placeholder, is_withheld},
+};
 use serde_json::Value;
 
-use crate::{identity::new_client::SECRET_LENGTH, transfer::Transfer};
+use crate::{
+    identity::new_client::SECRET_LENGTH,
+    representation::passwords::{is_left_out, is_masked_factor},
+    transfer::Transfer,
+};
 
 /// The treatment of a masked secret.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -16,7 +24,7 @@ pub enum MaskedSecrets {
     /// Store a random secret instead.
     #[default]
     Replace,
-    /// Store the mask, as Keycloak does. For development only.
+    /// Store Keycloak's own mask, as Keycloak does, and replace other placeholders. For development only.
     Keep,
 }
 
@@ -36,7 +44,7 @@ impl Transfer<'_> {
 pub(super) fn in_realm(realm: &mut JsonObject, treatment: MaskedSecrets) -> Vec<String> {
     let mut found = Found { treatment, lines: Vec::new() };
     found.in_map(realm, "smtpServer", "$", |name| Realm::SMTP_SECRETS.contains(&name));
-    if realm.get("privateKey").is_some_and(|key| key == MASKED) {
+    if realm.get("privateKey").and_then(Value::as_str).is_some_and(is_placeholder) {
         realm.shift_remove("privateKey");
         found.lines.push(format!("$.privateKey: {NO_KEY}"));
     }
@@ -59,7 +67,8 @@ pub(super) fn in_realm(realm: &mut JsonObject, treatment: MaskedSecrets) -> Vec<
     found.in_components(realm.get_mut("components"), "$.components");
     for (name, value) in realm.get("attributes").and_then(Value::as_object).into_iter().flatten() {
         // A mask cannot sign, so an endpoint's import generates a secret even in development.
-        if crate::realm::endpoints::attributes::is_secret(name) && *value == MASKED {
+        if crate::realm::endpoints::attributes::is_secret(name) && value.as_str().is_some_and(is_placeholder)
+        {
             let is_target = crate::realm::provisioning::is_secret(name);
             let effect = if is_target {
                 "left out, and provisioning is disabled"
@@ -77,20 +86,43 @@ pub(super) fn in_realm(realm: &mut JsonObject, treatment: MaskedSecrets) -> Vec<
     found.lines
 }
 
-/// Handles the masked credentials of a user. One that is to be replaced is removed instead, which also prevents its
-/// use.
+/// Removes the credentials of a user that are placeholders, or unsupported hashes in a password's place.
 pub(super) fn in_user(user: &mut JsonObject, path: &str, treatment: MaskedSecrets) -> Option<String> {
     let credentials = user.get_mut("credentials")?.as_array_mut()?;
-    let is_masked =
-        |one: &Value| ["value", "secretData", "hashedSaltedValue"].iter().any(|name| one[name] == MASKED);
-    credentials.iter().find(|one| is_masked(one))?;
-    if treatment == MaskedSecrets::Keep {
-        return Some(format!("{path}.credentials: {KEPT}"));
+    let is_kept = |one: &Value| {
+        treatment == MaskedSecrets::Keep
+            && ["value", "secretData", "hashedSaltedValue"].iter().any(|name| one[name] == MASKED)
+    };
+    let mut has_masked_factor = false;
+    for factor in credentials.iter_mut().filter_map(Value::as_object_mut).filter(|one| is_masked_factor(one))
+    {
+        set_random_secret(factor);
+        has_masked_factor = true;
     }
-    credentials.retain(|one| !is_masked(one));
-    Some(format!("{path}.credentials: left out; the user needs a new one"))
+    let before = credentials.len();
+    credentials.retain(|one| is_kept(one) || !one.as_object().is_some_and(is_left_out));
+    let effects = [
+        credentials.iter().any(is_kept).then_some(KEPT),
+        (credentials.len() < before).then_some(NO_CREDENTIAL),
+        has_masked_factor.then_some("a second factor has got a random secret; the user needs a new one"),
+    ];
+    let effects: Vec<_> = effects.into_iter().flatten().collect();
+    (!effects.is_empty()).then(|| format!("{path}.credentials: {}", effects.join("; ")))
 }
 
+/// Keeps a second factor in force, with a secret that nobody has.
+fn set_random_secret(factor: &mut JsonObject) {
+    crate::representation::credentials::renew(factor);
+    factor.shift_remove("value");
+    let secret = serde_json::json!({"value": random::alphanumeric(SECRET_LENGTH)});
+    factor.insert("secretData".into(), secret.to_string().into());
+}
+
+fn holds_placeholder(name: &str, value: &Value) -> bool {
+    value.as_str().is_some_and(|text| is_withheld(name, text))
+}
+
+const NO_CREDENTIAL: &str = "left out as a placeholder or an unsupported hash; the user needs a new one";
 const KEPT: &str = "kept, so anyone can use it; only start-dev does this";
 const NO_KEY: &str = "left out, because a mask is not a key";
 
@@ -112,13 +144,12 @@ impl Found {
                 Value::Array(values) => values.as_mut_slice(),
                 single => std::slice::from_mut(single),
             };
-            for value in values.iter_mut().filter(|value| **value == MASKED) {
-                let effect = match self.treatment {
-                    MaskedSecrets::Keep => KEPT,
-                    MaskedSecrets::Replace => {
-                        *value = random::alphanumeric(SECRET_LENGTH).into();
-                        "replaced by a random secret; set the real one"
-                    }
+            for value in values.iter_mut().filter(|value| holds_placeholder(name, value)) {
+                let effect = if self.treatment == MaskedSecrets::Keep && *value == MASKED {
+                    KEPT
+                } else {
+                    *value = random::alphanumeric(SECRET_LENGTH).into();
+                    "replaced by a random secret; set the real one"
                 };
                 self.lines.push(format!("{path}.{}: {effect}", name.escape_debug()));
             }
@@ -133,7 +164,7 @@ impl Found {
                 {
                     // A provider that generates its key then makes a new one.
                     config.retain(|name, value| {
-                        let is_masked = *value == MASKED || value[0] == MASKED;
+                        let is_masked = holds_placeholder(name, value) || holds_placeholder(name, &value[0]);
                         self.lines.extend(
                             is_masked.then(|| format!("{path}.config.{}: {NO_KEY}", name.escape_debug())),
                         );

@@ -15,6 +15,7 @@ use crate::{
     authorization::resource_servers::settings::preview_imported,
     realm::policies::password::PasswordPolicy,
     representation::merge::{invalid, objects, text},
+    representation::passwords::PasswordKind,
     transfer::{realm_data::Representation, realm_defaults},
 };
 
@@ -103,7 +104,8 @@ pub async fn check_passwords(policy: &str, representation: &JsonObject) -> Resul
         ..User::default()
     };
     let passwords = objects(representation, "credentials").filter_map(|credential| text(credential, "value"));
-    for password in passwords.filter(|password| !password.is_empty()) {
+    for password in passwords.filter(|text| !text.is_empty() && PasswordKind::of(text) == PasswordKind::Plain)
+    {
         passwords::check_new(&policy, &user, &Secret::new(password)).await.map_err(|violation| {
             invalid("credentials", format!("the realm's password policy refuses it ({})", violation.key))
         })?;

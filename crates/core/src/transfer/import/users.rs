@@ -147,12 +147,14 @@ pub(super) fn user(
     now: UnixMs,
 ) -> Result<UserData, Error> {
     let name = representation.get("username").and_then(Value::as_str).map(str::to_owned);
-    build_user(representation, path, names, now).map_err(|error| match (error, name) {
+    let mut data = build_user(representation, path, names, now).map_err(|error| match (error, name) {
         (Error::Invalid { field, rule }, Some(name)) => {
             invalid_at(&format!("{field} (user {name:?})"), &rule)
         }
         (other, _) => other,
-    })
+    })?;
+    data.user.import_blocker();
+    Ok(data)
 }
 
 /// Moves the attributes that stand for a user's own fields into those fields. As in Keycloak, the attribute wins.
@@ -197,6 +199,7 @@ fn build_user(
     data.user = entity(representation, path)?;
     data.user.email = data.user.email.as_deref().map(lower).filter(|email| !email.is_empty());
     data.user.attributes.retain(|_, values| !values.is_empty());
+    data.user.restore_typed_email();
     data.user.service_account_client = service_client;
     if data.user.created_timestamp == 0 {
         data.user.created_timestamp = now.0;
@@ -265,6 +268,7 @@ fn credentials(
     for (place, value) in take_list(representation, "credentials", path)?.into_iter().enumerate() {
         let path = format!("{path}.credentials[{place}]");
         let mut credential = members(value, &path)?;
+        crate::representation::passwords::move_hash(&mut credential);
         must_change |= credential.get("temporary").and_then(Value::as_bool) == Some(true);
         if let Some(Value::String(clear)) = credential.get("value")
             && !clear.is_empty()

@@ -6,7 +6,7 @@ use keyraft_core::realm::{
     hooks::Hook,
     webhooks::Webhook,
 };
-use keyraft_model::{Attributes, secrets::MASKED};
+use keyraft_model::{Attributes, secrets::is_placeholder};
 use serde_json::Value;
 
 use super::{
@@ -58,7 +58,7 @@ async fn reconcile<E: Endpoint>(
             continue;
         };
         // Only a vault expression replaces the secret, so a rotation on the server is not undone.
-        if wanted["secret"] == MASKED {
+        if wanted["secret"].as_str().is_some_and(is_placeholder) {
             wanted = without(&wanted, &["secret"]);
         }
         if let Some(body) = pass.changed(&title, &wanted, &has.json) {

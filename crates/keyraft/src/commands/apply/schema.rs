@@ -3,10 +3,11 @@
 
 use std::{collections::HashMap, sync::LazyLock};
 
-use keyraft_core::{
-    admin::realms::MASKED,
-    representation::json::shape::{Members, Shape, classes},
+use keyraft_core::representation::{
+    json::shape::{Members, Shape, classes},
+    passwords::is_left_out,
 };
+use keyraft_model::secrets::is_withheld;
 use serde_json::{Value, json};
 
 /// The class of a realm.
@@ -70,23 +71,21 @@ fn visit_field(value: &mut Value, shape: Option<&Shape>, path: String, unknown: 
     shape.is_some()
 }
 
-/// Removes masked secrets, so that the mask never becomes a password. Returns their number.
+/// Removes the placeholders of secrets, so that none becomes a password. Returns their number.
 pub(super) fn remove_masks(value: &mut Value) -> usize {
     let mut removed = 0;
-    let mut keep = |value: &mut Value, is_mask: bool| {
-        removed += if is_mask { 1 } else { remove_masks(value) };
-        !is_mask
-    };
     match value {
-        Value::Object(fields) => fields.retain(|_, field| {
-            let is_mask = *field == MASKED || field[0] == MASKED;
-            keep(field, is_mask)
+        Value::Object(fields) => fields.retain(|name, field| {
+            // A password is removed whole. The server gives a masked second factor a random secret.
+            if let Some(credentials) = field.as_array_mut().filter(|_| name == "credentials") {
+                removed += credentials.extract_if(.., |one| one.as_object().is_some_and(is_left_out)).count();
+                return true;
+            }
+            let is_mask = field.as_str().or(field[0].as_str()).is_some_and(|text| is_withheld(name, text));
+            removed += if is_mask { 1 } else { remove_masks(field) };
+            !is_mask
         }),
-        // A credential without its secret is removed whole.
-        Value::Array(items) => items.retain_mut(|item| {
-            let is_mask = item["value"] == MASKED || item["secretData"] == MASKED;
-            keep(item, is_mask)
-        }),
+        Value::Array(items) => removed = items.iter_mut().map(remove_masks).sum(),
         _ => {}
     }
     removed
@@ -94,6 +93,8 @@ pub(super) fn remove_masks(value: &mut Value) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use keyraft_model::secrets::MASKED;
+
     use super::*;
 
     #[test]

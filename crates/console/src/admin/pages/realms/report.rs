@@ -21,8 +21,13 @@ pub(super) fn of_realm(cx: &Context, report: &Report) -> Page {
     };
     let lists = [
         ("Not supported", "Requests that depend on these are refused.", &report.unbuilt),
-        ("Masked secrets", "The file has asterisks in place of these secrets.", &report.masked),
+        (
+            "Masked secrets",
+            "The file has masks, nulls or unsupported hashes in place of these secrets.",
+            &report.masked,
+        ),
         ("Ignored", "These have no effect, and no request is refused.", &report.ignored),
+        ("Unknown settings", "These are stored, but have no effect.", &report.unknown_settings),
         ("Placeholders", "These are imported as text. An upload substitutes no variables.", &report.literals),
         ("Omitted", "These refer to something that does not exist.", &report.dropped),
         ("Created", "These roles are mapped, but the file does not define them.", &report.made),

@@ -4,10 +4,11 @@ use keyraft_core::{
     admin::user_jobs::{Existing, JobAction, JobInput, Subjects, Upload},
     runtime::slots::{Slot, Slots},
 };
+use keyraft_web::body::{BodyLimit, reserve};
 
 use super::{invitation, jobs};
 use crate::{
-    admin::{prelude::*, ui::number},
+    admin::{error::refused_body, prelude::*, ui::number},
     spreadsheet::{self, Format, MAX_BYTES, MAX_ROWS, Mapping, Sheet, Target, Unreadable, excerpt},
 };
 
@@ -24,7 +25,12 @@ const PREVIEW_ROWS: usize = 3;
 
 const EXAMPLE: &str = "username,email,firstName,lastName,groups\nann,ann@example.com,Ann,Lee,/staff";
 
-/// The requests that work on a file. Each takes a core, and a multiple of the file's size in memory.
+/// The memory that reading a file takes, as a multiple of its size. Decoding can triple a text.
+const READING_COPIES: usize = 4;
+
+/// The requests that check a new file. They hold memory that [`READERS`] may wait for, so shared slots could deadlock.
+static UPLOADERS: Slots = Slots::new(2);
+/// The requests that work on a stored file. Each takes a core, and a multiple of the file's size in memory.
 static READERS: Slots = Slots::new(2);
 
 pub(super) fn routes() -> Vec<Route> {
@@ -32,7 +38,7 @@ pub(super) fn routes() -> Vec<Route> {
         // A file just above the limit still arrives, and gets its error at the field.
         Route::action("users/import", Permission::ManageUsers, upload)
             .fresh()
-            .max_body(MAX_BYTES + (1 << 20)),
+            .max_body(BodyLimit { bytes: MAX_BYTES + (1 << 20), copies: 0 }),
         Route::action("users/import/{upload-id}", Permission::ManageUsers, map).fresh().api([jobs::START]),
     ]
 }
@@ -57,8 +63,11 @@ async fn upload(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", "users"));
     form.serve(&cx, page, async |submission| {
         let format = format(|key| submission.text(key))?;
-        let slot = READERS.acquire().await?;
-        let bytes = submission.file(FILE_FIELD).map(|bytes| bytes.to_vec()).unwrap_or_default();
+        let file = submission.file(FILE_FIELD).map_or(&[][..], |bytes| &bytes[..]);
+        // The two copies that were reserved for receiving it are free again.
+        reserve(file.len() * (READING_COPIES - 2)).await.map_err(refused_body)?;
+        let slot = UPLOADERS.acquire().await?;
+        let bytes = file.to_vec();
         let bytes = blocking(&slot, move || Sheet::read(&bytes, &format).map(|_| bytes)).await?;
         let upload = Upload { name: submission.file_name(FILE_FIELD).to_owned(), bytes };
         let id = cx.core.admin().save_user_upload(&cx.actor, &cx.realm, &upload).await?;
@@ -89,6 +98,7 @@ async fn map(cx: Context) -> Result<Reply, Error> {
     let id = cx.parameter("upload-id");
     let slot = READERS.acquire().await?;
     let Upload { name, bytes } = cx.core.admin().user_upload(&cx.actor, &cx.realm, id).await?;
+    reserve(bytes.len() * READING_COPIES).await.map_err(refused_body)?;
     let format = format(|key| cx.query.get(key).unwrap_or_default())?;
     let sheet = blocking(&slot, move || Sheet::read(&bytes, &format)).await?;
     let page =
@@ -116,6 +126,9 @@ async fn map(cx: Context) -> Result<Reply, Error> {
         };
         let targets = sheet.columns.iter().map(target).collect::<Result<_, _>>()?;
         let (mapping, realm) = (Mapping { targets, grants: submission.input()? }, cx.realm.clone());
+        let measure = move || Ok((mapping.memory(&sheet, realm.profile())?, mapping, sheet, realm));
+        let (memory, mapping, sheet, realm) = blocking(&slot, measure).await?;
+        reserve(memory).await.map_err(refused_body)?;
         let subjects = Subjects::Rows(blocking(&slot, move || mapping.rows(&sheet, realm.profile())).await?);
         let input = JobInput { action: action(&submission.body), subjects, dry_run: true, label: name };
         let job_page = jobs::start(&cx, input).await?;
@@ -149,7 +162,7 @@ fn column_fields(cx: &Context, sheet: &Sheet) -> Vec<Field> {
         let heading = column.heading.as_str();
         let target = Target::of_heading(heading, profile).unwrap_or(Target::Skip);
         let preview = if target == Target::Password || heading.to_lowercase().contains("password") {
-            "Passwords are not shown.".to_owned()
+            "Passwords are not shown. The dry run counts the masks and hashes among them.".to_owned()
         } else {
             let show = |cell: &str| if cell.is_empty() { "(empty)".to_owned() } else { excerpt(cell) };
             rows.iter().map(|(_, cells)| show(&cells[index])).collect::<Vec<_>>().join(" · ")
@@ -166,7 +179,7 @@ fn column_fields(cx: &Context, sheet: &Sheet) -> Vec<Field> {
 fn options(cx: &Context) -> [Field; 5] {
     let existing = [
         Choice::new("skip", "Skip the row"),
-        Choice::new("update", "Update the user").hint("Empty cells and passwords change nothing."),
+        Choice::new("update", "Update the user").hint("Empty cells change nothing, and real passwords stay."),
     ];
     [
         Field::lines("groups", "Add to groups")

@@ -155,7 +155,9 @@ async fn show(cx: Context) -> Result<Page, Error> {
     let page = head(&cx, &job, lede)
         .detail(Text::join(facts.into_iter().filter(|fact| !fact.is_empty()), " · "))
         .action(cx.link("Download errors", &format!("{base}/errors")).button().only_if(job.counts.failed > 0))
-        .with_all(job.error.as_ref().map(Notice::error));
+        .with_all(job.error.as_ref().map(Notice::error))
+        .with_all(report::passwords(&job).map(Paragraph::new))
+        .with_all(report::password_warnings(&job).map(Notice::warning));
     if job.state == JobState::Running {
         let figure =
             |facts: Facts, (outcome, rows)| facts.with(report::outcome_name(&job, outcome), number(rows));
@@ -218,7 +220,7 @@ fn result(cx: &Context, job: &UserJob, row: &RowResult) -> Row {
         _ => Text::from(&row.username),
     };
     let (state, reason) = match row.outcome {
-        Outcome::Created | Outcome::Done => (State::On, None),
+        Outcome::Created | Outcome::Done => (State::On, report::missing_password(row).map(str::to_owned)),
         Outcome::Skipped => (State::Off, Some("The user exists already.".to_owned())),
         Outcome::Failed => (State::Failed, Some(report::problems(row))),
     };
