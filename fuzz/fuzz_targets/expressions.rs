@@ -2,8 +2,6 @@
 
 #![no_main]
 
-#[path = "../../crates/authz/src/pattern/dialect.rs"]
-mod dialect;
 #[path = "../../crates/script/src/syntax.rs"]
 mod syntax;
 
@@ -24,7 +22,7 @@ fuzz_target!(|text: &str| {
         assert_eq!(names_in(&format!("has-role({})", workflow::escape(text))), [text]);
     }
     assert!(workflow::parse_duration(text).is_none_or(|duration| duration.0 >= 0));
-    let _ = (claim_path::split(text), syntax::to_standard(text), dialect::translate(text));
+    let _ = (claim_path::split(text), syntax::to_standard(text));
     if let Some((pattern, value)) = text.split_once('\n') {
         let _ = Pattern::new(pattern).map(|pattern| pattern.matches(value));
         let uris = RedirectUris { patterns: &[pattern.to_owned()], root_url: "https://app.example.com" };

@@ -236,7 +236,7 @@ pub fn is_supported_with(scripts: Catalog, policy: &Policy) -> bool {
 pub fn is_supported(policy: &Policy) -> bool {
     match &policy.rule {
         Rule::Time(rule) => time::is_readable(rule),
-        Rule::Regex { pattern, .. } => Pattern::exact(pattern).is_some(),
+        Rule::Regex { pattern, .. } => Pattern::new(pattern).is_some(),
         Rule::Js { code } => script::only_grants(code),
         Rule::Other { .. } => false,
         _ => true,

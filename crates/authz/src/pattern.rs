@@ -1,81 +1,91 @@
-//! Regular expressions from realm settings and policies. They must match the whole string, like Java's `matches()`.
+//! Regular expressions from realm settings and policies. A pattern matches as Java's `matches()` does, or is refused.
 
+mod classes;
 mod dialect;
 mod extractor;
 mod properties;
+#[cfg(test)]
+mod tests;
 
 use regex_lite::{Regex, RegexBuilder};
 
+use self::dialect::{Anchors, Branch, Groups};
 pub use self::extractor::Extractor;
 
-/// The maximum size of a pattern's source, in bytes.
-const MAX_TEXT: usize = 64 * 1024;
 /// The maximum size in bytes of a compiled pattern, and also of all its look-aheads together. It is enough for
 /// `.{1,10000}`.
-const MAX_SIZE: usize = 1024 * 1024;
+const MAX_SIZE: usize = 1536 * 1024;
 /// The most look-aheads in a pattern; each scans the string again.
 const MAX_AHEAD: usize = 64;
-/// The number of capturing groups up to which an expression may have its full size.
-const USUAL_GROUPS: usize = 32;
 
-/// A compiled pattern. Leading look-aheads (`^(?=.*\d)(?!.*x).{8,}$`), which most password patterns use, are compiled
-/// separately. The engine supports them nowhere else.
+/// A compiled pattern. Look-aheads at the start of an alternative (`^(?=.*\d)(?!.*x).{8,}$`), which most password
+/// patterns use, are compiled separately. The engine supports them nowhere else.
 #[derive(Clone, Debug)]
 pub struct Pattern {
+    alternatives: Vec<Alternative>,
+    anchors: Anchors,
+}
+
+#[derive(Clone, Debug)]
+struct Alternative {
+    /// Each look-ahead, after whether it must match.
     ahead: Vec<(bool, Regex)>,
     whole: Regex,
 }
 
 impl Pattern {
-    /// Compiles a pattern; `None` if it is invalid, too large, or cannot run in linear time.
+    /// Compiles a pattern; `None` if it is invalid or too large, or if Java's meaning of it is not supported.
     pub fn new(text: &str) -> Option<Self> {
         Self::one_of(1, text)
     }
 
-    /// Compiles a pattern only if it has the meaning that it has in Java. A policy needs that, because a failure to match
-    /// can grant access too.
-    pub(crate) fn exact(text: &str) -> Option<Self> {
-        Self::new(&dialect::translate(text)?)
-    }
-
-    /// Compiles one of `count` patterns that share one memory limit.
+    /// As [`Self::new`], for one of `count` patterns that share one memory limit.
     pub fn one_of(count: usize, text: &str) -> Option<Self> {
-        if text.len() > MAX_TEXT {
+        let translation = dialect::translate(text, Groups::Plain)
+            .or_else(|| dialect::translate(ungrouped(text)?, Groups::Plain))?;
+        let size = translation.size_limit() / count.max(1);
+        let branches = translation.branches;
+        let look_aheads: usize = branches.iter().map(|branch| branch.ahead.len()).sum();
+        if look_aheads > MAX_AHEAD {
             return None;
         }
-        let mut rest = text.strip_prefix('^').unwrap_or(text);
-        let mut ahead = Vec::new();
-        while let Some(inner) = rest.strip_prefix("(?=").or_else(|| rest.strip_prefix("(?!")) {
-            let end = group_end(inner)?;
-            ahead.push((rest.starts_with("(?="), &inner[..end]));
-            rest = &inner[end + 1..];
-        }
-        if ahead.len() > MAX_AHEAD {
-            return None;
-        }
-        let size = MAX_SIZE / count.max(1);
-        let ahead = ahead
-            .iter()
-            .map(|(wanted, inner)| Some((*wanted, compile(&format!("^(?:{inner})"), size / ahead.len())?)))
-            .collect::<Option<_>>()?;
-        Some(Self { ahead, whole: compile(&format!("^(?:{rest})$"), size)? })
+        let alternative = |branch: &Branch| {
+            let ahead = branch.ahead.iter().map(|(wanted, inner)| {
+                Some((*wanted, compile(&format!("^(?:{inner})"), size / look_aheads)?))
+            });
+            let whole = compile(&format!("^(?:{})$", branch.body), size / branches.len())?;
+            Some(Alternative { ahead: ahead.collect::<Option<_>>()?, whole })
+        };
+        Some(Self {
+            alternatives: branches.iter().map(alternative).collect::<Option<_>>()?,
+            anchors: translation.anchors,
+        })
     }
 
-    /// Whether all of `text` matches.
+    /// Whether all of `text` matches; `None` for the rare text in which Java places one of the pattern's anchors
+    /// differently. A rule under which a mismatch can grant access must refuse then.
+    pub fn test(&self, text: &str) -> Option<bool> {
+        let holds = |Alternative { ahead, whole }: &Alternative| {
+            ahead.iter().all(|(wanted, regex)| regex.is_match(text) == *wanted) && whole.is_match(text)
+        };
+        self.anchors.agree_on(text).then(|| self.alternatives.iter().any(holds))
+    }
+
+    /// Whether all of `text` is known to match, for a rule under which only a match allows something.
     pub fn matches(&self, text: &str) -> bool {
-        self.ahead.iter().all(|(wanted, regex)| regex.is_match(text) == *wanted) && self.whole.is_match(text)
+        self.test(text) == Some(true)
     }
 }
 
-/// A search takes the expression's size again for each capturing group, which the engine's limit does not count.
+/// Removes a group around a whole pattern, so that the look-ahead of `((?=.*\d).{8,})` is at the start. If the two
+/// parentheses are no pair, the rest is invalid.
+fn ungrouped(text: &str) -> Option<&str> {
+    let inner = text.trim_start_matches('^').trim_end_matches('$').strip_prefix('(')?.strip_suffix(')')?;
+    Some(inner.strip_prefix("?:").unwrap_or(inner))
+}
+
 fn compile(text: &str, size: usize) -> Option<Regex> {
-    let spelt = properties::expand(text)?;
-    // Each repetition has its own copy of the ranges: `\p{L}{1,255}` takes more than a megabyte.
-    let size = if spelt == text { size } else { 4 * size };
-    let within = |size| RegexBuilder::new(&spelt).size_limit(size).build().ok();
-    let regex = within(size)?;
-    let groups = regex.captures_len();
-    if groups <= USUAL_GROUPS { Some(regex) } else { within(size * USUAL_GROUPS / groups) }
+    RegexBuilder::new(text).size_limit(size).build().ok()
 }
 
 /// Returns the position that closes the group that was opened just before `text`.
@@ -94,64 +104,4 @@ pub fn group_end(text: &str) -> Option<usize> {
         }
     }
     None
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn leading_look_aheads_must_all_match() {
-        let pattern = Pattern::new(r"^(?=.*[a-z])(?=.*[)\d])(?!.*zz).{3,}$").expect("it compiles");
-
-        assert!(pattern.matches("abc1"));
-        assert!(!pattern.matches("abcd"));
-        assert!(!pattern.matches("1234"));
-        assert!(!pattern.matches("a1zz"));
-    }
-
-    #[test]
-    fn the_whole_text_must_match() {
-        let pattern = Pattern::new("a|b").expect("it compiles");
-
-        assert!(pattern.matches("b"));
-        assert!(!pattern.matches("bc"));
-        assert!(!pattern.matches("b\n"));
-        assert!(Pattern::new("[").is_none());
-    }
-
-    #[test]
-    fn unicode_properties_match_as_in_java() {
-        for (text, good, bad) in [
-            (r"^[\p{L}\p{M} .'-]{1,255}$", "Żaneta d'李", "R2"),
-            (r"(?=.*\p{Lu})\pL+\P{L}", "éÉ1", "éé1"),
-            (r"[\p{Alnum}-]+", "a-1", "ä-1"),
-            (r"\p{IsCyrillic}+", "да", "da"),
-            (r"\\p", r"\p", "p"),
-        ] {
-            let pattern = Pattern::new(text).expect(text);
-
-            assert!(pattern.matches(good) && !pattern.matches(bad), "{text}");
-        }
-        assert!(Pattern::new(r"\p{Nothing}").is_none());
-    }
-
-    #[test]
-    fn pattern_that_needs_too_much_memory_is_rejected() {
-        for (part, times) in [("(?=a)", 65), ("(?=a{20000})", 2), ("a{200000}", 1), ("(a)", 5_000)] {
-            assert!(Pattern::new(&part.repeat(times)).is_none(), "{part}");
-        }
-    }
-
-    #[test]
-    fn large_realistic_patterns_are_accepted() {
-        let many_ahead = "(?=.{2,255}$)".repeat(20) + ".*";
-        let many_groups = "([0-9a-f]{1,4}:?){0,7}".repeat(40);
-
-        for text in
-            [r"^[\wÀ-ž .'-]{1,255}$", ".{1,10000}", r"([a-z0-9-]{1,63}\.?){1,127}", &many_ahead, &many_groups]
-        {
-            assert!(Pattern::new(text).is_some_and(|pattern| pattern.matches("abc")), "{text}");
-        }
-    }
 }

@@ -44,6 +44,7 @@ pub mod roles;
 pub mod scim_tokens;
 pub mod second_factor;
 pub mod session_lists;
+pub mod unusable_settings;
 pub mod user_jobs;
 mod user_profile;
 pub mod users;

@@ -144,10 +144,10 @@ impl Evaluator<'_> {
                 }
                 Ok(Some(value)) => {
                     budget.count(value.len() * (1 + text.len() / 8));
-                    if pattern.matches(&value) {
-                        Verdict::grant("The claim matches the pattern.")
-                    } else {
-                        Verdict::deny("The claim does not match the pattern.")
+                    match pattern.test(&value) {
+                        Some(true) => Verdict::grant("The claim matches the pattern."),
+                        Some(false) => Verdict::deny("The claim does not match the pattern."),
+                        None => Verdict::unknown("The pattern's anchors are not supported for this claim."),
                     }
                 }
             });

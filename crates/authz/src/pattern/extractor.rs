@@ -2,18 +2,22 @@
 
 use regex_lite::Regex;
 
-use super::{MAX_SIZE, MAX_TEXT, compile, dialect, group_end};
+use super::{
+    compile,
+    dialect::{self, Anchors, Groups},
+    group_end,
+};
 
 /// A compiled expression with exactly one capturing group. It ignores the case of ASCII letters.
 #[derive(Clone, Debug)]
-pub struct Extractor(Regex);
+pub struct Extractor {
+    regex: Regex,
+    anchors: Anchors,
+}
 
 impl Extractor {
     /// Compiles an expression; `None` if it is invalid, has another meaning in Java, or has not exactly one group.
     pub fn new(text: &str) -> Option<Self> {
-        if text.len() > MAX_TEXT {
-            return None;
-        }
         // At either end of the expression, consuming the text of a look-around leaves the group as it is.
         let mut text = text.strip_prefix("(?<=").map_or_else(|| text.to_owned(), |rest| format!("(?:{rest}"));
         if let Some((before, inner)) = text.rsplit_once("(?=")
@@ -21,13 +25,17 @@ impl Extractor {
         {
             text = format!("{before}(?:{inner}");
         }
-        let regex = compile(&format!("(?i){}", dialect::translate(&text)?), MAX_SIZE)?;
-        (regex.captures_len() == 2).then_some(Self(regex))
+        let translation = dialect::translate(&format!("(?i){text}"), Groups::Capturing)?;
+        let [branch] = translation.branches.as_slice() else { return None };
+        let regex = compile(&branch.body, translation.size_limit())?;
+        (branch.ahead.is_empty() && regex.captures_len() == 2)
+            .then_some(Self { regex, anchors: translation.anchors })
     }
 
     /// Returns the group of the first match.
     pub fn find<'a>(&self, text: &'a str) -> Option<&'a str> {
-        Some(self.0.captures(text)?.get(1)?.as_str())
+        let captures = self.regex.captures(text).filter(|_| self.anchors.agree_on(text))?;
+        Some(captures.get(1)?.as_str())
     }
 }
 

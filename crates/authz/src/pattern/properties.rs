@@ -1,58 +1,56 @@
-//! Expands Java's `\p{L}`, `\p{IsLatin}` and `\p{Alnum}`, which the engine does not support, into character ranges.
+//! Looks up Java's `\p{L}`, `\p{IsLatin}` and `\p{Alnum}`, which the engine does not support.
 
-use std::fmt::Write as _;
+use std::sync::LazyLock;
 
-use regex_syntax::hir::{Class, HirKind};
+use regex_syntax::hir::{Class, ClassUnicode, HirKind};
 
-/// The most properties in one expression; each may expand to hundreds of ranges.
-const MAX_PROPERTIES: usize = 32;
 /// The POSIX classes, which are ASCII-only in Java.
 const POSIX: [&str; 13] = [
     "Lower", "Upper", "ASCII", "Alpha", "Digit", "Alnum", "Punct", "Graph", "Print", "Blank", "Cntrl",
     "XDigit", "Space",
 ];
 
-/// Expands the properties of an expression; `None` for an unknown one, or too many.
-pub(super) fn expand(text: &str) -> Option<String> {
-    let (mut out, mut in_class, mut left) = (String::new(), false, MAX_PROPERTIES);
-    let mut chars = text.chars();
-    while let Some(c) = chars.next() {
-        if c != '\\' {
-            in_class = c == '[' || in_class && c != ']';
-            out.push(c);
-            continue;
-        }
-        let escaped = chars.next()?;
-        if !matches!(escaped, 'p' | 'P') {
-            out.extend([c, escaped]);
-            continue;
-        }
-        left = left.checked_sub(1)?;
-        let rest = chars.as_str();
-        let (name, rest) =
-            rest.strip_prefix('{').map_or_else(|| rest.split_at_checked(1), |rest| rest.split_once('}'))?;
-        chars = rest.chars();
-        let ranges = ranges(name, escaped == 'P')?;
-        out.extend(if in_class { ["", &ranges, ""] } else { ["[", &ranges, "]"] });
+/// The names after `Is` that mean in Java what they mean in Unicode, besides categories and scripts.
+const BINARY: [&str; 8] =
+    ["Alphabetic", "Assigned", "Control", "Digit", "Ideographic", "Letter", "Punctuation", "White_Space"];
+
+/// Returns the characters of a property; `None` for an unknown one.
+pub(super) fn class(name: &str, ignores_case: bool) -> Option<ClassUnicode> {
+    if POSIX.contains(&name) {
+        let name = if ignores_case && matches!(name, "Lower" | "Upper") { "Alpha" } else { name };
+        return parse(&format!("[[:{}:]]", name.to_lowercase()));
     }
-    Some(out)
+    let script = |name: &str| parse(&format!(r"\p{{sc={name}}}"));
+    match (name.split_once('='), name.strip_prefix("Is")) {
+        (Some(("gc" | "general_category", name)), _) => category(name, ignores_case),
+        (Some(("sc" | "script", name)), _) => script(name),
+        (_, Some(name))
+            if BINARY.contains(&name) || (!ignores_case && matches!(name, "Lowercase" | "Uppercase")) =>
+        {
+            parse(&format!(r"\p{{{name}}}"))
+        }
+        (_, Some(name)) => category(name, ignores_case).or_else(|| script(name)),
+        _ => category(name, ignores_case),
+    }
 }
 
-fn ranges(name: &str, is_negated: bool) -> Option<String> {
-    let class = if POSIX.contains(&name) {
-        format!("[[:{}:]]", name.to_lowercase())
-    } else {
-        format!(r"\p{{{name}}}")
-    };
-    let HirKind::Class(Class::Unicode(mut class)) = regex_syntax::parse(&class).ok()?.into_kind() else {
-        return None;
-    };
-    if is_negated {
-        class.negate();
+/// Java knows only the short names of categories.
+fn category(name: &str, ignores_case: bool) -> Option<ClassUnicode> {
+    let name = if ignores_case && matches!(name, "Ll" | "Lt" | "Lu") { "LC" } else { name };
+    let is_short = matches!(name.as_bytes(), b"LC" | [b'A'..=b'Z'] | [b'A'..=b'Z', b'a'..=b'z']);
+    parse(&format!(r"\p{{gc={name}}}")).filter(|_| is_short)
+}
+
+fn parse(class: &str) -> Option<ClassUnicode> {
+    match regex_syntax::parse(class).ok()?.into_kind() {
+        HirKind::Class(Class::Unicode(class)) => Some(class),
+        _ => None,
     }
-    let mut text = String::new();
-    for range in class.ranges() {
-        write!(text, r"\x{{{:x}}}-\x{{{:x}}}", u32::from(range.start()), u32::from(range.end())).ok()?;
-    }
-    Some(text)
+}
+
+pub(super) fn is_combining_mark(c: char) -> bool {
+    static MARKS: LazyLock<ClassUnicode> =
+        LazyLock::new(|| category("Mn", false).expect("the general categories are compiled in"));
+    let ranges = MARKS.ranges();
+    ranges.get(ranges.partition_point(|range| range.end() < c)).is_some_and(|range| range.start() <= c)
 }

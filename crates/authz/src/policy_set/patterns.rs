@@ -36,8 +36,8 @@ impl Patterns {
     /// Calls `test` with a policy's pattern; `None` if it does not compile. The policy need not be stored.
     pub(crate) fn with<T>(&self, id: &PolicyId, text: &str, test: impl FnOnce(&Pattern) -> T) -> Option<T> {
         match self.0.get(id).filter(|entry| entry.text == text) {
-            Some(entry) => entry.compiled.get_or_init(|| Pattern::exact(text)).as_ref().map(test),
-            None => Pattern::exact(text).as_ref().map(test),
+            Some(entry) => entry.compiled.get_or_init(|| Pattern::new(text)).as_ref().map(test),
+            None => Pattern::new(text).as_ref().map(test),
         }
     }
 }

@@ -13,6 +13,7 @@ use crate::{
             input::{ClientPoliciesInput, ClientProfilesInput, names, policy, profile, refuse},
             stored, unenforced,
         },
+        pattern_settings::{HasPatterns as _, check_client_profiles},
     },
 };
 
@@ -46,13 +47,17 @@ impl Administration<'_> {
             return refuse(format!("Proposed profile name '{name}' is duplicated as a global profile"));
         }
         let mut before = realm.settings.client_profiles().unwrap_or_default();
-        // A wrong configuration can be corrected, unlike an executor that is not built.
+        // A wrong configuration can be corrected, unlike an executor that is not built or a pattern that is not supported.
         let is_built = |id: &str| crate::realm::client_policies::executor_ids().any(|built| built == id);
-        before.retain(|stored| stored.executors.iter().flatten().any(|executor| !is_built(&executor.id)));
+        before.retain(|stored| {
+            !stored.unsupported_patterns().is_empty()
+                || stored.executors.iter().flatten().any(|executor| !is_built(&executor.id))
+        });
         let profiles = proposed
             .iter()
             .map(|input| profile(input).or_else(|error| repeated(input, &before).ok_or(error)))
             .collect::<Result<Vec<_>, _>>()?;
+        check_client_profiles(&profiles, realm)?;
         self.change_realm(&actor.without_event(realm), realm, |realm| {
             realm.set_client_profiles(&profiles);
             stored::profiles(realm).map(drop).or_else(refuse)

@@ -6,7 +6,7 @@ use keyraft_model::{User, setting::flow_config};
 
 use crate::{
     RealmView,
-    realm::{flows::providers::Config, pattern::Pattern},
+    realm::{flows::providers::Config, pattern_settings::header_pattern},
 };
 
 /// A request's headers as `name: value`. Empty unless a rule of the realm reads them.
@@ -95,11 +95,12 @@ pub fn decide(
     let has_role = |key| config.get(key).is_some_and(|name| roles.contains(&name));
     let has_header = |key| {
         let Some(text) = config.filled(key) else { return Some(false) };
-        let pattern = Pattern::one_of(2, &format!("(?is){text}"))?;
+        let pattern = header_pattern(text)?;
         let forces = key == flow_config::FORCE_OTP_FOR_HEADER_PATTERN.key;
         // Prevents skipping the OTP with a forged header, sent past the proxy that would remove it.
         Some(headers.map_or(forces, |headers| {
-            (forces || headers.is_trusted) && headers.lines.iter().any(|line| pattern.matches(line))
+            (forces || headers.is_trusted)
+                && headers.lines.iter().any(|line| pattern.test(line).unwrap_or(forces))
         }))
     };
     let votes = [

@@ -65,20 +65,21 @@ pub struct WantedAttribute<'a> {
 }
 
 impl WantedAttribute<'_> {
-    /// Whether the user has the attribute. Returns `None` if the regular expression is not supported.
+    /// Whether the user has the attribute. Returns `None` if the regular expression cannot decide that.
     pub fn is_held_by(&self, realm: &RealmView, user: &UserRecord) -> Option<bool> {
         let pattern = if self.is_pattern { Some(Pattern::new(self.value)?) } else { None };
         let fits = |value: &String| match &pattern {
-            Some(pattern) => pattern.matches(value),
-            None => value == self.value,
+            Some(pattern) => pattern.test(value),
+            None => Some(value == self.value),
         };
         let own = user_profile::values_of(&user.user);
         let groups = user.groups.iter().filter(|_| self.with_groups);
-        let mut inherited = groups
+        let inherited = groups
             .flat_map(|id| realm.groups.with_ancestors(id))
             .filter_map(|group| group.attributes.get(self.name));
-        let is_own = own.get(self.name).is_some_and(|values| values.iter().any(fits));
-        Some(is_own || inherited.any(|values| values.iter().any(fits)))
+        let results: Vec<_> = own.get(self.name).into_iter().chain(inherited).flatten().map(fits).collect();
+        let is_held = results.contains(&Some(true));
+        (is_held || !results.contains(&None)).then_some(is_held)
     }
 }
 

@@ -42,6 +42,13 @@ const AUTO_CONFIGURE: Setting<bool> = Setting::flag("auto-configure", "Configure
     .trimmed()
     .help("Corrects a client that is created or updated, instead of refusing it.");
 
+/// The settings of executors that hold one regular expression or a list of them.
+pub(crate) const PATTERN_SETTINGS: [Setting; 3] = [
+    client_uris_pattern::ALLOWED_PATTERNS,
+    redirect_uris::ALLOW_PERMITTED_DOMAINS,
+    subject_token::ALLOWED_VALUE,
+];
+
 /// The signature algorithms that FAPI allows.
 const FAPI_ALGORITHMS: [&str; 6] = ["PS256", "PS384", "PS512", "ES256", "ES384", "ES512"];
 

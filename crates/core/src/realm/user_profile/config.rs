@@ -8,8 +8,8 @@ use serde_json::Value;
 use super::{Attribute, UserProfile, validators};
 use crate::realm::pattern::Pattern;
 
-/// Returns Keycloak's message for each error in a profile.
-pub(super) fn faults(profile: &UserProfile, scopes: &[&str]) -> Vec<String> {
+/// Returns Keycloak's message for each error in a profile. A pattern that `stored` has already blocks no change.
+pub(super) fn faults(profile: &UserProfile, scopes: &[&str], stored: &UserProfile) -> Vec<String> {
     let Some(attributes) = &profile.attributes else { return vec![] };
     let mut faults = Vec::new();
     for name in [user_attribute::USERNAME, user_attribute::EMAIL] {
@@ -23,7 +23,10 @@ pub(super) fn faults(profile: &UserProfile, scopes: &[&str]) -> Vec<String> {
         faults.extend(name_faults(attribute, &mut seen));
         faults.extend(reference_faults(attribute, &groups, scopes));
         for (validator, rules) in &attribute.validations {
-            faults.extend(validator_fault(&attribute.name, validator, rules));
+            let kept = stored.attribute(&attribute.name).and_then(|own| own.validations.get(validator));
+            if validator != "pattern" || kept != Some(rules) {
+                faults.extend(validator_fault(&attribute.name, validator, rules));
+            }
         }
     }
     faults

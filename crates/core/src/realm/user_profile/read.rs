@@ -32,10 +32,10 @@ impl UserProfile {
     ///
     /// # Errors
     /// Keycloak's message, in brackets.
-    pub fn parse(document: &JsonObject, scopes: &[&str]) -> Result<Self, String> {
+    pub fn parse(document: &JsonObject, scopes: &[&str], stored: &Self) -> Result<Self, String> {
         let profile =
             read(document.clone()).map_err(|_| "[UserProfile configuration is invalid]".to_owned())?;
-        let faults = config::faults(&profile, scopes);
+        let faults = config::faults(&profile, scopes, stored);
         if faults.is_empty() { Ok(profile) } else { Err(format!("[{}]", faults.join(", "))) }
     }
 

@@ -40,7 +40,8 @@ fn with_x(x: &Value) -> UserProfile {
         attribute[name] = value.clone();
     }
     profile["attributes"].as_array_mut().expect("a list").push(attribute);
-    UserProfile::parse(profile.as_object().expect("an object"), &["email"]).expect("it is right")
+    UserProfile::parse(profile.as_object().expect("an object"), &["email"], &UserProfile::standard())
+        .expect("it is right")
 }
 
 #[test]
@@ -279,7 +280,8 @@ fn invalid_profile_configuration_is_rejected_with_keycloak_messages() {
         let mut profile = serde_json::to_value(UserProfile::standard()).expect("JSON");
         let x: Value = serde_json::from_str(x).expect("JSON");
         profile["attributes"].as_array_mut().expect("a list").push(x);
-        UserProfile::parse(profile.as_object().expect("an object"), &["email"]).expect_err("it is wrong")
+        UserProfile::parse(profile.as_object().expect("an object"), &["email"], &UserProfile::standard())
+            .expect_err("it is wrong")
     };
 
     assert_eq!(
@@ -300,6 +302,7 @@ fn invalid_profile_configuration_is_rejected_with_keycloak_messages() {
         refused(r#"{"name":"x","required":{"scopes":["nope"]}}"#),
         "['required.scopes' configuration for attribute 'x' contains unsupported scope 'nope']"
     );
-    let empty = UserProfile::parse(&JsonObject::new(), &[]).expect("an empty profile is taken");
+    let empty = UserProfile::parse(&JsonObject::new(), &[], &UserProfile::standard())
+        .expect("an empty profile is taken");
     assert_eq!(serde_json::to_value(empty).expect("JSON"), json!({"groups": []}));
 }

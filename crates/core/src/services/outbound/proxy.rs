@@ -3,8 +3,8 @@
 use std::{fmt, net::IpAddr};
 
 use ipnet::IpNet;
+use keyraft_authz::pattern::Pattern;
 use percent_encoding::percent_decode_str;
-use regex_lite::RegexBuilder;
 use url::Url;
 
 /// The maximum number of proxy mappings.
@@ -67,7 +67,7 @@ enum Hosts {
     /// A name and its subdomains.
     Domain(String),
     Network(IpNet),
-    Pattern(regex_lite::Regex),
+    Pattern(Pattern),
 }
 
 impl Hosts {
@@ -87,7 +87,7 @@ impl Hosts {
                 host.strip_suffix(domain).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
             }
             Self::Network(network) => host.parse::<IpAddr>().is_ok_and(|ip| network.contains(&ip)),
-            Self::Pattern(pattern) => pattern.is_match(host),
+            Self::Pattern(pattern) => pattern.matches(host),
         }
     }
 }
@@ -118,8 +118,8 @@ impl Proxies {
         let rules = mappings.iter().zip(1..).map(|(mapping, position)| {
             let mapping = mapping.trim().trim_matches(['\'', '"']);
             let (pattern, proxy) = mapping.split_once(';').ok_or(ProxyError::Mapping(position))?;
-            let pattern = RegexBuilder::new(&format!("^(?:{pattern})$")).case_insensitive(true).build();
-            let hosts = Hosts::Pattern(pattern.map_err(|_| ProxyError::Mapping(position))?);
+            let pattern = Pattern::new(&format!("(?i){pattern}"));
+            let hosts = Hosts::Pattern(pattern.ok_or(ProxyError::Mapping(position))?);
             Ok((hosts, (proxy.trim() != "NO_PROXY").then(|| Proxy::parse(proxy)).transpose()?))
         });
         rules.collect::<Result<_, _>>().map(Self)

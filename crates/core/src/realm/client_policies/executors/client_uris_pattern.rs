@@ -8,7 +8,7 @@ use crate::realm::{
     pattern::Pattern,
 };
 
-const ALLOWED_PATTERNS: Setting = Setting::text("allowed-patterns", "")
+pub(super) const ALLOWED_PATTERNS: Setting = Setting::text("allowed-patterns", "")
     .help("One regular expression on each line.")
     .kind(Kind::MultivaluedString);
 const CLIENT_URI_FIELDS: Setting =

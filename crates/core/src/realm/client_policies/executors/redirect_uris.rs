@@ -25,9 +25,10 @@ const ALLOW_PRIVATE_USE_URI_SCHEME: Setting<bool> =
     Setting::flag("allow-private-use-uri-scheme", "").trimmed();
 const ALLOW_HTTP_SCHEME: Setting<bool> = Setting::flag("allow-http-scheme", "").trimmed();
 const ALLOW_WILDCARD_CONTEXT_PATH: Setting<bool> = Setting::flag("allow-wildcard-context-path", "").trimmed();
-const ALLOW_PERMITTED_DOMAINS: Setting = Setting::text("allow-permitted-domains", "Permitted domains")
-    .help("One regular expression on each line.")
-    .kind(Kind::MultivaluedString);
+pub(super) const ALLOW_PERMITTED_DOMAINS: Setting =
+    Setting::text("allow-permitted-domains", "Permitted domains")
+        .help("One regular expression on each line.")
+        .kind(Kind::MultivaluedString);
 const OAUTH_2_0_COMPLIANT: Setting<bool> =
     Setting::flag("oauth-2-0-compliant", "OAuth 2.0 compliant").trimmed();
 const OAUTH_2_1_COMPLIANT: Setting<bool> =

@@ -16,7 +16,7 @@ use crate::realm::{
 };
 
 const CLAIM_NAME: Setting = Setting::text("claim-name", "");
-const ALLOWED_VALUE: Setting = Setting::text("allowed-value", "").help("A regular expression.");
+pub(super) const ALLOWED_VALUE: Setting = Setting::text("allowed-value", "").help("A regular expression.");
 
 pub(super) const DOWNSCOPE: Row =
     Row::with("downscope-assertion-grant-enforcer", |_| Ok(Box::new(Downscope)))

@@ -1,0 +1,45 @@
+//! The findings about placeholder secrets and regular expressions that cannot run.
+
+use keyraft_core::{
+    admin::unusable_settings::{self, UnusableSetting},
+    realm::pattern_settings::PatternSite,
+};
+
+use super::attention::Finding;
+use crate::admin::{pages::identity_providers::alias_path, prelude::*};
+
+/// The most clients that the page reads. `keyraft doctor` reads all.
+const MAX_CLIENTS: i64 = 200;
+
+/// The most findings of this kind that the page lists.
+const MAX_FINDINGS: usize = 10;
+
+pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
+    let found = unusable_settings::of_realm(&cx.core.store, &cx.realm, Some(MAX_CLIENTS)).await?;
+    let finding = |setting: &UnusableSetting| {
+        let (permission, path) = match setting {
+            UnusableSetting::ClientSecret(id, _) => {
+                (Permission::ViewClients, path!("clients/{}/credentials", id))
+            }
+            UnusableSetting::Pattern(pattern) => page_of(cx, &pattern.site),
+        };
+        cx.has(permission)
+            .then(|| Finding::new(setting.to_string(), setting.remedy(), "Open the settings", &path))
+    };
+    Ok(found.iter().filter_map(finding).take(MAX_FINDINGS).collect())
+}
+
+/// The permission to view a pattern, and the path of the page that leads to it.
+fn page_of(cx: &Context, site: &PatternSite) -> (Permission, String) {
+    match site {
+        PatternSite::PasswordPolicy => (Permission::ViewRealm, "authentication/password-policy".into()),
+        PatternSite::UserAttribute(_) => (Permission::ViewRealm, "settings/user-profile".into()),
+        PatternSite::AuthenticatorConfig(_) => (Permission::ViewRealm, "authentication".into()),
+        PatternSite::IdentityProvider(provider) | PatternSite::IdentityProviderMapper { provider, .. } => {
+            (Permission::ViewIdentityProviders, alias_path(cx, provider))
+        }
+        PatternSite::ClientProfile(_) => (Permission::ViewRealm, "settings/client-policies".into()),
+        PatternSite::ClientScope(_) => (Permission::ViewClients, "client-scopes".into()),
+        PatternSite::Client(id, _) => (Permission::ViewClients, path!("clients/{}/credentials", id)),
+    }
+}

@@ -1,0 +1,131 @@
+//! A regular expression matches as in Java, or is refused when it is saved.
+
+use anyhow::Result;
+use http::Method;
+use serde_json::{Value, json};
+
+use crate::{console::agent::Console, keyraft, placeholder_secrets::status, transfer::site::Site};
+
+/// Java matches nothing with it, and release 0.2.0 matched `banana`.
+const POSSESSIVE: &str = "([a-z]++a)";
+
+fn profile(pattern: &str) -> Value {
+    let team = json!({"name": "team", "validations": {"pattern": {"pattern": pattern}}, "permissions": {"edit": ["admin"]}});
+    json!({"attributes": [{"name": "username"}, {"name": "email"}, team]})
+}
+
+/// A realm with the pattern in each kind of setting except the password policy.
+fn realm_with(pattern: &str) -> Value {
+    let claims = json!([{"key": "team", "value": pattern}]).to_string();
+    json!({
+        "authenticatorConfig": [
+            {"id": "value", "alias": "value", "config": {"attribute_expected_value": pattern, "regex": "true"}},
+            {"alias": "header", "config": {"forceOtpForHeaderPattern": pattern}},
+            {"alias": "x509", "config": {"x509-cert-auth.regular-expression": pattern}},
+        ],
+        "identityProviders": [{"alias": "up", "providerId": "google", "config": {
+            "clientId": "c", "filteredByClaim": "true", "claimFilterName": "team", "claimFilterValue": pattern,
+        }}],
+        "identityProviderMappers": [{
+            "id": "teams", "name": "teams", "identityProviderAlias": "up",
+            "identityProviderMapper": "oidc-advanced-role-idp-mapper",
+            "config": {"claims": claims, "are.claim.values.regex": "true", "role": "offline_access"},
+        }],
+        "clients": [{"id": "till", "clientId": "till", "attributes": {"x509.subjectdn": pattern}}],
+        "clientProfiles": {"profiles": [{"name": "uris", "executors": [
+            {"executor": "secure-client-uris-pattern", "configuration": {"allowed-patterns": [pattern]}},
+        ]}]},
+        "components": {"org.keycloak.userprofile.UserProfileProvider": [{
+            "providerId": "declarative-user-profile",
+            "config": {"kc.user.profile.config": [profile(pattern).to_string()]},
+        }]},
+    })
+}
+
+#[tokio::test]
+async fn look_ahead_of_a_password_pattern_belongs_to_its_alternative() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft
+        .realm("phrases", json!({"passwordPolicy": r"regexPattern(^(?=.*\d).{8,}$|^.{20,}$)"}))
+        .await?;
+    let path = format!("/users/{}/reset-password", realm.create("/users", json!({"username": "ann"})).await?);
+
+    for (password, expected) in
+        [("correct-horse-battery-staple", 204), ("correct-7", 204), ("correct-horse", 400)]
+    {
+        assert_eq!(
+            status(&realm, Method::PUT, &path, &json!({"value": password})).await?,
+            expected,
+            "{password}"
+        );
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn unsupported_pattern_is_refused_in_every_setting() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft
+        .realm("saved", json!({"identityProviders": [{"alias": "other", "providerId": "github"}]}))
+        .await?;
+    for (pattern, is_refused) in [(POSSESSIVE, true), ("([[:alpha:]]+)", true), ("([a-z]+a)", false)] {
+        let mut file = realm_with(pattern);
+        file["identityProviderMappers"][0]["identityProviderAlias"] = "other".into();
+        for (method, path, body) in [
+            (Method::POST, "/authentication/config", &file["authenticatorConfig"][0]),
+            (Method::POST, "/authentication/config", &file["authenticatorConfig"][1]),
+            (Method::POST, "/authentication/config", &file["authenticatorConfig"][2]),
+            (Method::POST, "/identity-provider/instances", &file["identityProviders"][0]),
+            (Method::POST, "/identity-provider/instances/other/mappers", &file["identityProviderMappers"][0]),
+            (Method::POST, "/clients", &file["clients"][0]),
+            (Method::PUT, "/client-policies/profiles", &file["clientProfiles"]),
+            (Method::PUT, "/users/profile", &profile(pattern)),
+            (Method::PUT, "", &json!({"passwordPolicy": format!("regexPattern({pattern})")})),
+        ] {
+            let status = status(&realm, method, path, body).await?;
+            assert!(if is_refused { status == 400 } else { status < 300 }, "{status} {path} {body}");
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn stored_unsupported_pattern_is_reported_and_can_be_saved_again() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("stored", realm_with(POSSESSIVE)).await?;
+
+    let mut console = Console::of(&realm).await?;
+    let home = console.open("").await?;
+    assert_eq!(home.text().matches(POSSESSIVE).count(), 8, "{}", home.text());
+    console.follow(&home, "Open the settings").await?.ok()?;
+    let user = json!({"username": "ann", "attributes": {"team": ["banana"]}});
+    assert_eq!(status(&realm, Method::POST, "/users", &user).await?, 400);
+    for path in [
+        "/authentication/config/value",
+        "/identity-provider/instances/up",
+        "/identity-provider/instances/up/mappers/teams",
+        "/clients/till",
+        "/client-policies/profiles",
+        "/users/profile",
+        "",
+    ] {
+        let path = realm.path(path);
+        keyraft.admin(Method::PUT, &path, Some(keyraft.read(&path).await?)).await?;
+    }
+    Ok(())
+}
+
+#[test]
+fn import_and_doctor_report_unsupported_patterns() -> Result<()> {
+    let (site, mut file) = (Site::new()?, realm_with(POSSESSIVE));
+    (file["realm"], file["passwordPolicy"]) = ("shop".into(), format!("regexPattern({POSSESSIVE})").into());
+
+    let report = site.import(&file)?;
+
+    assert_eq!(report.matches("has the regular expression").count(), 7, "{report}");
+    let mut doctor = crate::starting::binary();
+    doctor.args(["doctor", "--dev"]).envs(site.settings(&[])).env("KEYRAFT_DATA_DIR", site.path("data"));
+    let report = String::from_utf8(doctor.output()?.stdout)?;
+    assert_eq!(report.matches(POSSESSIVE).count(), 9, "{report}");
+    Ok(())
+}
