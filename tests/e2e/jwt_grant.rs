@@ -46,15 +46,20 @@ impl Partner {
     }
 
     /// Presents a new grant for the linked user, with further claims.
-    pub(crate) async fn redeem(&self, shop: &Shop<'_>, mut claims: Value, scope: &str) -> Result<Reply> {
+    pub(crate) async fn redeem(&self, shop: &Shop<'_>, claims: Value, scope: &str) -> Result<Reply> {
+        let assertion = self.sign(shop, "JWT", claims)?;
+        shop.token(&[("grant_type", GRANT), ("assertion", assertion.as_str()), ("scope", scope)]).await
+    }
+
+    /// Returns a new grant of a type for the linked user, with further claims.
+    pub(crate) fn sign(&self, shop: &Shop<'_>, typ: &str, mut claims: Value) -> Result<String> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH)?;
         (claims["iss"], claims["sub"], claims["aud"]) =
             (json!(ISSUER), json!("there"), json!(shop.realm.issuer()));
         (claims["jti"], claims["exp"]) = (json!(now.as_nanos().to_string()), json!(now.as_secs() + 60));
-        let header = json!({ "alg": "ES256", "kid": "k" });
+        let header = json!({ "alg": "ES256", "kid": "k", "typ": typ });
         let input = [header, claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
         let signature = self.0.sign(&SystemRandom::new(), input.as_bytes())?;
-        let assertion = format!("{input}.{}", URL_SAFE_NO_PAD.encode(signature));
-        shop.token(&[("grant_type", GRANT), ("assertion", assertion.as_str()), ("scope", scope)]).await
+        Ok(format!("{input}.{}", URL_SAFE_NO_PAD.encode(signature)))
     }
 }

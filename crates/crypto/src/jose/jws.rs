@@ -108,6 +108,12 @@ impl Header {
         self.text("typ")
     }
 
+    /// Whether `typ` is that of an identity assertion grant (ID-JAG), in any spelling of RFC 7515 section 4.1.9.
+    pub fn is_identity_assertion(&self) -> bool {
+        let typ = self.typ().unwrap_or_default().to_ascii_lowercase();
+        typ.strip_prefix("application/").unwrap_or(&typ) == "oauth-id-jag+jwt"
+    }
+
     /// Returns a parameter by name.
     pub fn get(&self, name: &str) -> Option<&Value> {
         self.0.get(name)

@@ -24,6 +24,7 @@ pub(crate) struct Validity {
     /// The `exp` claim.
     pub(crate) exp: i64,
     checked_at: i64,
+    is_reusable: bool,
 }
 
 /// Returns a claim that is a string and not empty.
@@ -81,11 +82,11 @@ pub(crate) fn check_claims(
     if !rules.is_reusable && text(claims, "jti").is_none() {
         return Err(AssertionError::NoJti);
     }
-    Ok(Validity { from: from.max(not_before), until, exp, checked_at: now })
+    Ok(Validity { from: from.max(not_before), until, exp, checked_at: now, is_reusable: rules.is_reusable })
 }
 
 impl Validity {
-    /// Consumes the `jti` in the whole cluster, unless the provider allows reuse. Returns `false` for a replay.
+    /// Consumes the `jti` in the whole cluster, unless the rules allow reuse. Returns `false` for a replay.
     pub(crate) async fn consume(
         self,
         oidc: &Oidc,
@@ -94,7 +95,7 @@ impl Validity {
         usage: AssertionUse,
         claims: &Map<String, Value>,
     ) -> Result<bool, keyraft_core::Error> {
-        if usage.rules(provider).is_reusable {
+        if self.is_reusable {
             return Ok(true);
         }
         if super::assertion::may_be_replayed(req, claims, UnixMs::from_secs(self.from)) {

@@ -3,6 +3,8 @@
 //! A client presents an identity provider's assertion about a user who is linked to that provider.
 //! There is no session and no refresh token.
 
+mod identity_assertion;
+
 use futures::future::BoxFuture;
 use keyraft_core::{
     ClientView, Error,
@@ -18,6 +20,7 @@ use keyraft_model::{
 use keyraft_wire::oauth::token_request::{GrantType, ParseError};
 use serde::Deserialize;
 
+use self::identity_assertion::AssertedAccess;
 use super::{
     Grant, GrantContext, GrantError,
     token_exchange::{ExchangeError, check_consent},
@@ -53,6 +56,10 @@ pub enum JwtGrantError {
     UnknownIssuer,
     #[error("Identity Provider is not allowed for the client")]
     ProviderNotAllowed,
+    #[error("The assertion was issued for another client")]
+    OtherClient,
+    #[error("Token iat claim is required")]
+    NoIssueTime,
     #[error("Invalid signature")]
     Signature,
     #[error("User is not admitted by the Identity Provider's settings")]
@@ -71,6 +78,7 @@ pub enum JwtGrantError {
 struct Assertion {
     provider: IdentityProvider,
     subject: String,
+    access: AssertedAccess,
     /// The latest expiry of the access token.
     expires_by: Option<UnixMs>,
     now: UnixMs,
@@ -134,16 +142,23 @@ async fn redeem(cx: GrantContext<'_>, check: &mut PolicyCheck<'_>) -> Result<Aut
     }
     let assertion = verify(&cx).await?;
     let user = linked_user(&cx, &assertion).await?;
-    let scope = cx.requested_scopes().map_err(GrantError::from)?.all();
+    let scope = assertion.access.scopes(&cx).map_err(GrantError::from)?.all();
+    let resource = assertion.access.resource(&cx)?;
     check_consent(&cx, &user, &scope).await.map_err(|error| match error {
         GrantError::Exchange(ExchangeError::Consent(client_id)) => GrantError::ConsentMissing(client_id),
         other => other,
     })?;
     let event = Event::JwtGrant(&assertion.provider.alias);
-    check.run(event, cx.params.standard("scope")).map_err(policies::refused)?;
+    check.run(event, assertion.access.requested_scope(&cx)).map_err(policies::refused)?;
+    assertion.access.confine(&mut check.effects, &scope);
     Ok(Authorization {
         acr: Some("1".to_owned()),
-        restrictions: Restrictions { expires_by: assertion.expires_by, ..Restrictions::default() },
+        restrictions: Restrictions {
+            resource,
+            has_fixed_scope: assertion.access.limits_scope(),
+            expires_by: assertion.expires_by,
+            ..Restrictions::default()
+        },
         ..Authorization::new(GrantType::JwtBearer, user, scope, None, assertion.now)
     })
 }
@@ -167,7 +182,13 @@ async fn verify(cx: &GrantContext<'_>) -> Result<Assertion, GrantError> {
     if !allowed.split("##").any(|alias| alias == provider.alias) {
         return Err(JwtGrantError::ProviderNotAllowed.into());
     }
-    let rules = usage.rules(&provider);
+    let mut rules = usage.rules(&provider);
+    let access = if token.header.is_identity_assertion() {
+        rules.is_reusable = false;
+        AssertedAccess::read(claims, &client.client_id)?
+    } else {
+        AssertedAccess::default()
+    };
     check_algorithm(&token, &rules).map_err(JwtGrantError::Invalid)?;
     if !core.is_signed_by(realm, &provider, encoded).await {
         return Err(JwtGrantError::Signature.into());
@@ -183,7 +204,7 @@ async fn verify(cx: &GrantContext<'_>) -> Result<Assertion, GrantError> {
         return Err(JwtGrantError::Invalid(AssertionError::Reused).into());
     }
     let expires_by = rules.limits_access_token.then_some(UnixMs::from_secs(validity.exp.max(now.secs() + 1)));
-    Ok(Assertion { provider, subject, expires_by, now })
+    Ok(Assertion { provider, subject, access, expires_by, now })
 }
 
 /// An entry of the client's audiences: a provider's alias and an audience.

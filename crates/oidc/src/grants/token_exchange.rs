@@ -78,6 +78,8 @@ pub enum ExchangeError {
     NewSession,
     #[error("Scope offline_access not allowed for token exchange")]
     Offline,
+    #[error("A token whose scope an identity assertion has limited cannot be exchanged")]
+    FixedScope,
     #[error("Client is not within the token audience")]
     NotForClient,
     #[error(
@@ -349,7 +351,11 @@ async fn check_actor(cx: &GrantContext<'_>, view: &View) -> Result<(), GrantErro
 }
 
 /// Prevents unbinding a token: only its own client may exchange it, with a proof, and the new token is bound too.
+/// A token that is bound to an asserted scope is never exchanged.
 fn check_binding(cx: &GrantContext<'_>, token: &Token) -> Result<(), ExchangeError> {
+    if Restrictions::stated_in(&cx.oidc.core, token).has_fixed_scope {
+        return Err(ExchangeError::FixedScope);
+    }
     if token.claims.contains_key("cnf") && token.text("azp") != Some(&cx.client.client.client_id) {
         return Err(ExchangeError::BoundToOther);
     }

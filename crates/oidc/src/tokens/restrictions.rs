@@ -24,6 +24,8 @@ use crate::{
 const SERVER: &str = "resource_server";
 /// The claim of a refresh token with [`Restrictions::level`].
 const LEVEL: &str = "max_level";
+/// The claim of an access token with [`Restrictions::has_fixed_scope`].
+const FIXED_SCOPE: &str = "fixed_scope";
 /// The position of the version in a UUID, and the version that marks a token with a requested audience. A claim
 /// would make the token differ from Keycloak's; version 8 is for a vendor's own use (RFC 9562 section 5.8).
 const NARROWED: (std::ops::Range<usize>, &str) = (14..15, "8");
@@ -37,6 +39,9 @@ pub struct Restrictions {
     pub resource: Option<String>,
     /// The scope that the access token is narrowed to.
     pub scope: Option<String>,
+    /// Whether an identity provider has limited the scope. No token is derived from such a token, because it would
+    /// get its client's scopes.
+    pub has_fixed_scope: bool,
     /// The `authorization` claim of an RPT.
     pub permissions: Option<Value>,
     /// The client that granted the permissions.
@@ -63,6 +68,7 @@ impl Restrictions {
             audience: audience.into_iter().map(str::to_owned).collect(),
             resource: owned(token.text(resource::CLAIM).filter(|_| core.features().resource_indicators)),
             scope: None,
+            has_fixed_scope: token.claims.contains_key(FIXED_SCOPE),
             permissions: token
                 .claims
                 .get("authorization")
@@ -129,12 +135,15 @@ impl Restrictions {
 
     /// Returns the `jti` of an ID token, which has no claim for a resource either.
     pub(super) fn id_token_id(&self) -> String {
-        uuid(self.narrows_audience())
+        uuid(self.narrows_audience() || self.has_fixed_scope)
     }
 
     /// Applies them to an access token.
     pub(super) fn restrict<'a>(&'a self, claims: &mut Claims<'a>) {
         claims.authorization = self.permissions.clone().map(Claim::Json);
+        if self.has_fixed_scope {
+            claims.other.put(FIXED_SCOPE, Claim::Json(true.into()));
+        }
         if !self.audience.is_empty() {
             let is_requested = |client: &str| self.audience.iter().any(|requested| requested == client);
             claims.aud.retain(|client| is_requested(client));
