@@ -30,6 +30,68 @@ async fn add_partner(realm: &Realm<'_>, partner: &Realm<'_>) -> Result<()> {
 }
 
 #[tokio::test]
+async fn provider_with_a_list_of_audiences_refuses_the_tokens_of_other_applications() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let (realm, partner) =
+        (keyraft.realm("home", json!({})).await?, keyraft.realm("partner", json!({})).await?);
+    add_partner(&realm, &partner).await?;
+    let app = Shop::open(&realm, "app").await?;
+    permit(&realm, PERMISSIONS, "token-exchange", &app).await?;
+    let tokens = Shop::open(&partner, "mobile").await?.sign_in(&partner.person("ada").await?).await?;
+    let provider = realm.path("/identity-provider/instances/partner");
+
+    // An ID token is verified by its signature, and an access token, whose audience is `account`, at userinfo.
+    for (audiences, kind, expected) in [
+        ("web", "id_token", 400),
+        ("web, mobile", "id_token", 200),
+        ("mobile", "access_token", 400),
+        ("account", "access_token", 200),
+        (",", "id_token", 400),
+        ("", "id_token", 200),
+    ] {
+        let mut settings = keyraft.read(&provider).await?;
+        settings["config"]["keyraft.exchangeAudiences"] = json!(audiences);
+        keyraft.admin(Method::PUT, &provider, Some(settings)).await?;
+        let token_type = format!("urn:ietf:params:oauth:token-type:{kind}");
+        let form = [("subject_token", tokens.text(kind)?), ("subject_token_type", &token_type), ISSUER];
+
+        assert_eq!(exchange(&app, &form).await?.status, expected, "{kind} for {audiences:?}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn user_from_an_organizations_provider_belongs_to_the_organization() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("home", json!({})).await?;
+    let partner = keyraft.realm("partner", json!({})).await?;
+    add_partner(&realm, &partner).await?;
+    let organization = give_to_organization(&realm, &["partner"]).await?;
+    let provider = realm.path("/identity-provider/instances/partner");
+    let mut settings = keyraft.read(&provider).await?;
+    settings["config"]["kc.org.domain"] = json!("acme.test");
+    keyraft.admin(Method::PUT, &provider, Some(settings)).await?;
+    let upstream = Shop::open(&partner, "broker-client").await?;
+    let app = Shop::open(&realm, "app").await?;
+    permit(&realm, PERMISSIONS, "token-exchange", &app).await?;
+    let inside =
+        upstream.sign_in(&partner.person_with("ada", json!({"email": "ada@acme.test"})).await?).await?;
+    let outside = upstream.sign_in(&partner.person("bob").await?).await?;
+
+    let ours = exchange(&app, &[("subject_token", inside.text("access_token")?), ISSUER]).await?;
+    let refused = exchange(&app, &[("subject_token", outside.text("access_token")?), ISSUER]).await?;
+
+    assert_eq!(refused.refusal(), (400, "invalid_token"));
+    assert_eq!(keyraft.read(&format!("{organization}/members")).await?[0]["membershipType"], "MANAGED");
+    assert!(app.is_active(ours.text("access_token")?).await?);
+    let mut suspended = keyraft.read(&organization).await?;
+    suspended["enabled"] = false.into();
+    keyraft.admin(Method::PUT, &organization, Some(suspended)).await?;
+    assert!(!app.is_active(ours.text("access_token")?).await?);
+    Ok(())
+}
+
+#[tokio::test]
 async fn tokens_are_exchanged_with_a_provider_that_permits_it() -> Result<()> {
     let keyraft = keyraft().await?;
     let (realm, partner) =

@@ -1,8 +1,9 @@
 //! Identifies the user of a token that a provider issued to another client, for token exchange.
 //!
-//! As in Keycloak, the token's audience is not checked, except Apple's: the provider's `token-exchange` permission
-//! decides who may present its tokens. The provider's restrictions on users apply as they do to a login.
+//! The provider's `token-exchange` permission decides who may present its tokens, and its list of audiences, if any,
+//! which tokens. The provider's restrictions on users apply as they do to a login.
 
+use keyraft_crypto::jose;
 use keyraft_model::{IdentityProvider, JsonObject, setting::broker_config};
 use serde_json::Value;
 
@@ -84,6 +85,7 @@ impl Upstream<'_> {
         let decrypted = if is_by_signature { self.decrypted(encoded, WHAT)? } else { None };
         let signed = decrypted.as_deref().unwrap_or(encoded);
         endpoints.check_tenant(signed, WHAT)?;
+        self.check_recipient(signed)?;
         // An access token goes back to the provider as it came.
         let encoded = if is_id { signed } else { encoded };
         let (mut profile, mut claims) = if is_by_signature {
@@ -123,6 +125,29 @@ impl Upstream<'_> {
         let exchange = Exchange { redirect_uri, nonce: "", code_verifier: "" };
         let endpoints = self.endpoints().await?;
         Ok(client.exchange_code(&endpoints, code, exchange).await?.tokens)
+    }
+
+    /// Prevents token substitution: the provider also issues tokens to other applications.
+    ///
+    /// The claims are not verified yet. A forged token fails afterwards, by its signature or at the provider.
+    fn check_recipient(&self, signed: &str) -> Result<(), UpstreamError> {
+        let token = jose::lenient::decode_unverified(signed).ok();
+        if token.as_ref().is_some_and(|token| token.header.is_identity_assertion()) {
+            return Err(invalid(format!(
+                "{WHAT} is an identity assertion, which only the JWT grant redeems"
+            )));
+        }
+        let audiences = match token.as_ref().and_then(|token| token.claims.get("aud")) {
+            Some(Value::Array(several)) => several.as_slice(),
+            Some(one) => std::slice::from_ref(one),
+            None => &[],
+        };
+        let key = broker_config::EXCHANGE_AUDIENCES.key;
+        let is_listed = self.settings.list(key).any(|listed| audiences.iter().any(|own| own == listed));
+        if is_listed || self.settings.text(key).is_none() {
+            return Ok(());
+        }
+        Err(invalid(format!("{WHAT} is not a JWT with an audience in {key}")))
     }
 
     /// Prevents token substitution: Apple signs the ID tokens of every developer's apps.

@@ -245,6 +245,10 @@ declare!(
         Setting::flag("doNotStoreUsers", "Do not store users").trimmed();
     pub const STORE_TOKEN_IN_SESSION: Setting<bool> =
         Setting::flag("storeTokenInSession", "Store tokens in the session").trimmed();
+    pub const EXCHANGE_AUDIENCES: Setting =
+        Setting::text("keyraft.exchangeAudiences", "Audiences of exchanged tokens")
+            .help("Token exchange then accepts only JWTs for one of these. Separate them with commas.")
+            .advanced();
     pub const DISABLE_TYPE_CLAIM_CHECK: Setting<bool> =
         Setting::flag("disableTypeClaimCheck", "Disable the check of the typ claim")
             .trimmed()

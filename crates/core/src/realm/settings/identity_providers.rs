@@ -81,6 +81,7 @@ const OPENID_OPTIONS: &[Setting] = settings![
     config::DISABLE_USER_INFO,
     config::DISABLE_NONCE,
     config::DISABLE_TYPE_CLAIM_CHECK,
+    config::EXCHANGE_AUDIENCES,
     config::PASS_MAX_AGE,
     config::BACKCHANNEL_SUPPORTED,
     config::SEND_ID_TOKEN_ON_LOGOUT,
