@@ -1,6 +1,7 @@
 //! A realm provisions another realm of the same server, through a relay that injects faults.
 
 mod settings;
+mod withheld;
 
 use std::time::{Duration, Instant};
 

@@ -27,6 +27,8 @@ pub enum Mode {
     Forward,
     /// Answers this status itself, and a 429 with `Retry-After: 3`.
     Refuse(StatusCode),
+    /// Answers 401 with a SCIM error that quotes the `Authorization` header.
+    QuoteCredential,
     /// Passes them on, and answers 500 to a write.
     LoseAnswers,
     /// Passes them on, and never answers a write.
@@ -189,6 +191,11 @@ async fn pass_on(
     if let Mode::Refuse(status) = mode {
         let pause = (status == StatusCode::TOO_MANY_REQUESTS).then_some([(header::RETRY_AFTER, "3")]);
         return (status, pause, ()).into_response();
+    }
+    if mode == Mode::QuoteCredential {
+        let detail = format!("rejected {:?}", headers[header::AUTHORIZATION]);
+        let error = json!({"schemas": ["urn:ietf:params:scim:api:messages:2.0:Error"], "detail": detail});
+        return (StatusCode::UNAUTHORIZED, error.to_string()).into_response();
     }
     headers.remove(header::HOST);
     let request = relay.http.request(method, format!("{}{uri}", relay.server)).headers(headers).body(body);

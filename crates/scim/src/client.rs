@@ -28,8 +28,10 @@ impl Protocol for ScimClient {
         if let Some(Value::Object(enterprise)) = body.get_mut(urn::ENTERPRISE_USER) {
             enterprise.retain(|name, _| name != "manager");
         }
-        // Prevents impersonation: further addresses are neither unique nor bound to an organization's domains.
-        if let Some(email) = user.email.as_ref().filter(|_| user.email_verified || !realm.verify_email) {
+        // Prevents impersonation: applications link accounts by address, and SCIM cannot call one unverified. Further
+        // addresses are neither unique nor bound to an organization's domains.
+        let is_trusted = user.email_verified || !(realm.verify_email || user.has_unproven_email());
+        if let Some(email) = user.email.as_ref().filter(|_| is_trusted) {
             body.insert("emails".to_owned(), json!([{"value": email, "type": "work", "primary": true}]));
         }
         body.insert("externalId".to_owned(), user.id.as_str().into());

@@ -136,6 +136,9 @@ impl Core {
             ..User::default()
         };
         user_profile::set_values(&mut user, values);
+        if invitation.is_none() {
+            user.mark_email_as_typed();
+        }
         if let Some(accepted) = invitation
             && user.email.as_deref().is_none_or(|email| text::lower(email) != accepted.email)
         {

@@ -2,6 +2,7 @@
 
 use http::{HeaderValue, header};
 use keyraft_crypto::Secret;
+use keyraft_model::secrets::MASKED;
 
 use super::{Answer, Call, Subject};
 use crate::{
@@ -14,6 +15,9 @@ use crate::{
         webhooks::request::{self, Outcome},
     },
 };
+
+/// The length from which a part of a credential is removed from an application's text, in characters.
+const MIN_QUOTED: usize = 8;
 
 /// An application and the realm whose vault has its secret.
 #[derive(Clone, Copy)]
@@ -31,9 +35,10 @@ impl Connection<'_> {
         call: Call<'_>,
     ) -> Result<(Outcome, Option<Answer>), Error> {
         let protocol = super::protocol(self.core)?;
-        let credentials = self.credentials().await;
+        let credentials =
+            self.credentials().await.and_then(|(token, client)| Ok((bearer(&token)?, token, client)));
         let now = self.core.cluster.view().await?.now();
-        let (authorization, token_client) = match credentials {
+        let (authorization, token, token_client) = match credentials {
             Ok(credentials) => credentials,
             Err(reason) => return Ok((Outcome::unsent(now, reason), None)),
         };
@@ -43,11 +48,16 @@ impl Connection<'_> {
         request.headers_mut().insert(header::AUTHORIZATION, authorization);
         let (mut outcome, body) = request::exchange(self.core, request, now).await;
         let Some(status) = outcome.attempt.status else { return Ok((outcome, None)) };
-        if let Some(client) = token_client.filter(|_| status == 401) {
-            self.core.provisioning_tokens.forget(&self.realm.id, &client);
+        if let Some(client) = token_client.as_ref().filter(|_| status == 401) {
+            self.core.provisioning_tokens.forget(&self.realm.id, client);
         }
         let answer = protocol.answer(subject, call, status, &body);
-        outcome.attempt.error = answer.as_ref().err().cloned();
+        // Prevents credential disclosure: the log is not encrypted, and its readers may not see the secret.
+        let sent = token_client.iter().map(|client| &client.secret).chain([&token]);
+        outcome.attempt.error = answer
+            .as_ref()
+            .err()
+            .map(|reason| sent.fold(reason.clone(), |text, secret| without(&text, secret)));
         Ok((outcome, answer.ok()))
     }
 
@@ -61,13 +71,13 @@ impl Connection<'_> {
         Ok(self.send(&Subject::Group(name.as_str().into()), Call::Find(&name)).await?.0)
     }
 
-    /// Returns the value of `Authorization`, and the client that obtained its token.
-    async fn credentials(self) -> Result<(HeaderValue, Option<TokenClient>), String> {
+    /// Returns the bearer token, and the client that obtained it.
+    async fn credentials(self) -> Result<(Secret, Option<TokenClient>), String> {
         let settings = self.settings;
         let secret =
             self.core.vault.resolve(&self.realm.name, &settings.secret).map_err(|error| error.to_string())?;
         if settings.token_url.is_empty() {
-            return Ok((bearer(&secret)?, None));
+            return Ok((secret, None));
         }
         let client = TokenClient {
             url: settings.token_url.clone(),
@@ -76,7 +86,7 @@ impl Connection<'_> {
             secret,
         };
         match self.core.provisioning_tokens.get(&self.realm.id, &client).await {
-            Ok(token) => Ok((bearer(&token)?, Some(client))),
+            Ok(token) => Ok((token, Some(client))),
             Err(TokenError::Request(cause)) => Err(format!("the token request failed: {}", describe(&cause))),
             Err(unusable) => Err(unusable.to_string()),
         }
@@ -88,4 +98,43 @@ fn bearer(token: &Secret) -> Result<HeaderValue, String> {
     let mut value = value.map_err(|_| "the token contains a control character, such as a line break")?;
     value.set_sensitive(true);
     Ok(value)
+}
+
+/// Masks a secret in a text. Parts of it count too, because a quotation may be shortened, escaped or in another case.
+fn without(text: &str, secret: &Secret) -> String {
+    let secret = Secret::new(secret.expose().trim().to_ascii_lowercase());
+    let width = secret.expose().chars().count().clamp(1, MIN_QUOTED);
+    let letters: Vec<char> = text.chars().collect();
+    let (mut kept, mut masked_until) = (String::new(), 0);
+    for (at, letter) in letters.iter().enumerate() {
+        let part = letters.get(at..at + width).map(String::from_iter);
+        if part.is_some_and(|part| secret.expose().contains(&part.to_ascii_lowercase())) {
+            masked_until = at + width;
+        }
+        if at >= masked_until {
+            kept.push(*letter);
+        } else if !kept.ends_with(MASKED) {
+            kept.push_str(MASKED);
+        }
+    }
+    kept
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn provisioning_log_masks_whole_and_partial_quotations_of_a_secret() {
+        for (secret, text, expected) in [
+            ("abcdefgh/12345678", "Bearer abcdefgh/12345678 is öld", "Bearer # is öld"),
+            ("abcdefgh/12345678", "got ABCDEFGH/1…", "got #…"),
+            ("abcdefgh/12345678", "abcdefgh%2F12345678", "#%2F#"),
+            ("abcdefgh/12345678", "user abc exists", "user abc exists"),
+            ("pw1 ", "pw1, pw2", "#, pw2"),
+            ("", "refused", "refused"),
+        ] {
+            assert_eq!(without(text, &Secret::new(secret)), expected.replace('#', MASKED));
+        }
+    }
 }

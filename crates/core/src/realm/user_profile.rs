@@ -237,6 +237,21 @@ impl UserProfile {
         self.guards_email && stored.get(EMAIL).into_iter().flatten().any(|address| !address.is_empty())
     }
 
+    /// Whether users can neither choose an attribute nor get it by default.
+    pub(crate) fn is_administered(&self, name: &str) -> bool {
+        // Registration and required actions write these, whatever their permissions are.
+        if ROOT.contains(&name) || name == LOCALE || (is_internal(name) && !is_provisioned(name)) {
+            return false;
+        }
+        match self.attribute(name) {
+            Some(attribute) => {
+                !attribute.may_edit(Editor::User)
+                    && attribute.default_value.as_deref().is_none_or(str::is_empty)
+            }
+            None => is_protected(name) || self.unmanaged_attribute_policy != Some(Unmanaged::Enabled),
+        }
+    }
+
     fn may_edit(&self, name: &str, change: &Change<'_>) -> bool {
         let is_address = name == EMAIL || (name == USERNAME && change.email_as_username);
         if is_address
@@ -281,6 +296,22 @@ impl UserProfile {
     /// # Errors
     /// Every violation, in Keycloak's order.
     pub fn check(&self, change: &Change<'_>) -> Result<MultiAttributes, Vec<Fault>> {
+        self.check_attributes(change, &|_| true)
+    }
+
+    /// As [`Self::check`], but a stored value that does not change passes even if it violates a rule.
+    pub(crate) fn check_changed(&self, change: &Change<'_>) -> Result<MultiAttributes, Vec<Fault>> {
+        let submitted = normalize(change.submitted, change.email_as_username);
+        self.check_attributes(change, &|name| {
+            change.stored.is_none_or(|stored| stored.get(name) != submitted.get(name))
+        })
+    }
+
+    fn check_attributes(
+        &self,
+        change: &Change<'_>,
+        is_validated: &dyn Fn(&str) -> bool,
+    ) -> Result<MultiAttributes, Vec<Fault>> {
         if self.defect.is_some() {
             return Err(vec![Fault::new(USERNAME, "error-user-profile-unreadable", vec![])]);
         }
@@ -319,6 +350,7 @@ impl UserProfile {
             faults.extend(self.faults_of(name, stored, value.as_deref().unwrap_or_default(), change));
             kept.extend(value.filter(|value| !value.is_empty()).map(|value| (name.to_owned(), value)));
         }
+        faults.retain(|fault| is_validated(&fault.field));
         if faults.is_empty() { Ok(kept) } else { Err(ordered(faults)) }
     }
 
@@ -482,6 +514,7 @@ pub fn set_own_values(user: &mut User, values: MultiAttributes) {
     set_values(user, values);
     if user.email != before {
         user.email_verified = false;
+        user.mark_email_as_typed();
     }
 }
 

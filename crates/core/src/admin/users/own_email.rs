@@ -144,7 +144,10 @@ fn apply(realm: &RealmView, user: &mut User, change: EmailChange<'_>, new: &str)
             user.required_actions.retain(|due| due != action_id::VERIFY_EMAIL);
         }
     }
-    user.email = (!new.is_empty()).then(|| new.to_owned());
+    if user.email.as_deref() != Some(new) {
+        user.email = (!new.is_empty()).then(|| new.to_owned());
+        user.mark_email_as_typed();
+    }
     if realm.registration_email_as_username {
         new.clone_into(&mut user.username);
     }

@@ -12,7 +12,10 @@ use crate::{
 };
 
 pub(super) fn user(data: &UserData, labels: &Labels<'_>) -> Result<Value, Error> {
-    let mut fields = object(&data.user)?;
+    let mut fields = object(data.user.with_exported_blocker().as_ref().unwrap_or(&data.user))?;
+    if let Some((name, email)) = data.user.typed_email_attribute() {
+        fields.entry("attributes").or_insert(Value::Null)[name] = json!([email]);
+    }
     let client = fields.shift_remove("serviceAccountClient");
     if let Some(client) = client.as_ref().and_then(Value::as_str).and_then(|id| labels.client(id)) {
         fields.insert("serviceAccountClientId".into(), json!(client));

@@ -58,7 +58,7 @@ impl AuthContext {
         let answer = Answer { provider: &provider, identity: &login.identity, proposed: &proposed };
         let mut user = proposed.clone();
         if let Some(reviewed) = &login.first.reviewed {
-            user_profile::set_values(&mut user, reviewed.clone());
+            user_profile::set_own_values(&mut user, reviewed.clone());
         }
         let looks = self.first_login_has(Property::FindsAccount);
         let existing = if looks { self.core().existing_account(&realm, &user).await? } else { None };

@@ -85,7 +85,8 @@ impl Tally {
         for alias in user.required_actions.iter().filter(|alias| Action::parse(alias).is_none()) {
             add(&mut self.actions, alias);
         }
-        for name in user.extra.keys().filter(|name| *name != keyraft_model::FederatedIdentity::FIELD) {
+        let from_file = user.extra.keys().filter(|name| !name.starts_with('_'));
+        for name in from_file.filter(|name| *name != keyraft_model::FederatedIdentity::FIELD) {
             add(&mut self.unknown, name);
         }
     }
