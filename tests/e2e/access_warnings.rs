@@ -10,7 +10,11 @@ use crate::{brokering::Broker, console::agent::Console, shop::Shop};
 async fn doctor_and_the_home_page_name_each_weak_setting() -> Result<()> {
     let (binary, lookup) = (env!("CARGO_BIN_EXE_keyraft"), [("KEYRAFT_MTLS_LOOKUP", "rfc9440")]);
     let keyraft = Keyraft::start_with(binary, &["start-dev"], &lookup).await?;
-    let realm = keyraft.realm("weak", json!({})).await?;
+    let receivers = json!({
+        "_providerConfig.ext-event-http.0": r#"{"sharedSecret": "hunter2"}"#,
+        "_providerConfig.ext-event-http.1": r#"{"sharedSecret": "${vault.events}"}"#,
+    });
+    let realm = keyraft.realm("weak", json!({ "attributes": receivers })).await?;
     Broker::open(&realm, json!({ "config": { "doNotStoreUsers": "true" } })).await?;
     let attributes = json!({ "minimum.acr.value": "gold", "acr.loa.map": r#"{"gold":2}"# });
     Shop::open_with(&realm, "bank", json!({ "attributes": attributes })).await?;
@@ -20,7 +24,13 @@ async fn doctor_and_the_home_page_name_each_weak_setting() -> Result<()> {
     let report = doctor.args(["doctor", "--dev"]).output().await?;
 
     for text in [home, String::from_utf8(report.stdout)?] {
-        for warning in ["mtls.lookup is set", "has doNotStoreUsers", "bank can get tokens below"] {
+        assert!(!text.contains("ext-event-http.1") && !text.contains("hunter2"), "{text}");
+        for warning in [
+            "sharedSecret in _providerConfig.ext-event-http.0",
+            "mtls.lookup is set",
+            "has doNotStoreUsers",
+            "bank can get tokens below",
+        ] {
             assert!(text.contains(warning), "{warning}: {text}");
         }
     }

@@ -17,7 +17,7 @@ use crate::config::{Sources, section::Field, sources::fields};
 
 /// The text of `--version`. The storage format is the newest in `tests/fixtures`.
 const LONG_VERSION: &str =
-    concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("BUILT_FROM"), ", storage format 9)");
+    concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("BUILT_FROM"), ", storage format 10)");
 
 /// A Keycloak-compatible single sign-on server for OpenID Connect, OAuth 2 and SAML 2.0.
 #[derive(Debug, Parser)]
@@ -85,7 +85,7 @@ pub(crate) enum Command {
         verb: DbCommand,
     },
     /// Check everything that a node depends on, and report problems with their fixes.
-    Doctor(InspectOptions),
+    Doctor(DoctorOptions),
     /// Inspect and manage the cluster, from the machine of one of its nodes.
     Cluster {
         /// The subcommand.
@@ -149,6 +149,27 @@ pub(crate) enum ConfigCommand {
         #[arg(long)]
         markdown: bool,
     },
+}
+
+/// Options of `doctor`.
+#[derive(Debug, Args)]
+pub(crate) struct DoctorOptions {
+    /// Also fail if a realm has a protection that an earlier release would ignore (default: 0.2.0).
+    #[arg(long, value_name = "RELEASE", num_args = 0..=1, default_missing_value = "0.2.0")]
+    pub rollback: Option<RollbackTarget>,
+    /// The mode and the settings.
+    #[command(flatten)]
+    pub inspect: InspectOptions,
+}
+
+/// The values of `doctor --rollback`.
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+pub(crate) enum RollbackTarget {
+    /// The previous release.
+    #[value(name = "0.2.0")]
+    Previous,
+    /// A release with storage format 6, 7 or 8.
+    Older,
 }
 
 /// Options of `config check`, `config show` and `doctor`.

@@ -3,7 +3,7 @@
 use keyraft_model::{Client, ClientUuid, HasSettings as _, Realm, client_attribute, setting::broker_config};
 use keyraft_store::{Source, clients};
 
-use crate::{Error, auth::second_factor::Requirement, features::Features};
+use crate::{Error, auth::second_factor::Requirement, features::Features, realm::event_senders};
 
 /// One such setting.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -16,6 +16,9 @@ pub enum AccessWarning {
     /// The identity provider with this alias has `doNotStoreUsers`.
     #[error("The identity provider {0} has doNotStoreUsers, but its users are stored.")]
     StoredUsers(String),
+    /// The realm attribute with this name holds the secret of a receiver of `ext-event-http`.
+    #[error("Everybody who may view the realm can read the sharedSecret in {0}, and forge events with it.")]
+    ReadableEventSecret(String),
     /// The client with this UUID and `client_id` has a minimum level and a grant that does not enforce it.
     #[error(
         "The client {1} can get tokens below its minimum.acr.value by the password grant, the JWT grant or token exchange."
@@ -28,6 +31,9 @@ impl AccessWarning {
     pub const fn remedy(&self) -> &'static str {
         match self {
             Self::CertificateHeader => "List the proxy's addresses in proxy.trusted_addresses.",
+            Self::ReadableEventSecret(_) => {
+                "Put a new secret into the vault and name it as ${vault.KEY}, or use a webhook instead."
+            }
             Self::StoredUsers(_) => {
                 "Keyraft has no transient users. Remove the setting, or disable the provider."
             }
@@ -55,6 +61,7 @@ pub async fn of_realm(
         .filter(|provider| provider.is_enabled() && provider.setting(broker_config::DO_NOT_STORE_USERS));
     Ok(providers
         .map(|provider| AccessWarning::StoredUsers(provider.alias.clone()))
+        .chain(event_senders::with_readable_secret(realm).cloned().map(AccessWarning::ReadableEventSecret))
         .chain(clients.map(|client| AccessWarning::GrantBelowLevel(client.id, client.client_id)))
         .collect())
 }

@@ -3,7 +3,7 @@
 //! Its configuration stays in the realm's attributes, so that the extension's tools and Keycloak still find it.
 
 use keyraft_crypto::{digest, encoding};
-use keyraft_model::{JsonObject, Realm};
+use keyraft_model::{JsonObject, Realm, secrets::names_vault};
 use serde_json::Value;
 
 use super::{
@@ -15,6 +15,7 @@ use super::{
 pub(crate) const LISTENER: &str = "ext-event-http";
 /// The start of the names of the attributes that each configure one receiver, as JSON.
 pub(crate) const ATTRIBUTE_PREFIX: &str = "_providerConfig.ext-event-http";
+const SECRET: &str = "sharedSecret";
 const MAX_RECEIVERS: usize = 20;
 
 /// Returns the receivers of a realm that has the listener, or for each the reason why it gets no events.
@@ -28,6 +29,17 @@ pub(crate) fn of(realm: &Realm) -> impl Iterator<Item = Result<Webhook, String>>
         }
         receiver(name, config).map_err(|why| format!("{name:?} {why}"))
     })
+}
+
+/// Returns the names of the attributes whose `sharedSecret` is not in the vault, even if the listener is off.
+pub(crate) fn with_readable_secret(realm: &Realm) -> impl Iterator<Item = &String> {
+    let is_readable = |config: &str| match &serde_json::from_str::<Value>(config).unwrap_or_default()[SECRET]
+    {
+        Value::String(secret) => !secret.is_empty() && !names_vault(secret),
+        other => !other.is_null(),
+    };
+    let configs = realm.attributes.iter().filter(|(name, _)| name.starts_with(ATTRIBUTE_PREFIX));
+    configs.filter(move |(_, config)| is_readable(config)).map(|(name, _)| name)
 }
 
 fn receiver(name: &str, config: &str) -> Result<Webhook, &'static str> {
@@ -48,7 +60,7 @@ fn receiver(name: &str, config: &str) -> Result<Webhook, &'static str> {
         enabled: true,
         types: vec!["*".to_owned()],
         include_representation: true,
-        format: Format::Bare(text("sharedSecret")),
+        format: Format::Bare(text(SECRET)),
         ..Webhook::default()
     })
 }

@@ -26,6 +26,7 @@ mod labels;
 mod pages;
 mod parts;
 mod protections;
+pub mod rollback;
 mod users;
 
 use labels::Labels;
@@ -180,7 +181,16 @@ async fn read_rest(tx: &Tx, parts: RealmParts, scope: UserScope) -> Result<Realm
         );
     }
     let scim_tokens = keyraft_store::scim_tokens::list(tx, realm).await?;
-    Ok(RealmData { parts, clients: images, users: people, images: used, scim_tokens, ..RealmData::default() })
+    let removed_users = keyraft_store::removed_users::list(tx, realm, 0, i64::MAX).await?;
+    Ok(RealmData {
+        parts,
+        clients: images,
+        users: people,
+        images: used,
+        removed_users,
+        scim_tokens,
+        ..RealmData::default()
+    })
 }
 
 async fn all_users(tx: &Tx, realm: &RealmId) -> Result<Vec<UserData>, StoreError> {

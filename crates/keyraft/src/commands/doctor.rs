@@ -8,17 +8,18 @@ mod database;
 mod disk;
 mod finding;
 mod nodes;
+mod rollback;
 
 use anyhow::bail;
 use finding::{Finding, Severity};
 
 use crate::{
-    cli::{InspectOptions, print_line},
+    cli::{DoctorOptions, print_line},
     config::{Config, Mode, Problem},
 };
 
 /// Runs `keyraft doctor`.
-pub(super) fn run(options: InspectOptions) -> anyhow::Result<()> {
+pub(super) fn run(DoctorOptions { rollback, inspect: options }: DoctorOptions) -> anyhow::Result<()> {
     let mode = if options.dev { Mode::Dev } else { Mode::Production };
     let sources = options.settings.sources();
     let mut findings = match Config::load(mode, &sources) {
@@ -35,6 +36,9 @@ pub(super) fn run(options: InspectOptions) -> anyhow::Result<()> {
     super::runtime(&config)?.block_on(async {
         findings.extend(database::check(&config).await);
         findings.extend(nodes::check(&config).await);
+        if let Some(target) = rollback {
+            findings.extend(rollback::check(&config, target).await);
+        }
     });
     for finding in &findings {
         print_line(&finding.to_string());

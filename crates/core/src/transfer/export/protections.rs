@@ -72,12 +72,36 @@ type Found = BTreeMap<String, BTreeSet<String>>;
 
 /// Returns a warning for each protection that a realm's representation configures and Keycloak lacks.
 pub fn ignored_by_keycloak(realm: &JsonObject) -> Vec<String> {
+    report(realm, &|part| match part {
+        Configured::Setting(key) => of_key(key),
+        Configured::OwnProvider(id) => Some(format!("Keycloak cannot run {}", id.escape_debug())),
+    })
+}
+
+/// A part of a realm's configuration that another server may lack.
+#[derive(Clone, Copy)]
+pub(super) enum Configured<'a> {
+    /// The key of a setting that is switched on.
+    Setting(&'a str),
+    /// The id of one of Keyraft's own providers.
+    OwnProvider(&'a str),
+}
+
+type Describe<'a> = &'a dyn Fn(Configured<'_>) -> Option<String>;
+
+/// Whether a key is that of one of Keyraft's own protections.
+pub(super) fn is_own_protection(key: &str) -> bool {
+    key.starts_with(OWN_KEYS) && of_key(key).is_some()
+}
+
+/// Returns each warning that `describe` has for a realm's representation, with the entities that it concerns.
+pub(super) fn report(realm: &JsonObject, describe: Describe<'_>) -> Vec<String> {
     let mut found = Found::new();
-    in_entity(realm, "", &mut found);
+    in_entity(realm, "", describe, &mut found);
     found.into_iter().map(|(warning, names)| format!("{warning} ({})", few(&Vec::from_iter(names)))).collect()
 }
 
-fn in_entity(entity: &JsonObject, parent: &str, found: &mut Found) {
+fn in_entity(entity: &JsonObject, parent: &str, describe: Describe<'_>, found: &mut Found) {
     let name =
         ["clientId", "alias", "name", "realm"].into_iter().find_map(|field| entity.get(field)?.as_str());
     let name = name.unwrap_or(parent);
@@ -85,16 +109,17 @@ fn in_entity(entity: &JsonObject, parent: &str, found: &mut Found) {
         let warnings: Vec<_> = match (field.as_str(), value) {
             ("users" | Realm::FEDERATED_USERS, _) => continue,
             ("attributes" | "config" | "configuration" | "smtpServer", Value::Object(settings)) => {
-                settings.iter().filter(|(_, value)| is_on(value)).filter_map(|(key, _)| of_key(key)).collect()
+                let switched_on = settings.iter().filter(|(_, value)| is_on(value));
+                switched_on.filter_map(|(key, _)| describe(Configured::Setting(key))).collect()
             }
             (
                 "authenticator" | "providerId" | "protocolMapper" | "executor" | "condition",
                 Value::String(id),
-            ) if id.starts_with(OWN_PROVIDERS) => vec![format!("Keycloak cannot run {}", id.escape_debug())],
+            ) if id.starts_with(OWN_PROVIDERS) => Vec::from_iter(describe(Configured::OwnProvider(id))),
             _ => {
                 let children = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
                 for child in children.iter().filter_map(Value::as_object) {
-                    in_entity(child, name, found);
+                    in_entity(child, name, describe, found);
                 }
                 continue;
             }
@@ -116,6 +141,10 @@ fn is_on(value: &Value) -> bool {
 fn of_key(key: &str) -> Option<String> {
     if HARMLESS.iter().any(|start| key.starts_with(start)) {
         return None;
+    }
+    let markers = keyraft_model::user::RemovedUser::ATTRIBUTE_PREFIX;
+    if key.starts_with(markers) {
+        return Some(format!("Keycloak ignores {markers}*: a legacy user store creates deleted users again"));
     }
     // Each endpoint has several keys.
     let key = prefix_of(key).map_or_else(|| key.to_owned(), |prefix| format!("{prefix}*"));

@@ -1,0 +1,51 @@
+//! Reports the protections that a rollback would switch off.
+
+use keyraft_core::{
+    storage::seal,
+    transfer::export::rollback::{Release, lost_protections},
+};
+use keyraft_store::{Db, realms};
+
+use super::Finding;
+use crate::{assemble, cli::RollbackTarget, config::Config};
+
+const AREA: &str = "rollback";
+const REMEDY: &str = "Before you roll back, disable what it protects, or remove it and accept the loss.";
+
+/// Checks every realm. A realm that cannot be read is an error, so that success always means that all were checked.
+pub(super) async fn check(config: &Config, target: RollbackTarget) -> Vec<Finding> {
+    let found = async {
+        let db =
+            seal::open_unchanged(&assemble::store_settings(config)?, &assemble::master_keys(config)?).await?;
+        let found = examine(&db, target).await;
+        db.close().await;
+        found
+    };
+    found.await.unwrap_or_else(|error| {
+        vec![Finding::error(AREA, format!("the realms cannot be read: {error:#}"), "Fix the problems above.")]
+    })
+}
+
+async fn examine(db: &Db, target: RollbackTarget) -> anyhow::Result<Vec<Finding>> {
+    let (release, subject) = match target {
+        RollbackTarget::Previous => (Release::Previous, "release 0.2.0"),
+        RollbackTarget::Older => (Release::Older, "a release of storage format 6"),
+    };
+    let mut findings = Vec::new();
+    for stored in realms::list(db).await? {
+        let name = &stored.value.name;
+        for loss in lost_protections(db, name, release).await? {
+            findings.push(Finding::error(AREA, format!("realm {name}: {subject} {loss}"), REMEDY));
+        }
+    }
+    if findings.is_empty() {
+        findings
+            .push(Finding::ok(AREA, format!("{subject} knows every protection that the realms configure")));
+    }
+    findings.push(Finding::warning(
+        AREA,
+        format!("{subject} also lacks checks that need no setting; for example, SCIM can lift an administrator's block"),
+        "Read what an older node does on the manual's page Upgrading.",
+    ));
+    Ok(findings)
+}
