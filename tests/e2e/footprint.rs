@@ -40,7 +40,7 @@ fn resident(process: u32) -> Result<u64> {
     memory(process, "VmRSS:")
 }
 
-fn memory(process: u32, kind: &str) -> Result<u64> {
+pub(crate) fn memory(process: u32, kind: &str) -> Result<u64> {
     let status = std::fs::read_to_string(format!("/proc/{process}/status"))?;
     let line = status.lines().find(|line| line.starts_with(kind)).context("no such memory")?;
     Ok(line.split_whitespace().nth(1).context("no number")?.parse()?)

@@ -21,7 +21,10 @@ async fn server(cx: &Context) -> Result<(Arc<ClientView>, Arc<PolicySet>), Error
 }
 
 /// Like [`server`]. The permission depends on the client, so the route table cannot check it.
-async fn server_for(cx: &Context, is_write: bool) -> Result<(Arc<ClientView>, Arc<PolicySet>), Error> {
+pub(crate) async fn server_for(
+    cx: &Context,
+    is_write: bool,
+) -> Result<(Arc<ClientView>, Arc<PolicySet>), Error> {
     let client = match cx.client_from_path("client-uuid", "Could not find client").await {
         // Prevents id enumeration.
         Err(Error::Plain(..)) if !cx.actor.has(Permission::QueryClients) => return Err(Error::forbidden()),

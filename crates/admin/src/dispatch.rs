@@ -29,14 +29,10 @@ use crate::{
     delegation,
     error::Error,
     query::Query,
-    routes::{self, Match, Parameters, Route},
+    request_body,
+    routes::{self, Match, Parameters},
     unbuilt,
 };
-
-/// The maximum size of a request body.
-const MAX_BODY: usize = 2 * 1024 * 1024;
-/// The maximum size of an import's body.
-const MAX_IMPORT: usize = 64 * 1024 * 1024;
 
 /// Handles a request to the admin API.
 pub(crate) async fn serve(State(oidc): State<Oidc>, request: Request) -> Response {
@@ -118,8 +114,7 @@ async fn dispatch(
         return Err(denied(oidc, &realm, &actor, &parameters).await?);
     }
     let Some(operation) = route.operation else { return Err(unbuilt::not_implemented(route)) };
-    let body = read(body, limit(route)).await?;
-    let context = Context {
+    let mut context = Context {
         core: oidc.core.clone(),
         oidc: oidc.clone(),
         principal,
@@ -129,11 +124,15 @@ async fn dispatch(
         writes: route.method != "GET",
         parameters,
         query: Query::read(parts.uri.query()),
-        body,
-        headers: parts.headers,
+        body: Bytes::new(),
+        headers: parts.headers.clone(),
         url: format!("{}{}", origin.admin(), parts.uri.path()),
         origin,
     };
+    if context.writes {
+        context.body =
+            Box::pin(request_body::read(&context, route, Request::from_parts(parts, body))).await?;
+    }
     let mut response = operation(context).await?.into_response();
     if routes::sends_no_cache(route) {
         response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
@@ -217,17 +216,4 @@ async fn missing_parent(
         _ => return Ok(None),
     };
     Ok(Some(Error::not_found(missing)))
-}
-
-fn limit(route: &Route) -> usize {
-    let is_import = matches!(route.path, "/admin/realms" | "~/partialImport" | "~/user-jobs")
-        || route.path.strip_prefix(routes::RESOURCE_SERVER) == Some("/import");
-    let imports = route.method == "POST" && is_import;
-    if imports { MAX_IMPORT } else { MAX_BODY }
-}
-
-async fn read(body: axum::body::Body, limit: usize) -> Result<Bytes, Error> {
-    keyraft_web::body::read(Request::new(body), limit).await.map_err(|_| {
-        Error::Plain(StatusCode::PAYLOAD_TOO_LARGE, "HTTP 413 Request Entity Too Large".to_owned())
-    })
 }

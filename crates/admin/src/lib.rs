@@ -58,6 +58,7 @@ mod realms;
 mod registration;
 mod reply;
 mod representation;
+mod request_body;
 mod role_mappings;
 mod roles;
 mod routes;
@@ -87,6 +88,12 @@ pub fn operations()
 -> impl Iterator<Item = (&'static str, &'static str, keyraft_core::realm::admin_roles::Permission)> {
     let built = routes::all().filter(|route| route.is_built() && !route.is_in_later_keycloak());
     built.map(|route| (route.method, route.path, route.permission))
+}
+
+/// The paths of the operations that take more than the default size of a body, each with its limit in bytes.
+pub fn large_bodies() -> impl Iterator<Item = (&'static str, usize)> {
+    let limits = routes::all().map(|route| (route.path, request_body::limit(route)));
+    limits.filter(|(_, limit)| limit.is_large()).map(|(path, limit)| (path, limit.bytes))
 }
 
 /// Returns the router of the admin API below `/admin`. `Oidc` authenticates bearer tokens.

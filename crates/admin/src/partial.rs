@@ -6,6 +6,7 @@ use keyraft_core::{
     transfer::{
         export::PartialExport,
         import::partial::{Action, IfExists, ImportResult, PartialImport},
+        memory,
     },
 };
 use keyraft_model::{Conflict, EntityKind};
@@ -35,6 +36,7 @@ pub(crate) async fn export(cx: Context) -> Result<Reply, Error> {
 /// `POST partialImport`.
 pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
     let document = read_body(&cx)?;
+    keyraft_web::body::reserve_total(memory::of_partial_import(&document.0)).await?;
     let if_exists = IfExists::from_name(json::text(&document.0, "ifResourceExists").unwrap_or("FAIL"))
         .ok_or_else(|| unreadable("unknown_error"))?;
     let imported = cx.core.transfer().import_partially(&cx.actor, &cx.realm, &document, if_exists).await;

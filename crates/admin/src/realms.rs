@@ -22,6 +22,7 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let mut representation = json::object(&cx.body, "RealmRepresentation")
         .map_err(|_| Error::message("unable to read contents from stream"))?;
     nulls::strip(&mut representation);
+    keyraft_web::body::reserve_total(keyraft_core::transfer::memory::of_realm(&representation)).await?;
     let report =
         cx.core.transfer().create_realm(&cx.actor, RealmDocument(representation)).await.map_err(|error| {
             match error {

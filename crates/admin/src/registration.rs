@@ -26,6 +26,7 @@ use keyraft_core::{
 };
 use keyraft_model::JsonObject;
 use keyraft_oidc::{Oidc, bearer, client_auth, client_metadata, installation, realm_request::RealmRequest};
+use keyraft_web::body::{BodyLimit, read_document};
 use metadata::ResponseExtras;
 use serde_json::{Value, json};
 
@@ -166,9 +167,7 @@ impl RegistrationContext {
         if !kind.is_empty() && !kind.eq_ignore_ascii_case(expected) {
             return Err(Error::wrong_media_type());
         }
-        let bytes = keyraft_web::body::read(request, MAX_BODY).await.map_err(|_| {
-            Error::Plain(StatusCode::PAYLOAD_TOO_LARGE, "HTTP 413 Request Entity Too Large".to_owned())
-        })?;
+        let bytes = read_document(request, BodyLimit::of(MAX_BODY)).await?;
         let read = match self.format {
             // Unknown metadata must be ignored (RFC 7591 section 2).
             MetadataFormat::OpenIdConnect => body::lenient_object(&bytes, "OIDCClientRepresentation"),

@@ -3,31 +3,56 @@
 use std::collections::BTreeMap;
 
 use keyraft_core::admin::{
-    user_jobs::{ImportRow, JobAction, JobInput, MAX_PAGE, Outcome, Subjects, Submitter},
+    user_jobs::{ImportRow, JobAction, JobInput, MAX_PAGE, MAX_ROWS, Outcome, Subjects, Submitter},
     users::UserQuery,
 };
 use keyraft_model::{JsonObject, UserId};
-use serde::{Deserialize, Deserializer, de::Error as _};
-use serde_json::{Value, json};
+use serde::{
+    Deserialize, Deserializer,
+    de::{DeserializeOwned, Error as _},
+};
+use serde_json::{Value, json, value::RawValue};
 
 use crate::{context::Context, error::Error, query::DEFAULT_MAX, reply::Reply};
+
+/// The maximum size of the action, the filter or one row, each of which is copied several times while it is checked.
+const MAX_PART_BYTES: usize = 256 << 10;
 
 /// The body of `POST user-jobs`. Unknown fields are refused, because a misspelt `dryRun` must not start a real run.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-struct Submission {
+struct Submission<'a> {
     #[serde(deserialize_with = "strict_action")]
     action: JobAction,
     dry_run: Option<bool>,
     label: Option<String>,
-    rows: Option<Vec<ImportRow>>,
+    #[serde(borrow)]
+    rows: Option<Vec<&'a RawValue>>,
     user_ids: Option<Vec<UserId>>,
-    filter: Option<JsonObject>,
+    #[serde(borrow)]
+    filter: Option<&'a RawValue>,
+}
+
+fn parse_part<T: DeserializeOwned>(part: &RawValue) -> serde_json::Result<T> {
+    if part.get().len() > MAX_PART_BYTES {
+        return Err(serde_json::Error::custom(format!("a value has more than {} KiB", MAX_PART_BYTES >> 10)));
+    }
+    serde_json::from_str(part.get())
+}
+
+/// Parses the rows, up to one more than a job takes, for which the job is then refused.
+fn parse_rows(rows: Vec<&RawValue>) -> Result<Vec<ImportRow>, Error> {
+    let parse = |(number, row)| parse_part(row).map_err(|error| invalid(format!("{error} of row {number}")));
+    (1..=MAX_ROWS + 1).zip(rows).map(parse).collect()
+}
+
+fn invalid(cause: impl std::fmt::Display) -> Error {
+    Error::message(format!("Invalid job: {cause}"))
 }
 
 /// Reads an action. Serde alone ignores the unknown fields of one that has no options, such as a misplaced `dryRun`.
 fn strict_action<'de, D: Deserializer<'de>>(deserializer: D) -> Result<JobAction, D::Error> {
-    let fields = JsonObject::deserialize(deserializer)?;
+    let fields: JsonObject = parse_part(<&RawValue>::deserialize(deserializer)?).map_err(D::Error::custom)?;
     let action = JobAction::deserialize(json!(fields)).map_err(D::Error::custom)?;
     let known = json!(action);
     match fields.iter().find(|(name, value)| !value.is_null() && known.get(name).is_none()) {
@@ -86,11 +111,13 @@ fn query(filter: JsonObject) -> Result<UserQuery, Error> {
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     cx.require_media_type("application/json")?;
     let Submission { action, dry_run, label, rows, user_ids, filter } =
-        serde_json::from_slice(&cx.body).map_err(|error| Error::message(format!("Invalid job: {error}")))?;
+        serde_json::from_slice(&cx.body).map_err(invalid)?;
     let subjects = match (rows, user_ids, filter) {
-        (Some(rows), None, None) => Subjects::Rows(rows),
+        (Some(rows), None, None) => Subjects::Rows(parse_rows(rows)?),
         (None, Some(ids), None) => Subjects::Users(ids),
-        (None, None, Some(filter)) => Subjects::Matching(Box::new(query(filter)?)),
+        (None, None, Some(filter)) => {
+            Subjects::Matching(Box::new(query(parse_part(filter).map_err(invalid)?)?))
+        }
         _ => return Err(Error::message("A job needs exactly one of rows, userIds and filter")),
     };
     let input =

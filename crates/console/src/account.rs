@@ -28,7 +28,7 @@ pub(crate) use authenticate::change_password_url;
 use axum::{
     Router,
     body::Bytes,
-    extract::{Path, State},
+    extract::{Path, Request, State},
     response::Response,
     routing::{MethodRouter, any, get, post},
 };
@@ -74,7 +74,7 @@ async fn serve_root(
     request: PageRequest,
     method: Method,
     uri: Uri,
-    body: Bytes,
+    body: Request,
 ) -> Response {
     if matches!(method, Method::GET | Method::HEAD) && !accept::prefers_json(&request.headers) {
         return dispatch::serve(oidc, request, Place::Profile, None).await;
@@ -89,7 +89,7 @@ async fn serve_below(
     request: PageRequest,
     method: Method,
     uri: Uri,
-    body: Bytes,
+    body: Request,
 ) -> Response {
     let headers = &request.headers;
     let is_link =
@@ -119,9 +119,9 @@ async fn serve_api(
     rest: String,
     method: Method,
     uri: Uri,
-    body: Bytes,
+    body: Request,
 ) -> Response {
     let PageRequest { realm, query, origin, headers, .. } = request;
-    Box::pin(rest::serve(oidc, rest::ApiRequest { realm, rest, method, uri, query, origin, headers, body }))
-        .await
+    let request = rest::ApiRequest { realm, rest, method, uri, query, origin, headers, body: Bytes::new() };
+    Box::pin(rest::serve(oidc, request, body)).await
 }

@@ -7,6 +7,7 @@ mod authentication;
 mod context;
 mod discovery;
 mod groups;
+mod leaving;
 mod search;
 mod users;
 
@@ -19,7 +20,10 @@ use axum::{
 use http::{HeaderValue, Method, StatusCode, header};
 use keyraft_model::JsonObject;
 use keyraft_oidc::Oidc;
-use keyraft_web::{RequestOrigin, body::BodyError};
+use keyraft_web::{
+    RequestOrigin,
+    body::{BodyError, BodyLimit},
+};
 use serde_json::{Value, json};
 
 use self::{context::Context, search::Search};
@@ -82,7 +86,8 @@ async fn handle(
         Err(error) if error.status == StatusCode::FORBIDDEN && cx.actor.is_provisioner() => Err(Error::new(
             error.status,
             "A SCIM token cannot create or change administrators or their groups",
-        )),
+        )
+        .followed_by(&error.to_string())),
         other => other,
     }
 }
@@ -128,13 +133,14 @@ async fn read_body(request: Request) -> Result<JsonObject, Error> {
     if !sent.eq_ignore_ascii_case(MEDIA_TYPE) && !sent.eq_ignore_ascii_case(JSON) {
         return Err(Error::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, format!("The body must be {MEDIA_TYPE}")));
     }
-    match keyraft_web::body::read(request, MAX_BODY).await {
+    match keyraft_web::body::read_document(request, BodyLimit::of(MAX_BODY)).await {
         Ok(bytes) if bytes.is_empty() => Ok(JsonObject::new()),
         Ok(bytes) => serde_json::from_slice(&bytes).map_err(|_| unreadable()),
         Err(BodyError::TooLarge) => {
             Err(Error::new(StatusCode::PAYLOAD_TOO_LARGE, format!("The body exceeds {MAX_BODY} bytes")))
         }
         Err(BodyError::Unreadable) => Err(unreadable()),
+        Err(error) => Err(Error::new(error.status(), error.to_string())),
     }
 }
 

@@ -1,50 +1,208 @@
-//! Reads request bodies up to a size limit.
+//! Reads request bodies, within a size limit and the node's [`Budget`] of memory.
 //!
-//! The limit of `tower-http` is applied where a body is read, not around a router: as in Keycloak, an unknown realm or
-//! a missing token is reported before the size, and only an authenticated caller gets the large limit of an import.
+//! The limit is applied where a body is read, not around a router: as in Keycloak, an unknown realm or a missing token
+//! is reported before the size, and only a caller who may import gets the large limit of an import.
 
-use axum::BoxError;
-use axum::body::Body;
+mod budget;
+mod estimate;
+
+use std::time::Duration;
+
 use axum::extract::Request;
 use bytes::Bytes;
-use http::{Response, StatusCode};
-use http_body_util::{BodyExt as _, Full, LengthLimitError};
-use tower::{ServiceExt as _, service_fn};
-use tower_http::body::Limited;
-use tower_http::limit::RequestBodyLimit;
+use http::{StatusCode, Version, header};
+use http_body_util::BodyExt as _;
+use tokio::time::{Instant, timeout_at};
 
-/// The reason why a body was not read.
+pub use self::budget::Budget;
+use self::budget::Reservation;
+
+/// The time for which a request waits for memory.
+const MAX_WAIT: Duration = Duration::from_mins(1);
+/// The same while a body arrives over HTTP/2, where unread data blocks the connection's other requests.
+const MAX_WAIT_HTTP2: Duration = Duration::from_secs(1);
+/// The time in which a body must grow by [`MIN_PROGRESS`] bytes while other requests lack memory.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+const MIN_PROGRESS: usize = 5 << 20;
+
+/// The size that a route's bodies may have, and the memory that its handler needs for them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BodyLimit {
+    /// The maximum size.
+    pub bytes: usize,
+    /// The handler's peak memory, in copies of the parsed document.
+    pub copies: usize,
+}
+
+impl BodyLimit {
+    /// The limit of the APIs and the console, unless a route has its own.
+    pub const DEFAULT: Self = Self { bytes: 2 << 20, copies: 4 };
+    /// The limit of an import of authorization settings.
+    pub const IMPORT: Self = Self::of(64 << 20);
+    /// The limit of a realm's import. It covers parsing, after which the handler calls [`reserve_total`].
+    pub const REALM_IMPORT: Self = Self { copies: 1, ..Self::IMPORT };
+    /// The same for a partial import, which is parsed twice.
+    pub const PARTIAL_IMPORT: Self = Self { copies: 2, ..Self::IMPORT };
+
+    /// Returns the default limit with another size.
+    pub const fn of(bytes: usize) -> Self {
+        Self { bytes, ..Self::DEFAULT }
+    }
+
+    /// Whether it allows more than the default size.
+    pub const fn is_large(self) -> bool {
+        self.bytes > Self::DEFAULT.bytes
+    }
+}
+
+/// The reason why a body was refused. Its text is for the caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BodyError {
     /// The body or its `Content-Length` exceeds the limit.
     TooLarge,
+    /// The body consists of so many tiny values that parsing would multiply its size.
+    TooManyValues,
+    /// The request needs more memory than the budget has for one request.
+    OverBudget,
+    /// Other requests hold the memory, or this one held it while it arrived slowly.
+    Busy,
     /// The connection failed or the body came too slowly.
     Unreadable,
 }
 
+impl BodyError {
+    /// Returns the status of the response.
+    pub const fn status(self) -> StatusCode {
+        match self {
+            Self::TooLarge | Self::TooManyValues | Self::OverBudget => StatusCode::PAYLOAD_TOO_LARGE,
+            Self::Busy => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Unreadable => StatusCode::BAD_REQUEST,
+        }
+    }
+
+    /// Returns the field `error` of a JSON response.
+    pub const fn title(self) -> &'static str {
+        match self {
+            Self::TooLarge | Self::TooManyValues | Self::OverBudget => "HTTP 413 Request Entity Too Large",
+            Self::Busy => "HTTP 503 Service Unavailable",
+            Self::Unreadable => "HTTP 400 Bad Request",
+        }
+    }
+}
+
+impl std::fmt::Display for BodyError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::TooLarge => "The request is too large.",
+            Self::TooManyValues => "The request has too many values for its size. Split it.",
+            Self::OverBudget => "The request needs more memory than http.body_memory_mib allows. Split it, or raise that setting.",
+            Self::Busy => "The server is busy with other large requests. Try again later.",
+            Self::Unreadable => "The request did not arrive whole.",
+        })
+    }
+}
+
+impl std::error::Error for BodyError {}
+
 /// Reads a whole body of at most `limit` bytes. A larger `Content-Length` is rejected before anything is read.
+///
+/// Memory is reserved as the bytes arrive, so a caller cannot occupy the budget by announcing a body.
 ///
 /// # Errors
 /// [`BodyError`].
 pub async fn read(request: Request, limit: usize) -> Result<Bytes, BodyError> {
-    let response = RequestBodyLimit::new(service_fn(collect), limit).oneshot(request).await;
-    let response = response.map_err(|error| {
-        if error.is::<LengthLimitError>() { BodyError::TooLarge } else { BodyError::Unreadable }
-    })?;
-    if response.status() == StatusCode::PAYLOAD_TOO_LARGE {
+    let declared = request.headers().get(header::CONTENT_LENGTH);
+    let declared: usize = declared.and_then(|value| value.to_str().ok()?.parse().ok()).unwrap_or(0);
+    if declared > limit {
         return Err(BodyError::TooLarge);
     }
-    let Ok(body) = response.into_body().collect().await;
-    Ok(body.to_bytes())
+    let wait = if request.version() == Version::HTTP_2 { MAX_WAIT_HTTP2 } else { MAX_WAIT };
+    let (mut body, mut bytes) = (request.into_body(), Vec::new());
+    let reservation = Reservation::current();
+    let mut interval = Interval::start(&reservation, 0);
+    loop {
+        if let Ok(frame) = timeout_at(interval.end, body.frame()).await {
+            let Some(frame) = frame else { return Ok(bytes.into()) };
+            let data = frame.map_err(|_| BodyError::Unreadable)?.into_data().unwrap_or_default();
+            let size = bytes.len() + data.len();
+            if size > limit {
+                return Err(BodyError::TooLarge);
+            }
+            if size.max(declared) > BodyLimit::DEFAULT.bytes {
+                reservation.mark_large();
+            }
+            let arrived = Instant::now();
+            // A growing buffer is copied, and so is a form's text when it is decoded.
+            reservation.grow(2 * data.len(), wait).await?;
+            interval.end += arrived.elapsed();
+            bytes.extend_from_slice(&data);
+        }
+        if Instant::now() >= interval.end {
+            // Prevents a slow-body attack on the budget. A slow sender who is in nobody's way may go on.
+            if bytes.len() - interval.received < MIN_PROGRESS
+                && reservation.has_blocked_others(interval.shortages)
+            {
+                return Err(BodyError::Busy);
+            }
+            interval = Interval::start(&reservation, bytes.len());
+        }
+    }
 }
 
-async fn collect(request: Request<Limited<Body>>) -> Result<Response<Full<Bytes>>, BoxError> {
-    Ok(Response::new(Full::new(request.into_body().collect().await?.to_bytes())))
+/// A time over which a sender's progress is measured, with the counts at its start.
+struct Interval {
+    end: Instant,
+    received: usize,
+    shortages: u64,
+}
+
+impl Interval {
+    fn start(reservation: &Reservation, received: usize) -> Self {
+        Self { end: Instant::now() + PROGRESS_INTERVAL, received, shortages: reservation.shortages() }
+    }
+}
+
+/// Reads a JSON, YAML or XML body, and reserves the memory for parsing and handling it.
+///
+/// # Errors
+/// [`BodyError`].
+pub async fn read_document(request: Request, limit: BodyLimit) -> Result<Bytes, BodyError> {
+    let bytes = read(request, limit.bytes).await?;
+    reserve_for_document(&bytes, limit.copies).await?;
+    Ok(bytes)
+}
+
+/// Reserves the memory for `copies` parsed copies of a document, until the current request is answered.
+///
+/// # Errors
+/// [`BodyError::TooManyValues`], and as [`reserve`].
+pub async fn reserve_for_document(text: &[u8], copies: usize) -> Result<(), BodyError> {
+    if copies == 0 {
+        return Ok(());
+    }
+    reserve(estimate::parsed_size(text).ok_or(BodyError::TooManyValues)?.saturating_mul(copies)).await
+}
+
+/// Reserves further bytes of memory, until the current request is answered.
+///
+/// # Errors
+/// [`BodyError::OverBudget`], [`BodyError::Busy`].
+pub async fn reserve(bytes: usize) -> Result<(), BodyError> {
+    Reservation::current().grow(bytes, MAX_WAIT).await
+}
+
+/// Raises the current request's reservation to `bytes`, for a handler that knows its need better after parsing.
+///
+/// # Errors
+/// As [`reserve`].
+pub async fn reserve_total(bytes: usize) -> Result<(), BodyError> {
+    reserve(bytes.saturating_sub(Reservation::current().total())).await
 }
 
 #[cfg(test)]
 mod tests {
-    use futures::stream;
+    use axum::body::Body;
+    use futures::{StreamExt as _, stream};
 
     use super::*;
 
@@ -57,5 +215,18 @@ mod tests {
         let declared = Request::post("/").header("content-length", 5).body(broken()).unwrap();
         assert_eq!(read(declared, 4).await, Err(BodyError::TooLarge));
         assert_eq!(read(Request::new(broken()), 4).await, Err(BodyError::Unreadable));
+    }
+
+    #[tokio::test]
+    async fn body_that_stalls_loses_its_memory_once_another_request_waits() {
+        let budget = Budget::new(4 << 20);
+        let stalled = stream::iter([Ok::<_, &str>(vec![0_u8; 1 << 20])]).chain(stream::pending());
+        let slow = tokio::spawn(budget.scope(read(Request::new(Body::from_stream(stalled)), 2 << 20)));
+
+        tokio::time::sleep(PROGRESS_INTERVAL + Duration::from_secs(1)).await;
+        assert!(!slow.is_finished(), "it is in nobody's way");
+
+        assert_eq!(budget.scope(reserve(2 << 20)).await, Ok(()));
+        assert_eq!(slow.await.unwrap(), Err(BodyError::Busy));
     }
 }

@@ -13,6 +13,7 @@ mod sessions;
 
 use axum::{
     body::Bytes,
+    extract::Request,
     response::{IntoResponse as _, Response},
 };
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
@@ -21,7 +22,10 @@ use keyraft_oidc::{
     Oidc,
     bearer::{self, Bearer, BearerError},
 };
-use keyraft_web::{Fields, Locales, Messages, RequestOrigin};
+use keyraft_web::{
+    Fields, Locales, Messages, RequestOrigin,
+    body::{BodyLimit, read_document},
+};
 use serde_json::{Value, json};
 
 use super::{ACCOUNT, DISABLED_MESSAGE, service::Account};
@@ -39,6 +43,7 @@ pub(super) struct ApiRequest {
     pub(super) query: Fields,
     pub(super) origin: RequestOrigin,
     pub(super) headers: HeaderMap,
+    /// The body, which is read once the caller is authenticated.
     pub(super) body: Bytes,
 }
 
@@ -93,13 +98,13 @@ impl ApiError {
 }
 
 /// Handles a request.
-pub(super) async fn serve(oidc: &Oidc, request: ApiRequest) -> Response {
+pub(super) async fn serve(oidc: &Oidc, request: ApiRequest, body: Request) -> Response {
     if request.method == Method::OPTIONS {
         return bearer::preflight(&request.headers, METHODS);
     }
     let origin = bearer::foreign_origin(&request.origin, &request.headers).cloned();
     let mut response = match authenticate(oidc, request).await {
-        Ok(cx) => route(&cx).await.map_or_else(error_response, respond),
+        Ok(cx) => read_and_route(cx, body).await.map_or_else(error_response, respond),
         // A 401 reveals nothing, and a script must be able to read it to know that its token has expired.
         Err(api_error @ ApiError::Plain(StatusCode::UNAUTHORIZED, _)) => error_response(api_error),
         // Otherwise only a valid token determines which origins may read the response.
@@ -154,6 +159,12 @@ async fn authenticate(oidc: &Oidc, request: ApiRequest) -> Result<ApiContext, Ap
     }
     let t = Messages::for_account(&realm.settings, &Locales::read(&request.headers, &request.query));
     Ok(ApiContext { account, bearer, t, request })
+}
+
+async fn read_and_route(mut cx: ApiContext, body: Request) -> Result<Reply, ApiError> {
+    let body = read_document(body, BodyLimit::DEFAULT).await;
+    cx.request.body = body.map_err(|error| ApiError::Plain(error.status(), error.title().to_owned()))?;
+    route(&cx).await
 }
 
 async fn route(cx: &ApiContext) -> Result<Reply, ApiError> {

@@ -3,11 +3,19 @@
 use http::StatusCode;
 use keyraft_core::{Error, admin::user_jobs, realm::user_profile::Fault};
 use keyraft_model::Conflict;
-use keyraft_web::{Messages, RequestId};
+use keyraft_web::{Messages, RequestId, body::BodyError};
 
 /// An error at the form field with that key.
 pub(super) fn invalid(field: &str, message: impl Into<String>) -> Error {
     Error::Invalid { field: field.into(), rule: message.into() }
+}
+
+/// The error for a form or file that the node did not take.
+pub(super) fn refused_body(error: BodyError) -> Error {
+    match error {
+        BodyError::Busy => Error::RateLimited,
+        _ => invalid("", format!("{error} Nothing was changed.")),
+    }
 }
 
 /// One thing that is wrong with a request.

@@ -7,11 +7,9 @@ use keyraft_core::{
     identity::actor::Actor,
     realm::admin_roles::{Permission, Principal},
 };
+use keyraft_web::body::BodyLimit;
 
 use super::{context::Context, pages, reply::Reply};
-
-/// The maximum size of a form's body, unless its route says otherwise.
-const MAX_BODY: usize = 2 * 1024 * 1024;
 
 type Response = Pin<Box<dyn Future<Output = Result<Reply, Error>> + Send>>;
 
@@ -31,7 +29,8 @@ pub struct Route {
     /// The admin API operations that it stands for, such as `PUT users/{user-id}`. A path is relative to the realm unless
     /// it starts with a slash.
     pub api: Vec<String>,
-    pub(super) max_body: usize,
+    /// The limit of its form's body. Only files can exceed the default size.
+    pub max_body: BodyLimit,
     /// A further condition, for pages that concern the server rather than the realm.
     pub(super) condition: fn(&Principal, &Actor) -> bool,
     pub(super) handler: Box<dyn Fn(Context) -> Response + Send + Sync>,
@@ -55,7 +54,7 @@ impl Route {
             write: None,
             needs_fresh_sign_in: false,
             api: Vec::new(),
-            max_body: MAX_BODY,
+            max_body: BodyLimit::DEFAULT,
             condition: |_, _| true,
             handler: Box::new(handler),
         }
@@ -91,7 +90,7 @@ impl Route {
     }
 
     /// Sets the maximum size of the form's body.
-    pub(super) fn max_body(self, max_body: usize) -> Self {
+    pub(super) fn max_body(self, max_body: BodyLimit) -> Self {
         Self { max_body, ..self }
     }
 

@@ -32,9 +32,10 @@ pub(super) fn decode(bytes: &[u8], label: Option<&str>) -> Result<(String, &'sta
         (Some((encoding, _)), _) | (None, Some(encoding)) => encoding,
         (None, None) => detect(bytes)?,
     };
-    let (text, _) = encoding.decode_with_bom_removal(bytes);
+    let mut text = encoding.decode_with_bom_removal(bytes).0.into_owned();
     // Programs from DOS end a file with Ctrl-Z.
-    Ok((text.trim_end_matches('\u{1a}').to_owned(), encoding))
+    text.truncate(text.trim_end_matches('\u{1a}').len());
+    Ok((text, encoding))
 }
 
 fn named(label: &str) -> Result<&'static Encoding, Unreadable> {

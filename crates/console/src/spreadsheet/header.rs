@@ -5,9 +5,9 @@ use std::cmp::Reverse;
 use keyraft_core::realm::user_profile::is_email;
 
 use super::{
-    Unreadable, quoted,
+    MAX_COLUMNS, Unreadable, quoted,
     records::{Record, Records},
-    target::Target,
+    target::{MAX_NAME, Target},
 };
 
 /// The separators that spreadsheets write by default.
@@ -18,6 +18,9 @@ const UNUSUAL: [char; 4] = [':', '^', '~', ' '];
 
 /// The number of filled rows among which the header is sought.
 const SEARCHED_ROWS: usize = 50;
+
+/// The size of the start of a file in which the header must end. That part is split once for each separator.
+const SEARCHED_BYTES: usize = 256 << 10;
 
 /// A row that may be the header if the file has this separator.
 pub(super) struct Header {
@@ -63,7 +66,7 @@ fn can_separate(c: char) -> bool {
 
 /// Removes a first line such as `sep=;`, which Excel does not show as a row, and returns its separator.
 pub(super) fn take_declaration(text: &mut String) -> Option<char> {
-    let end = text.find(['\r', '\n'])?;
+    let end = text.bytes().take(SEARCHED_BYTES).position(is_line_break)?;
     let (name, value) = text[..end].trim_matches('"').split_once('=')?;
     let separator = value.chars().next().filter(|c| name.eq_ignore_ascii_case("sep") && can_separate(*c))?;
     let ending = if text[end..].starts_with("\r\n") { 2 } else { 1 };
@@ -71,10 +74,27 @@ pub(super) fn take_declaration(text: &mut String) -> Option<char> {
     Some(separator)
 }
 
+fn is_line_break(byte: u8) -> bool {
+    matches!(byte, b'\r' | b'\n')
+}
+
+/// Returns the whole lines within [`SEARCHED_BYTES`].
+fn searched_part(text: &str) -> Result<&str, Unreadable> {
+    let Some(start) = text.as_bytes().get(..=SEARCHED_BYTES) else { return Ok(text) };
+    let lines = start.iter().copied().rposition(is_line_break).map(|end| &text[..end]);
+    lines.filter(|lines| !lines.trim().is_empty()).ok_or_else(|| {
+        Unreadable(format!(
+            "The headings must end within the first {} KiB, and a file may have {MAX_COLUMNS} columns.",
+            SEARCHED_BYTES >> 10
+        ))
+    })
+}
+
 /// Finds the header, with the separator and in the row that are given, if any.
 pub(super) fn find(text: &str, separator: Option<char>, row: Option<u32>) -> Result<Header, Unreadable> {
     let separators = if separator.is_some() { separator.as_slice() } else { &USUAL };
-    let best = |separator: &char| best_row(text, *separator, row);
+    let start = searched_part(text)?;
+    let best = |separator: &char| best_row(start, *separator, row);
     let mut found: Vec<_> = separators.iter().filter_map(best).collect();
     if separator.is_none() && found.iter().all(|header| header.known == 0) {
         found.extend(UNUSUAL.iter().filter_map(best).filter(|header| header.known > 1));
@@ -112,7 +132,8 @@ pub(super) fn find(text: &str, separator: Option<char>, row: Option<u32>) -> Res
 fn best_row(text: &str, separator: char, row: Option<u32>) -> Option<Header> {
     let mut records = Records::new(text, separator).map_while(Result::ok);
     let header = |record: Record| {
-        let known = record.filled().filter(|cell| Target::of_common_heading(cell).is_some()).count();
+        let headings = record.filled().take(MAX_COLUMNS).filter(|cell| cell.len() <= MAX_NAME);
+        let known = headings.filter(|cell| Target::of_common_heading(cell).is_some()).count();
         Header { separator, record, known }
     };
     if let Some(row) = row {

@@ -6,6 +6,8 @@ use super::{Sheet, Target, Unreadable, quoted, row::RowBuilder, target::MAX_NAME
 
 /// The maximum number of values in an import. It bounds the memory that many short cells or many grants take.
 const MAX_VALUES: usize = 2_000_000;
+/// The memory of a value in a row, without its text.
+const VALUE_BYTES: usize = 64;
 
 /// The groups and roles for every user of an import.
 #[derive(Debug, Default, serde::Deserialize)]
@@ -32,8 +34,32 @@ impl Mapping {
     /// # Errors
     /// Fails if two columns fill one field, if none identifies the user, or if there are too many values.
     pub fn rows(&self, sheet: &Sheet, profile: &UserProfile) -> Result<Vec<ImportRow>, Unreadable> {
+        let mut rows = Vec::with_capacity(sheet.row_count);
+        self.convert(sheet, profile, |row| rows.push(row))?;
+        Ok(rows)
+    }
+
+    /// Estimates the bytes that [`Self::rows`] and the start of their job take, without keeping a row.
+    ///
+    /// The file's size does not tell, because every row repeats the grants and the names of its attributes.
+    pub(crate) fn memory(&self, sheet: &Sheet, profile: &UserProfile) -> Result<usize, Unreadable> {
+        let mut bytes = 0;
+        let values = self.convert(sheet, profile, |row| {
+            bytes += size_of::<ImportRow>() + serde_json::to_vec(&row).map_or(0, |json| json.len());
+        })?;
+        // A job is encoded while its rows still exist.
+        Ok(2 * bytes + values * VALUE_BYTES)
+    }
+
+    /// Passes each row to `take`, and returns the number of values.
+    fn convert(
+        &self,
+        sheet: &Sheet,
+        profile: &UserProfile,
+        mut take: impl FnMut(ImportRow),
+    ) -> Result<usize, Unreadable> {
         self.check(sheet)?;
-        let (mut rows, mut values) = (Vec::with_capacity(sheet.row_count), 0);
+        let mut values = 0;
         for (number, cells) in sheet.rows() {
             let mut builder = RowBuilder::new(number, profile);
             for (target, cell) in self.targets.iter().zip(&cells) {
@@ -50,9 +76,9 @@ impl Mapping {
             if !self.targets.contains(&Target::Username) {
                 row.user.username.clone_from(&row.user.email);
             }
-            rows.push(row);
+            take(row);
         }
-        Ok(rows)
+        Ok(values)
     }
 
     fn check(&self, sheet: &Sheet) -> Result<(), Unreadable> {

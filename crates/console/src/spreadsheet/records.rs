@@ -3,10 +3,14 @@
 //! The `csv` crate is not used: it accepts an unclosed quote, which swallows the rows after it, and it skips empty
 //! lines, which a spreadsheet counts.
 
-use super::{Unreadable, column_letters, csv};
+use super::{MAX_CELL, Unreadable, column_letters, csv};
 
 /// The maximum number of cells in a row, empty ones included. It is the width of a sheet in Excel.
 const MAX_CELLS: usize = 16_384;
+/// The maximum number of rows, empty ones included. It is twice the height of a sheet in Excel.
+const MAX_LINES: u32 = 1 << 21;
+/// The size at which the reading of a cell stops, because it has more than [`MAX_CELL`] characters of any width.
+const MAX_CELL_BYTES: usize = 4 * (MAX_CELL + 1);
 
 /// A row in which at least one cell is filled.
 pub(super) struct Record {
@@ -41,6 +45,9 @@ impl<'a> Records<'a> {
 
     fn record(&mut self) -> Result<Record, Unreadable> {
         self.number += 1;
+        if self.number > MAX_LINES {
+            return Err(Unreadable(format!("The file has more than {MAX_LINES} rows, with the empty ones.")));
+        }
         let (number, mut cells) = (self.number, Vec::new());
         while cells.len() < MAX_CELLS {
             let at_cell =
@@ -56,12 +63,14 @@ impl<'a> Records<'a> {
         Err(Unreadable(format!("Row {number} has more than {MAX_CELLS} cells.")))
     }
 
-    fn cell(&mut self) -> Result<String, &'static str> {
+    fn cell(&mut self) -> Result<String, String> {
         let ends = [self.separator, '\r', '\n'];
         let is_skipped = |c| is_padding(c) && !ends.contains(&c);
         self.rest = self.rest.trim_start_matches(is_skipped);
         if !self.skip('"') {
-            let (cell, rest) = self.rest.split_at(self.rest.find(ends).unwrap_or(self.rest.len()));
+            let end = self.rest.char_indices().find(|(at, c)| *at > MAX_CELL_BYTES || ends.contains(c));
+            let (cell, rest) = self.rest.split_at(end.map_or(self.rest.len(), |(at, _)| at));
+            check_size(cell.len())?;
             self.rest = rest;
             return Ok(clean(cell));
         }
@@ -69,6 +78,7 @@ impl<'a> Records<'a> {
         loop {
             let (part, rest) =
                 self.rest.split_once('"').ok_or("a quote (\") is never closed. Close or remove it.")?;
+            check_size(cell.len() + part.len())?;
             cell.push_str(part);
             self.rest = rest;
             if !self.skip('"') {
@@ -81,7 +91,7 @@ impl<'a> Records<'a> {
             Ok(clean(&cell).replace("\r\n", "\n").replace('\r', "\n"))
         } else {
             Err(
-                "a quote (\") is not closed at the end of the cell. Close it, and double any quote within the cell.",
+                "a quote (\") is not closed at the end of the cell. Close it, and double any quote within the cell.".into(),
             )
         }
     }
@@ -104,6 +114,10 @@ impl Iterator for Records<'_> {
         }
         None
     }
+}
+
+fn check_size(bytes: usize) -> Result<(), String> {
+    if bytes > MAX_CELL_BYTES { Err(format!("a cell may have {MAX_CELL} characters.")) } else { Ok(()) }
 }
 
 /// Whether a character is white space, or one of the invisible marks that pasted text brings along.

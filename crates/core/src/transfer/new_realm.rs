@@ -52,6 +52,7 @@ impl Transfer<'_> {
         let RealmDocument(representation) = document;
         let name = text(&representation, "realm").unwrap_or_default().to_owned();
         validate_name(&name)?;
+        super::expansion::check(&representation, 0)?;
         // An export keeps the id that its realm has.
         if !representation.contains_key("keycloakVersion") {
             no_reserved(Field::Name, text(&representation, "id").unwrap_or_default())?;

@@ -16,6 +16,7 @@ pub(crate) fn check(config: &Config, problems: &mut Vec<Problem>, warnings: &mut
     check_https(config, problems);
     check_ports(config, problems);
     check_timeouts(config, problems);
+    check_body_memory(config, problems);
     check_master_key(config, problems);
     check_cluster::check(config, problems);
     check_proxy(config, problems, warnings);
@@ -82,6 +83,12 @@ fn check_timeouts(config: &Config, problems: &mut Vec<Problem>) {
         if timeout.is_zero() || timeout > Duration::from_hours(24) {
             problems.push(Problem::new(setting, "is out of range", "Set a duration from 1ms to 24h."));
         }
+    }
+}
+
+fn check_body_memory(config: &Config, problems: &mut Vec<Problem>) {
+    if (1..16).contains(&config.http.body_memory_mib) {
+        problems.push(Problem::new("http.body_memory_mib", "is too small", "Set 0, or at least 16."));
     }
 }
 

@@ -74,6 +74,14 @@ section! {
         /// Default `30s`. Env `KEYRAFT_HTTP_BODY_TIMEOUT`.
         body_timeout: Duration = "HTTP_BODY_TIMEOUT", "30s";
 
+        /// Memory in MiB for the bodies of all requests in progress, and for what is parsed from them.
+        ///
+        /// 0 means half of the container's memory limit, or of the machine's memory. It decides how large an import
+        /// through the admin API or the console can be.
+        ///
+        /// Default `0`. Env `KEYRAFT_HTTP_BODY_MEMORY_MIB`.
+        body_memory_mib: u32 = "HTTP_BODY_MEMORY_MIB", "0";
+
         /// Time for which a stopping node keeps serving while it reports not ready.
         ///
         /// Set it to the time that load balancers need to notice, or they send requests to a closed port.
@@ -136,6 +144,17 @@ section! {
         ///
         /// Default: all available. Env `KEYRAFT_HTTPS_CIPHER_SUITES`, Keycloak's `KC_HTTPS_CIPHER_SUITES`.
         cipher_suites: Vec<String> = "HTTPS_CIPHER_SUITES" / "KC_HTTPS_CIPHER_SUITES", "";
+    }
+}
+
+impl Http {
+    /// Returns the memory for request bodies, in bytes.
+    pub(crate) fn body_memory(&self) -> usize {
+        let bytes = match self.body_memory_mib {
+            0 => crate::memory_limit::of_process() / 2,
+            mib => u64::from(mib) << 20,
+        };
+        usize::try_from(bytes).unwrap_or(usize::MAX)
     }
 }
 

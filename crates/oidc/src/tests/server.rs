@@ -103,7 +103,8 @@ impl TestServer {
         let router =
             crate::router(Oidc::new(core.clone(), login.clone())).merge(keyraft_login::router(login));
         let hostname = Hostname { follow_host: true, ..Hostname::default() };
-        let router = keyraft_web::layers(router, Arc::new(hostname), Realms(core.clone()));
+        let bodies = keyraft_web::body::Budget::new(64 << 20);
+        let router = keyraft_web::layers(router, Arc::new(hostname), Realms(core.clone()), bodies);
         Self { router, core, folder }
     }
 

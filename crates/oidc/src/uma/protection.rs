@@ -21,7 +21,10 @@ use http::{StatusCode, header, request::Parts};
 use keyraft_authz::PolicySet;
 use keyraft_core::Error;
 use keyraft_model::UserId;
-use keyraft_web::handler::boxed;
+use keyraft_web::{
+    body::{BodyError, BodyLimit, read_document},
+    handler::boxed,
+};
 use keyraft_wire::oauth::ErrorBody;
 use serde::de::DeserializeOwned;
 
@@ -156,9 +159,14 @@ async fn json_bytes(request: Request) -> Result<Bytes, UmaError> {
         let text = "The content-type header value did not match the value in @Consumes";
         return Err(UmaError::bare(StatusCode::UNSUPPORTED_MEDIA_TYPE, text));
     }
-    keyraft_web::body::read(request, MAX_BODY_BYTES).await.map_err(|_| {
-        let text = format!("The body must be complete and have at most {MAX_BODY_BYTES} bytes");
-        UmaError::new(StatusCode::PAYLOAD_TOO_LARGE, "invalid_request", text)
+    read_document(request, BodyLimit::of(MAX_BODY_BYTES)).await.map_err(|error| {
+        let text = match error {
+            BodyError::TooLarge => {
+                format!("The body must be complete and have at most {MAX_BODY_BYTES} bytes")
+            }
+            _ => error.to_string(),
+        };
+        UmaError::new(error.status(), "invalid_request", text)
     })
 }
 

@@ -3,7 +3,7 @@
 use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
-use http::{HeaderMap, StatusCode, header};
+use http::{HeaderMap, header};
 use percent_encoding::percent_decode;
 
 use crate::body::{self, BodyError};
@@ -11,6 +11,8 @@ use crate::body::{self, BodyError};
 /// The maximum size of a form, in bytes.
 pub const MAX_BODY: usize = 64 * 1024;
 const MAX_FIELDS: usize = 100;
+/// The memory for each byte of a form beyond [`MAX_BODY`]. Such a form holds XML, whose elements its encoding hides.
+const MEMORY_PER_BYTE: usize = 32;
 
 /// The fields of a form or query in their received order, including duplicates.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -153,10 +155,8 @@ impl Form {
     /// The response to a body that is too large or unreadable.
     pub async fn read_up_to(request: Request, max_bytes: usize) -> Result<Self, Response> {
         let (is_form, is_latin_1) = (is_form(request.headers()), is_latin_1(request.headers()));
-        let body = body::read(request, max_bytes).await.map_err(|error| match error {
-            BodyError::TooLarge => too_large(),
-            BodyError::Unreadable => unreadable(),
-        })?;
+        let body = body::read(request, max_bytes).await.map_err(refusal)?;
+        body::reserve(body.len().saturating_sub(MAX_BODY) * MEMORY_PER_BYTE).await.map_err(refusal)?;
         if !is_form {
             return Ok(Self::default());
         }
@@ -194,18 +194,18 @@ fn is_latin_1(headers: &HeaderMap) -> bool {
 }
 
 fn too_large() -> Response {
-    let body = r#"{"error":"HTTP 413 Request Entity Too Large"}"#;
-    (StatusCode::PAYLOAD_TOO_LARGE, [(header::CONTENT_TYPE, "application/json")], body).into_response()
+    refusal(BodyError::TooLarge)
 }
 
-fn unreadable() -> Response {
-    let body = r#"{"error":"HTTP 400 Bad Request"}"#;
-    (StatusCode::BAD_REQUEST, [(header::CONTENT_TYPE, "application/json")], body).into_response()
+fn refusal(error: BodyError) -> Response {
+    let body = serde_json::json!({"error": error.title()}).to_string();
+    (error.status(), [(header::CONTENT_TYPE, "application/json")], body).into_response()
 }
 
 #[cfg(test)]
 mod tests {
     use axum::body::Body;
+    use http::StatusCode;
 
     use super::*;
 

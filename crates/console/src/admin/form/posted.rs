@@ -6,12 +6,18 @@ use axum::{
 };
 use http::header;
 use keyraft_core::Error;
-use keyraft_web::{Fields, body, csrf};
+use keyraft_web::{
+    Fields,
+    body::{self, BodyError, BodyLimit},
+    csrf,
+};
 
-use crate::admin::error::invalid;
+use crate::admin::error::{invalid, refused_body};
 
 /// The maximum number of values in a form.
 const MAX_FIELDS: usize = 5_000;
+/// The maximum size of a form without the contents of its files.
+const MAX_TEXT: usize = BodyLimit::DEFAULT.bytes;
 
 /// The body of a submitted form.
 #[derive(Default)]
@@ -24,38 +30,54 @@ pub(in crate::admin) struct Posted {
 }
 
 impl Posted {
-    /// Reads a URL-encoded or multipart body of at most `limit` bytes.
-    pub(in crate::admin) async fn read(request: Request, limit: usize) -> Result<Self, Error> {
+    /// Reads a URL-encoded or multipart body, and reserves the memory for parsing its values.
+    pub(in crate::admin) async fn read(request: Request, limit: BodyLimit) -> Result<Self, Error> {
         let media_type = request.headers().get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
         let boundary = media_type.and_then(|media_type| multer::parse_boundary(media_type).ok());
-        let too_large = || {
-            invalid(
-                "",
-                format!("A form may have {} MiB and {MAX_FIELDS} values. Nothing was changed.", limit >> 20),
-            )
-        };
-        let bytes = body::read(request, limit).await.map_err(|error| match error {
-            body::BodyError::TooLarge => too_large(),
-            body::BodyError::Unreadable => unreadable(),
+        let max_bytes = if boundary.is_some() { limit.bytes } else { limit.bytes.min(MAX_TEXT) };
+        let bytes = body::read(request, max_bytes).await.map_err(|error| match error {
+            BodyError::TooLarge => too_large(max_bytes),
+            BodyError::Unreadable => unreadable(),
+            other => refused_body(other),
         })?;
-        let Some(boundary) = boundary else {
-            let fields = Fields::read_up_to(&bytes, MAX_FIELDS).ok_or_else(too_large)?;
-            return Ok(Self { fields, ..Self::default() });
+        let posted = if let Some(boundary) = boundary {
+            Self::of_multipart(bytes, boundary).await?
+        } else {
+            let fields = Fields::read_up_to(&bytes, MAX_FIELDS).ok_or_else(|| too_large(max_bytes))?;
+            Self { fields, ..Self::default() }
         };
+        let texts = posted.fields.iter().map(|(_, text)| (text.as_bytes(), BodyLimit::DEFAULT.copies));
+        let documents: Vec<_> =
+            texts.chain(posted.files.iter().map(|(_, file)| (&file[..], limit.copies))).collect();
+        for (document, copies) in documents {
+            body::reserve_for_document(document, copies).await.map_err(refused_body)?;
+        }
+        Ok(posted)
+    }
+
+    async fn of_multipart(bytes: Bytes, boundary: String) -> Result<Self, Error> {
+        // The parser copies the body.
+        body::reserve(bytes.len()).await.map_err(refused_body)?;
         let mut parts = multer::Multipart::new(Body::from(bytes).into_data_stream(), boundary);
         let (mut fields, mut files, mut file_names) = (Vec::new(), Vec::new(), Vec::new());
+        let mut text_bytes = 0;
         while let Some(part) = parts.next_field().await.map_err(|_| unreadable())? {
+            text_bytes += part.name().map_or(0, str::len) + part.file_name().map_or(0, str::len);
+            if part.index() >= MAX_FIELDS || text_bytes > MAX_TEXT {
+                return Err(too_large(MAX_TEXT));
+            }
             let (name, file_name) =
                 (part.name().unwrap_or_default().to_owned(), part.file_name().map(str::to_owned));
             let contents = part.bytes().await.map_err(|_| unreadable())?;
             if file_name.is_none() {
+                text_bytes += contents.len();
+                if text_bytes > MAX_TEXT {
+                    return Err(too_large(MAX_TEXT));
+                }
                 fields.push((name, String::from_utf8_lossy(&contents).into_owned()));
             } else if !contents.is_empty() {
                 file_names.extend(file_name.map(|file_name| (name.clone(), file_name)));
                 files.push((name, contents));
-            }
-            if fields.len() + files.len() > MAX_FIELDS {
-                return Err(too_large());
             }
         }
         Ok(Self { fields: fields.into_iter().collect(), files, file_names })
@@ -65,6 +87,10 @@ impl Posted {
     pub(in crate::admin) fn has_csrf_token(&self, secret: &str) -> bool {
         csrf::matches(secret, self.fields.get(csrf::FIELD))
     }
+}
+
+fn too_large(limit: usize) -> Error {
+    invalid("", format!("A form may have {} MiB and {MAX_FIELDS} values. Nothing was changed.", limit >> 20))
 }
 
 fn unreadable() -> Error {

@@ -21,7 +21,7 @@ mod targets;
 use keyraft_model::ClientUuid;
 
 use self::server::{ADMIN, tab_path};
-use super::realms::MAX_IMPORT;
+use super::realms::import_form;
 use crate::admin::prelude::*;
 
 /// The route of a client's Authorization tab.
@@ -62,7 +62,7 @@ fn routes_of_client(view: Permission, manage: Permission) -> Vec<Route> {
         Route::edit(at("settings"), view, manage, settings::edit).fresh().api(api(&["GET", "PUT"])),
         Route::action(at("import"), manage, settings::import)
             .fresh()
-            .max_body(MAX_IMPORT)
+            .max_body(import_form(keyraft_web::body::BodyLimit::IMPORT))
             .api(api(&["POST /import"])),
         Route::action(at("export"), manage, settings::export).fresh().api(api(&["GET /settings"])),
         Route::page(at("resources"), view, resources::list)

@@ -25,7 +25,8 @@ pub(super) fn routes() -> Vec<Route> {
     vec![
         Route::page("inspector", Permission::ViewClients, evaluate::show)
             .api(evaluations.map(|path| format!("GET clients/{{client-uuid}}/evaluate-scopes/{path}"))),
-        Route::action("inspector/decode", Permission::ViewClients, decode::show).max_body(MAX_BODY),
+        Route::action("inspector/decode", Permission::ViewClients, decode::show)
+            .max_body(keyraft_web::body::BodyLimit::of(MAX_BODY)),
         Route::action("inspector/saml", Permission::ViewClients, saml_message::show),
     ]
 }

@@ -10,13 +10,16 @@ use keyraft_core::{
     realm::admin_roles::MASTER,
 };
 use keyraft_model::{Conflict, Realm, text};
+use keyraft_web::body::BodyLimit;
 
 pub(super) use self::json_file::read_upload;
 use super::recommended;
 use crate::admin::prelude::*;
 
-/// The maximum size of an import's form: the admin API's limit for the file, and room for the other fields.
-pub(super) const MAX_IMPORT: usize = 64 * 1024 * 1024 + 16 * 1024;
+/// Returns the limit of an import's form: the admin API's limit for the file, and room for the other fields.
+pub(super) const fn import_form(file: BodyLimit) -> BodyLimit {
+    BodyLimit { bytes: file.bytes + 16 * 1024, ..file }
+}
 
 pub(super) fn routes() -> Vec<Route> {
     use Permission::{Anyone, ManageRealm};
@@ -27,12 +30,12 @@ pub(super) fn routes() -> Vec<Route> {
             .api(["POST /admin/realms"]),
         Route::action("realms/import", Anyone, transfer::import)
             .only_for(|_, actor| actor.may_create_realms())
-            .max_body(MAX_IMPORT)
+            .max_body(import_form(BodyLimit::REALM_IMPORT))
             .fresh()
             .api(["POST /admin/realms"]),
         Route::action("settings/import", ManageRealm, transfer::import_partially)
             .fresh()
-            .max_body(MAX_IMPORT)
+            .max_body(import_form(BodyLimit::PARTIAL_IMPORT))
             .api(["POST partialImport"]),
         Route::action("settings/export", ManageRealm, transfer::export).fresh().api(["POST partial-export"]),
         Route::action("settings/rename", ManageRealm, lifecycle::rename).fresh().api(["PATCH"]),

@@ -1,0 +1,52 @@
+//! Decides how large a request's body may be, and reads it once the caller has the permission.
+
+use axum::{body::Bytes, extract::Request};
+use keyraft_core::{identity::actor::Resource, realm::admin_roles::Permission};
+use keyraft_web::body::{self, BodyError, BodyLimit};
+
+use crate::{
+    authorization,
+    context::Context,
+    error::Error,
+    routes::{RESOURCE_SERVER, Route},
+};
+
+/// The limit of a user job, whose rows are parsed one at a time.
+const USER_JOB: BodyLimit = BodyLimit { copies: 1, ..BodyLimit::IMPORT };
+/// The same for a caller who may not import users. It has room for the most user ids that a job takes.
+const BULK_ACTION: BodyLimit = BodyLimit { bytes: 8 << 20, ..USER_JOB };
+
+/// Returns the highest limit that a caller of the route can get.
+pub(crate) fn limit(route: &Route) -> BodyLimit {
+    match (route.method, route.path) {
+        ("POST", "/admin/realms") => BodyLimit::REALM_IMPORT,
+        ("POST", "~/partialImport") => BodyLimit::PARTIAL_IMPORT,
+        ("POST", "~/user-jobs") => USER_JOB,
+        ("POST", path) if path.strip_prefix(RESOURCE_SERVER) == Some("/import") => BodyLimit::IMPORT,
+        _ => BodyLimit::DEFAULT,
+    }
+}
+
+/// Reads the body of a write. It first checks the permissions that the route table cannot express, so that a caller
+/// who will be refused occupies no memory.
+pub(crate) async fn read(cx: &Context, route: &Route, request: Request) -> Result<Bytes, Error> {
+    let mut limit = limit(route);
+    match route.path {
+        "/admin/realms" if !cx.actor.may_create_realms() => return Err(Error::forbidden()),
+        "~/user-jobs" if !cx.may(Permission::CreateUsers, Resource::AllUsers) => limit = BULK_ACTION,
+        path if path.starts_with(RESOURCE_SERVER) => {
+            authorization::server_for(cx, !path.ends_with("/evaluate")).await?;
+        }
+        _ => {}
+    }
+    Ok(body::read_document(request, limit).await?)
+}
+
+impl From<BodyError> for Error {
+    fn from(error: BodyError) -> Self {
+        match error {
+            BodyError::TooLarge => Self::Plain(error.status(), error.title().to_owned()),
+            _ => Self::Described(error.status(), error.title(), error.to_string()),
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! Estimates the peak memory of an import from its parsed document, so that a request can reserve it first.
+//!
+//! The size of the text does not tell: a client of 20 bytes gets kilobytes of defaults. The weights are rounded up from
+//! the resident memory of imports of several thousand entities, with detailed admin events.
+
+use std::collections::HashSet;
+
+use keyraft_model::JsonObject;
+use serde_json::Value;
+
+const VALUE: usize = 160;
+const USER: usize = 1_280;
+const CLIENT: usize = 10 << 10;
+/// The memory of another object in a list, or of a role that is created because a mapping names it.
+const ENTITY: usize = 2 << 10;
+/// The further copies of one entity that exist while it is encoded and stored.
+const WRITE_COPIES: usize = 3;
+
+/// Returns the bytes for creating a realm. Its users are consumed one by one, and the rest is also loaded.
+pub fn of_realm(document: &JsonObject) -> usize {
+    let Weights { users, rest } = weigh(document);
+    users + rest
+}
+
+/// Returns the bytes for a partial import, which also keeps each entity in its plan, its result and its admin event.
+pub fn of_partial_import(document: &JsonObject) -> usize {
+    let Weights { users, rest } = weigh(document);
+    5 * users + 2 * rest
+}
+
+struct Weights {
+    users: usize,
+    rest: usize,
+}
+
+fn weigh(document: &JsonObject) -> Weights {
+    let (mut users, mut rest, mut largest) = (0, 0, 0);
+    let mut roles = HashSet::new();
+    for (field, value) in document {
+        for item in value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice) {
+            let bytes = size(item);
+            largest = bytes.max(largest);
+            collect_roles(field, item, false, &mut roles);
+            match field.as_str() {
+                "users" => users += USER + bytes,
+                "clients" | "applications" | "oauthClients" => {
+                    rest += CLIENT + 2 * bytes + ENTITY * entities(item)
+                }
+                _ => rest += 2 * bytes + ENTITY * (1 + entities(item)),
+            }
+        }
+    }
+    Weights { users, rest: rest + WRITE_COPIES * largest + ENTITY * roles.len() }
+}
+
+/// The memory of a value, with its text in the request's body.
+fn size(value: &Value) -> usize {
+    let inner: usize = match value {
+        Value::String(text) => 2 * text.len(),
+        Value::Array(items) => items.iter().map(size).sum(),
+        Value::Object(fields) => fields.iter().map(|(name, value)| 2 * name.len() + size(value)).sum(),
+        _ => 0,
+    };
+    VALUE + inner
+}
+
+/// The number of objects in the lists within a value.
+fn entities(value: &Value) -> usize {
+    match value {
+        Value::Array(items) => items.iter().map(|item| usize::from(item.is_object()) + entities(item)).sum(),
+        Value::Object(fields) => fields.values().map(entities).sum(),
+        _ => 0,
+    }
+}
+
+/// Collects the names below fields such as `realmRoles` and `clientRoles`, each with its field or client.
+fn collect_roles<'a>(
+    field: &'a str,
+    value: &'a Value,
+    is_mapping: bool,
+    roles: &mut HashSet<(&'a str, &'a str)>,
+) {
+    let is_mapping = is_mapping || field.ends_with("Roles") || (field == "roles" && value.is_array());
+    match value {
+        Value::String(name) if is_mapping => {
+            roles.insert((field, name));
+        }
+        Value::Array(items) => {
+            for item in items {
+                collect_roles(field, item, is_mapping, roles);
+            }
+        }
+        Value::Object(fields) => {
+            for (field, value) in fields {
+                collect_roles(field, value, is_mapping, roles);
+            }
+        }
+        _ => {}
+    }
+}
