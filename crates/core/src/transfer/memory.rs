@@ -44,7 +44,7 @@ fn weigh(document: &JsonObject) -> Weights {
             match field.as_str() {
                 "users" => users += USER + bytes,
                 "clients" | "applications" | "oauthClients" => {
-                    rest += CLIENT + 2 * bytes + ENTITY * entities(item)
+                    rest += CLIENT + 2 * bytes + ENTITY * entities(item);
                 }
                 _ => rest += 2 * bytes + ENTITY * (1 + entities(item)),
             }
