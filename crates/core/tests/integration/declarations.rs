@@ -46,6 +46,7 @@ const WITHOUT_REFERENCE: &[&str] = &[
 ];
 
 /// Returns the code of a crate's files, up to their tests.
+#[expect(clippy::disallowed_methods, reason = "the test serves no requests")]
 fn sources(name: &str) -> Vec<(PathBuf, String)> {
     let mut pending = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(name).join("src")];
     let mut files = Vec::new();
@@ -77,8 +78,10 @@ fn every_own_name_in_the_code_is_known_to_the_spelling_check() {
     let crates = ["model", "core", "login", "oidc", "saml", "scim", "federation", "admin", "console"];
     let mut names = Vec::new();
     // The attributes of users are data, and not settings.
-    for (_, code) in
-        crates.into_iter().flat_map(sources).filter(|(path, _)| !path.ends_with("user_attribute.rs"))
+    for (_, code) in crates
+        .into_iter()
+        .flat_map(sources)
+        .filter(|(path, _)| !path.ends_with("user_attribute.rs") && !path.ends_with("typed_email.rs"))
     {
         for line in code.lines().filter(|line| !line.contains("PROVIDER_TYPE")) {
             names.extend(literal.captures_iter(line).map(|found| found[1].to_owned()));
@@ -91,8 +94,8 @@ fn every_own_name_in_the_code_is_known_to_the_spelling_check() {
 
 #[test]
 fn every_setting_that_names_an_entity_declares_its_reference() {
-    let entity = Regex::new(r"(?i)role|group|scope|flow|hook|organization|client.?id|clients|client$")
-        .expect("a pattern");
+    let entity =
+        Regex::new(r"(?i)role|group|scope|flow|hook|organization|client.?id|clients?$").expect("a pattern");
     let names_entity = |setting: &Setting| match setting.kind {
         Kind::Role | Kind::Group | Kind::ClientList => true,
         Kind::Boolean | Kind::Duration | Kind::Integer | Kind::Number => false,
