@@ -1,6 +1,6 @@
 //! Unlinks or deletes the users of a user federation provider.
 
-use keyraft_model::{ComponentId, UserId};
+use keyraft_model::{ComponentId, User, UserId};
 use keyraft_store::users;
 
 use super::Administration;
@@ -21,8 +21,20 @@ const PAGE: i64 = 500;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Users {
     Imported,
+    /// The imported ones without a block, which a new copy would not have.
+    Unblocked,
     /// Also those whose row only holds the second factors and roles of an entry.
     All,
+}
+
+impl Users {
+    fn includes(self, user: &User) -> bool {
+        match self {
+            Self::Imported => user.external_name().is_none(),
+            Self::Unblocked => user.external_name().is_none() && user.blocker().is_none(),
+            Self::All => true,
+        }
+    }
 }
 
 impl Administration<'_> {
@@ -57,7 +69,7 @@ impl Administration<'_> {
         Ok(())
     }
 
-    /// Deletes every imported user of a provider. After a failure, calling it again continues the work.
+    /// Deletes a provider's imported users, except blocked ones. After a failure, calling it again continues the work.
     ///
     /// # Errors
     /// As [`Administration::unlink_users`].
@@ -68,7 +80,7 @@ impl Administration<'_> {
         provider: &ComponentId,
     ) -> Result<(), Error> {
         actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
-        self.remove_users_of(actor, realm, provider, Users::Imported).await
+        self.remove_users_of(actor, realm, provider, Users::Unblocked).await
     }
 
     /// Deletes users of a provider as part of an operation that has checked its own permission.
@@ -104,7 +116,7 @@ impl Administration<'_> {
             let Some(last) = page.last() else { return Ok(None) };
             after.clone_from(&last.value.username);
             let linked = page.into_iter().filter(|found| link(&found.value) == Some(provider.as_str()));
-            let linked = linked.filter(|found| which == Users::All || found.value.external_name().is_none());
+            let linked = linked.filter(|found| which.includes(&found.value));
             let ids: Vec<_> = linked.map(|found| found.value.id).collect();
             if !ids.is_empty() {
                 return Ok(Some(ids));

@@ -112,7 +112,7 @@ impl Administration<'_> {
         require_creator(actor, realm, input)?;
         let attributes = requested_attributes(input, None);
         names::are_free_for_admin(&self.store, realm, &attributes, Some(&id)).await?;
-        let values = check(realm, &attributes, None, false)?;
+        let values = check(realm, &attributes, None, input)?;
         let now = self.sessions.view().await?.now();
         let mut user = User {
             id,
@@ -429,12 +429,16 @@ async fn validate_update(
         stored.clone()
     } else {
         names::are_free_for_admin(on, realm, &attributes, Some(&record.user.id)).await?;
-        check(realm, &attributes, Some((&record.user, &stored)), representation.is_authoritative)?
+        check(realm, &attributes, Some((&record.user, &stored)), representation)?
     };
     let mut after = record.clone();
     let actions = representation.required_actions.as_deref().map(|actions| known_actions(realm, actions));
     change(&mut after.user, values.clone(), representation, actions.as_deref());
     actor.require_no_gain(realm, Some(record), &after)?;
+    // SCIM changes only users who are no longer administrators.
+    if !representation.is_authoritative {
+        disabling::require_report_kept(actor, &record.user, &after.user)?;
+    }
     let enrolments = |user: &User| {
         Action::ALL.map(|action| {
             action.enrols().is_some() && user.required_actions.iter().any(|due| due == action.alias())
@@ -510,7 +514,7 @@ fn check(
     realm: &RealmView,
     representation: &MultiAttributes,
     stored: Option<(&User, &MultiAttributes)>,
-    is_authoritative: bool,
+    input: &UserInput,
 ) -> Result<MultiAttributes, Error> {
     let is_person = stored.is_none_or(|(user, _)| user.service_account_client.is_none());
     let email_as_username = realm.registration_email_as_username && is_person;
@@ -519,12 +523,17 @@ fn check(
         stored: stored.map(|(_, values)| values),
         submitted: representation,
         // The username follows the email address, or the old address would remain a valid login.
-        username_editable: is_authoritative || realm.edit_username_allowed || email_as_username,
+        username_editable: input.is_authoritative || realm.edit_username_allowed || email_as_username,
         email_as_username,
         scopes: &[],
     };
     let profile = stored.map_or_else(|| Cow::Borrowed(realm.profile()), |(user, _)| realm.profile_of(user));
-    let checked = if is_authoritative { profile.check_changed(&change) } else { profile.check(&change) };
+    let disables = input.enabled == Some(false) && stored.is_some_and(|(user, _)| user.enabled);
+    let checked = if input.is_authoritative || disables {
+        profile.check_changed(&change)
+    } else {
+        profile.check(&change)
+    };
     checked.map_err(Error::Profile)
 }
 

@@ -21,7 +21,7 @@ use crate::{
 pub(crate) enum Removal {
     /// The account ends, and no legacy user store may create it again.
     Final,
-    /// A provider's copies are discarded, and it may supply them again.
+    /// A provider's copies are discarded, and it may supply those again that were not blocked.
     Copy,
 }
 
@@ -35,10 +35,10 @@ impl Removal {
         now: UnixMs,
     ) -> Result<(), Error> {
         // Local users too: nothing shows that the store also has a user who was imported or has moved.
-        if self == Self::Final
-            && federation::has_stores(realm)
+        if federation::has_stores(realm)
             && let Some(found) = users::find(tx, &realm.id, id).await?
             && found.value.service_account_client.is_none()
+            && (self == Self::Final || found.value.blocker().is_some())
         {
             let marker = RemovedUser {
                 id: id.clone(),

@@ -187,6 +187,12 @@ pub fn is_read_only(realm: &RealmView, user: &User) -> bool {
     link(user).is_some_and(|id| provider(realm, id).is_none_or(|of| of.edit_mode == EditMode::ReadOnly))
 }
 
+/// Whether the user's directory would keep their entry if they were deleted, and supply them again at their next login.
+pub fn outlasts_deletion(realm: &RealmView, user: &User) -> bool {
+    owner(realm, user).is_some_and(|provider| provider.kind != Kind::Store)
+        && edit_mode(realm, user) != Some(EditMode::Writable)
+}
+
 /// Whether an emailed link may set the user's password.
 pub fn may_reset_password(realm: &RealmView, user: &User) -> bool {
     link(user).is_none() || edit_mode(realm, user).is_some_and(|mode| mode != EditMode::ReadOnly)

@@ -243,6 +243,10 @@ impl Memberships {
         if edit.sub.is_some_and(|sub| sub != "value") {
             return Ok(());
         }
+        // An element that cannot be read must not keep the others in the group.
+        if edit.op == Op::Remove {
+            self.named.extend(json::elements(edit.value).iter().filter_map(text_of).map(|id| (id, false)));
+        }
         let listed = edit.texts()?;
         if let Some(selector) = &edit.selector {
             let selected = selector.values().ok_or_else(unsupported)?;
@@ -256,13 +260,14 @@ impl Memberships {
     }
 }
 
+/// Reads a string, which may be wrapped in `{"value": …}`.
+fn text_of(value: &Value) -> Option<String> {
+    json::text(value.as_object().and_then(|it| json::field(it, "value")).unwrap_or(value))
+}
+
 impl Edit<'_> {
-    /// Reads the value as strings, each of which may be wrapped in `{"value": …}`.
     fn texts(&self) -> Result<Vec<String>, Error> {
-        let text = |value: &Value| {
-            json::text(value.as_object().and_then(|it| json::field(it, "value")).unwrap_or(value))
-        };
-        let texts: Option<_> = json::elements(self.value).iter().map(text).collect();
+        let texts: Option<_> = json::elements(self.value).iter().map(text_of).collect();
         texts.ok_or_else(|| Error::value(&self.field.path, "a string"))
     }
 

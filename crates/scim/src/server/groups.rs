@@ -134,8 +134,15 @@ async fn apply(cx: &Context, group: &Group, changes: &Changes<'_>) -> Result<Gro
     Ok(updated)
 }
 
+/// Deletes a group, or removes the members of one that cannot be deleted.
 pub(super) async fn delete(cx: &Context, id: &str) -> Result<(), Error> {
     let group = manageable(cx, id)?;
+    let Err(refusal) = Box::pin(delete_with_subgroups(cx, group)).await else { return Ok(()) };
+    let members = unnamed_members(cx, group, &Memberships::default()).await?;
+    Err(leaving::remove_despite(cx, &membership_changes(group, &members), refusal).await?)
+}
+
+async fn delete_with_subgroups(cx: &Context, group: &Group) -> Result<(), Error> {
     // The subgroups would be deleted too.
     if cx.realm.groups.below(&group.id).into_iter().any(|below| cx.is_admin_group(below)) {
         return Err(Error::forbidden());
@@ -201,21 +208,29 @@ async fn named_movers(cx: &Context, group: &Group, wanted: &Memberships) -> Resu
         }
     }
     if wanted.ends_others {
-        movers.retain(|(record, _)| is_replaceable(cx, group, record));
+        return replaceable(cx, group, movers).await;
     }
     Ok(movers)
 }
 
-/// Whether replacing a group's members changes this user's membership.
+/// Returns the users whose membership changes when a group's members are replaced.
 ///
 /// It skips those whom the caller may not manage. Otherwise one administrator would block every removal from the group.
-fn is_replaceable(cx: &Context, group: &Group, record: &UserRecord) -> bool {
-    let may = if record.groups.contains(&group.id) {
-        leaving::may_remove(cx, record)
-    } else {
-        cx.may(Permission::ManageGroupMembership, Resource::UserRecord(record))
-    };
-    if !may {
+async fn replaceable(cx: &Context, group: &Group, movers: Movers) -> Result<Movers, Error> {
+    let admin = cx.core.admin();
+    let mut kept = Vec::new();
+    for (record, joins) in movers {
+        let may = if joins || cx.actor.has_all_permissions_of_user(&cx.realm, &record) {
+            cx.may(Permission::ManageGroupMembership, Resource::UserRecord(&record))
+        } else {
+            leaving::is_accepted(
+                Box::pin(admin.check_leave_group(&cx.actor, &cx.realm, &record, group)).await,
+            )?
+        };
+        if may {
+            kept.push((record, joins));
+            continue;
+        }
         let (realm, group, user) = (&cx.realm.name, group.id.as_str(), record.user.id.as_str());
         tracing::warn!(
             realm,
@@ -224,7 +239,7 @@ fn is_replaceable(cx: &Context, group: &Group, record: &UserRecord) -> bool {
             "SCIM client may not change this user's membership, which stays as it is"
         );
     }
-    may
+    Ok(kept)
 }
 
 /// Returns the members who leave when the list is replaced.
@@ -233,9 +248,9 @@ async fn unnamed_members(cx: &Context, group: &Group, wanted: &Memberships) -> R
     cx.require(Permission::ManageGroupMembership, Resource::Group(&group.id))?;
     let mut users = members(cx, group, MAX_MEMBERSHIPS).await?.ok_or_else(too_many_members)?;
     users.retain(|user| !wanted.named.contains_key(user.id.as_str()));
-    let mut records = cx.core.admin().user_records(&cx.actor, &cx.realm, users).await?;
-    records.retain(|record| is_replaceable(cx, group, record));
-    Ok(records.into_iter().map(|record| (Arc::new(record), false)).collect())
+    let records = cx.core.admin().user_records(&cx.actor, &cx.realm, users).await?;
+    let movers: Movers = records.into_iter().map(|record| (Arc::new(record), false)).collect();
+    replaceable(cx, group, movers).await
 }
 
 fn membership_changes<'a>(group: &'a Group, movers: &'a Movers) -> Vec<MembershipChange<'a>> {

@@ -93,7 +93,7 @@ pub(super) async fn remove_despite(
 }
 
 /// Tells success from a refusal. A failure stays an error, so that the client repeats the request.
-fn is_accepted(result: Result<(), keyraft_core::Error>) -> Result<bool, Error> {
+pub(super) fn is_accepted(result: Result<(), keyraft_core::Error>) -> Result<bool, Error> {
     match result.map_err(Error::from) {
         Err(error) if error.status.is_server_error() => Err(error),
         result => Ok(result.is_ok()),

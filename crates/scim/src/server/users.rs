@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use http::StatusCode;
 use keyraft_core::{
     UserRecord,
     admin::{
@@ -9,7 +10,7 @@ use keyraft_core::{
         users::{Disabling, UserInput},
     },
     identity::actor::Resource,
-    realm::admin_roles::Permission,
+    realm::{admin_roles::Permission, federation},
     representation::input::List,
 };
 use keyraft_model::{
@@ -149,7 +150,16 @@ pub(super) async fn delete(cx: &Context, id: &str) -> Result<(), Error> {
     let record = viewable(cx, id).await?;
     let deletion = async {
         require_manageable(cx, &record)?;
-        Ok::<_, Error>(cx.core.admin().delete_user(&cx.actor, &cx.realm, &record.user).await?)
+        let admin = cx.core.admin();
+        let disabling = Disabling::by_scim(&cx.actor);
+        // Prevents a customer from lifting the operator's block by creating the user again.
+        if cx.actor.organization().is_some() && record.user.blocker() > Some(disabling.by) {
+            return Err(Error::new(StatusCode::CONFLICT, "The user was blocked outside the organization"));
+        }
+        if federation::outlasts_deletion(&cx.realm, &record.user) {
+            return Ok(admin.disable_user(&cx.actor, &cx.realm, &record, disabling).await?);
+        }
+        Ok::<_, Error>(admin.delete_user(&cx.actor, &cx.realm, &record.user).await?)
     };
     let Err(refusal) = deletion.await else { return Ok(()) };
     Err(match cx.user(id).await? {

@@ -234,7 +234,7 @@ async fn remove_users(cx: Context) -> Result<Reply, Error> {
     let storage = storage(&cx, "id")?;
     let form = Form::destructive("Delete linked users")
         .consequence("Every user who is linked to it is deleted, with their credentials, roles and groups.")
-        .consequence("The directory is not changed. They are imported again as new users.")
+        .consequence("The directory is not changed. They are imported again as new users. Users who were disabled here stay.")
         .cancel(cx.link("Keep them", &storage_path(storage)));
     form.serve(
         &cx,

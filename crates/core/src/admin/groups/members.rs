@@ -153,6 +153,22 @@ impl Administration<'_> {
         self.write_audited(&audit, async |tx| MembershipChange::write_all(&tx, realm, changes).await).await
     }
 
+    /// Checks a removal as [`Self::leave_group`] does, and writes nothing.
+    ///
+    /// # Errors
+    /// As [`Self::leave_group`].
+    pub async fn check_leave_group(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+        group: &Group,
+    ) -> Result<(), Error> {
+        self.check_memberships(actor, realm, None, &[MembershipChange { record, group, joins: false }])
+            .await
+            .map(drop)
+    }
+
     /// Checks membership changes, and adds their events to those of the enclosing operation.
     pub(in crate::admin) async fn check_memberships(
         &self,

@@ -56,7 +56,14 @@ impl Step<'_> {
                 actor.require_permissions_of_user(realm, record)?;
             }
             JobAction::Disable { end_sessions } => {
-                admin.disable_user(actor, realm, record, Disabling::by_administrator(*end_sessions)).await?;
+                admin
+                    .disable_user(
+                        actor,
+                        realm,
+                        record,
+                        Disabling::by_administrator(*end_sessions == Some(true)),
+                    )
+                    .await?;
             }
             JobAction::Delete => {
                 admin.delete_user(actor, realm, &record.user).await?;

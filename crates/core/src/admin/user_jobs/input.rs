@@ -54,8 +54,8 @@ pub enum JobAction {
     #[serde(rename_all = "camelCase")]
     Disable {
         /// Whether all of the user's online and offline sessions end.
-        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-        end_sessions: bool,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        end_sessions: Option<bool>,
     },
     /// Adds the user to groups.
     AddToGroup {

@@ -151,6 +151,15 @@ impl Administration<'_> {
     }
 }
 
+/// Prevents a reported leaver from hiding the report. One who has every permission may be the only administrator.
+pub(super) fn require_report_kept(actor: &Actor, before: &User, after: &User) -> Result<(), Error> {
+    let is_changed = before.attributes.get(OFFBOARDING_REFUSED) != after.attributes.get(OFFBOARDING_REFUSED);
+    if is_changed && before.enabled && !actor.has_every_permission() {
+        return Err(Error::Denied("dismissing a refused offboarding needs every permission"));
+    }
+    Ok(())
+}
+
 /// Prevents locking out a more privileged user. A token's option is exempt, because its issuer had every permission.
 fn require_may_disable(actor: &Actor, realm: &RealmView, record: &UserRecord) -> Result<(), Error> {
     if actor.may_offboard(realm, &record.user) {

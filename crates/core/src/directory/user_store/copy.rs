@@ -116,6 +116,7 @@ impl Core {
             ..UserRecord::default()
         };
         self.require_no_admin_access(realm, &record).await?;
+        self.require_no_promotion(realm, &UserRecord::default(), &record).await?;
         given.create_missing(self, realm).await?;
         Box::pin(self.add_user(realm, Origin::Directory, record, otps, None)).await.map(drop)
     }
@@ -195,6 +196,10 @@ impl Core {
         let gained = UserRecord { roles, groups, ..UserRecord::default() };
         self.require_own_names(realm, Some(&record.user), &user).await?;
         self.require_no_admin_access(realm, &gained).await?;
+        let mut after = UserRecord { user: user.clone(), ..gained.clone() };
+        after.roles.extend(record.roles.iter().filter(|id| !lost_roles.contains(id)).cloned());
+        after.groups.extend(record.groups.iter().filter(|id| !lost_groups.contains(id)).cloned());
+        self.require_no_promotion(realm, record, &after).await?;
         given.create_missing(self, realm).await?;
         let (of, id) = (&realm.id, &user.id);
         self.write(async |tx| {
@@ -245,6 +250,19 @@ impl Core {
     ) -> Result<(), Error> {
         self.is_free(realm, &user_profile::values_of(after), before.map(|user| &user.id)).await?;
         self.require_free_in_directories(realm, before.unwrap_or(&User::default()), after).await
+    }
+
+    /// Prevents privilege escalation through a workflow that the store's answer would trigger.
+    async fn require_no_promotion(
+        &self,
+        realm: &RealmView,
+        before: &UserRecord,
+        after: &UserRecord,
+    ) -> Result<(), Error> {
+        if Box::pin(self.furthers_promotion(realm, before, after)).await? {
+            return Err(unusable("a workflow gives admin permissions by its roles, groups or attributes"));
+        }
+        Ok(())
     }
 
     /// Prevents privilege escalation. The account is refused rather than trimmed, because a group may also restrict it.

@@ -175,7 +175,10 @@ impl Transfer<'_> {
         let all_clients = keyraft_store::clients::list(&self.store, &view.id, None, 0, None).await?;
         let client_id_of: Vec<(String, ClientUuid)> =
             all_clients.into_iter().map(|client| (client.value.client_id, client.value.id)).collect();
-        crate::transfer::expansion::check(&document.0, view.default_scopes.len() + view.optional_scopes.len())?;
+        crate::transfer::expansion::check(
+            &document.0,
+            view.default_scopes.len() + view.optional_scopes.len(),
+        )?;
         let mut input = document.0.clone();
         json::strip_nulls(&mut input);
         let mut masks = masked::in_realm(&mut input, self.masked_secrets());

@@ -109,6 +109,7 @@ async fn user_operations_deny_unprivileged_actors() {
         read list_members(realm, &group.id, 0, None);
         write join_group(realm, alice, group);
         write leave_group(realm, alice, group);
+        write check_leave_group(realm, alice, group);
         write change_memberships(realm, &[MembershipChange { record: alice, group, joins: true }]);
         write edit_user(realm, alice, &|_| Ok(UserInput::default()), &[]);
         write edit_group(realm, group, &|_| GroupInput::default(), &[]);

@@ -133,7 +133,7 @@ impl Action {
             Self::Invite => JobAction::Invite(invitation::of(body)),
             Self::Unlock => JobAction::Unlock,
             Self::Enable => JobAction::Enable,
-            Self::Disable => JobAction::Disable { end_sessions: body[END_SESSIONS_FIELD] == true },
+            Self::Disable => JobAction::Disable { end_sessions: body[END_SESSIONS_FIELD].as_bool() },
             Self::Join => JobAction::AddToGroup { groups: group_ids(cx, body)? },
             Self::Require => {
                 JobAction::RequireAction { actions: strings(&body[ACTIONS_FIELD]).map(Into::into).collect() }

@@ -15,7 +15,9 @@ const MAX_NAMED: i64 = 10;
 pub(super) fn routes() -> Vec<Route> {
     vec![
         Route::action("users/{user-id}/disable", Permission::ManageUsers, disable).fresh().api([jobs::START]),
-        Route::action("users/{user-id}/keep", Permission::ManageUsers, keep).api(["PATCH users/{user-id}"]),
+        Route::action("users/{user-id}/keep", Permission::ManageUsers, keep)
+            .only_for(|_, actor| actor.has_every_permission())
+            .api(["PATCH users/{user-id}"]),
     ]
 }
 
@@ -63,7 +65,7 @@ pub(in crate::admin::pages) async fn findings(cx: &Context) -> Result<Vec<Findin
 async fn disable(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let user = &record.user;
-    let job = json!({"action": JobAction::Disable { end_sessions: true }, "userIds": [user.id]});
+    let job = json!({"action": JobAction::Disable { end_sessions: Some(true) }, "userIds": [user.id]});
     let mut form = Form::destructive("Disable and end all sessions")
         .consequence("The user cannot sign in until an administrator enables them.")
         .consequence("Their online and offline sessions end for good, and their applications are notified.")
