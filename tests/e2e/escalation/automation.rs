@@ -281,7 +281,9 @@ async fn user_store_names_follow_renames_and_cannot_be_diverted() -> Result<()> 
     let page = Console::of(&realm).await?.open("groups/finance").await?.text();
     assert!(page.contains("the user federation provider 'old'"), "{page}");
 
-    put(&realm, "/components/old", json!({ "config": { "GROUP_MAP": ["Legal:legal"] } })).await?;
+    let mut store = keyraft.read(&realm.path("/components/old")).await?;
+    store["config"]["GROUP_MAP"] = json!(["Legal:legal"]);
+    put(&realm, "/components/old", store).await?;
     scene.expect(vec![(rename("/groups/legal", "law"), 204)]).await?;
     assert!(!scene.password_suffices("groups", "Legal").await?);
     Ok(())
