@@ -3,8 +3,8 @@
 mod activity;
 mod attention;
 mod checklist;
-mod unusable;
 mod unknown_settings;
+mod unusable;
 
 use keyraft_cluster::session::Kind;
 use keyraft_core::admin::events::AdminFilter;

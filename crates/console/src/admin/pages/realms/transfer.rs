@@ -4,8 +4,9 @@ use keyraft_core::{
     admin::realms::RealmDocument,
     representation::json,
     transfer::{
-        export::PartialExport, memory,
+        export::PartialExport,
         import::partial::{IfExists, PartialImport},
+        memory,
     },
 };
 use keyraft_model::Conflict;
