@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
+use keyraft_harness::Keyraft;
 use serde_json::json;
 
 use super::{
@@ -10,6 +11,17 @@ use super::{
     fixture::Fixture,
 };
 use crate::shop::reply;
+
+/// From format 10 on, an administrator has disabled a user of the realm `leavers`, whom SCIM must not enable.
+async fn check_block(keyraft: &Keyraft) -> Result<()> {
+    let request = keyraft.http().post(format!("{}/admin/realms/leavers/scim-tokens", keyraft.url()));
+    let issued = reply(request.bearer_auth(keyraft.token().await?).json(&json!({"name": "new"}))).await?;
+    let request = keyraft.http().put(format!("{}/realms/leavers/scim/v2/Users/blocked", keyraft.url()));
+    let request =
+        request.bearer_auth(issued.text("token")?).json(&json!({"userName": "blocked", "active": true}));
+    assert_eq!(reply(request).await?.body["active"], false);
+    Ok(())
+}
 
 pub(super) async fn check(fixture: &Fixture) -> Result<()> {
     let (Some(scim), keyraft) = (&fixture.manifest.scim, &fixture.keyraft) else { return Ok(()) };
@@ -19,6 +31,9 @@ pub(super) async fn check(fixture: &Fixture) -> Result<()> {
         if let Some(found) = difference(recorded, &current, Lists::SameLength) {
             bail!("GET {path} {found}");
         }
+    }
+    if fixture.manifest.admin_answers.contains_key("/admin/realms/leavers/removed-users") {
+        check_block(keyraft).await?;
     }
     let request = keyraft.http().post(url("Users")).bearer_auth(&scim.token);
     let created = reply(request.json(&json!({"userName": "bob", "active": true}))).await?;
