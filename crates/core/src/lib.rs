@@ -86,6 +86,8 @@ pub struct Parts {
     pub(crate) saml_metadata: saml::MetadataCache,
     /// The limits and running fetches of client ID metadata documents.
     pub(crate) documents: admin::client_registration::documents::Documents,
+    /// The issuers for work without a request.
+    pub issuers: auth::logout::Issuers,
     /// The certificate revocation lists.
     pub(crate) crls: auth::x509::CrlCache,
     /// The encrypted disk cache.
@@ -182,6 +184,7 @@ impl Core {
             user_job_submitted: tokio::sync::Notify::new(),
             abuse_counters: auth::abuse_limits::Counters::default(),
             recent_failures: auth::abuse_limits::RecentFailures::default(),
+            issuers: auth::logout::Issuers::default(),
             features: std::sync::OnceLock::new(),
             script_runner: std::sync::OnceLock::new(),
             operator: std::sync::OnceLock::new(),

@@ -237,6 +237,14 @@ declare!(
     pub const USE_JWKS_STRING: Setting<bool> = Setting::flag("use.jwks.string", "Use the following JWK Set");
     pub const USE_JWKS_URL: Setting<bool> = Setting::flag("use.jwks.url", "Fetch the keys from a URL")
         .help("The client can then rotate its keys by itself.");
+    pub const SECOND_FACTOR_GUARDS_TOKENS: Setting<bool> = Setting::flag(
+        "keyraft.second-factor.guard-tokens",
+        "Keep out of tokens without a second factor",
+    )
+    .help(
+        "Other clients' tokens get this client's roles and audience only after the second factor that it \
+             requires.",
+    );
     pub const USE_REFRESH_TOKENS: Setting<bool> =
         Setting::flag("use.refresh.tokens", "Issue refresh tokens").on_by_default();
     pub const X509_ALLOW_REGEX: Setting<bool> =

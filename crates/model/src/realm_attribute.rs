@@ -1,6 +1,9 @@
 //! The [`Realm::attributes`](crate::Realm::attributes) that Keyraft reads or writes.
 
-use crate::setting::{Kind, Number, Setting, declare};
+use crate::{
+    HookKind,
+    setting::{Effect, Kind, Number, Setting, Target, declare},
+};
 
 /// Whether an import with its own client scopes also gets the built-in ones.
 pub const CREATE_DEFAULT_CLIENT_SCOPES: &str = "CreateDefaultClientScopes";
@@ -70,6 +73,12 @@ declare!(
         "Replaces the server's URL in the issuer and in links, such as https://id.example.com. \
          Changing it makes issued tokens fail, and a wrong one stops every sign-in.",
     );
+    pub const LOGIN_HOOK: Setting = Setting::text("keyraft.login.hook", "Ask this hook at every login")
+        .refers_to(Target::Hook(HookKind::Login), Effect::Restricts)
+        .help(
+            "It is asked in every flow, under single sign-on and in the password grant. While it does not \
+             answer, nobody can sign in to this realm.",
+        );
     pub const OFFER_PASSKEY: Setting<bool> = Setting::flag("keyraft.offerPasskey", "Offer a passkey").help(
         "Users without a passkey are offered one after they sign in with a password. Passkeys must be \
          enabled in the passwordless WebAuthn policy.",
@@ -86,6 +95,19 @@ declare!(
         Setting::seconds("saml.descriptor.cache.seconds", "Cache duration of the SAML metadata").at_least(0);
     pub const SAML_SIGNATURE_ALGORITHM: Setting =
         Setting::choice("saml.signature.algorithm", "Signature of the SAML metadata");
+    pub const SECOND_FACTOR_ENROL_BY_EMAIL: Setting<bool> =
+        Setting::flag("keyraft.second-factor.enrol-by-email", "Confirm a first enrolment by email").help(
+            "A user without a second factor opens an emailed link before they set one up, so that a \
+             password alone is not enough.",
+        );
+    pub const SECOND_FACTOR_ON_RESET: Setting<bool> = Setting::flag(
+        "keyraft.second-factor.on-reset",
+        "Ask for the second factor in a password reset",
+    )
+    .help(
+        "A user who has a second factor gives it after the emailed link, so that a mailbox alone cannot \
+             take over the account.",
+    );
     pub const SHORT_VERIFICATION_URI: Setting =
         Setting::text("shortVerificationUri", "Short verification URI")
             .help("Devices show this URL instead of the realm's device page. You must redirect it there.");

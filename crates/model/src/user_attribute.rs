@@ -24,5 +24,11 @@ pub const TERMS_ACCEPTED: &str = "terms_and_conditions";
 pub const PENDING_EMAIL: &str = "kc.email.pending";
 /// The internal field of a user whose directory says that their account has expired.
 pub const ACCOUNT_EXPIRED: &str = "_accountExpired";
+/// The username in the legacy user store that the user came from. Its prefix keeps users and stores from setting it.
+pub const NAME_IN_STORE: &str = "kc.keyraft.nameInStore";
+/// In an export, the party that disabled the user. A stored user has an internal field instead.
+pub const DISABLED_BY: &str = "keyraft.disabled-by";
+/// `true` for an administrator whom a SCIM client was not allowed to deactivate or delete.
+pub const OFFBOARDING_REFUSED: &str = "keyraft.scim.offboardingRefused";
 /// The prefix of the attributes that hold what a SCIM client sent and the user profile does not map.
 pub const SCIM_PREFIX: &str = "keyraft.scim.";

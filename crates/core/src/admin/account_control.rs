@@ -170,7 +170,10 @@ impl Administration<'_> {
         if actor.has(Permission::ManageRealm) || !OWN_CLIENTS.contains(&before.client_id.as_str()) {
             return Ok(());
         }
-        if changes_logins(before, after) || changes_deciding_mappers(realm, before, after) || self.changes_deciding_scopes(realm, before, after).await? {
+        if changes_logins(before, after)
+            || changes_deciding_mappers(realm, before, after)
+            || self.changes_deciding_scopes(realm, before, after).await?
+        {
             self.require_control_of(actor, realm, &|record| record.user.service_account_client.is_none())
                 .await?;
         }

@@ -445,8 +445,8 @@ impl Administration<'_> {
 
 #[cfg(test)]
 mod tests {
-    use keyraft_model::secrets::MASKED;
     use super::*;
+    use keyraft_model::secrets::MASKED;
 
     fn representation(value: &Value) -> IdentityProviderInput {
         serde_json::from_value(value.clone()).expect("an input")

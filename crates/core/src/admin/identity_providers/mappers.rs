@@ -15,7 +15,7 @@ use crate::{
         audit::Audit,
         memberships::may_join,
     },
-    realm::{pattern_settings::HasPatterns as _, admin_roles::Permission, own_settings},
+    realm::{admin_roles::Permission, own_settings, pattern_settings::HasPatterns as _},
     representation::{input::Input as _, merge::fits},
 };
 

@@ -29,6 +29,7 @@ type Check = fn(&Context, &Loaded) -> Option<Finding>;
 /// The checks, most urgent first, each with the permission to view what it reveals.
 const CHECKS: &[(Permission, Check)] = &[
     (Permission::ViewRealm, disabled_realm),
+    (Permission::ViewRealm, missing_login_hook),
     (Permission::ViewUsers, temporary_administrator),
     (Permission::ViewRealm, expiring_certificate),
     (Permission::ViewRealm, missing_email_server),
@@ -44,6 +45,8 @@ pub(in crate::admin::pages) struct Finding {
     hint: String,
     /// The label and the path of the button.
     button: (&'static str, String),
+    /// Whether the button solves the problem, instead of opening a page.
+    is_remedy: bool,
 }
 
 impl Finding {
@@ -53,7 +56,22 @@ impl Finding {
         label: &'static str,
         path: &str,
     ) -> Self {
-        Self { problem: problem.into(), hint: hint.into(), button: (label, path.to_owned()) }
+        Self {
+            problem: problem.into(),
+            hint: hint.into(),
+            button: (label, path.to_owned()),
+            is_remedy: false,
+        }
+    }
+
+    /// Creates a finding whose button submits the form at `path` at once.
+    pub(in crate::admin::pages) fn with_remedy(
+        problem: impl Into<String>,
+        hint: impl Into<String>,
+        label: &'static str,
+        path: &str,
+    ) -> Self {
+        Self { is_remedy: true, ..Self::new(problem, hint, label, path) }
     }
 }
 
@@ -78,18 +96,20 @@ pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
         loaded.implicit_flow =
             core.admin().list_risky_clients(actor, realm, ClientRisk::ImplicitFlow).await?;
     }
+    let of_leavers = crate::admin::pages::users::offboarding::findings(cx).await?;
     let of_access = access_findings(cx).await?;
+    let unusable = super::unusable::findings(cx).await?;
     let of_provisioning = provisioning::findings(cx).await?;
     let of_workflows = workflows::findings(cx).await?;
-    // Its members may come from a directory, whose outage must not close the home page.
-    let of_help_desk = help_desk::finding(cx).await.unwrap_or_else(|error| {
-        tracing::warn!(%error, "failed to check the help desk");
-        None
-    });
+    let of_help_desk = help_desk::finding(cx).await?;
+    let of_names = super::unknown_settings::findings(cx).await?;
     let allowed = CHECKS.iter().filter(|(permission, _)| cx.has(*permission));
     Ok(flow_warnings(cx)
         .into_iter()
+        .chain(of_leavers)
+        .chain(unusable)
         .chain(of_access)
+        .chain(of_names)
         .chain(of_provisioning)
         .chain(of_workflows)
         .chain(allowed.filter_map(|(_, check)| check(cx, &loaded)))
@@ -99,8 +119,10 @@ pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
 }
 
 pub(super) fn section(cx: &Context, findings: Vec<Finding>) -> Option<Section> {
-    let row = |rows: Rows, Finding { problem, hint, button: (label, path) }| {
-        rows.with(Text::state(State::Care, problem) + Text::meta(hint), [cx.link(label, &path).button()])
+    let row = |rows: Rows, Finding { problem, hint, button: (label, path), is_remedy }| {
+        let button = cx.link(label, &path).button();
+        let button = if is_remedy { button.post() } else { button };
+        rows.with(Text::state(State::Care, problem) + Text::meta(hint), [button])
     };
     (!findings.is_empty())
         .then(|| Section::new("Needs attention").with(findings.into_iter().fold(Rows::default(), row)))
@@ -115,6 +137,9 @@ async fn access_findings(cx: &Context) -> Result<Vec<Finding>, Error> {
         let (permission, label, path) = match &warning {
             AccessWarning::CertificateHeader => {
                 (Permission::ManageRealm, "Open server info", "server".to_owned())
+            }
+            AccessWarning::ReadableEventSecret(_) => {
+                (Permission::ManageRealm, "Open the event settings", "settings/events".to_owned())
             }
             AccessWarning::StoredUsers(alias) => {
                 (Permission::ViewIdentityProviders, "Open the provider", alias_path(cx, alias))
@@ -140,6 +165,14 @@ fn flow_warnings(cx: &Context) -> Vec<Finding> {
 fn disabled_realm(cx: &Context, _: &Loaded) -> Option<Finding> {
     (!cx.realm.enabled).then(|| {
         Finding::new("This realm is disabled.", "No user can sign in.", "Open the settings", "settings")
+    })
+}
+
+fn missing_login_hook(cx: &Context, _: &Loaded) -> Option<Finding> {
+    let name = keyraft_core::auth::admission::login_hook(&cx.realm)?;
+    cx.realm.hook(name, keyraft_model::HookKind::Login).is_none().then(|| {
+        let problem = format!("The realm asks the login hook {name}, which does not exist.");
+        Finding::new(problem, "No user can sign in.", "Open the login settings", "settings/login")
     })
 }
 
