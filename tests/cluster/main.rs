@@ -43,6 +43,7 @@ mod names;
 mod operators;
 mod outage;
 mod overload;
+mod ownership;
 mod partitions;
 mod passkeys;
 mod provisioning;

@@ -47,6 +47,25 @@ impl ClusterClient {
         self.token(place, &[("grant_type", "refresh_token"), ("refresh_token", token)]).await
     }
 
+    /// Ends the session of a refresh token at a node.
+    ///
+    /// # Errors
+    /// The node cannot be reached, or refuses.
+    pub async fn sign_out(&self, place: usize, token: &str) -> Result<()> {
+        let url = format!("{}/realms/master/protocol/openid-connect/logout", self.urls[place]);
+        let form = [("client_id", "admin-cli"), ("refresh_token", token)];
+        self.http.post(url).form(&form).send().await?.error_for_status()?;
+        Ok(())
+    }
+
+    /// Returns the body of a node's `/health/ready` or `/health/live`.
+    ///
+    /// # Errors
+    /// The node cannot be reached.
+    pub async fn health(&self, place: usize, probe: &str) -> Result<Value> {
+        Ok(self.http.get(self.healths[place].replace("ready", probe)).send().await?.json().await?)
+    }
+
     async fn token(&self, place: usize, form: &[(&str, &str)]) -> Result<std::result::Result<String, u16>> {
         let url = format!("{}/realms/master/protocol/openid-connect/token", self.urls[place]);
         let form: Vec<_> = form.iter().copied().chain([("client_id", "admin-cli")]).collect();

@@ -178,12 +178,14 @@ impl Cluster {
         check(&command)?;
         let Some(persist) = &self.persist else { return self.engine.write(command).await };
         self.check_begun()?;
+        self.check_not_suspended()?;
         for _ in 0..MAX_LOAD_ATTEMPTS {
             match self.engine.write(command.clone()).await? {
                 Outcome::NotLoaded { key: RowKey::Session { sid, kind } } => {
                     persist.loader.load(&[(sid, kind)], None).await?;
                 }
-                outcome => return Ok(outcome),
+                // A command that was applied after the suspension may miss the last batch.
+                outcome => return self.check_not_suspended().map(|()| outcome),
             }
         }
         Err(Error::evicted_repeatedly())
@@ -220,6 +222,7 @@ impl Cluster {
     pub async fn view(&self) -> Result<View, Error> {
         self.engine.read().await?;
         self.check_begun()?;
+        self.check_not_suspended()?;
         loop {
             let view = View::new(Arc::clone(&self.shared));
             // Access tokens from before a new epoch are refused by `iat`, which counts whole seconds. Waiting out the

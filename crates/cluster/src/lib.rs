@@ -17,6 +17,7 @@ mod cluster;
 mod discovery;
 mod engine;
 mod error;
+mod fencing;
 mod log_targets;
 mod machine;
 mod maps;

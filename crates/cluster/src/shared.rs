@@ -4,7 +4,7 @@ use std::{
     io,
     sync::{
         Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard,
-        atomic::{AtomicU32, AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering},
     },
 };
 
@@ -24,6 +24,8 @@ pub(crate) struct Shared {
     changes_seq: AtomicU64,
     epoch: AtomicU64,
     needed_version: AtomicU32,
+    /// See [`crate::Cluster::set_suspended`].
+    pub(crate) is_suspended: AtomicBool,
 }
 
 impl Shared {
@@ -43,6 +45,7 @@ impl Shared {
             changes_seq,
             epoch,
             needed_version: versions::FIRST.into(),
+            is_suspended: AtomicBool::new(false),
         }
     }
 

@@ -1,5 +1,6 @@
 //! Connects the database, the caches and the Raft log.
 
+mod audiences;
 pub mod cache;
 pub(crate) mod change_log;
 pub mod changes;
@@ -9,6 +10,7 @@ pub mod disk_cache;
 pub(crate) mod images;
 pub(crate) mod load;
 pub mod migration;
+pub mod owner;
 pub mod peers;
 pub mod read;
 pub mod registry;

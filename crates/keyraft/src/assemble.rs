@@ -45,6 +45,7 @@ use self::deferred_start::DeferredStart;
 use crate::{
     config::{ALLOW_PLAIN, Config, Mode, Problem, Problems, Target, TlsMode},
     features,
+    ownership::{Fence, Ownership},
     readiness::Probe,
     sessions,
 };
@@ -63,6 +64,7 @@ pub(crate) struct App {
     router: Router,
     core: Core,
     loops: SupervisedTasks,
+    ownership: Ownership,
     created_admin: bool,
     deferred: Option<Arc<DeferredStart>>,
 }
@@ -74,7 +76,8 @@ const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 ///
 /// In an empty database, creates `master` and the initial admin from `config.bootstrap_admin`. With `import`, imports
 /// the realms in the import directory. On a cluster node, returns once the node has joined; `operators` can reach it in
-/// the meantime, and its log runs on `cluster`. Background tasks are registered in `loops`.
+/// the meantime, and its log runs on `cluster`. Background tasks are registered in `loops`. It waits, with `fence`
+/// closed, while another server owns the database.
 ///
 /// # Errors
 /// Fails if the store or its keys cannot be opened.
@@ -84,12 +87,20 @@ pub(crate) async fn open(
     operators: OperatorHandle,
     loops: SupervisedTasks,
     cluster: Handle,
+    fence: Fence,
 ) -> anyhow::Result<App> {
     let Opened { store, keys, is_unavailable } = open_store_or_kept(config).await?;
+    // A replacement that cannot start must fail before it stops the node that serves.
+    if !is_unavailable && Ownership::may_displace_node(&store).await {
+        config.egress()?;
+        crate::commands::rehearse_start(&store, config, import).await?;
+    }
     let mut sessions = sessions::settings(config, &store, operators)?;
     sessions.backing = Some(Arc::new(DatabaseBacking::new(store.clone())));
     sessions.runtime = Some(cluster);
-    let cluster = Cluster::open(sessions).await.context("failed to open the session log")?;
+    let (ownership, cluster) =
+        Box::pin(Ownership::acquire(config, &store, sessions, fence.clone(), is_unavailable)).await?;
+    ownership.watch(&loops, &store);
     let core = build_core(config, store, cluster, keys)?;
     let (created_admin, deferred) = if is_unavailable {
         (false, Some(DeferredStart::spawn(&loops, &core, config, import).await))
@@ -121,8 +132,9 @@ pub(crate) async fn open(
             keyraft_core::services::jobs::run_alone(core.clone(), jobs(&core), pulse)
         });
     }
-    let router = router(config, &core);
-    Ok(App { router, core, loops, created_admin, deferred })
+    let router = router(config, &core, fence);
+    ownership.finish_start();
+    Ok(App { router, core, loops, ownership, created_admin, deferred })
 }
 
 /// Spawns a supervised background task that uses the core.
@@ -328,6 +340,7 @@ pub(crate) fn build_core(
     }
     core.set_provisioning_protocol(&keyraft_scim::client::ScimClient);
     core.set_operator_settings(config.operator_settings());
+    core.issuers.configure(config.names().frontend.and(config.public_url()), keyraft_web::extract::segment);
     core.admin().set_document_limits(config.cimd.limits());
     Ok(core)
 }
@@ -347,7 +360,7 @@ pub(crate) fn first_admin(config: &Config) -> bootstrap::BootstrapAdmin {
     }
 }
 
-fn router(config: &Config, core: &Core) -> Router {
+fn router(config: &Config, core: &Core, fence: Fence) -> Router {
     let login = Login::new(core.clone(), protocols(core));
     let oidc = Oidc::new(core.clone(), login.clone());
     let router = Router::new()
@@ -368,7 +381,8 @@ fn router(config: &Config, core: &Core) -> Router {
     let path = names.relative_path.trim_end_matches('/').to_owned();
     let router = if path.is_empty() { router } else { nest_below(&path, router) };
     core.events.set_request_id_source(|| RequestId::current().to_string());
-    layers(router, names, Realms(core.clone()))
+    let bodies = keyraft_web::body::Budget::new(config.http.body_memory());
+    layers(router, names, Realms { core: core.clone(), fence }, bodies)
 }
 
 /// Nests the router below a path. It serves the path itself; `/` and the path with a trailing slash redirect there.
@@ -380,27 +394,34 @@ fn nest_below(path: &str, router: Router) -> Router {
 
 /// The source of realms, and their security headers, for the HTTP layers.
 #[derive(Clone)]
-struct Realms(Core);
+struct Realms {
+    core: Core,
+    fence: Fence,
+}
 
 impl RealmSource for Realms {
     async fn realm(&self, name: &str) -> Option<Arc<Realm>> {
-        self.0.realm(name).await.ok().flatten().map(|view| Arc::clone(&view.settings))
+        self.core.realm(name).await.ok().flatten().map(|view| Arc::clone(&view.settings))
     }
 
     fn is_closed(&self, name: &str) -> bool {
-        self.0.is_realm_closed(name)
+        self.core.is_realm_closed(name)
     }
 
     fn is_informed(&self) -> bool {
-        self.0.cluster.has_recent_leader_contact()
+        self.core.cluster.has_recent_leader_contact()
     }
 
     async fn informed(&self) -> bool {
-        self.0.cluster.wait_until_current().await
+        self.core.cluster.wait_until_current().await
+    }
+
+    fn is_fenced(&self) -> bool {
+        self.fence.is_closed()
     }
 
     fn report_error_page(&self, realm: Option<&Realm>, id: RequestId, ip: Option<IpAddr>, cause: Cause) {
-        self.0.events.remember(&Event {
+        self.core.events.remember(&Event {
             kind: refusals::ERROR_PAGE.to_owned(),
             realm_id: realm.map(|realm| realm.id.clone()).unwrap_or_default(),
             client_id: cause.client_id,
@@ -414,7 +435,7 @@ impl RealmSource for Realms {
     }
 
     fn clock_advance(&self) -> DurationMs {
-        self.0.cluster.clock_advance()
+        self.core.cluster.clock_advance()
     }
 }
 
@@ -439,6 +460,7 @@ impl App {
         Box::new(AppProbe {
             core: self.core.clone(),
             loops: self.loops.clone(),
+            ownership: self.ownership.clone(),
             deferred: self.deferred.clone(),
         })
     }
@@ -461,6 +483,7 @@ impl App {
     pub(crate) async fn close(self) -> anyhow::Result<()> {
         keyraft_core::services::jobs::release_lease(&self.core).await;
         self.core.events_written().await;
+        self.ownership.release().await;
         self.core.cluster.shutdown().await.context("failed to close the session log")?;
         self.core.store.close().await;
         Ok(())
@@ -470,6 +493,7 @@ impl App {
 struct AppProbe {
     core: Core,
     loops: SupervisedTasks,
+    ownership: Ownership,
     deferred: Option<Arc<DeferredStart>>,
 }
 
@@ -485,6 +509,9 @@ impl Probe for AppProbe {
     fn stuck(&self) -> Option<String> {
         if !self.core.cluster.is_running() {
             return Some("the session log has stopped".to_owned());
+        }
+        if self.ownership.needs_restart() {
+            return Some("the node that superseded this one no longer answers".to_owned());
         }
         self.loops.silent().map(|name| format!("nothing was heard of the loop {name}"))
     }

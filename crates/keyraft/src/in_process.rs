@@ -26,6 +26,7 @@ use crate::{
     config::{Config, Mode},
     dev,
     listeners::Listeners,
+    ownership::Fence,
     shutdown::Stop,
 };
 
@@ -127,7 +128,7 @@ async fn serve(
 ) -> anyhow::Result<()> {
     let (listener, _) = Listeners::bind(config).await?.main.into_iter().next().context("HTTP is disabled")?;
     let (operators, tasks) = (OperatorHandle::default(), SupervisedTasks::default());
-    let app = assemble::open(config, false, operators, tasks, Handle::current()).await?;
+    let app = assemble::open(config, false, operators, tasks, Handle::current(), Fence::new()).await?;
     if ready.send((listener.address()?.port(), app.cluster(), app.hasher())).is_ok() {
         listener.serve(app.router(), config.http.max_connections, stop, SHUTDOWN_TIMEOUT).await;
     }

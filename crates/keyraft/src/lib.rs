@@ -15,6 +15,8 @@ pub mod in_process;
 mod listener;
 mod listeners;
 mod management;
+mod memory_limit;
+mod ownership;
 mod readiness;
 mod sessions;
 mod shutdown;

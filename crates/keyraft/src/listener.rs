@@ -94,9 +94,10 @@ fn canonical(peer: SocketAddr) -> SocketAddr {
     SocketAddr::new(peer.ip().to_canonical(), peer.port())
 }
 
-/// A bound socket.
+/// A bound socket. Clones share it.
+#[derive(Clone)]
 pub(crate) struct Listener {
-    socket: TcpListener,
+    socket: Arc<TcpListener>,
     protocols: Arc<Protocols>,
     timeouts: Timeouts,
 }
@@ -115,7 +116,7 @@ impl Listener {
         let address = SocketAddr::new(host, port);
         let socket =
             keyraft_cluster::bind(address).await.with_context(|| format!("cannot listen on {address}"))?;
-        Ok(Self { socket, protocols: Arc::new(protocols), timeouts })
+        Ok(Self { socket: Arc::new(socket), protocols: Arc::new(protocols), timeouts })
     }
 
     /// Returns the bound address, including the port that the kernel chose for port 0.

@@ -110,10 +110,12 @@ fn status_text(up: bool) -> &'static str {
 async fn ready(State(readiness): State<Readiness>) -> Health {
     let phase = readiness.phase();
     let probe = readiness.probe();
-    let unready = match probe {
+    let fenced = readiness.fence().reason();
+    let has_cluster_check = readiness.is_clustered() || fenced.is_some();
+    let unready = fenced.or_else(|| match probe {
         Some(probe) => probe.unready(),
         None => Some(readiness.waits_for().unwrap_or_else(|| "starting".to_owned())),
-    };
+    });
     let stays = phase != Phase::Stopping;
     let initialized = phase != Phase::Starting;
     let is_well = unready.is_none();
@@ -122,7 +124,7 @@ async fn ready(State(readiness): State<Readiness>) -> Health {
         Check::new("Keycloak database connections async health check", probe.is_some_and(Probe::database)),
         Check::new("Keycloak Initialized", initialized),
     ];
-    if readiness.is_clustered() {
+    if has_cluster_check {
         let data = unready.map(|reason| Data { reason });
         checks.push(Check { data, ..Check::new("Cluster", is_well) });
     }

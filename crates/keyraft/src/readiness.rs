@@ -13,6 +13,8 @@ use keyraft_cluster::OperatorHandle;
 use keyraft_core::runtime::supervised_tasks::TaskHeartbeat;
 use tokio::sync::watch;
 
+use crate::ownership::Fence;
+
 /// The lifecycle phase of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Phase {
@@ -88,12 +90,23 @@ pub(crate) struct Readiness {
     phase: watch::Sender<Phase>,
     probe: Arc<OnceLock<Box<dyn Probe>>>,
     operators: Option<OperatorHandle>,
+    fence: Fence,
 }
 
 impl Readiness {
     /// Creates the state of a starting node. `operators` is the handle to its cluster, if it is clustered.
     pub(crate) fn starting(operators: Option<OperatorHandle>) -> Self {
-        Self { phase: watch::Sender::new(Phase::Starting), probe: Arc::default(), operators }
+        Self {
+            phase: watch::Sender::new(Phase::Starting),
+            probe: Arc::default(),
+            operators,
+            fence: Fence::new(),
+        }
+    }
+
+    /// Returns the fence, which makes the node unready while it is closed.
+    pub(crate) fn fence(&self) -> &Fence {
+        &self.fence
     }
 
     /// Marks the node as serving.

@@ -67,6 +67,11 @@ pub(crate) fn unavailable(request_headers: &HeaderMap, id: RequestId) -> Respons
     retry_later(request_headers, id, "This node has lost touch with its cluster; try again in a moment")
 }
 
+/// Responds with 503: another server owns this node's database.
+pub fn fenced(request_headers: &HeaderMap, id: RequestId) -> Response {
+    retry_later(request_headers, id, "This node does not serve, because another server uses its database")
+}
+
 /// Responds with 503 for a realm that a migration has closed.
 pub(crate) fn realm_closed(request_headers: &HeaderMap, id: RequestId) -> Response {
     retry_later(request_headers, id, "This realm is closed until its migration has finished")

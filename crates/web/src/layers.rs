@@ -34,6 +34,7 @@ use tracing::Span;
 
 use crate::{
     RequestId, RequestOrigin,
+    body::Budget,
     extract::OriginInfo,
     failure,
     failure::{HERE, Here},
@@ -62,6 +63,11 @@ pub trait RealmSource: Clone + Send + Sync + 'static {
     /// recent.
     fn informed(&self) -> impl Future<Output = bool> + Send;
 
+    /// Whether another server owns this node's database. It then serves nothing, because even its keys may be outdated.
+    fn is_fenced(&self) -> bool {
+        false
+    }
+
     /// Receives the cause of every error page and of every other response that shows its request id.
     fn report_error_page(&self, _realm: Option<&Realm>, _id: RequestId, _ip: Option<IpAddr>, _cause: Cause) {}
 
@@ -81,6 +87,7 @@ struct Kit<R> {
     root: Arc<str>,
     realms: R,
     headers: Headers,
+    bodies: Arc<Budget>,
 }
 
 /// Caches each realm's parsed security headers. An entry is tied to the exact realm object, so a changed realm never
@@ -115,10 +122,15 @@ impl Headers {
 
 /// Wraps a router. Serve it with `into_make_service_with_connect_info::<SocketAddr>()`, or put
 /// `ConnectInfo<SocketAddr>` into the requests' extensions: without it the caller's address is unknown.
-pub fn layers<R: RealmSource>(router: Router, hostname: Arc<Hostname>, realms: R) -> Router {
+pub fn layers<R: RealmSource>(
+    router: Router,
+    hostname: Arc<Hostname>,
+    realms: R,
+    bodies: Arc<Budget>,
+) -> Router {
     let router = router.fallback(failure::not_found).method_not_allowed_fallback(failure::wrong_method);
     let root = Arc::from(hostname.relative_path.trim_end_matches('/'));
-    let kit = Arc::new(Kit { hostname, root, realms, headers: Headers::new() });
+    let kit = Arc::new(Kit { hostname, root, realms, headers: Headers::new(), bodies });
     // The default callbacks would log every request.
     let trace = TraceLayer::new_for_http()
         .make_span_with(request_span)
@@ -218,7 +230,7 @@ where
         let below = admitted.map(|request| self.below.call(request).map(IntoResponse::into_response));
         let answered = HERE.scope(here, async move {
             let mut response = match below {
-                Ok(below) => below.await,
+                Ok(below) => kit.bodies.scope(below).await,
                 Err(refusal) => *refusal,
             };
             if response.extensions().get::<Panicked>().is_some() {
@@ -256,6 +268,9 @@ impl<R: RealmSource> Kit<R> {
             && let Some(refusal) = guard::refuse(request.uri())
         {
             return Err(Box::new(refusal));
+        }
+        if self.realms.is_fenced() {
+            return Err(Box::new(failure::fenced(request.headers(), id)));
         }
         if !is_known {
             return Err(Box::new(failure::unavailable(request.headers(), id)));
@@ -424,7 +439,7 @@ mod tests {
             .route("/realms/{realm}/away", get(is_away))
             .route("/realms/{realm}/panic", get(panics));
         let hostname = Hostname { follow_host: true, ..Hostname::default() };
-        let wrapped = layers(routes, Arc::new(hostname), node);
+        let wrapped = layers(routes, Arc::new(hostname), node, Budget::new(64 << 20));
         let mut request =
             Request::get(path).header("host", "id.test").header("accept", accept).body(Body::empty());
         let peer = ConnectInfo(SocketAddr::from(([192, 0, 2, 7], 4711)));
@@ -481,7 +496,7 @@ mod tests {
             .route("/id", get(|id: RequestId| async move { format!("{id} {}", RequestId::current()) }))
             .route("/panic", get(panics));
         let hostname = Arc::new(Hostname { follow_host: true, ..Hostname::default() });
-        let wrapped = layers(routes, hostname, Shop { knows: Knows::Now });
+        let wrapped = layers(routes, hostname, Shop { knows: Knows::Now }, Budget::new(64 << 20));
         let send = |path| {
             let request = Request::get(path).header("host", "id.test").header("x-request-id", "AAAA-AAAA");
             wrapped.clone().oneshot(request.body(Body::empty()).unwrap())

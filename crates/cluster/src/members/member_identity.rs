@@ -184,6 +184,10 @@ impl Members {
                 Ok(None)
             }
             Step::Refuse(reason) => Err(Error::Fenced(reason)),
+            Step::Form(_) if row.is_some() && !self.may_form_anew().await => {
+                self.wait("a cluster that this node cannot reach still uses the database".to_owned());
+                Ok(None)
+            }
             Step::Form(row) => {
                 self.form(row).await;
                 Ok(None)
@@ -191,6 +195,13 @@ impl Members {
             Step::Found(id) => self.found(row.as_ref(), id).await.map(Some),
             Step::Join(addr) => self.request_identity(net, addr).await,
         }
+    }
+
+    /// Whether a new epoch may replace the recorded one. A second installation with the same node names looks like a
+    /// cluster that has lost its disks, and only an operator may let it displace the first.
+    async fn may_form_anew(&self) -> bool {
+        let Some(registry) = &self.founding.registry else { return true };
+        self.reform.load(Ordering::Relaxed) || matches!(registry.is_cluster_running().await, Ok(false))
     }
 
     async fn read_row(&self) -> Result<Option<ClusterRow>, RegistryError> {

@@ -204,7 +204,7 @@ impl Members {
         lock(&self.identity).member_identity.as_ref().map(|member_identity| member_identity.id)
     }
 
-    fn epoch(&self) -> u64 {
+    pub(crate) fn epoch(&self) -> u64 {
         lock(&self.identity).member_identity.as_ref().map_or(0, |member_identity| member_identity.epoch)
     }
 

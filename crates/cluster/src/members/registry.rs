@@ -26,6 +26,12 @@ pub trait Registry: fmt::Debug + Send + Sync + 'static {
 
     /// Records a boot of a member's disk. Returns `false` if that boot or a later one is already recorded.
     fn record_boot(&self, epoch: u64, id: u64, boot: u64) -> BoxFuture<'_, Result<bool, RegistryError>>;
+
+    /// Asks through the database whether a cluster still uses it, which may take several seconds. The default suits a
+    /// registry that no unreachable cluster can share.
+    fn is_cluster_running(&self) -> BoxFuture<'_, Result<bool, RegistryError>> {
+        Box::pin(async { Ok(false) })
+    }
 }
 
 /// The reason a registry operation failed.

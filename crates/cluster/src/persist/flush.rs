@@ -1,6 +1,9 @@
 //! The leader's write loop: collects dirty objects, writes their rows and records that in the log.
 
-use std::{sync::Arc, time::Instant};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Instant,
+};
 
 use tokio::{
     sync::watch,
@@ -142,8 +145,12 @@ impl Writer {
             self.begin().await?;
         }
         self.evict().await?;
-        self.adopt_notifications().await?;
-        self.take_over_realms().await?;
+        // A suspended log writes its own changes, and leaves the care of the database to the log that serves it.
+        let is_suspended = self.shared.is_suspended.load(Ordering::SeqCst);
+        if !is_suspended {
+            self.adopt_notifications().await?;
+            self.take_over_realms().await?;
+        }
         let mut due = self.due();
         if due.rows.is_empty() && self.checked.is_some_and(|at| at.elapsed() < CHECK) {
             return Ok(false);
@@ -156,6 +163,7 @@ impl Writer {
                 self.mark(&keys, due.version).await?;
                 return Ok(due.is_more);
             }
+            Ok(Some(_)) if is_suspended => return Ok(false),
             Ok(Some(found)) => {
                 self.bisector = Bisector::new();
                 // The backup may predate the opening of a realm, whose rows it would then drop.

@@ -159,7 +159,7 @@ async fn repeat(core: Core, job: Job) {
             () = tokio::time::sleep(job.every) => {}
             () = core.job_lease.hurry.notified(), if job.hurries => {}
         }
-        if !core.job_lease.is_held() {
+        if !core.job_lease.is_held() || core.cluster.is_suspended() {
             continue;
         }
         // A round that panics is retried like one that fails.

@@ -126,6 +126,9 @@ impl OrphanedChanges {
 
     /// Publishes each orphaned change once, and deletes rows whose retention has passed.
     async fn poll(&mut self, core: &Core) -> Result<(), crate::Error> {
+        if core.cluster.is_suspended() {
+            return Ok(());
+        }
         self.round += 1;
         let mut place = Some(Cursor::default());
         while let Some(after) = place {

@@ -237,7 +237,7 @@ fn is_offline(kind: Kind) -> bool {
 }
 
 /// Converts a version. Both numbers start at 0 and never approach the limit of either type.
-fn version(at: sessions::Version) -> Version {
+pub(super) fn version(at: sessions::Version) -> Version {
     Version { epoch: at.epoch.unsigned_abs(), index: at.index.unsigned_abs() }
 }
 

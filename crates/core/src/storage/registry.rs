@@ -4,6 +4,8 @@ use futures::{FutureExt, future::BoxFuture};
 use keyraft_cluster::{ClusterRow, Founder, Registry, RegistryError};
 use keyraft_store::{Db, cluster};
 
+use super::owner::{self, Answer, OwnerRow};
+
 /// See [`Registry`].
 #[derive(Clone)]
 pub struct ClusterRegistry(Db);
@@ -59,6 +61,18 @@ impl Registry for ClusterRegistry {
         }
         .boxed()
     }
+
+    fn is_cluster_running(&self) -> BoxFuture<'_, Result<bool, RegistryError>> {
+        async move {
+            let row = OwnerRow::read(&self.0).await.map_err(unavailable)?;
+            if !row.record.is_of_cluster() {
+                return Ok(false);
+            }
+            let answer = row.ask(&self.0, None, owner::PROBE_TIMEOUT).await.map_err(unavailable)?;
+            Ok(matches!(answer, Answer::Changed(_)))
+        }
+        .boxed()
+    }
 }
 
 fn row(found: cluster::Epoch) -> Result<ClusterRow, RegistryError> {
@@ -69,7 +83,7 @@ fn row(found: cluster::Epoch) -> Result<ClusterRow, RegistryError> {
     Ok(ClusterRow { epoch, cluster: found.name, founders, members })
 }
 
-fn unavailable(error: keyraft_store::Error) -> RegistryError {
+fn unavailable(error: impl std::error::Error + Send + Sync + 'static) -> RegistryError {
     RegistryError::Unavailable(Box::new(error))
 }
 

@@ -12,11 +12,13 @@ use keyraft_core::{
     transfer::{
         bootstrap,
         import::{
-            Batch, IfRealmExists, Imported, Progress,
+            Batch, IfRealmExists, Imported, MaskedSecrets, Progress,
             files::{self, Placeholders, Source},
         },
     },
 };
+use keyraft_crypto::password::Hasher;
+use keyraft_store::Db;
 
 use super::offline;
 use crate::{
@@ -82,13 +84,7 @@ pub(crate) async fn first_start(
     if config.mode == Mode::Dev {
         core.transfer().keep_masked_secrets();
     }
-    let mut sources = if import { sources_to_import(config)? } else { Vec::new() };
-    for source in &mut sources {
-        source.masked_secrets = core.transfer().masked_secrets();
-        source.scripts = core.features().deployed_scripts;
-        source.vault = Some(core.vault.clone());
-        source.keystores_folder = config.general.keystores_folder();
-    }
+    let sources = if import { sources_to_import(config, &core.vault)? } else { Vec::new() };
     let (store, hasher, first) = (&core.store, &core.hasher, assemble::first_admin(config));
     if sources.is_empty() {
         return Ok(bootstrap::run(store, hasher, &first, now).await?);
@@ -106,13 +102,39 @@ pub(crate) async fn first_start(
     Ok(has_first_admin)
 }
 
-fn sources_to_import(config: &Config) -> anyhow::Result<Vec<Source>> {
-    let folder = config.general.import_folder();
-    if folder.is_dir() {
-        return Ok(files::open(&folder, placeholders(config).as_ref(), &Progress::default())?);
+/// Reads the vault and, with `import`, builds the realms that [`first_start`] would import. It writes nothing.
+///
+/// # Errors
+/// Fails if the vault or a file is unreadable or invalid.
+pub(crate) async fn rehearse_start(store: &Db, config: &Config, import: bool) -> anyhow::Result<()> {
+    let vault = Vault::default();
+    config.vault.open(&vault)?;
+    if import {
+        let sources = sources_to_import(config, &vault)?;
+        let hasher = Hasher::start()?;
+        let progress = Progress::default();
+        Box::pin(Batch::prepare(store, &hasher, sources, IfRealmExists::Skip, offline::now(), &progress))
+            .await
+            .context("nothing was imported")?;
     }
-    tracing::info!("nothing to import: {} does not exist", folder.display());
-    Ok(Vec::new())
+    Ok(())
+}
+
+fn sources_to_import(config: &Config, vault: &Vault) -> anyhow::Result<Vec<Source>> {
+    let folder = config.general.import_folder();
+    if !folder.is_dir() {
+        tracing::info!("nothing to import: {} does not exist", folder.display());
+        return Ok(Vec::new());
+    }
+    let mut sources = files::open(&folder, placeholders(config).as_ref(), &Progress::default())?;
+    for source in &mut sources {
+        source.masked_secrets =
+            if config.mode == Mode::Dev { MaskedSecrets::Keep } else { MaskedSecrets::Replace };
+        source.scripts = config.features.deployed_scripts;
+        source.vault = Some(vault.clone());
+        source.keystores_folder = config.general.keystores_folder();
+    }
+    Ok(sources)
 }
 
 fn placeholders(config: &Config) -> Option<Placeholders> {

@@ -20,7 +20,7 @@ mod start;
 mod theme;
 mod tools;
 
-pub(crate) use import::first_start;
+pub(crate) use import::{first_start, rehearse_start};
 pub(crate) use import_users::FailedRows;
 pub(crate) use migrate::Blocked;
 pub(crate) use repair::warn_of_lockout;

@@ -8,8 +8,10 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use anyhow::Context as _;
 use axum::Router;
+use http::HeaderMap;
 use keyraft_cluster::OperatorHandle;
 use keyraft_core::runtime::supervised_tasks::{SupervisedTasks, TaskHeartbeat};
+use keyraft_web::{RequestId, failure};
 use tokio::{
     runtime::{Builder, Handle, Runtime},
     task::JoinHandle,
@@ -117,11 +119,14 @@ async fn serve(
         loops.start(name, move |pulse| Arc::clone(&certificate).reload_on_change(stop.clone(), pulse));
     }
 
-    let opening = assemble::open(config, import, operators, loops, threads.cluster);
+    let opened = monitoring.refuse_if_fenced(config, &listeners.main);
+    let opening =
+        assemble::open(config, import, operators, loops, threads.cluster, readiness.fence().clone());
     let app = tokio::select! {
         app = opening => app?,
         name = signals.next() => anyhow::bail!("received {name} while starting"),
     };
+    opened.trigger();
     // Only now is the data folder known not to belong to another process.
     let _published = match health_address {
         Some(address) => Some(Published::new(data_dir, address).await),
@@ -167,6 +172,7 @@ async fn serve(
 }
 
 /// The state behind `/health` and `/metrics`.
+#[derive(Clone)]
 struct Monitoring {
     readiness: Readiness,
     metrics: Metrics,
@@ -200,6 +206,31 @@ impl Monitoring {
         });
         let health = health.map(|listener| spawn(listener, Endpoints { health: true, metrics: false }, ""));
         management.into_iter().chain(health).collect()
+    }
+
+    /// Refuses the requests of a node that is fenced while it starts, until the returned signal is triggered. Such a
+    /// start may never end, so they must not wait for it.
+    fn refuse_if_fenced(&self, config: &Config, listeners: &[(Listener, &str)]) -> Stop {
+        let refuse = async |headers: HeaderMap| failure::fenced(&headers, RequestId::random());
+        let router = self.clone().add_to(Router::new().fallback(refuse), config);
+        let opened = Stop::new();
+        for (listener, _) in listeners {
+            let fence = self.readiness.fence().clone();
+            let opened = opened.clone();
+            let refusing = listener.clone().serve(
+                router.clone(),
+                config.http.max_connections,
+                opened.clone(),
+                config.http.shutdown_timeout,
+            );
+            tokio::spawn(async move {
+                tokio::select! {
+                    () = opened.triggered() => {}
+                    () = fence.closed() => refusing.await,
+                }
+            });
+        }
+        opened
     }
 
     /// Adds the endpoints that belong on the main ports.

@@ -1,0 +1,221 @@
+//! Records which single node or cluster serves the database, and carries other servers' questions to it.
+//!
+//! The owner polls one row. Another server writes a question there, and takes the row if it then stays unchanged. Every
+//! write is a compare-and-swap, and no clocks are compared. See `docs/internals/decisions/0066-database-owner.md`.
+
+use std::{fmt, time::Duration};
+
+use keyraft_cluster::row::Version;
+use keyraft_store::{Db, changes, cluster, realms, server_state, sessions};
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+
+use super::database_backing::version;
+use crate::Error;
+
+/// The interval at which the owner reads the row.
+pub const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The time in which a single node must answer a request to hand over.
+pub const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time in which an owner must show that it is running. It outlasts an ordinary restart.
+pub const PROBE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The row's name in `server_state`.
+const NAME: &str = "owner";
+/// The interval at which a server looks for the answer to its question.
+const ANSWER_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The number of former owners that are remembered.
+const MAX_FORMER: usize = 32;
+
+/// A server with a Raft log of its own.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum Server {
+    /// A single node.
+    Node {
+        /// The random id of its data folder.
+        id: String,
+        /// Its host name and the path of that folder.
+        location: String,
+    },
+    /// All members of a cluster.
+    Cluster {
+        /// The cluster's name.
+        name: String,
+        /// The epoch in which it was formed.
+        epoch: u64,
+    },
+}
+
+impl Server {
+    /// Whether both are single nodes with the same data folder, wherever it is mounted.
+    pub fn has_folder_of(&self, other: &Self) -> bool {
+        matches!((self, other), (Self::Node { id, .. }, Self::Node { id: other, .. }) if id == other)
+    }
+
+    /// Whether both are single nodes at the same host and path, like a container before and after a restart.
+    pub fn has_location_of(&self, other: &Self) -> bool {
+        matches!((self, other), (Self::Node { location, .. }, Self::Node { location: other, .. }) if location == other)
+    }
+}
+
+impl fmt::Display for Server {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Node { location, .. } => write!(f, "the single node at {location}"),
+            Self::Cluster { name, epoch } => write!(f, "the cluster {name} (epoch {epoch})"),
+        }
+    }
+}
+
+/// The stored document.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct OwnerRecord {
+    /// The server that may serve; `None` before the first start.
+    pub owner: Option<Server>,
+    /// A number that rises whenever the row is taken. A lower one than the owner's own comes from a restored backup.
+    pub term: u64,
+    /// Whether the owner has stopped serving and written its sessions.
+    pub is_released: bool,
+    /// Whether another server waits for an answer.
+    pub is_asked: bool,
+    /// The server that asked the owner to hand over.
+    pub successor: Option<Server>,
+    /// Earlier owners, newest first.
+    pub former: Vec<Server>,
+}
+
+impl OwnerRecord {
+    /// Whether the owner is a cluster.
+    pub fn is_of_cluster(&self) -> bool {
+        matches!(self.owner, Some(Server::Cluster { .. }))
+    }
+
+    /// Returns the record of the next term.
+    #[must_use]
+    pub fn taken_by(&self, server: &Server) -> Self {
+        let former = self.owner.iter().chain(&self.former).filter(|former| *former != server);
+        Self {
+            owner: Some(server.clone()),
+            term: self.term + 1,
+            former: former.take(MAX_FORMER).cloned().collect(),
+            ..Self::default()
+        }
+    }
+}
+
+/// The record as it was read.
+#[derive(Debug)]
+pub struct OwnerRow {
+    /// The record.
+    pub record: OwnerRecord,
+    /// The highest position up to which any log has written its sessions.
+    pub position: Version,
+    ver: Option<i64>,
+}
+
+/// The result of a question to the owner, with the row as it was last read.
+#[derive(Debug)]
+pub enum Answer {
+    /// The owner answered, or another server changed the row.
+    Changed(OwnerRow),
+    /// The question stayed unanswered while the database was available.
+    Silence(OwnerRow),
+}
+
+impl OwnerRow {
+    /// Reads the row. Release 0.2.0 writes none, so without one the owner is the cluster that was formed last, if any.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`], also for an unreadable record.
+    pub async fn read(db: &Db) -> Result<Self, Error> {
+        // Read first, so that the record is at least as new.
+        let position = sessions::position(db).await?.map(version).unwrap_or_default();
+        if let Some(stored) = server_state::find(db, NAME).await? {
+            let record = serde_json::from_str(&stored.value).map_err(unusable)?;
+            return Ok(Self { record, position, ver: Some(stored.ver) });
+        }
+        let formed = cluster::newest(db).await?;
+        let owner =
+            formed.map(|formed| Server::Cluster { name: formed.name, epoch: formed.epoch.unsigned_abs() });
+        Ok(Self { record: OwnerRecord { owner, ..OwnerRecord::default() }, position, ver: None })
+    }
+
+    /// Writes a record unless the row has changed since it was read, and returns whether it did.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn replace(&self, db: &Db, record: &OwnerRecord) -> Result<bool, Error> {
+        let doc = serde_json::to_string(record).map_err(unusable)?;
+        Ok(server_state::put(db, NAME, &doc, self.ver).await?)
+    }
+
+    /// Shows a server that has asked that the owner is running and keeps the database for now.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn answer(&self, db: &Db) -> Result<(), Error> {
+        if self.record.is_asked {
+            self.replace(db, &OwnerRecord { is_asked: false, successor: None, ..self.record.clone() })
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Asks the owner to show that it is running, or to hand over to `successor`, and waits for the answer.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`]. An outage thus never counts as the owner's silence.
+    pub async fn ask(self, db: &Db, successor: Option<&Server>, timeout: Duration) -> Result<Answer, Error> {
+        let successor = self.record.successor.as_ref().or(successor).cloned();
+        let question = OwnerRecord { is_asked: true, successor, ..self.record.clone() };
+        // Repeating an open question would look like an answer to the server that asked first.
+        if question != self.record {
+            self.replace(db, &question).await?;
+        }
+        let asked = Self::read(db).await?;
+        if asked.record != question {
+            return Ok(Answer::Changed(asked));
+        }
+        if question.is_of_cluster() && question.term == 0 && are_changes_collected(db).await? {
+            return Ok(Answer::Changed(asked));
+        }
+        let mut waited = Duration::ZERO;
+        loop {
+            let began = Instant::now();
+            sleep(ANSWER_POLL_INTERVAL).await;
+            let row = Self::read(db).await?;
+            // A cluster that was rolled back to release 0.2.0 does not answer, but writes its sessions.
+            if row.ver != asked.ver || (question.is_of_cluster() && row.position != asked.position) {
+                return Ok(Answer::Changed(row));
+            }
+            // A stalled database delays the owner as well.
+            waited += began.elapsed().min(POLL_INTERVAL);
+            if waited >= timeout {
+                return Ok(Answer::Silence(row));
+            }
+        }
+    }
+}
+
+/// Detects an idle cluster of release 0.2.0, which knows no owner, by the change rows that it deletes after a minute.
+async fn are_changes_collected(db: &Db) -> Result<bool, Error> {
+    db.write(async |tx| {
+        realms::invalidate(&tx, &NAME.into());
+        Ok::<_, Error>(())
+    })
+    .await?;
+    let before = first_change(db).await?;
+    sleep(Duration::from_millis(changes::MIN_RETENTION_MS.unsigned_abs()) + HAND_OVER_TIMEOUT).await;
+    Ok(first_change(db).await? != before)
+}
+
+async fn first_change(db: &Db) -> Result<Option<String>, Error> {
+    let (mut rows, _) = changes::list(db, &changes::Cursor::default(), 1).await?;
+    Ok(rows.pop().map(|row| row.change.id))
+}
+
+fn unusable(error: serde_json::Error) -> Error {
+    Error::Unavailable(Box::new(error))
+}

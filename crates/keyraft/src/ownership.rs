@@ -1,0 +1,119 @@
+//! Lets one single node or one cluster serve a database at a time.
+//!
+//! Two Raft logs on one database would not see each other's logouts. [`keyraft_core::storage::owner`] has the row that
+//! names the owner; `single` and `member` act on it, and close the [`Fence`] while another server is the owner.
+
+mod fence;
+mod member;
+mod single;
+
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use keyraft_cluster::{Cluster, Settings};
+use keyraft_core::{
+    Error,
+    runtime::supervised_tasks::SupervisedTasks,
+    storage::owner::{OwnerRow, POLL_INTERVAL, Server},
+};
+use keyraft_store::Db;
+use tokio::time::sleep;
+
+pub(crate) use self::fence::Fence;
+use self::{fence::StoredFence, member::Member, single::SingleNode};
+use crate::config::Config;
+
+/// This node's claim to its database. Clones share it.
+#[derive(Clone)]
+pub(crate) enum Ownership {
+    Single(Arc<SingleNode>),
+    Member(Arc<Member>),
+}
+
+impl Ownership {
+    /// Whether a single node may be serving the database.
+    pub(crate) async fn may_displace_node(store: &Db) -> bool {
+        let row = OwnerRow::read(store).await;
+        row.is_ok_and(|row| matches!(row.record.owner, Some(Server::Node { .. })) && !row.record.is_released)
+    }
+
+    /// Opens the session log, and waits until it may serve the database. During an outage it does not wait, unless this
+    /// node was fenced when it last ran.
+    ///
+    /// # Errors
+    /// Fails if the data folder or the log cannot be opened.
+    pub(crate) async fn acquire(
+        config: &Config,
+        store: &Db,
+        log: Settings,
+        fence: Fence,
+        is_outage: bool,
+    ) -> anyhow::Result<(Self, Cluster)> {
+        let fence = StoredFence::open(fence, &config.general.data_dir).await?;
+        let must_ask = !is_outage || fence.is_closed();
+        if !config.cluster.is_on() {
+            let (node, cluster) = SingleNode::open(config, store, log, fence, must_ask).await?;
+            return Ok((Self::Single(Arc::new(node)), cluster));
+        }
+        let cluster = open_log(log).await?;
+        let member = Arc::new(Member::new(&config.cluster.name, store, &cluster, fence)?);
+        if must_ask {
+            log_failure(member.check().await);
+        }
+        while cluster.is_suspended() {
+            sleep(POLL_INTERVAL).await;
+            log_failure(member.check().await);
+        }
+        Ok((Self::Member(member), cluster))
+    }
+
+    /// Follows the owner's row in the background until the store is closed. An outage changes nothing.
+    pub(crate) fn watch(&self, tasks: &SupervisedTasks, store: &Db) {
+        let ownership = self.clone();
+        let store = store.clone();
+        tasks.start("ownership", move |heartbeat| {
+            let ownership = ownership.clone();
+            let store = store.clone();
+            async move {
+                while !store.is_closed() {
+                    log_failure(match &ownership {
+                        Self::Single(node) => node.check().await,
+                        Self::Member(member) => member.check().await,
+                    });
+                    heartbeat.tick();
+                    sleep(POLL_INTERVAL).await;
+                }
+            }
+        });
+    }
+
+    /// Lets a single node hand over from now on. Until then a successor waits, so that it interrupts no import.
+    pub(crate) fn finish_start(&self) {
+        if let Self::Single(node) = self {
+            node.finish_start();
+        }
+    }
+
+    /// Whether this node was superseded by a server that no longer answers, so that a restart would make it serve.
+    pub(crate) fn needs_restart(&self) -> bool {
+        matches!(self, Self::Single(node) if node.is_successor_gone())
+    }
+
+    /// Writes the sessions of a single node that stops, and lets the next server start without waiting.
+    pub(crate) async fn release(&self) {
+        if let Self::Single(node) = self {
+            node.stop().await;
+        }
+    }
+}
+
+async fn open_log(settings: Settings) -> anyhow::Result<Cluster> {
+    Cluster::open(settings).await.context("failed to open the session log")
+}
+
+/// Other tasks already warn of an outage.
+fn log_failure(result: Result<(), Error>) {
+    if let Err(error) = result {
+        tracing::debug!(%error, "failed to check which server owns the database");
+    }
+}

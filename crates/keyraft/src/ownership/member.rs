@@ -1,0 +1,116 @@
+//! Claims the database for a cluster. Every member answers for it, and it never hands over.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use anyhow::Context as _;
+use keyraft_cluster::Cluster;
+use keyraft_core::{
+    Error,
+    storage::owner::{Answer, HAND_OVER_TIMEOUT, OwnerRow, Server},
+};
+use keyraft_store::{Db, realms};
+
+use super::fence::StoredFence;
+
+/// One member's part in its cluster's claim.
+pub(crate) struct Member {
+    store: Db,
+    cluster: Cluster,
+    fence: StoredFence,
+    me: Server,
+    epoch: u64,
+    /// Whether this process has served. A single node that holds the row since then took it from a live cluster.
+    has_served: AtomicBool,
+}
+
+impl Member {
+    pub(super) fn new(name: &str, store: &Db, cluster: &Cluster, fence: StoredFence) -> anyhow::Result<Self> {
+        let epoch = cluster.formation_epoch().context("this node is not a member of a cluster")?;
+        cluster.set_suspended(fence.is_closed());
+        Ok(Self {
+            store: store.clone(),
+            cluster: cluster.clone(),
+            fence,
+            me: Server::Cluster { name: name.to_owned(), epoch },
+            epoch,
+            has_served: AtomicBool::new(false),
+        })
+    }
+
+    /// Reads the row once, and acts on it.
+    pub(super) async fn check(&self) -> Result<(), Error> {
+        let row = OwnerRow::read(&self.store).await?;
+        match &row.record.owner {
+            Some(owner) if *owner == self.me && row.record.term > 0 => self.keep(&row).await,
+            Some(owner @ Server::Cluster { epoch, .. }) if *epoch > self.epoch => {
+                self.suspend(format!("it was superseded by {owner}")).await;
+                Ok(())
+            }
+            Some(owner @ Server::Node { .. }) => {
+                self.suspend(format!(
+                    "{owner} owns the database. If that lasts, it has served while this cluster was down: stop \
+                     this cluster's nodes, run `keyraft cluster join` on each, and start them again"
+                ))
+                .await;
+                self.take_from_node(row).await
+            }
+            Some(Server::Cluster { .. }) | None => self.take(&row).await,
+        }
+    }
+
+    async fn keep(&self, row: &OwnerRow) -> Result<(), Error> {
+        row.answer(&self.store).await?;
+        if row.position.epoch > self.cluster.local_view().epoch() && self.is_outdated(row).await == Some(true)
+        {
+            tracing::error!(
+                "another server has written sessions to this cluster's database; a new epoch begins"
+            );
+            self.invalidate_caches().await?;
+            self.cluster.begin_epoch_above(row.position).await?;
+        }
+        self.has_served.store(true, Ordering::Relaxed);
+        self.cluster.set_suspended(false);
+        self.fence.lift().await;
+        Ok(())
+    }
+
+    async fn take_from_node(&self, row: OwnerRow) -> Result<(), Error> {
+        // A log that was down while the node served would bring back the sessions that the node has ended.
+        if !self.has_served.load(Ordering::Relaxed) && self.is_outdated(&row).await != Some(false) {
+            return Ok(());
+        }
+        if row.record.is_released {
+            return self.take(&row).await;
+        }
+        match row.ask(&self.store, Some(&self.me), HAND_OVER_TIMEOUT).await? {
+            Answer::Silence(row) => self.take(&row).await,
+            Answer::Changed(_) => Ok(()),
+        }
+    }
+
+    async fn take(&self, row: &OwnerRow) -> Result<(), Error> {
+        row.replace(&self.store, &row.record.taken_by(&self.me)).await.map(drop)
+    }
+
+    /// Whether a later log has written sessions. Only the leader can tell.
+    async fn is_outdated(&self, row: &OwnerRow) -> Option<bool> {
+        Some(row.position.epoch > self.cluster.position_as_leader().await?.epoch)
+    }
+
+    /// Makes every member read all entities again, because the other server published its changes to its own log.
+    async fn invalidate_caches(&self) -> Result<(), keyraft_store::Error> {
+        self.store
+            .write(async |tx| {
+                for (realm, _) in realms::names(&tx).await? {
+                    realms::invalidate(&tx, &realm);
+                }
+                Ok(())
+            })
+            .await
+    }
+
+    async fn suspend(&self, reason: String) {
+        self.cluster.set_suspended(true);
+        self.fence.close(reason).await;
+    }
+}

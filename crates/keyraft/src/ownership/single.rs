@@ -1,0 +1,174 @@
+//! Keeps a single node's claim to the database, and hands it over to the node that replaces it.
+
+mod rules;
+mod start;
+
+use std::{
+    fs::File,
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
+
+use keyraft_cluster::{Cluster, Settings};
+use keyraft_core::{
+    Error,
+    storage::owner::{Answer, OwnerRecord, OwnerRow, PROBE_TIMEOUT, Server},
+};
+use keyraft_store::Db;
+use tokio::{
+    sync::Mutex,
+    time::{Instant, sleep, timeout},
+};
+
+use self::{rules::Claim, start::Candidate};
+use super::fence::StoredFence;
+use crate::config::Config;
+
+const CLUSTER_HINT: &str = "Servers that share a database must form a cluster: set KEYRAFT_CLUSTER_EXPECT";
+/// The time in which requests that are in progress at a hand-over may still change sessions.
+const REQUEST_GRACE: Duration = Duration::from_millis(250);
+/// The time after which a node that writes its last sessions answers its successor, or gives up if none was written.
+const FLUSH_ROUND: Duration = Duration::from_secs(3);
+const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// The longest that a shutdown waits for the database.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The claim of a single node. Once it is fenced, this process never serves again, because its sessions are outdated.
+pub(crate) struct SingleNode {
+    store: Db,
+    cluster: Cluster,
+    fence: StoredFence,
+    me: Server,
+    /// The term in which this process took the row; `None` until a start during an outage reaches the database.
+    term: Mutex<Option<u64>>,
+    has_started: AtomicBool,
+    is_successor_gone: AtomicBool,
+    folder_lock: File,
+}
+
+impl SingleNode {
+    pub(super) async fn open(
+        config: &Config,
+        store: &Db,
+        log: Settings,
+        fence: StoredFence,
+        must_ask: bool,
+    ) -> anyhow::Result<(Self, Cluster)> {
+        let (me, folder_lock) = start::identify(&config.general.data_dir, &config.cluster.node())?;
+        let taken = if must_ask { Some(Candidate::new(store, &me, &fence).take().await) } else { None };
+        let position = taken.as_ref().map(|taken| taken.position).unwrap_or_default();
+        let cluster = start::open_current_log(log, position).await?;
+        fence.lift().await;
+        let node = Self {
+            store: store.clone(),
+            cluster: cluster.clone(),
+            fence,
+            me,
+            term: Mutex::new(taken.map(|taken| taken.term)),
+            has_started: AtomicBool::new(false),
+            is_successor_gone: AtomicBool::new(false),
+            folder_lock,
+        };
+        Ok((node, cluster))
+    }
+
+    pub(super) fn finish_start(&self) {
+        self.has_started.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_successor_gone(&self) -> bool {
+        self.is_successor_gone.load(Ordering::Relaxed)
+    }
+
+    /// Reads the row once, and acts on it.
+    pub(super) async fn check(&self) -> Result<(), Error> {
+        let (row, claim) = self.read().await?;
+        if self.cluster.is_suspended() {
+            return if claim == Claim::Held { self.release().await } else { self.probe_successor(row).await };
+        }
+        let successor = match (claim, &row.record.successor) {
+            (Claim::Lost, _) => owner_of(&row),
+            (Claim::Held, Some(successor)) if self.has_started.load(Ordering::Relaxed) => {
+                successor.to_string()
+            }
+            // A node of release 0.2.0 begins its epoch without asking, and a new cluster before it asks.
+            _ if row.position > self.cluster.local_view().position() => "another server".to_owned(),
+            (Claim::Held, _) => return row.answer(&self.store).await,
+            (Claim::Unrecorded, _) => return self.record(&row).await,
+        };
+        self.fence
+            .close(format!("it was superseded by {successor} on the same database. {CLUSTER_HINT}"))
+            .await;
+        if claim == Claim::Held {
+            sleep(REQUEST_GRACE).await;
+        }
+        self.release().await
+    }
+
+    /// Releases the database at shutdown. Without it, the log keeps the sessions for the next start.
+    pub(super) async fn stop(&self) {
+        if !matches!(timeout(STOP_TIMEOUT, self.release()).await, Ok(Ok(()))) {
+            tracing::warn!("failed to write the last sessions to the database; keep the data folder");
+        }
+        // The end of the process releases it as well.
+        let _ = self.folder_lock.unlock();
+    }
+
+    async fn read(&self) -> Result<(OwnerRow, Claim), Error> {
+        let row = OwnerRow::read(&self.store).await?;
+        let claim = rules::while_serving(&row.record, &self.me, *self.term.lock().await);
+        Ok((row, claim))
+    }
+
+    async fn record(&self, row: &OwnerRow) -> Result<(), Error> {
+        let next = row.record.taken_by(&self.me);
+        // Set before the write, which may succeed although its response is lost.
+        let term = *self.term.lock().await.get_or_insert(next.term);
+        row.replace(&self.store, &OwnerRecord { term, ..next }).await.map(drop)
+    }
+
+    /// Stops changing sessions, writes them, and then passes the row to the successor or marks it as released.
+    async fn release(&self) -> Result<(), Error> {
+        self.cluster.set_suspended(true);
+        let mut is_flushed = false;
+        loop {
+            let (row, claim) = self.read().await?;
+            if claim != Claim::Held || row.record.is_released {
+                return Ok(());
+            }
+            let next = match &row.record.successor {
+                // Writing it unchanged keeps the successor waiting.
+                _ if !is_flushed => row.record.clone(),
+                Some(successor) => row.record.taken_by(successor),
+                None => OwnerRecord { is_released: true, ..row.record.clone() },
+            };
+            row.replace(&self.store, &next).await?;
+            is_flushed = is_flushed || self.flush_round().await;
+        }
+    }
+
+    /// Waits for the log's writer, and returns whether it has written all rows that the database accepts.
+    async fn flush_round(&self) -> bool {
+        let dirty = || self.cluster.local_view().dirty_count();
+        let before = dirty();
+        let deadline = Instant::now() + FLUSH_ROUND;
+        while dirty() > 0 && Instant::now() < deadline {
+            sleep(FLUSH_POLL_INTERVAL).await;
+        }
+        !(1..before).contains(&dirty())
+    }
+
+    async fn probe_successor(&self, row: OwnerRow) -> Result<(), Error> {
+        // A restart during a cluster's outage would take the database from it.
+        let is_gone = !row.record.is_of_cluster()
+            && matches!(row.ask(&self.store, None, PROBE_TIMEOUT).await?, Answer::Silence(_));
+        if !self.is_successor_gone.swap(is_gone, Ordering::Relaxed) && is_gone {
+            tracing::error!("the owner of the database no longer answers; restart this node to serve again");
+        }
+        Ok(())
+    }
+}
+
+fn owner_of(row: &OwnerRow) -> String {
+    row.record.owner.as_ref().map(Server::to_string).unwrap_or_default()
+}
