@@ -191,3 +191,17 @@ async fn apply_refuses_a_near_miss_and_warns_like_the_import_doctor_and_the_home
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn boolean_setting_takes_only_true_or_false() -> Result<()> {
+    let keyraft = in_process(&[]).await?;
+    let realm = keyraft.realm("booleans", json!({})).await?;
+    for (value, is_valid) in [("yes", false), ("1", false), ("True", true)] {
+        let of_realm = json!({ "attributes": { "keyraft.second-factor.on-reset": value } });
+        let of_client = json!({ "attributes": { "keyraft.second-factor.guard-tokens": value } });
+        assert_eq!(realm.change(of_realm.clone()).await.is_ok(), is_valid, "{value}");
+        assert_eq!(realm.client("api", of_client).await.is_ok(), is_valid, "{value}");
+        assert_eq!(keyraft.realm("imported", of_realm).await.is_ok(), is_valid, "{value}");
+    }
+    Ok(())
+}

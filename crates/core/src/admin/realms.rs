@@ -145,7 +145,7 @@ impl Administration<'_> {
             return Err(invalid("enabled", "Can't disable master realm"));
         }
         check(&wanted, view)?;
-        own_settings::check(Some(&view.attributes), &wanted.attributes)?;
+        own_settings::check_config(Some(&view.attributes), Some(&wanted.attributes))?;
         self.check_admin_permissions_switch(view, &wanted).await?;
         let policy = input.password_policy.as_deref();
         let policy = policy.map(|line| crate::realm::pattern_settings::without_kept_patterns(line, view));

@@ -182,14 +182,28 @@ pub(crate) fn check<V: Default + PartialEq>(
     Ok(())
 }
 
+/// Refuses a new value of an own boolean setting that is neither true nor false. `yes` would switch a protection off.
+pub(crate) fn check_booleans(stored: Option<&Attributes>, wanted: &Attributes) -> Result<(), Error> {
+    let is_boolean = |key: &str| {
+        let mut declared = setting::DECLARED.iter().copied().flatten();
+        KNOWN.contains(key) && declared.any(|own| own.key == key && own.kind == setting::Kind::Boolean)
+    };
+    let wrong = wanted.iter().find(|&(key, value)| {
+        is_boolean(key)
+            && !["", "true", "false"].iter().any(|valid| valid.eq_ignore_ascii_case(value))
+            && stored.and_then(|stored| stored.get(key)) != Some(value)
+    });
+    wrong.map_or(Ok(()), |(key, _)| Err(invalid(key, format!("{key} must be true or false"))))
+}
+
 /// Like [`check`], for a configuration that may be absent.
 pub(crate) fn check_config(stored: Option<&Attributes>, wanted: Option<&Attributes>) -> Result<(), Error> {
-    wanted.map_or(Ok(()), |wanted| check(stored, wanted))
+    wanted.map_or(Ok(()), |wanted| check(stored, wanted).and(check_booleans(stored, wanted)))
 }
 
 /// Like [`check`], for a client with its mappers.
 pub(crate) fn check_client(stored: Option<&Client>, wanted: &Client) -> Result<(), Error> {
-    check(stored.map(|stored| &stored.attributes), &wanted.attributes)?;
+    check_config(stored.map(|stored| &stored.attributes), Some(&wanted.attributes))?;
     check_mappers(
         stored.map(|stored| stored.protocol_mappers.as_slice()).unwrap_or_default(),
         &wanted.protocol_mappers,

@@ -18,7 +18,11 @@ use crate::{
     admin::realms::check::check_own_attributes,
     admin::workflow_runs::approve_imported,
     auth::cut_off::{CutOff, Revocations, Route, keys::brings_key},
-    realm::{branding, key_providers, own_settings::Contents, policies::password::PasswordPolicy},
+    realm::{
+        branding, key_providers,
+        own_settings::{Contents, check_booleans},
+        policies::password::PasswordPolicy,
+    },
     representation::{json, merge::invalid},
     services::keystores::{Keystores, load_imported},
     transfer::{realm_data::RealmData, realm_defaults},
@@ -144,6 +148,10 @@ pub(super) async fn prepare(
 /// Describes the `keyraft.*` names without effect. A near miss is refused, except in an export: a backup must be restorable.
 fn unknown_settings(data: &RealmData, is_export: bool) -> Result<Vec<String>, Error> {
     let clients = data.clients.iter().map(|entry| &entry.client);
+    if !is_export {
+        check_booleans(None, &data.parts.realm.attributes)?;
+        clients.clone().try_for_each(|client| check_booleans(None, &client.attributes))?;
+    }
     let unknown = Contents::of_parts(&data.parts).unknown_settings_with(clients);
     match unknown.iter().find(|setting| setting.intended.is_some()) {
         Some(near_miss) if !is_export => Err(invalid(&near_miss.key, near_miss.to_string())),
