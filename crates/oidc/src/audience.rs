@@ -9,7 +9,7 @@ use crate::{
     Oidc,
     bearer::Bearer,
     mappers::{self, Target},
-    tokens::{GrantedScopes, RequestValues, Subject},
+    tokens::{AccessLimits, GrantedScopes, RequestValues, Subject},
 };
 
 impl Bearer {
@@ -27,9 +27,8 @@ impl Bearer {
         }
         let now = oidc.core.sessions.view().await?.now();
         let scopes = GrantedScopes::of(realm, client, token.text("scope")).permitted(realm, user);
-        let subject =
-            Subject::gather_within(oidc.sources(), realm, client, user, scopes, self.second_factor, None)
-                .await?;
+        let limits = AccessLimits { second_factor: self.second_factor, roles: None };
+        let subject = Subject::gather_within(oidc.sources(), realm, client, user, scopes, limits).await?;
         let (issuer, none) = (origin.issuer(&realm.settings), Notes::new());
         let context = subject.context(RequestValues {
             issuer: &issuer,

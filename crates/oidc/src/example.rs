@@ -17,7 +17,7 @@ use serde_json::Value;
 use crate::Oidc;
 use crate::mappers::{External, Mapped, Mapper, Occasion, to_object};
 use crate::tokens::{
-    AccessTokenType, GrantedScopes, Hashes, RequestValues, Subject, TokenBuilder, TokenContext,
+    AccessLimits, AccessTokenType, GrantedScopes, Hashes, RequestValues, Subject, TokenBuilder, TokenContext,
     userinfo_fields,
 };
 
@@ -90,8 +90,9 @@ async fn with_builder<T>(
     let scopes = GrantedScopes::of(realm, client, case.scope).permitted(realm, user);
     let is_offline = scopes.is_offline();
     // An example shows the most that the user can get.
-    let factor = keyraft_core::auth::admission::SecondFactor::Verified;
-    let subject = Subject::gather_within(oidc.sources(), realm, client, user, scopes, factor, None).await?;
+    let second_factor = keyraft_core::auth::admission::SecondFactor::Verified;
+    let limits = AccessLimits { second_factor, roles: None };
+    let subject = Subject::gather_within(oidc.sources(), realm, client, user, scopes, limits).await?;
     let now = oidc.core.sessions.view().await?.now();
     let (sid, notes) = (handle::new_sid(&realm.id, &user.user.id), Notes::new());
     let moment = RequestValues {

@@ -25,4 +25,5 @@ pub use plan::{Plan, Plans};
 pub use restrictions::Restrictions;
 pub use scopes::{GrantedScopes, InvalidScope};
 pub use signing::{Use, sign};
+pub(crate) use subject::AccessLimits;
 pub use subject::{RequestValues, Sources, Subject};

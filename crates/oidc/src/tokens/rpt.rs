@@ -21,7 +21,8 @@ use keyraft_wire::{
 use serde::Serialize;
 
 use super::{
-    AccessTokenType, GrantedScopes, RefreshClaims, RequestValues, Subject, TokenBuilder, TokenContext, Use,
+    AccessLimits, AccessTokenType, GrantedScopes, RefreshClaims, RequestValues, Subject, TokenBuilder,
+    TokenContext, Use,
     issue::{signing_realm, uses_refresh_tokens},
     restrictions::{Restrictions, hides_refresh_binding, lacks_optional_scope},
     sign,
@@ -92,17 +93,9 @@ impl Rpt<'_> {
         let ActiveToken { client, user, session } = self.party;
         let realm = &signing_realm(&oidc.core, &req.realm, client).await?;
         let scopes = self.scopes(realm).permitted(realm, user);
-        let factor = user.evidence().second_factor;
-        let subject = Subject::gather_within(
-            oidc.sources(),
-            realm,
-            self.server,
-            user,
-            scopes,
-            factor,
-            Some(self.roles),
-        )
-        .await?;
+        let limits = AccessLimits { second_factor: user.evidence().second_factor, roles: Some(self.roles) };
+        let subject =
+            Subject::gather_within(oidc.sources(), realm, self.server, user, scopes, limits).await?;
         let (none, held) = (Notes::new(), self.held_by(client));
         let acr = self.held_by(self.server).or(held).and_then(|(_, held)| held.notes.get(notes::ACR));
         let lowered = crate::acr::lowered(&realm.settings, &self.server.client, acr, self.restrictions.level);

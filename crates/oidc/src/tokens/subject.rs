@@ -13,6 +13,14 @@ use keyraft_model::{ClientUuid, Organization, RoleId, UnixMs};
 use super::{GrantedScopes, Plan, Plans, TokenContext, withheld};
 use crate::mappers::{Access, organizations};
 
+/// The facts that keep some of a user's roles and audiences out of a token.
+#[derive(Clone, Copy)]
+pub(crate) struct AccessLimits<'a> {
+    pub(crate) second_factor: SecondFactor,
+    /// The only roles that the token may have.
+    pub(crate) roles: Option<&'a HashSet<RoleId>>,
+}
+
 /// The data for the tokens of one user at one client.
 #[derive(Debug)]
 pub struct Subject<'a> {
@@ -68,19 +76,18 @@ impl<'a> Subject<'a> {
         user: &'a Admitted,
         scopes: GrantedScopes<'a>,
     ) -> Result<Self, Error> {
-        let second_factor = user.evidence().second_factor;
-        Self::gather_within(sources, realm, client, user, scopes, second_factor, None).await
+        let limits = AccessLimits { second_factor: user.evidence().second_factor, roles: None };
+        Self::gather_within(sources, realm, client, user, scopes, limits).await
     }
 
-    /// Like [`Self::gather`] for any user, and leaves out the roles that are not in `limit`.
+    /// Like [`Self::gather`] for any user, within the given limits.
     pub(crate) async fn gather_within(
         sources: Sources<'_>,
         realm: &'a Arc<RealmView>,
         client: &'a Arc<ClientView>,
         user: &'a UserRecord,
         mut scopes: GrantedScopes<'a>,
-        second_factor: SecondFactor,
-        limit: Option<&HashSet<RoleId>>,
+        AccessLimits { second_factor, roles: limit }: AccessLimits<'_>,
     ) -> Result<Self, Error> {
         if !scopes.values().is_empty() {
             Box::pin(scopes.resolve_values(sources.core, realm, client, user)).await?;
