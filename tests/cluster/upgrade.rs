@@ -18,7 +18,7 @@ use self::{
     sessions::Sessions,
     site::Site,
 };
-use super::{is_healthy, ran, refusals, skipped};
+use super::{all_stay_signed_in, is_healthy, ownership, ran, refusals, signed_in, skipped};
 
 const THIS_BUILD: &str = env!("CARGO_BIN_EXE_keyraft");
 /// The number of logins in progress while a node is replaced.
@@ -193,7 +193,7 @@ async fn every_step_of_a_login_continues_on_the_other_release_under_either_leade
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn search_for_refusals_includes_or_reports_a_node_of_the_last_release() -> Result<()> {
+async fn search_for_refusals_includes_a_node_of_the_last_release() -> Result<()> {
     let (began, channel) = (Instant::now(), CibaChannel::start().await?);
     let Some(mut deployment) = Deployment::start(&channel).await? else { return Ok(()) };
     for place in [1, 2] {
@@ -203,9 +203,42 @@ async fn search_for_refusals_includes_or_reports_a_node_of_the_last_release() ->
 
     deployment.balancer.route(Route::Any, deployment.urls(&[1])?);
     let page = refusals::search(&deployment.nodes.in_public()?).await?;
-    let answered = if page.contains(refusals::NOT_ASKED) { 2 } else { 3 };
-    ensure!(page.contains(&format!("{answered} refusals were found.")), "{page}");
+    ensure!(page.contains("3 refusals were found.") && !page.contains(refusals::NOT_ASKED), "{page}");
     deployment.serve_from_all().await?;
-    ran(&format!("refusals from {answered} nodes of two releases"), began);
+    ran("refusals from nodes of two releases", began);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stray_node_stays_out_of_an_idle_cluster_of_the_last_release() -> Result<()> {
+    let Some(last_release) = last_release() else { return Ok(()) };
+    let Some(mut nodes) = ownership::servers(0).await? else { return Ok(()) };
+    nodes.set_binary(0, &last_release);
+    ownership::make_cluster_of_one(&mut nodes, 0);
+    ownership::start(&mut nodes, 0).await?;
+
+    nodes.start_again(1)?;
+    tokio::time::sleep(std::time::Duration::from_mins(1)).await;
+
+    ownership::until_fenced(&nodes, 1, "is running on this database").await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn single_node_of_either_release_replaces_an_overlapping_one_of_the_other() -> Result<()> {
+    let Some(last_release) = last_release() else { return Ok(()) };
+    let Some(mut nodes) = ownership::servers(0).await? else { return Ok(()) };
+    nodes.set_binary(0, &last_release);
+    nodes.set_binary(2, &last_release);
+    ownership::start(&mut nodes, 0).await?;
+    let tokens = [signed_in(&nodes, 0).await?];
+    ownership::until_stored(&nodes, 1).await?;
+
+    ownership::start(&mut nodes, 1).await?;
+    nodes.terminate(0).await?;
+    all_stay_signed_in(&nodes, 1, &tokens).await?;
+
+    ownership::start(&mut nodes, 2).await?;
+    ownership::until_fenced(&nodes, 1, "superseded").await?;
+    all_stay_signed_in(&nodes, 2, &tokens).await?;
     Ok(())
 }

@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result, ensure};
 use futures::future::LocalBoxFuture;
 use keyraft_harness::{
-    Ceremony, KeyAlgorithm, SecurityKey, WebAuthnPage, base32, code_now, provider, saml::Message,
+    Answer, Ceremony, KeyAlgorithm, SecurityKey, WebAuthnPage, base32, code_now, provider, saml::Message, sms,
 };
 use serde_json::json;
 use url::Position;
@@ -19,6 +19,8 @@ pub(super) const LOGINS: &[(&str, Login)] = &[
     ("password and single sign-on", |visit| Box::pin(password(visit))),
     ("username first", |visit| Box::pin(username_first(visit))),
     ("OTP", |visit| Box::pin(otp(visit))),
+    ("required second factor", |visit| Box::pin(required_factor(visit))),
+    ("code by SMS", |visit| Box::pin(code_by_sms(visit))),
     ("required actions", |visit| Box::pin(required_actions(visit))),
     ("consent", |visit| Box::pin(consent(visit))),
     ("registration", |visit| Box::pin(registration(visit))),
@@ -70,12 +72,36 @@ async fn otp(mut visit: Visit<'_>) -> Result<()> {
     visit.redeem(&back).await.map(drop)
 }
 
+/// An enrolment, and single sign-on with the session that it leaves.
+async fn required_factor(mut visit: Visit<'_>) -> Result<()> {
+    visit.client = "bank";
+    let page = visit.sign_in("").await?;
+    let back = enrol_otp(&mut visit, &page).await?;
+    visit.redeem(&back).await?;
+    let back = visit.authorize("&prompt=none").await?;
+    visit.redeem(&back).await.map(drop)
+}
+
+async fn code_by_sms(mut visit: Visit<'_>) -> Result<()> {
+    visit.realm = &visit.site.texting;
+    visit.person = visit.realm.person(&visit.person.name).await?;
+    sms::add_number(visit.realm, &visit.person.id, sms::NUMBER).await?;
+    let mut form = visit.sign_in("").await?.form()?;
+    form.fields = vec![("code".to_owned(), visit.site.gateway.last("code")?)];
+    let back = visit.agent.send(&form).await?;
+    visit.redeem(&back).await.map(drop)
+}
+
+async fn enrol_otp(visit: &mut Visit<'_>, page: &Answer) -> Result<Answer> {
+    let secret = page.form()?.fields.into_iter().find(|(name, _)| name == "totpSecret");
+    let (_, secret) = secret.with_context(|| format!("no OTP secret: {page:?}"))?;
+    visit.submit(page, &[("totp", &code_now(&base32(secret.as_bytes())))]).await
+}
+
 async fn required_actions(mut visit: Visit<'_>) -> Result<()> {
     visit.put_user("", json!({ "requiredActions": ["CONFIGURE_TOTP", "UPDATE_PASSWORD"] })).await?;
     let page = visit.sign_in("").await?;
-    let secret = page.form()?.fields.into_iter().find(|(name, _)| name == "totpSecret");
-    let (_, secret) = secret.with_context(|| format!("no OTP secret: {page:?}"))?;
-    let page = visit.submit(&page, &[("totp", &code_now(&base32(secret.as_bytes())))]).await?;
+    let page = enrol_otp(&mut visit, &page).await?;
     let back = visit.submit(&page, &[("password-new", NEW_PASSWORD)]).await?;
     visit.redeem(&back).await.map(drop)
 }
@@ -216,8 +242,7 @@ async fn forward_auth(mut visit: Visit<'_>) -> Result<()> {
         let callback = visit.enter_password(&page).await?.url;
         let back = browser.navigate(&callback[Position::BeforePath..]).await?;
         let next = back.header("location")?.strip_prefix(APP);
-        // The last release drops a query that does not fit into a cookie.
-        ensure!(next == Some(target.as_str()) || (length == 2_000 && next == Some("/page")), "{back:?}");
+        ensure!(next == Some(target.as_str()), "{back:?}");
         ensure!(browser.navigate(&target).await?.header("remote-user")? == visit.person.name);
     }
     Ok(())

@@ -8,6 +8,7 @@ use keyraft_harness::{
     Agent, Answer, CibaChannel, Keyraft, Mailbox, Person, ProxiedBrowser, Realm,
     provider::Provider,
     saml::{IdentityProvider, ServiceProvider},
+    sms::{self, Gateway},
 };
 use serde_json::{Value, json};
 
@@ -23,6 +24,9 @@ pub(super) struct Site<'a> {
     realm: Realm<'a>,
     /// A realm with an organization, whose login asks for the username first.
     pub(super) corporate: Realm<'a>,
+    /// A realm that asks for a code by SMS.
+    pub(super) texting: Realm<'a>,
+    pub(super) gateway: Gateway,
     mailbox: Mailbox,
     pub(super) channel: CibaChannel,
     pub(super) provider: Provider,
@@ -43,11 +47,22 @@ impl<'a> Site<'a> {
         corporate
             .create("/organizations", json!({ "name": "acme", "domains": [{ "name": "acme.example" }] }))
             .await?;
-        for (realm, name) in [(&realm, "shop"), (&realm, "partner"), (&corporate, "shop")] {
+        let mut settings = sms::requiring(&["auth-username-password-form", "keyraft-sms-code"]);
+        settings["attributes"] = json!({ "keyraft.abuseLimits.smsPerNumber": "off" });
+        let texting = server.realm("texting", settings).await?;
+        let gateway = Gateway::start(&texting).await?;
+        for (realm, name) in [
+            (&realm, "shop"),
+            (&realm, "partner"),
+            (&realm, "bank"),
+            (&corporate, "shop"),
+            (&texting, "shop"),
+        ] {
             let client = json!({
                 "secret": SECRET, "redirectUris": [format!("{APP}/*")], "consentRequired": name == "partner",
                 "directAccessGrantsEnabled": true, "serviceAccountsEnabled": true,
                 "attributes": {
+                    "keyraft.second-factor.required": if name == "bank" { "everybody" } else { "nobody" },
                     "oauth2.device.authorization.grant.enabled": "true", "oidc.ciba.grant.enabled": "true",
                     "standard.token.exchange.enabled": "true", "post.logout.redirect.uris": "+",
                     "standard.token.exchange.enableRefreshRequestedTokenType": "SAME_SESSION",
@@ -65,6 +80,8 @@ impl<'a> Site<'a> {
         Ok(Self {
             realm,
             corporate,
+            texting,
+            gateway,
             mailbox,
             channel,
             provider,
