@@ -37,7 +37,7 @@ fn chart_image_and_changelog_have_the_version_of_the_binary() -> Result<()> {
         ("docker/compose.yaml", "image: keyraft:"),
         ("CHANGELOG.md", "\n## "),
     ] {
-        let text = fs::read_to_string(format!("{ROOT}/{file}"))?;
+        let text = fs::read_to_string(format!("{ROOT}/{file}"))?.replace("\n## Unreleased", "");
         assert_eq!(
             text.split_once(before).and_then(|(_, rest)| rest.lines().next()),
             Some(VERSION),
