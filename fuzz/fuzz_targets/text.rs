@@ -56,6 +56,9 @@ fn entries_of(file: &[u8]) -> BTreeMap<String, String> {
 /// Stands in for the type that `records` imports.
 struct Unreadable(String);
 
+/// Stands in for the limit that `records` imports.
+const MAX_CELL: usize = 32_767;
+
 /// Stands in for the function that `records` imports.
 fn column_letters(index: usize) -> String {
     index.to_string()
