@@ -17,6 +17,7 @@ pub(super) fn routes() -> Vec<Route> {
         Route::action("users/{user-id}/disable", Permission::ManageUsers, disable).fresh().api([jobs::START]),
         Route::action("users/{user-id}/keep", Permission::ManageUsers, keep)
             .only_for(|_, actor| actor.has_every_permission())
+            .fresh()
             .api(["PATCH users/{user-id}"]),
     ]
 }
