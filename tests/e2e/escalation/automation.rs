@@ -86,6 +86,7 @@ impl<'a> Scene<'a> {
         let (store, broken) = (MockHook::start().await?, MockHook::start().await?);
         store.register(realm, "legacy", "user-store").await?;
         broken.register(realm, "broken", "claims").await?;
+        store.answer(200, json!({ "user": null }));
         broken.answer(500, json!({}));
         let component = json!({
             "id": "old", "name": "old", "providerId": "keyraft-user-store",

@@ -32,10 +32,11 @@ const WITHOUT_REFERENCE: &[&str] = &[
     "clientId",
     "defaultScope",
     "external.role",
-    // They hold a type, a pattern or a prefix.
+    // They hold a type, a number, a pattern or a prefix.
     "client-id-uri-allow-permitted-domains",
     "client-id-uri-scheme",
     "groupType",
+    "max-clients",
     "parameterized.scope.regexp",
     "parameterized.scope.type",
     "usermodel.clientRoleMapping.rolePrefix",
