@@ -295,14 +295,14 @@ async fn row_that_the_database_rejects_blocks_no_other() {
     let database = TestDatabase::File(folder.join("k.db"));
     fill(&store(&database).await).await;
     let core = node(&database, &folder.join("node"), None).await;
-    // No database accepts a NUL. Try it in a session, an ended session and a fence.
+    // No database accepts a NUL. Try it in a session, an ended session, and an online and an offline fence.
     sign_in(&core, "a\0", None).await;
     let ended = sign_in(&core, "b\0", None).await;
     core.sessions.end(&ended.sid, Kind::Online).await.expect("ends");
     core.sessions.end_of_user(&lab(), &"c\0".into(), None).await.expect("ends");
     let only_they_wait = async || {
         let view = core.sessions.view().await.expect("views");
-        view.dirty_count() == 3 && !view.loads_held()
+        view.dirty_count() == 4 && !view.loads_held()
     };
 
     for number in 0..20 {
