@@ -73,7 +73,7 @@ async fn large_body_of_a_caller_without_the_permission_is_never_read() -> Result
             let stream =
                 announce(&keyraft, &api_path(&realm, route), tokens.text("access_token")?, limit).await?;
 
-            // With admin permissions on, whoever may list users may submit bulk actions, which are smaller than imports.
+            // With admin permissions on, a caller who may list users may submit bulk actions, which are smaller than imports.
             let expected = if person.id != user.id && route == "~/user-jobs" { 413 } else { 403 };
             assert_eq!(status(stream).await?, expected, "{} at {route}", person.name);
         }

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::User;
 
-/// The user's internal field. It holds the address, so that it says nothing about one that somebody else sets later.
+/// The user's internal field. It holds the address, so that it says nothing about one that an administrator sets later.
 const FIELD: &str = "_typedEmail";
 /// The attribute that stands for the field in a realm file, because Keycloak refuses a file with an unknown field.
 const ATTRIBUTE: &str = "keyraft.typedEmail";

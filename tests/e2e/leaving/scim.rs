@@ -59,7 +59,7 @@ async fn deactivation_and_removal_take_effect_when_the_rest_of_a_user_is_refused
         assert!(ann["active"] == false && ann["title"].is_null(), "{ann}");
         assert!(staff(&realm).await?.is_empty(), "{refused:?}");
     }
-    // The body describes somebody else.
+    // The body describes another user.
     let misdirected = json!({"id": "ann", "userName": "ann", "active": false});
     assert_eq!(directory.send(Method::PUT, "Users/bob", misdirected).await?.status, 400);
     assert!(is_enabled(&realm, "bob").await?);

@@ -93,7 +93,7 @@ impl<'a> Approved<'a> {
             Ok(_) => "The author of this workflow has lost an admin role.".to_owned(),
             Err(reason) => reason,
         };
-        // Otherwise whoever manages clients could stop the workflow, by changing the one through which it was saved.
+        // Otherwise a caller who manages clients could stop the workflow, by changing the one through which it was saved.
         if let Some(actor) = Box::pin(author.in_person(core, realm)).await?.filter(suffices) {
             return full(actor);
         }

@@ -109,7 +109,7 @@ impl Attempt<'_> {
             let restarted = first_run(resolved.workflow, &self.run.resource, at);
             return self.skip_to((reaction == Reaction::Start).then_some(restarted)).await;
         }
-        // Prevents privilege escalation: whoever registers or edits their profile would become an administrator.
+        // Prevents privilege escalation: any user who registers or edits their profile would become an administrator.
         if self.lending == Some(Lending::Withheld) {
             return self.give_up(step, &health::withheld()).await;
         }

@@ -127,7 +127,7 @@ impl<'a> Resolved<'a> {
         let subject = event.subject.as_str();
         match (event.kind, event.kind.parameter()) {
             (EventKind::UserCreated | EventKind::ClientCreated | EventKind::ClientAuthenticated, _) => true,
-            // Keycloak matches a bare name with the roles of every client. Here a realm role wins, or whoever manages a
+            // Keycloak matches a bare name with the roles of every client. Here a realm role wins, or a caller who manages a
             // client could start the workflow with a role of the same name.
             (_, Some(NameKind::Role)) => match self.role(parameter) {
                 Ok(role) => role.id.as_str() == subject,
