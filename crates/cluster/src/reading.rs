@@ -172,6 +172,11 @@ impl Cluster {
         self.shared().read().changes.forgotten()
     }
 
+    /// Returns a sequence number after which this node has applied no change of an entity of this kind.
+    pub fn last_change_of_kind(&self, kind: &str) -> u64 {
+        self.shared().read().changes.last_of_kind(kind)
+    }
+
     /// Returns the last change of an entity applied here, if it is among the newest 100,000.
     pub fn change_of(&self, kind: &str, realm: &RealmId, entity: &str) -> Option<ChangeRecord> {
         self.shared().read().changes.of(kind, realm, entity)

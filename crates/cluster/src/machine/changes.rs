@@ -31,6 +31,10 @@ pub(crate) struct Changes {
     by_age: BTreeSet<(u64, Key)>,
     seq: u64,
     forgotten: u64,
+    /// The sequence number of each kind's last change after `restored`. It is neither stored nor compared.
+    last_by_kind: BTreeMap<String, u64>,
+    /// The sequence number of the snapshot that this node has started from.
+    restored: u64,
     /// Local to this node: neither stored nor compared.
     pub(crate) journal: Journal,
 }
@@ -42,6 +46,8 @@ impl Default for Changes {
             by_age: BTreeSet::new(),
             seq: 0,
             forgotten: 0,
+            last_by_kind: BTreeMap::new(),
+            restored: 0,
             journal: Journal::default(),
         }
     }
@@ -53,6 +59,7 @@ impl Changes {
         self.seq += 1;
         for entry in entries {
             self.journal.record(|| Applied::Changed(entry.clone()));
+            self.last_by_kind.insert(entry.kind.clone(), self.seq);
             let key = key_of(&entry.kind, &entry.realm, &entry.entity);
             let known = self.parts[usize::from(key[0])].get(&key).copied();
             let ver = known.map_or(entry.ver, |known| known.ver.max(entry.ver));
@@ -80,6 +87,11 @@ impl Changes {
         self.parts[usize::from(key[0])].get(&key).copied()
     }
 
+    /// Returns a sequence number after which no entity of this kind has changed. A snapshot may hide a change of any kind.
+    pub(crate) fn last_of_kind(&self, kind: &str) -> u64 {
+        self.last_by_kind.get(kind).copied().unwrap_or(self.restored)
+    }
+
     /// Returns the sequence number of the last command that recorded changes.
     pub(crate) fn seq(&self) -> u64 {
         self.seq
@@ -97,7 +109,13 @@ impl Changes {
 
     /// Returns a copy for a snapshot that shares the parts.
     pub(crate) fn shared(&self) -> Self {
-        Self { parts: self.parts.clone(), by_age: BTreeSet::new(), journal: Journal::default(), ..*self }
+        Self {
+            parts: self.parts.clone(),
+            by_age: BTreeSet::new(),
+            last_by_kind: self.last_by_kind.clone(),
+            journal: Journal::default(),
+            ..*self
+        }
     }
 }
 
@@ -127,7 +145,7 @@ impl Serialize for Changes {
 impl<'de> Deserialize<'de> for Changes {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let Stored { seq, forgotten, entries } = Stored::deserialize(deserializer)?;
-        let mut changes = Self { seq, forgotten, ..Self::default() };
+        let mut changes = Self { seq, forgotten, restored: seq, ..Self::default() };
         for (key, record) in entries {
             changes.put(key, record);
         }
@@ -140,4 +158,27 @@ fn key_of(kind: &str, realm: &RealmId, entity: &str) -> Key {
     let mut key = Key::default();
     key.copy_from_slice(&hash[..16]);
     key
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn last_change_of_a_kind_ignores_other_kinds_until_a_snapshot_hides_them() {
+        let mut changes = Changes::default();
+        for kind in ["user", "client", "user"] {
+            changes.note(&[ChangedEntity {
+                kind: kind.into(),
+                realm: "lab".into(),
+                entity: "id".into(),
+                ver: 1,
+            }]);
+        }
+        assert_eq!(changes.last_of_kind("client"), 2);
+
+        let snapshot = postcard::to_stdvec(&changes).expect("it serializes");
+        let restored: Changes = postcard::from_bytes(&snapshot).expect("it deserializes");
+        assert_eq!(restored.last_of_kind("client"), 3);
+    }
 }

@@ -5,10 +5,28 @@ use std::{
     time::{Duration, Instant},
 };
 
+use keyraft_store::changes::Kind;
+
+use super::cache::invalidations::Invalidations;
 use crate::{ClientView, Core, Error, RealmView};
 
-/// The time for which a node remembers that an audience is no client.
+/// The longest time for which a node remembers that an audience is no client, since an outage may have hidden one.
 const FOREIGN_FOR: Duration = Duration::from_mins(1);
+
+/// A lookup that found no client.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Miss {
+    at: Instant,
+    /// The number of the last change that was applied when the lookup began.
+    as_of: u64,
+}
+
+impl Miss {
+    /// Whether no client can have taken the name since. The log names clients by id, so a change of any client counts.
+    fn is_current(self, invalidations: &dyn Invalidations) -> bool {
+        [Kind::Client, Kind::Whole].into_iter().all(|kind| invalidations.last_of_kind(kind) <= self.as_of)
+    }
+}
 
 impl Core {
     /// Returns the client that has an audience as its `client_id`.
@@ -26,22 +44,45 @@ impl Core {
         if let Some(client) = self.caches.client(&realm.id, audience) {
             return Ok(Some(client));
         }
-        let (foreign, key) = (&self.caches.foreign_audiences, (realm.id.clone(), audience.to_owned()));
-        match foreign.get(&key) {
-            Some(checked) if checked.elapsed() < FOREIGN_FOR => return Ok(None),
+        let foreign = &self.caches.foreign_audiences;
+        let key = (realm.id.clone(), audience.to_owned());
+        let as_of = self.caches.read_start().as_of;
+        match foreign.get(&key).filter(|miss| miss.is_current(self.caches.invalidations())) {
+            Some(miss) if miss.at.elapsed() < FOREIGN_FOR => return Ok(None),
             // Only this request waits for the new answer.
-            Some(_) => foreign.insert(key.clone(), Instant::now()),
+            Some(miss) => foreign.insert(key.clone(), Miss { at: Instant::now(), ..miss }),
             None => {}
         }
         match self.client(realm, audience).await {
             Ok(None) | Err(Error::Unavailable(_)) => {
-                foreign.insert(key, Instant::now());
+                foreign.insert(key, Miss { at: Instant::now(), as_of });
                 Ok(None)
             }
             found => {
                 foreign.remove(&key);
                 found
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::storage::cache::invalidations::tests::FakeInvalidations;
+
+    #[test]
+    fn audience_is_looked_up_again_after_a_change_of_a_client_or_an_import() {
+        for (kind, is_current) in
+            [(Kind::Client, false), (Kind::Whole, false), (Kind::Realm, true), (Kind::User, true)]
+        {
+            let fake = FakeInvalidations::default();
+            fake.note(Kind::Client, "earlier", 1);
+            let miss = Miss { at: Instant::now(), as_of: fake.seq() };
+
+            fake.note(kind, "later", 1);
+
+            assert_eq!(miss.is_current(&fake), is_current, "{kind:?}");
         }
     }
 }

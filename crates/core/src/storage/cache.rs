@@ -49,8 +49,8 @@ pub struct Caches {
     clients_by_id: Cache<(RealmId, ClientUuid), Cached<ClientView>>,
     /// The client that last had an attribute with a value. It is a hint, which each use checks.
     pub(super) clients_by_attribute: Cache<(RealmId, &'static str, String), ClientUuid>,
-    /// The time at which an audience was last found to be no client.
-    pub(super) foreign_audiences: Cache<(RealmId, String), Instant>,
+    /// The audiences that were found to be no client.
+    pub(super) foreign_audiences: Cache<(RealmId, String), super::audiences::Miss>,
     pub(crate) user_cache: UserCache,
     hash_kinds: Cache<RealmId, (Instant, Arc<[HashParameters]>)>,
 }

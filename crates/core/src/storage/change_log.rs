@@ -74,6 +74,10 @@ impl Invalidations for ChangeLog {
         Some(Changed { ver: record.ver, seq: record.seq })
     }
 
+    fn last_of_kind(&self, kind: Kind) -> u64 {
+        self.0.last_change_of_kind(kind.as_str())
+    }
+
     fn epoch(&self) -> u64 {
         self.0.epoch()
     }

@@ -16,6 +16,8 @@ pub(crate) trait Invalidations: Send + Sync + fmt::Debug {
     fn forgotten(&self) -> u64;
     /// Returns the last change of an entity.
     fn of(&self, kind: Kind, realm: &RealmId, entity: &str) -> Option<Changed>;
+    /// Returns a change number after which no entity of this kind has changed, in any realm.
+    fn last_of_kind(&self, kind: Kind) -> u64;
     /// Returns the cluster epoch. Change numbers of different epochs are not comparable.
     fn epoch(&self) -> u64;
 }
@@ -127,6 +129,12 @@ pub(crate) mod tests {
 
         fn of(&self, kind: Kind, _: &RealmId, entity: &str) -> Option<Changed> {
             self.0.lock().expect("the lock is not poisoned").of.get(&(kind, entity.to_owned())).copied()
+        }
+
+        fn last_of_kind(&self, kind: Kind) -> u64 {
+            let state = self.0.lock().expect("the lock is not poisoned");
+            let changes = state.of.iter().filter(|((of, _), _)| *of == kind);
+            changes.map(|(_, changed)| changed.seq).max().unwrap_or_default()
         }
 
         fn epoch(&self) -> u64 {
