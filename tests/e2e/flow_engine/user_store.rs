@@ -110,6 +110,23 @@ async fn user_store_login_goes_on_to_the_second_factor_and_a_new_password() -> R
     Ok(())
 }
 
+/// The admin API refuses such a credential, so a user store brings it.
+#[tokio::test]
+async fn stored_otp_whose_secret_is_a_placeholder_never_verifies() -> Result<()> {
+    for (secret, status) in [("it is twenty chars..", 200), ("**********", 400), ("null", 400)] {
+        let keyraft = keyraft().await?;
+        let realm = realm_with(&keyraft, &[], json!({})).await?;
+        let shop = open_shop(&realm).await?;
+        let _hook = add_store(&realm, &json!({ "totps": [{ "secret": secret }] })).await?;
+        assert_eq!(grant(&shop, "old", PASSWORD).await?.status, 400, "the password alone, with {secret}");
+
+        let code = code_now(&base32(secret.as_bytes()));
+        let form = [("grant_type", "password"), ("username", "old"), ("password", PASSWORD), ("otp", &code)];
+        assert_eq!(shop.token(&form).await?.status, status, "{secret}");
+    }
+    Ok(())
+}
+
 #[tokio::test]
 async fn user_store_outage_is_no_failure_but_wrong_passwords_lock_out() -> Result<()> {
     let keyraft = keyraft().await?;

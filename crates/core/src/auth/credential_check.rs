@@ -367,8 +367,8 @@ impl Core {
         }) else {
             return Ok(None);
         };
-        let otp = Otp::from_keycloak(&credential.credential_data, &credential.secret_data)
-            .map_err(|error| self.unusable(realm, &user.user, credential, &error))?;
+        let otp =
+            stored_otp(credential).map_err(|error| self.unusable(realm, &user.user, credential, &error))?;
         let view = self.sessions.view().await?;
         let step = match otp.parameters().sub_type {
             OtpKind::Totp => {
@@ -438,6 +438,15 @@ impl Core {
         });
         Ok(())
     }
+}
+
+/// Reads an OTP credential. One whose secret is a placeholder is unusable, because anybody can compute its OTPs.
+fn stored_otp(credential: &Credential) -> Result<Otp, keyraft_crypto::Error> {
+    let otp = Otp::from_keycloak(&credential.credential_data, &credential.secret_data)?;
+    if keyraft_model::secrets::is_placeholder(otp.secret_value()) {
+        return Err(keyraft_crypto::Error::OtpMalformed("value"));
+    }
+    Ok(otp)
 }
 
 /// A missing OTP is not a guess: a client of the password grant may first try without one.
