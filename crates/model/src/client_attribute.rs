@@ -242,8 +242,8 @@ declare!(
         "Keep out of tokens without a second factor",
     )
     .help(
-        "Other clients' tokens get this client's roles and audience only after the second factor that it \
-             requires.",
+        "Other clients' tokens, assertions and proxy headers get this client's roles and audience only \
+             after the second factor that it requires.",
     );
     pub const USE_REFRESH_TOKENS: Setting<bool> =
         Setting::flag("use.refresh.tokens", "Issue refresh tokens").on_by_default();

@@ -17,7 +17,6 @@ mod scopes;
 mod signing;
 mod subject;
 pub mod verify;
-mod withheld;
 
 pub use build::{AccessTokenType, Hashes, RefreshClaims, TokenBuilder, bearer_type, userinfo_fields};
 pub use context::{TokenContext, web_origins};

@@ -8,7 +8,9 @@ mod names;
 
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{
-    ClientView, Core, Error, RealmView, UserRecord, auth::migrated::public_sid, realm::saml_encryption,
+    ClientView, Core, Error, RealmView, UserRecord,
+    auth::{admission::SecondFactor, migrated::public_sid},
+    realm::saml_encryption,
     services::external_mappers::Purpose,
 };
 use keyraft_model::{
@@ -42,6 +44,7 @@ pub(crate) struct Authentication<'a> {
     pub(crate) client: &'a ClientView,
     pub(crate) user: &'a UserRecord,
     pub(crate) session: &'a UserSession,
+    pub(crate) second_factor: SecondFactor,
     /// The client scopes whose mappers and role scope mappings apply.
     pub(crate) scopes: &'a [ScopeId],
     pub(crate) name_id: &'a NameId,

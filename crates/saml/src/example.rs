@@ -4,6 +4,7 @@
 
 use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord,
+    auth::admission::SecondFactor,
     services::external_mappers::{Purpose, transient_session},
 };
 use keyraft_wire::oauth::redirect_uri;
@@ -47,6 +48,8 @@ pub async fn response(core: &Core, request: ExampleRequest<'_>) -> Result<Option
         client,
         user,
         session: &transient_session(realm, user, now),
+        // An example shows the most that the user can get.
+        second_factor: SecondFactor::Verified,
         scopes: &scopes,
         name_id: &name_id,
         recipient: home.as_deref().unwrap_or_default(),

@@ -76,6 +76,7 @@ impl SamlProtocol {
             client: &browser.client,
             user: &finished.user,
             session: granted.session,
+            second_factor: finished.user.evidence().second_factor,
             scopes: &request.scopes,
             name_id: &name_id,
             recipient: &sign_on.consumer.url,

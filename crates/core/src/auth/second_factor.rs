@@ -2,6 +2,8 @@
 //!
 //! A realm and each client state it in the same attributes. A client's requirement adds to the realm's.
 
+mod withheld;
+
 use keyraft_cluster::session::Notes;
 use keyraft_model::{Attributes, Client, Realm, client_attribute, credential_type, realm_attribute};
 use keyraft_store::clients;
@@ -9,7 +11,7 @@ use keyraft_store::clients;
 use super::client_access::{AccessList, SEPARATOR};
 use crate::{
     Core, Error, RealmView, UserRecord,
-    realm::flows::providers::{CERTIFICATE, EMAIL_FACTOR},
+    realm::flows::providers::{self, CERTIFICATE, EMAIL_FACTOR},
 };
 
 /// The note of a session that has verified two factors.
@@ -84,6 +86,15 @@ pub fn is_noted(notes: &Notes) -> bool {
 pub fn trusts_provider(realm: &Realm, alias: &str) -> bool {
     let aliases = realm.attribute(realm_attribute::SECOND_FACTOR_PROVIDERS);
     aliases.is_some_and(|aliases| aliases.split(SEPARATOR).any(|trusted| trusted == alias))
+}
+
+/// Whether any flow of the realm has an enabled step that verifies this kind of credential.
+pub fn has_step_for(realm: &RealmView, kind: &str) -> bool {
+    let steps = realm.flows.iter().flat_map(|flow| &flow.executions);
+    steps
+        .filter(|step| step.requirement != keyraft_model::Requirement::Disabled)
+        .filter_map(|step| providers::find(step.authenticator.as_deref()?))
+        .any(|provider| provider.verifies == Some(kind))
 }
 
 /// Whether this kind of credential is something that the user possesses. A mailbox is not if it can reset the password.

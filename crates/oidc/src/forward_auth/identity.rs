@@ -81,15 +81,19 @@ async fn roles(core: &Core, realm: &RealmView, active: &ActiveSession) -> Result
     let scopes: Vec<_> = realm.scopes_of(&active.client.client.default_client_scopes).collect();
     let scopes: Vec<_> =
         scopes.into_iter().filter(|scope| authz::may_have_scope(realm, &active.user, scope)).collect();
+    let granted = authz::granted_roles(realm, &active.client, &active.user, &scopes);
+    let owners = core.role_owners(realm, &granted).await?;
+    let second_factor = active.user.evidence().second_factor;
+    let withheld = core.withheld_clients(realm, &active.user, second_factor, &owners, &[]).await?;
     let mut names = Vec::new();
-    for role in authz::granted_roles(realm, &active.client, &active.user, &scopes) {
+    for role in granted {
         let name = encoded(&role.name, IN_ROLE);
         let Some(owner) = &role.client else {
             names.push(name);
             continue;
         };
-        if let Some(owner) = core.client_by_id(realm, owner).await? {
-            names.push(format!("{}:{name}", encoded(&owner.client.client_id, IN_ROLE)));
+        if let Some(owner) = owners.find(owner).filter(|owner| !withheld.contains(&owner.client_id)) {
+            names.push(format!("{}:{name}", encoded(&owner.client_id, IN_ROLE)));
         }
     }
     Ok(names)

@@ -10,8 +10,8 @@ use keyraft_core::{
 };
 use keyraft_model::{ClientUuid, Organization, RoleId, UnixMs};
 
-use super::{GrantedScopes, Plan, Plans, TokenContext, withheld};
-use crate::mappers::{Access, organizations};
+use super::{GrantedScopes, Plan, Plans, TokenContext};
+use crate::mappers::{Access, Mapper, organizations};
 
 /// The facts that keep some of a user's roles and audiences out of a token.
 #[derive(Clone, Copy)]
@@ -101,12 +101,8 @@ impl<'a> Subject<'a> {
         let elsewhere = of_organizations.iter().flat_map(|(_, roles)| roles);
         let all: Vec<_> = granted.iter().chain(elsewhere).copied().collect();
         let owners = sources.core.role_owners(realm, &all).await?;
-        let withheld = if second_factor == SecondFactor::Missing && user.user.service_account_client.is_none()
-        {
-            withheld::clients(sources.core, realm, user, &owners, &plan.mappers).await?
-        } else {
-            Vec::new()
-        };
+        let audiences: Vec<&str> = plan.mappers.iter().filter_map(Mapper::audience).collect();
+        let withheld = sources.core.withheld_clients(realm, user, second_factor, &owners, &audiences).await?;
         // Their roles are dropped before a mapper can rename them.
         let client_id = |owner: &ClientUuid| {
             let name = &owners.find(owner)?.client_id;

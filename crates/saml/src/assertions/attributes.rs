@@ -55,6 +55,11 @@ pub(super) fn hardcoded_role(mapper: &ProtocolMapper, draft: &mut Draft<'_>) {
     draft.roles.hardcoded.extend(mapper.config(config::ROLE.key).map(str::to_owned));
 }
 
+/// Returns each `clientId` that a name of the form `clientId.role` may start with. Both parts can contain dots.
+pub(super) fn possible_owners(role: &str) -> impl Iterator<Item = &str> {
+    role.match_indices('.').map(move |(at, _)| &role[..at])
+}
+
 pub(super) fn role_name<'a>(mapper: &'a ProtocolMapper, draft: &mut Draft<'a>) {
     draft.roles.renamed.extend(mapper.config(config::ROLE.key).zip(mapper.config(config::NEW_ROLE_NAME.key)));
 }
@@ -72,7 +77,9 @@ impl Roles<'_> {
     pub(super) fn attributes(&self, subject: &Subject<'_>) -> Vec<Attribute> {
         let Some(list) = self.list else { return Vec::new() };
         let held = subject.roles.iter().map(|role| self.name(subject, role));
-        listed(list, self.hardcoded.iter().cloned().chain(held).collect())
+        let mut names: Vec<String> = self.hardcoded.iter().cloned().chain(held).collect();
+        names.retain(|name| !possible_owners(name).any(|owner| subject.withholds(owner)));
+        listed(list, names)
     }
 
     /// Returns a role's name without its client, or the name that the first matching mapper gives it.

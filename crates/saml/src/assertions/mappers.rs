@@ -149,9 +149,25 @@ impl<'a> Mappers<'a> {
     }
 }
 
-fn audience(mapper: &ProtocolMapper, draft: &mut Draft<'_>) {
+/// Returns the texts by which a mapper may name a client: as an audience, or as the owner of a role that it writes.
+fn named_clients(mapper: &ProtocolMapper) -> Vec<&str> {
+    let Some(Protocol::Saml { kind, .. }) = Protocol::of(mapper) else { return Vec::new() };
+    let role = match kind {
+        SamlMapper::Audience => return included_audience(mapper).into_iter().collect(),
+        SamlMapper::HardcodedRole => mapper.config(mapper_config::ROLE.key),
+        SamlMapper::RoleName => mapper.config(mapper_config::NEW_ROLE_NAME.key),
+        _ => None,
+    };
+    attributes::possible_owners(role.unwrap_or_default()).collect()
+}
+
+fn included_audience(mapper: &ProtocolMapper) -> Option<&str> {
     let client = mapper.config(mapper_config::INCLUDED_CLIENT_AUDIENCE.key);
-    if let Some(named) = client.or_else(|| mapper.config(mapper_config::INCLUDED_CUSTOM_AUDIENCE.key)) {
+    client.or_else(|| mapper.config(mapper_config::INCLUDED_CUSTOM_AUDIENCE.key))
+}
+
+fn audience(mapper: &ProtocolMapper, draft: &mut Draft<'_>) {
+    if let Some(named) = included_audience(mapper).filter(|named| !draft.subject.withholds(named)) {
         add_audience(&mut draft.audiences, named);
     }
 }
@@ -194,6 +210,7 @@ pub(super) struct Subject<'a> {
     /// The attributes of each script mapper and hook mapper.
     pub(super) external: external::Results<'a>,
     owners: RoleOwners,
+    withheld: Vec<String>,
 }
 
 impl<'a> Subject<'a> {
@@ -205,7 +222,7 @@ impl<'a> Subject<'a> {
         if let Some(mapper) = mappers.blocking {
             return Err(refusal(format!("the mapper {:?} cannot run", mapper.name)));
         }
-        let Authentication { realm, client, user, .. } = *authentication;
+        let Authentication { realm, client, user, second_factor, .. } = *authentication;
         let mut roles = authz::granted_roles(realm, client, user, &mappers.scopes);
         claim_order::sort(&mut roles, |role| role.id.as_str());
         let wants_roles = mappers.running.iter().any(|(rule, mapper)| rule.reads_organization_roles(mapper));
@@ -220,14 +237,28 @@ impl<'a> Subject<'a> {
         let mut all = roles.clone();
         all.extend(organizations.iter().flat_map(|(_, roles)| roles));
         let owners = core.role_owners(realm, &all).await?;
+        let named: Vec<&str> = mappers.running().flat_map(named_clients).collect();
+        let withheld = core.withheld_clients(realm, user, second_factor, &owners, &named).await?;
         // A deleted client's roles remain until they are cleaned up, and must not pass as realm roles.
-        roles.retain(|role| role.client.as_ref().is_none_or(|id| owners.find(id).is_some()));
+        let is_included = |role: &Role| match &role.client {
+            Some(id) => owners.find(id).is_some_and(|owner| !withheld.contains(&owner.client_id)),
+            None => true,
+        };
+        roles.retain(|role| is_included(role));
+        for (_, roles) in &mut organizations {
+            roles.retain(|role| is_included(role));
+        }
         let external = if mappers.running().any(|mapper| Source::of(realm, mapper).is_some()) {
             Box::pin(external::gather(core, authentication, mappers)).await?
         } else {
             Vec::new()
         };
-        Ok(Self { roles, organizations, external, owners })
+        Ok(Self { roles, organizations, external, owners, withheld })
+    }
+
+    /// Whether a client's roles and audience wait for the user's second factor.
+    pub(super) fn withholds(&self, client_id: &str) -> bool {
+        self.withheld.iter().any(|withheld| withheld == client_id)
     }
 
     /// The client that owns a role; `None` for a realm role.
