@@ -1,5 +1,6 @@
 //! The requirement of a second factor, and the guard of the factors that flows ask for.
 
+mod direct_grant;
 mod enrolled;
 mod first_enrolment;
 mod guard;

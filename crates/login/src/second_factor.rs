@@ -4,18 +4,19 @@ mod asked;
 mod enrolled;
 pub(crate) mod first_enrolment;
 mod guard;
+mod password_grant;
 mod requirement;
 
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     Error,
-    auth::{challenge::Recipient, notes::given as note_name},
+    auth::{challenge::Recipient, notes::given as note_name, second_factor::has_step_for},
     realm::flows::{providers, providers::EMAIL_FACTOR},
 };
-use keyraft_model::{Requirement, UserId, credential_type};
+use keyraft_model::{UserId, credential_type};
 
 pub(crate) use self::guard::{login_needs_step_up, needs_step_up_to_enrol};
-pub use self::{asked::asked_factors, guard::needs_step_up};
+pub use self::{guard::needs_step_up, password_grant::password_grant_skips_factor};
 use crate::{
     auth_context::AuthContext,
     flow::{Device, Progress},
@@ -47,12 +48,7 @@ pub(crate) fn holds(cx: &AuthContext, kind: &str) -> bool {
         return cx.credentials.iter().flatten().any(|held| held.kind == kind);
     }
     let realm = &cx.browser.realm;
-    let steps = realm.flows.iter().flat_map(|flow| &flow.executions);
-    let mut enabled = steps
-        .filter(|step| step.requirement != Requirement::Disabled)
-        .filter_map(|step| providers::find(step.authenticator.as_deref()?));
-    Recipient::of(realm, cx.user.as_deref()).is_ok()
-        && enabled.any(|provider| provider.verifies == Some(EMAIL_FACTOR))
+    Recipient::of(realm, cx.user.as_deref()).is_ok() && has_step_for(realm, EMAIL_FACTOR)
 }
 
 /// Returns the session notes for a login that has verified these kinds of credentials.

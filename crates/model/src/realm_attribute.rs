@@ -100,6 +100,11 @@ declare!(
             "A user without a second factor opens an emailed link before they set one up, so that a \
              password alone is not enough.",
         );
+    pub const SECOND_FACTOR_KEY_IN_PASSWORD_GRANT: Setting<bool> = Setting::flag(
+        "keyraft.second-factor.key-in-password-grant",
+        "Count security keys in the password grant",
+    )
+    .help("The password grant refuses the password alone of a user whom a flow asks for a security key.");
     pub const SECOND_FACTOR_ON_RESET: Setting<bool> = Setting::flag(
         "keyraft.second-factor.on-reset",
         "Ask for the second factor in a password reset",

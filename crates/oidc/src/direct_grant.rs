@@ -353,32 +353,30 @@ impl FlowRun<'_> {
         self.progress.passed.values().map(String::as_str).collect()
     }
 
-    /// Whether a password is all that was verified of a user whom a flow in use asks for a code by SMS.
-    async fn skips_sms(&self) -> Result<bool, Error> {
+    /// Whether a password is all that was verified of a user whom a flow in use asks for a factor that needs a browser.
+    async fn skips_factor(&self) -> Result<bool, Error> {
         let realm = self.identified.realm.as_ref().unwrap_or(&self.cx.req.realm);
         let held: Vec<&str> = self.identified.credentials.iter().map(|held| held.kind.as_str()).collect();
         let verified = self.verified();
         let Some(user) = &self.identified.user else { return Ok(false) };
-        Ok(held.contains(&credential_type::SMS)
-            && verified.contains(&credential_type::PASSWORD)
+        Ok(verified.contains(&credential_type::PASSWORD)
             && !are_two(realm, &verified)
-            && second_factor::asked_factors(&self.cx.oidc.core, realm, user, &held)
-                .await?
-                .contains(&credential_type::SMS))
+            && second_factor::password_grant_skips_factor(&self.cx.oidc.core, realm, user, &held).await?)
     }
 
     /// Verifies the request's OTP if the user needs a second factor and the flow has not asked for one.
     async fn verify_second_factor(&mut self) -> Result<(), GrantError> {
         let GrantContext { oidc, req, client, .. } = self.cx;
-        // Prevents a bypass of the SMS step with a stolen password. This grant cannot send a code.
-        let skips_sms = self.skips_sms().await?;
-        if skips_sms && otp(&self.cx).is_empty() {
+        // Prevents a bypass of the second factor with a stolen password. This grant cannot send a code or a challenge.
+        let skips_factor = self.skips_factor().await?;
+        if skips_factor && otp(&self.cx).is_empty() {
             return Err(GrantError::SecondFactor(client.client.client_id.clone()));
         }
         if let Some(user) = &self.identified.user
             && !otp(&self.cx).is_empty()
             && !self.verified().contains(&credential_type::OTP)
-            && (skips_sms || oidc.core.requires_second_factor(&req.realm, Some(&client.client), user).await?)
+            && (skips_factor
+                || oidc.core.requires_second_factor(&req.realm, Some(&client.client), user).await?)
         {
             Box::pin(self.verify_otp()).await?;
             self.progress.passed.insert(credential_type::OTP.into(), credential_type::OTP.to_owned());

@@ -26,7 +26,10 @@ async fn a_password_grant_cannot_change_an_address_that_is_a_second_factor() -> 
             realm_with(&keyraft, &[("browserFlow", flow)], json!({ "smtpServer": mailbox.settings() }))
                 .await?;
         let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
+        // The token predates the flow, under which the grant may be refused.
+        realm.change(json!({ "browserFlow": "browser" })).await?;
         let tokens = password_grant(&shop, &alice, "openid").await?;
+        realm.change(json!({ "browserFlow": "browserFlow-top" })).await?;
         let profile =
             json!({ "username": "alice", "email": "thief@example.org", "firstName": "A", "lastName": "B" });
         let request = keyraft.http().post(format!("{}/account/", realm.issuer())).json(&profile);

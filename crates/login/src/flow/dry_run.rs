@@ -9,6 +9,8 @@ use crate::authenticators::Property;
 pub(crate) struct Demands {
     /// The credentials besides the password that steps verify which offer no way around.
     pub(crate) factors: Vec<&'static str>,
+    /// Whether a step asks for the password.
+    pub(crate) has_password: bool,
     /// The result, if the flow can succeed.
     pub(crate) completion: Option<Completion>,
 }
@@ -35,5 +37,6 @@ pub(crate) fn dry_run(alias: &str, facts: &Facts<'_>) -> Demands {
             break None;
         }
     };
-    Demands { factors, completion }
+    let has_password = progress.passed.values().any(|kind| kind == PASSWORD);
+    Demands { factors, has_password, completion }
 }

@@ -7,13 +7,13 @@ use keyraft_core::{
     realm::{client_policies, flows::providers::EMAIL_FACTOR},
 };
 
-use crate::flow::{Facts, dry_run::dry_run};
+use crate::flow::{
+    Facts,
+    dry_run::{Demands, dry_run},
+};
 
 /// Returns the factors that a flow in use asks of a user who holds credentials of these types. It reads the database.
-///
-/// # Errors
-/// [`Error::Unavailable`].
-pub fn asked_factors<'a>(
+pub(super) fn asked_factors<'a>(
     core: &'a Core,
     realm: &'a RealmView,
     user: &'a UserRecord,
@@ -35,7 +35,7 @@ pub(super) async fn flows_in_use(core: &Core, realm: &RealmView) -> Result<Vec<S
     Ok(aliases)
 }
 
-/// Returns the user's factors that one of these flows asks for, with no client scope or with all of them.
+/// Returns the user's factors that one of these flows asks for.
 pub(super) async fn asked_by(
     flows: &[String],
     core: &Core,
@@ -43,6 +43,24 @@ pub(super) async fn asked_by(
     user: &UserRecord,
     held: &[&str],
 ) -> Result<Vec<&'static str>, Error> {
+    let demands = demands_of(flows, core, realm, user, held).await?;
+    let asked = demands.into_iter().flat_map(|demands| demands.factors);
+    Ok(asked.filter(|kind| has_factor(realm, user, held, kind)).collect())
+}
+
+/// Whether a user has this factor. A verified email address is one without a stored credential.
+pub(super) fn has_factor(realm: &RealmView, user: &UserRecord, held: &[&str], kind: &str) -> bool {
+    held.contains(&kind) || (kind == EMAIL_FACTOR && Recipient::of(realm, Some(user)).is_ok())
+}
+
+/// Returns what each of these flows demands of a user, with no client scope and with all of them.
+pub(super) async fn demands_of(
+    flows: &[String],
+    core: &Core,
+    realm: &RealmView,
+    user: &UserRecord,
+    held: &[&str],
+) -> Result<Vec<Demands>, Error> {
     let user = Some(user);
     let named = core.roles_of_conditions(realm).await?;
     let roles = named.held_by(realm, user);
@@ -51,13 +69,11 @@ pub(super) async fn asked_by(
     let is_chosen = |alias: &&String| {
         **alias != realm.direct_grant_flow || realm.flow_by_alias(alias).is_some_and(|flow| !flow.built_in)
     };
-    let mut asked = Vec::new();
+    let mut demands = Vec::new();
     for (scopes, level) in [(&[][..], None), (&all_scopes, Some(i64::MAX))] {
         let facts =
             Facts { user, credentials: held, roles: &roles, scopes, level, ..Facts::anonymous(realm) };
-        asked.extend(flows.iter().filter(is_chosen).flat_map(|alias| dry_run(alias, &facts).factors));
+        demands.extend(flows.iter().filter(is_chosen).map(|alias| dry_run(alias, &facts)));
     }
-    let has_address = Recipient::of(realm, user).is_ok();
-    asked.retain(|kind| held.contains(kind) || (*kind == EMAIL_FACTOR && has_address));
-    Ok(asked)
+    Ok(demands)
 }

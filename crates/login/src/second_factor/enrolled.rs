@@ -8,7 +8,7 @@ use keyraft_model::{
     realm_attribute::SECOND_FACTOR_ON_RESET,
 };
 
-use super::{GUARDED, asked_factors, holds};
+use super::{GUARDED, asked::asked_factors, holds};
 use crate::{auth_context::AuthContext, auth_session::FlowBinding};
 
 impl AuthContext {

@@ -1,9 +1,14 @@
 //! The recommended settings of a realm. "Create realm" offers them, and the home page reports those that are missing.
 
-use keyraft_core::{auth::second_factor::Requirement, realm::policies::password};
+use keyraft_core::{
+    RealmView,
+    auth::second_factor::{Requirement, has_step_for},
+    realm::policies::password,
+};
 use keyraft_model::{
     HasSettings as _, Realm, WebAuthnPolicyKind,
-    realm_attribute::{ADMIN_EVENTS_EXPIRATION, SECOND_FACTOR_ON_RESET},
+    credential_type::WEBAUTHN,
+    realm_attribute::{ADMIN_EVENTS_EXPIRATION, SECOND_FACTOR_KEY_IN_PASSWORD_GRANT, SECOND_FACTOR_ON_RESET},
 };
 
 use super::{authentication::webauthn_policy, home::Finding};
@@ -24,17 +29,17 @@ struct Recommendation {
     apply: fn(&mut Value),
     /// The permission to view what `check` reveals.
     view: Permission,
-    check: fn(&Realm) -> Option<Finding>,
+    check: fn(&RealmView) -> Option<Finding>,
 }
 
-const ALL: [Recommendation; 6] = [
+const ALL: [Recommendation; 7] = [
     Recommendation {
         key: "passwordPolicy",
         label: "Refuse weak passwords",
         hint: "A password has at least 12 characters, and is not the username or the email address.",
         apply: |realm| realm["passwordPolicy"] = "length(12) and notUsername and notEmail".into(),
         view: Permission::ViewRealm,
-        check: short_passwords,
+        check: |realm| short_passwords(&realm.settings),
     },
     Recommendation {
         key: "bruteForceProtected",
@@ -51,6 +56,14 @@ const ALL: [Recommendation; 6] = [
         apply: |realm| realm["attributes"][SECOND_FACTOR_ON_RESET.key] = "true".into(),
         view: Permission::ViewRealm,
         check: reset_skips_second_factor,
+    },
+    Recommendation {
+        key: "securityKeyInPasswordGrant",
+        label: SECOND_FACTOR_KEY_IN_PASSWORD_GRANT.label,
+        hint: "Once a flow asks a user for a security key, their password alone gets no token.",
+        apply: |realm| realm["attributes"][SECOND_FACTOR_KEY_IN_PASSWORD_GRANT.key] = "true".into(),
+        view: Permission::ViewRealm,
+        check: password_grant_skips_security_key,
     },
     Recommendation {
         key: "eventsEnabled",
@@ -139,7 +152,7 @@ fn short_passwords(realm: &Realm) -> Option<Finding> {
     })
 }
 
-fn no_brute_force_detection(realm: &Realm) -> Option<Finding> {
+fn no_brute_force_detection(realm: &RealmView) -> Option<Finding> {
     (!realm.brute_force_protected).then(|| {
         Finding::new(
             "Brute-force detection is off.",
@@ -150,7 +163,7 @@ fn no_brute_force_detection(realm: &Realm) -> Option<Finding> {
     })
 }
 
-fn reset_skips_second_factor(realm: &Realm) -> Option<Finding> {
+fn reset_skips_second_factor(realm: &RealmView) -> Option<Finding> {
     let is_asked =
         realm.setting(SECOND_FACTOR_ON_RESET) || Requirement::of(&realm.attributes) == Requirement::Everybody;
     (realm.reset_password_allowed && !is_asked).then(|| {
@@ -163,7 +176,20 @@ fn reset_skips_second_factor(realm: &Realm) -> Option<Finding> {
     })
 }
 
-fn events_not_stored(realm: &Realm) -> Option<Finding> {
+fn password_grant_skips_security_key(realm: &RealmView) -> Option<Finding> {
+    let is_refused = realm.setting(SECOND_FACTOR_KEY_IN_PASSWORD_GRANT)
+        || Requirement::of(&realm.attributes) == Requirement::Everybody;
+    (has_step_for(realm, WEBAUTHN) && !is_refused).then(|| {
+        Finding::with_remedy(
+            "The password grant can skip a user's security key.",
+            "A stolen password gets a token. Move these users' scripts to service accounts first.",
+            "Refuse the password alone",
+            "settings/login/guard-password-grant",
+        )
+    })
+}
+
+fn events_not_stored(realm: &RealmView) -> Option<Finding> {
     let settings = realm.event_settings();
     let (problem, hint) = match (settings.events_enabled, settings.admin_events_enabled) {
         (true, true) => return None,
@@ -177,7 +203,7 @@ fn events_not_stored(realm: &Realm) -> Option<Finding> {
     Some(Finding::new(problem, hint, "Store events", &at("settings/events", key)))
 }
 
-fn default_passkey_name(realm: &Realm) -> Option<Finding> {
+fn default_passkey_name(realm: &RealmView) -> Option<Finding> {
     use webauthn_policy::{DEFAULT_NAME, PASSWORDLESS, TWO_FACTOR};
     let policies = [
         (WebAuthnPolicyKind::Passwordless, "Passkeys", PASSWORDLESS),
@@ -195,7 +221,7 @@ fn default_passkey_name(realm: &Realm) -> Option<Finding> {
     ))
 }
 
-fn short_remember_me(realm: &Realm) -> Option<Finding> {
+fn short_remember_me(realm: &RealmView) -> Option<Finding> {
     let seconds = realm.session_idle(true).0.min(realm.session_max(true).0) / 1_000;
     (realm.remember_me && seconds < 86_400).then(|| {
         Finding::new(

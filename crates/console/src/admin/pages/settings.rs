@@ -43,6 +43,9 @@ pub(super) fn routes() -> Vec<Route> {
         Route::edit("settings", ViewRealm, ManageRealm, general::edit).fresh().api(API).api(["PUT"]),
         Route::edit("settings/login", ViewRealm, ManageRealm, login::edit).fresh().api(API),
         Route::action("settings/login/guard-reset", ManageRealm, login::guard_reset).fresh().api(["PATCH"]),
+        Route::action("settings/login/guard-password-grant", ManageRealm, login::guard_password_grant)
+            .fresh()
+            .api(["PATCH"]),
         Route::edit("settings/email", ViewRealm, ManageRealm, email::edit).fresh().api(API),
         Route::action("settings/email/test", ManageRealm, email::test).api(["POST testSMTPConnection"]),
         Route::action("settings/email/remove", ManageRealm, email::remove).fresh().api(["PATCH"]),

@@ -101,6 +101,9 @@ pub async fn lost_protections(store: &Db, realm: &str, release: Release) -> Resu
             )
         }
         Configured::OwnProvider(id) if !release.knows(id) => Some(format!("cannot run {id}")),
+        Configured::OwnProvider("keyraft-email-code" | "keyraft-email-link") => {
+            Some("ignores an email as a second factor in the password grant".to_owned())
+        }
         Configured::OwnProvider(SMS_STEP) => {
             Some("asks for no code by SMS in the password grant and in account linking".to_owned())
         }

@@ -2,7 +2,10 @@
 
 use keyraft_model::{
     HasSettings as _, HookKind,
-    realm_attribute::{LOGIN_HOOK, OFFER_PASSKEY, SECOND_FACTOR_ENROL_BY_EMAIL, SECOND_FACTOR_ON_RESET},
+    realm_attribute::{
+        LOGIN_HOOK, OFFER_PASSKEY, SECOND_FACTOR_ENROL_BY_EMAIL, SECOND_FACTOR_KEY_IN_PASSWORD_GRANT,
+        SECOND_FACTOR_ON_RESET,
+    },
 };
 
 use super::{Groups, form, frame, serve, stored};
@@ -35,6 +38,7 @@ pub(super) fn fields() -> Groups {
     ];
     let checks = vec![
         Field::attribute(SECOND_FACTOR_ON_RESET),
+        Field::attribute(SECOND_FACTOR_KEY_IN_PASSWORD_GRANT),
         Field::attribute(SECOND_FACTOR_ENROL_BY_EMAIL),
         Field::attribute(LOGIN_HOOK),
     ];
@@ -54,6 +58,21 @@ pub(super) async fn guard_reset(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         super::patch(&cx, &submission).await?;
         Ok(cx.done("settings/login", "A password reset now asks for the second factor."))
+    })
+    .await
+}
+
+/// The remedy that the home page offers for a password grant without the security key.
+pub(super) async fn guard_password_grant(cx: Context) -> Result<Reply, Error> {
+    let page = Page::new("Protect the password grant", "Count security keys in the password grant?")
+        .crumb(cx.link("Login", "settings/login"));
+    let form = Form::action("Refuse the password alone")
+        .initial(json!({"attributes": {SECOND_FACTOR_KEY_IN_PASSWORD_GRANT.key: "true"}}))
+        .consequence("The scripts of a user with a security key then need an OTP or a service account.")
+        .cancel(cx.link("Cancel", "settings/login"));
+    form.serve(&cx, page, async |submission| {
+        super::patch(&cx, &submission).await?;
+        Ok(cx.done("settings/login", "Security keys now count in the password grant."))
     })
     .await
 }
