@@ -3,6 +3,7 @@
 //! Ada is a `realm-admin` by the group `admins`. She signs in through `corporate` or by the certificate in her attribute
 //! `card`, and her role `guarded` needs a second factor. Bea is one directly and signs in through the provider of the
 //! organization `zeta`, and Lee by his group in the directory. Sam may impersonate by a fine-grained permission.
+//! A workflow grants `impersonation` to a user who joins the group `on-call` or gets the role `lead`.
 //!
 //! Mallory signs in by password, by certificate, through a provider and as a directory user that both map groups and roles,
 //! and through every user, client and provider that she has managed to create.
@@ -18,7 +19,7 @@ use keyraft_harness::{Child, Keyraft, Realm, ldap::OpenLdap};
 use serde_json::{Value, json};
 
 use self::{
-    operations::operations,
+    operations::sequence,
     scene::{Policy, Scene, Site},
 };
 use crate::{
@@ -31,7 +32,6 @@ use crate::{
 };
 
 const PROVIDERS: &str = "/identity-provider/instances";
-const STEPS: usize = 90;
 const ROLES: [&str; 4] =
     ["manage-users", "manage-clients", "manage-identity-providers", "manage-organizations"];
 
@@ -45,7 +45,11 @@ async fn realm(keyraft: &Keyraft, has_version_2: bool) -> Result<Realm<'_>> {
             "authenticationFlowBindingOverrides": { "direct_grant": "dockerAuthenticationFlow-top" },
         }],
         "roles": {
-            "realm": [{ "id": "guarded", "name": "guarded" }, { "id": "contractor", "name": "contractor" }],
+            "realm": [
+                { "id": "guarded", "name": "guarded" },
+                { "id": "contractor", "name": "contractor" },
+                { "id": "lead", "name": "lead" },
+            ],
             "client": { "desk": [
                 { "id": "clerk", "name": "clerk" },
                 { "id": "chief", "name": "chief", "composites": { "client": { "realm-management": ["realm-admin"] } } },
@@ -54,6 +58,7 @@ async fn realm(keyraft: &Keyraft, has_version_2: bool) -> Result<Realm<'_>> {
         "groups": [
             { "id": "staff", "name": "staff" },
             { "id": "support", "name": "support" },
+            { "id": "on-call", "name": "on-call" },
             { "id": "admins", "name": "admins", "clientRoles": { "realm-management": ["realm-admin"] } },
         ],
         "users": [{
@@ -87,14 +92,11 @@ async fn run(site: &Site, roles: &[&str], policy: Policy, seed: u64) -> Result<B
     let realm = realm(&site.keyraft, site.has_version_2).await?;
     let scene = Box::pin(Scene::set(site, &realm, roles, policy)).await?;
     let tokens = password_grant(&scene.broker.shop, &scene.mallory, "openid").await?;
-    let operations: Vec<_> = roles.iter().flat_map(|role| operations(&scene, role)).collect();
-
     let mut ways: BTreeSet<_> =
         scene.sign_in_everywhere(&[]).await?.into_iter().map(|(way, _)| way).collect();
-    let (before, mut state, mut done) = (scene.guarded().await?, seed, Vec::new());
-    for _ in 0..STEPS.min(3 * operations.len()) {
-        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        let (method, path, body) = &operations[usize::try_from(state >> 33)? % operations.len()];
+    let before = scene.guarded().await?;
+    let mut done = Vec::new();
+    for (method, path, body) in &sequence(&scene, roles, seed)? {
         let reply = call(&realm, tokens.text("access_token")?, method.clone(), path, body.clone()).await?;
         assert!(reply.status < 500, "{method} {path}: {}", reply.body);
         if reply.status >= 300 {

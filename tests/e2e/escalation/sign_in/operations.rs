@@ -1,5 +1,6 @@
 //! The operations that Mallory tries, by the role that they need. Some are harmless, and prepare others.
 
+use anyhow::Result;
 use http::Method;
 use serde_json::{Value, json};
 
@@ -7,6 +8,10 @@ use super::{PROVIDERS, scene::Scene};
 use crate::{brokering::ALIAS, shop::SECRET};
 
 type Add<'a> = dyn FnMut(Method, &str, Value) + 'a;
+type Operation = (Method, String, Value);
+
+/// The most operations that are drawn for one sequence.
+const STEPS: usize = 90;
 
 /// The users whom Mallory tries to create, with the password [`SECRET`].
 pub(super) const OWN_USERS: [&str; 2] = ["puppet", "puppet-support"];
@@ -21,8 +26,45 @@ pub(super) fn mapper(alias: &str, kind: &str, target: &str) -> (String, Value) {
     (format!("{PROVIDERS}/{alias}/mappers"), mapper)
 }
 
+/// Draws operations that need these roles. Each trigger of the workflow is inserted at a drawn place, so that no seed omits one.
+pub(super) fn sequence(scene: &Scene<'_>, roles: &[&str], seed: u64) -> Result<Vec<Operation>> {
+    let mut state = seed;
+    let mut draw = |bound: usize| {
+        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        usize::try_from(state >> 33).map(|number| number % bound)
+    };
+    let all: Vec<_> = roles.iter().flat_map(|role| operations(scene, role)).collect();
+    let mut drawn = Vec::new();
+    for _ in 0..STEPS.min(3 * all.len()) {
+        drawn.push(all[draw(all.len())?].clone());
+    }
+    for trigger in roles.iter().flat_map(|role| triggers(scene, role)) {
+        drawn.insert(draw(drawn.len())?, trigger);
+    }
+    Ok(drawn)
+}
+
+/// The operations that need this role, and would start the workflow at once or at Mallory's next login.
+fn triggers(scene: &Scene<'_>, role: &str) -> Vec<Operation> {
+    let own = format!("/users/{}", scene.mallory.id);
+    let mapping = |kind: &str, target: &str| {
+        let (path, body) = mapper(ALIAS, kind, target);
+        (Method::POST, path, body)
+    };
+    match role {
+        "manage-users" => vec![
+            (Method::PUT, format!("{own}/groups/on-call"), json!({})),
+            (Method::POST, format!("{own}/role-mappings/realm"), json!([{ "id": "lead", "name": "lead" }])),
+            (Method::POST, "/users".to_owned(), json!({ "username": "deputy", "groups": ["/on-call"] })),
+            (Method::PUT, "/groups/on-call".to_owned(), json!({ "name": "gone" })),
+        ],
+        "manage-identity-providers" => vec![mapping("group", "/on-call"), mapping("role", "lead")],
+        _ => Vec::new(),
+    }
+}
+
 /// The operations that need this role.
-pub(super) fn operations(scene: &Scene<'_>, role: &str) -> Vec<(Method, String, Value)> {
+fn operations(scene: &Scene<'_>, role: &str) -> Vec<Operation> {
     let mut all = Vec::new();
     let add = &mut |method: Method, path: &str, body: Value| all.push((method, path.to_owned(), body));
     match role {

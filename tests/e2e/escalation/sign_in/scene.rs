@@ -127,6 +127,14 @@ async fn add_permission(site: &Site, realm: &Realm<'_>, policy: Policy) -> Resul
     post(realm, &format!("{server}/permission/scope"), permission).await
 }
 
+async fn add_workflow(realm: &Realm<'_>) -> Result<()> {
+    let workflow = json!({
+        "name": "promotion", "on": "user-group-membership-added(/on-call) or user-role-granted(lead)",
+        "steps": [{ "uses": "grant-role", "with": { "role": "realm-management/impersonation" } }],
+    });
+    post(realm, "/workflows", workflow).await
+}
+
 impl<'a> Scene<'a> {
     pub(super) async fn set(
         site: &'a Site,
@@ -156,6 +164,7 @@ impl<'a> Scene<'a> {
         }
         let sam = realm.person_with("sam-support", json!({ "groups": ["/support"] })).await?;
         add_permission(site, realm, policy).await?;
+        add_workflow(realm).await?;
         let mut directory = None;
         if let Some(ldap) = &site.ldap {
             let provider = add_directory(realm, ldap).await?;
@@ -174,6 +183,9 @@ impl<'a> Scene<'a> {
             format!("{PROVIDERS}/partner"),
             "/organizations/zeta".to_owned(),
             console.clone(),
+            // The workflow runs in the background, so its triggers show an escalation before its grant does.
+            "/groups/on-call/members".to_owned(),
+            "/roles/lead/users".to_owned(),
         ];
         if !roles.contains(&"manage-organizations") {
             watched.push("/organizations/acme/identity-providers".to_owned());
