@@ -4,6 +4,7 @@ mod components;
 mod console;
 mod first_sign_in;
 mod groups;
+mod renames;
 mod roles;
 
 use std::time::{Duration, Instant};

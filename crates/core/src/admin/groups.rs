@@ -213,6 +213,8 @@ impl Administration<'_> {
         if namesake.is_some_and(|sibling| sibling.id != group.id) {
             return Err(Error::Conflict { what: Conflict::SiblingGroup, name: name.to_owned() });
         }
+        let renamed = Group { name: name.to_owned(), ..group.clone() };
+        Box::pin(self.require_group_stays_mapped(actor, realm, group, &renamed)).await?;
         let audit = tree.audit(actor, realm, Operation::Update, &group.id).input(input);
         let audit = self.check_memberships(actor, realm, Some(audit), memberships).await?;
         Box::pin(self.change_directory_groups(actor, realm, memberships)).await?;
@@ -260,6 +262,8 @@ impl Administration<'_> {
         check_move(realm, &group.id, parent, actor)?;
         let parents = group.parent.iter().chain(parent).cloned().collect();
         self.require_control_of_subgroup(actor, realm, &group.id, parents).await?;
+        let moved = Group { parent: parent.cloned(), ..group.clone() };
+        Box::pin(self.require_group_stays_mapped(actor, realm, group, &moved)).await?;
         let audit = tree.audit_insertion(actor, realm, parent).input(input);
         let (of, id) = (&realm.id, &group.id);
         let written = self

@@ -189,6 +189,9 @@ impl Administration<'_> {
         if name != role.name && maps_roles(realm) && !actor.may_grant(realm, &role.id) {
             return Err(Error::Denied("the role carries permissions that the caller lacks"));
         }
+        if name != role.name {
+            Box::pin(self.require_role_stays_mapped(actor, realm, role)).await?;
+        }
         let audit = actor.audit(realm, Operation::Update, resource_type(role), path(role)).input(input);
         let (of, id) = (&realm.id, &role.id);
         self.write_audited(&audit, async |tx| {

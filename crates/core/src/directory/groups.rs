@@ -10,6 +10,7 @@ mod lookup;
 mod mapper;
 mod members;
 mod origins;
+mod renames;
 mod tree;
 
 use std::sync::Arc;

@@ -1,0 +1,155 @@
+//! Refuses a rename or move that would take a directory's users out of a rule.
+//!
+//! A mapper finds groups and roles by name, and creates those that are missing. A rule follows the renamed entity, so it would
+//! not cover the new one. These checks ask the directory, and therefore run before the transaction.
+
+use std::sync::Arc;
+
+use keyraft_federation::ldap::{Directory, Filter, LdapError};
+use keyraft_model::{Component, Group, GroupId, Role};
+
+use super::{
+    mapper::{GROUP_MAPPER, Mapper, ROLE_MAPPER, Target},
+    tree::{self, DirectoryGroup},
+};
+use crate::{
+    Core, Error, RealmView,
+    directory::LdapProvider,
+    identity::actor::Actor,
+    realm::{
+        admin_roles::Permission,
+        federation::{self, Provider},
+        group_index::Groups,
+    },
+    representation::merge::invalid,
+};
+
+fn refusal() -> Error {
+    invalid(
+        "name",
+        "A rule depends on it, and an LDAP mapper would create it again without that rule. Change it in the directory first.",
+    )
+}
+
+/// Returns the mappers of one type, each after its provider. A misconfigured one maps nobody.
+fn mappers(realm: &RealmView, kind: &str) -> Vec<(Component, Mapper)> {
+    let mut all = Vec::new();
+    for provider in federation::ldap_providers(realm) {
+        for component in federation::mappers(realm, provider.id.as_str()) {
+            if component.provider_id == kind
+                && let Ok(mapper) = Mapper::new(&provider, &component)
+            {
+                all.push((Component::clone(&provider), mapper));
+            }
+        }
+    }
+    all
+}
+
+/// Returns the entries with exactly this name. The directory's own comparison may ignore case.
+async fn entries_named(
+    mapper: &Mapper,
+    directory: &Directory,
+    name: &str,
+) -> Result<Vec<DirectoryGroup>, LdapError> {
+    let mut found = mapper.find(directory, Some(Filter::equal(&mapper.name_attribute, name))).await?;
+    found.retain(|entry| entry.name == name);
+    Ok(found)
+}
+
+/// Whether the last entry of a lineage has a local group at its own place after the change: `changed`, or another one.
+fn keeps_group<'a>(
+    groups: &'a Groups,
+    base: Option<&'a GroupId>,
+    lineage: &[DirectoryGroup],
+    changed: &Group,
+) -> bool {
+    let Some((entry, ancestors)) = lineage.split_last() else { return false };
+    let mut parent = base;
+    for ancestor in ancestors {
+        let Some(found) = groups.find_by_name(parent, &ancestor.name) else { return false };
+        parent = Some(&found.id);
+    }
+    (changed.parent.as_ref() == parent && changed.name == entry.name)
+        || groups.find_by_name(parent, &entry.name).is_some_and(|other| other.id != changed.id)
+}
+
+impl Core {
+    /// Checks that `group` may get the name and parent of `changed`.
+    pub(crate) async fn require_group_stays_mapped(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        group: &Group,
+        changed: &Group,
+    ) -> Result<(), Error> {
+        if group.name == changed.name && group.parent == changed.parent {
+            return Ok(());
+        }
+        for (provider, mapper) in mappers(realm, GROUP_MAPPER) {
+            let Target::Groups(settings) = &mapper.target else { continue };
+            let Ok(base) = settings.base(realm) else { continue };
+            let is_in_reach = tree::by_name(&realm.groups, base, settings.is_tree)
+                .get(group.name.as_str())
+                .is_some_and(|named| named.iter().any(|found| found.id == group.id));
+            if !is_in_reach {
+                continue;
+            }
+            let displaced =
+                if settings.is_tree { realm.groups.subtree(&group.id) } else { vec![group.id.clone()] };
+            let restricting = self.restricting(realm).await?;
+            if !displaced.iter().any(|id| restricting.covers_group(realm, id)) {
+                continue;
+            }
+            let Some(provider) = self.provider_to_ask(actor, realm, &provider)? else { continue };
+            let directory = provider.users.directory();
+            for entry in entries_named(&mapper, directory, &group.name).await? {
+                let lineage =
+                    if settings.is_tree { mapper.lineage(directory, &entry).await? } else { vec![entry] };
+                if !keeps_group(&realm.groups, base, &lineage, changed) {
+                    return Err(refusal());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that a role may get another name.
+    pub(crate) async fn require_role_stays_mapped(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        role: &Role,
+    ) -> Result<(), Error> {
+        for (provider, mapper) in mappers(realm, ROLE_MAPPER) {
+            let Target::Roles(client) = &mapper.target else { continue };
+            let owner = self.role_owner(realm, client.as_deref()).await?;
+            if owner.is_some_and(|owner| owner.client == role.client)
+                && self.restricting(realm).await?.covers_role(realm, &role.id)
+                && let Some(provider) = self.provider_to_ask(actor, realm, &provider)?
+                && !entries_named(&mapper, provider.users.directory(), &role.name).await?.is_empty()
+            {
+                return Err(refusal());
+            }
+        }
+        Ok(())
+    }
+
+    /// A disabled provider's directory may be gone, so it is not asked. The decision is left to those who may edit its mappers.
+    fn provider_to_ask(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        provider: &Component,
+    ) -> Result<Option<Arc<LdapProvider>>, Error> {
+        if Provider::of(provider).enabled {
+            self.ldap_provider(realm, &provider.id)
+        } else if actor.has(Permission::ManageRealm) {
+            Ok(None)
+        } else {
+            Err(Error::Denied(
+                "a rule depends on it and a disabled LDAP provider may map it, so the change needs manage-realm",
+            ))
+        }
+    }
+}
