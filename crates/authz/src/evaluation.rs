@@ -227,6 +227,17 @@ pub fn check_rule(policy: &Policy) -> Result<(), (&'static str, String)> {
     }
 }
 
+/// Returns the pattern of a regex policy if it is invalid or not supported.
+pub fn unsupported_pattern(policy: &Policy) -> Option<&str> {
+    let pattern = match &policy.rule {
+        Rule::Regex { pattern, .. } => pattern,
+        // An import keeps the settings that it refuses in this form.
+        Rule::Other { provider } if provider == "regex" => policy.extra.get("pattern")?,
+        _ => return None,
+    };
+    Pattern::new(pattern).is_none().then_some(pattern.as_str())
+}
+
 /// Whether a policy is [supported](is_supported) or one of these scripts.
 pub fn is_supported_with(scripts: Catalog, policy: &Policy) -> bool {
     is_supported(policy) || scripts.find(Kind::Policy, policy.rule.type_name()).is_some()

@@ -81,7 +81,11 @@ pub(super) fn policy(set: &PolicySet, policy: &Policy) -> Result<(), EditError> 
     exist("scopes", "Scope", &policy.scopes, |id| set.scope(id).is_some())?;
     exist("policies", "Policy", &policy.policies, |id| *id == policy.id || set.policy(id).is_some())?;
     nesting(set, policy)?;
-    evaluation::check_rule(policy).map_err(|(field, rule)| invalid(field, rule))?;
+    // A stored pattern keeps denying, and blocks no other change.
+    let kept = set.policy(&policy.id).and_then(evaluation::unsupported_pattern);
+    if kept.is_none() || kept != evaluation::unsupported_pattern(policy) {
+        evaluation::check_rule(policy).map_err(|(field, rule)| invalid(field, rule))?;
+    }
     capacity(set, usize::from(set.policy(&policy.id).is_none()))
 }
 

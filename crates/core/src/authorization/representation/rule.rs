@@ -129,6 +129,20 @@ pub(super) fn client_role_readings(name: &str) -> impl Iterator<Item = (&str, &s
     name.match_indices('/').take(MAX_CLIENT_SLASHES + 1).map(|(at, _)| (&name[..at], &name[at + 1..]))
 }
 
+/// Whether a typed input lacks the setting by which a policy of that type decides.
+fn lacks_settings(kind: &str, input: &PolicyInput) -> bool {
+    match kind {
+        "role" => input.roles.is_none(),
+        "user" => input.users.is_none(),
+        "group" => input.groups.is_none(),
+        "client" => input.clients.is_none(),
+        "client-scope" => input.client_scopes.is_none(),
+        "time" => input.time.as_ref().is_none_or(|time| *time == TimeRule::default()),
+        "regex" => filled(input.pattern.as_ref()).is_none(),
+        _ => false,
+    }
+}
+
 /// Resolves the names in the settings of one policy.
 pub(super) struct Resolver<'a> {
     pub(super) realm: &'a RealmView,
@@ -147,6 +161,13 @@ impl<'a> Resolver<'a> {
     ) -> Result<Rule, Error> {
         // The typed form keeps these settings if it lacks them.
         let kept = stored.filter(|_| input.config.is_none());
+        // It does not show the settings that an import has refused. With empty ones, the policy could start to grant.
+        if let Some(refused @ Rule::Other { provider }) = kept
+            && provider == kind
+            && lacks_settings(kind, input)
+        {
+            return Ok(refused.clone());
+        }
         Ok(match kind {
             "role" => Rule::Role {
                 roles: self.roles(input)?,
