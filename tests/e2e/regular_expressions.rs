@@ -115,6 +115,55 @@ async fn stored_unsupported_pattern_is_reported_and_can_be_saved_again() -> Resu
     Ok(())
 }
 
+/// A resource server with the unsupported pattern in its policy `outsiders`.
+fn resource_server() -> Value {
+    let config = json!({"targetClaim": "team", "pattern": POSSESSIVE});
+    let policy = json!({"id": "outsiders", "name": "outsiders", "type": "regex", "logic": "NEGATIVE", "config": config});
+    json!({
+        "id": "ledger", "clientId": "ledger", "serviceAccountsEnabled": true, "authorizationServicesEnabled": true,
+        "authorizationSettings": {"policies": [policy]},
+    })
+}
+
+#[tokio::test]
+async fn authorization_policy_keeps_its_unsupported_pattern_when_saved_again() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("stored-policy", json!({"clients": [resource_server()]})).await?;
+    let generic = "/clients/ledger/authz/resource-server/policy/outsiders";
+    let typed = "/clients/ledger/authz/resource-server/policy/regex/outsiders";
+
+    // The first two requests find the policy as an import stores it, and the others as release 0.2.0 did.
+    for path in [typed, generic, typed, generic] {
+        let path = realm.path(path);
+        keyraft.admin(Method::PUT, &path, Some(keyraft.read(&path).await?)).await?;
+        assert_eq!(keyraft.read(&realm.path(generic)).await?["config"]["pattern"], POSSESSIVE, "{path}");
+    }
+
+    for (pattern, expected) in [("(?<=a)b", 400), ("[a-z]+a", 201), (POSSESSIVE, 400)] {
+        let policy = json!({"name": "outsiders", "targetClaim": "team", "pattern": pattern});
+        assert_eq!(status(&realm, Method::PUT, typed, &policy).await?, expected, "{pattern}");
+    }
+    Ok(())
+}
+
+/// Returns the output of `keyraft doctor`.
+pub(crate) fn doctor(site: &Site) -> Result<String> {
+    let mut command = crate::starting::binary();
+    command.args(["doctor", "--dev"]).envs(site.settings(&[])).env("KEYRAFT_DATA_DIR", site.path("data"));
+    Ok(String::from_utf8(command.output()?.stdout)?)
+}
+
+#[test]
+fn doctor_names_an_authorization_policy_with_an_unsupported_pattern() -> Result<()> {
+    let site = Site::new()?;
+    site.import(&json!({"realm": "shop", "clients": [resource_server()]}))?;
+
+    let report = doctor(&site)?;
+
+    assert!(report.contains("policy outsiders of the client ledger has the regular expression"), "{report}");
+    Ok(())
+}
+
 #[test]
 fn import_and_doctor_report_unsupported_patterns() -> Result<()> {
     let (site, mut file) = (Site::new()?, realm_with(POSSESSIVE));
@@ -123,9 +172,7 @@ fn import_and_doctor_report_unsupported_patterns() -> Result<()> {
     let report = site.import(&file)?;
 
     assert_eq!(report.matches("has the regular expression").count(), 7, "{report}");
-    let mut doctor = crate::starting::binary();
-    doctor.args(["doctor", "--dev"]).envs(site.settings(&[])).env("KEYRAFT_DATA_DIR", site.path("data"));
-    let report = String::from_utf8(doctor.output()?.stdout)?;
+    let report = doctor(&site)?;
     assert_eq!(report.matches(POSSESSIVE).count(), 9, "{report}");
     Ok(())
 }

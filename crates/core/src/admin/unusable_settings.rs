@@ -1,9 +1,12 @@
 //! The stored values that make requests fail. `keyraft doctor` and the console's home page report them.
 
-use keyraft_model::{Client, ClientUuid, secrets::is_placeholder};
-use keyraft_store::{Source, clients};
+use keyraft_model::{Client, ClientUuid, HookKind, RealmId, secrets::is_placeholder};
+use keyraft_store::{Db, Source, clients};
 
-use crate::{Error, RealmView, realm::pattern_settings::UnsupportedPattern};
+use crate::{
+    Error, RealmView, auth::admission::login_hook, authorization::resource_servers,
+    realm::pattern_settings::UnsupportedPattern,
+};
 
 /// One such value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -11,6 +14,9 @@ pub enum UnusableSetting {
     /// The client with this UUID and `client_id` has a placeholder as its secret.
     #[error("The secret of the client {1} is a placeholder from an export.")]
     ClientSecret(ClientUuid, String),
+    /// The realm lacks the login hook with this name.
+    #[error("The realm asks the login hook {0}, which does not exist.")]
+    LoginHook(String),
     /// A regular expression cannot run.
     #[error("{0}")]
     Pattern(UnsupportedPattern),
@@ -22,6 +28,9 @@ impl UnusableSetting {
         match self {
             Self::ClientSecret(..) => {
                 "Everybody can guess it, so a production server refuses it. Generate a new secret."
+            }
+            Self::LoginHook(_) => {
+                "No user can sign in. Create the hook, or remove its name from the login settings."
             }
             Self::Pattern(_) => UnsupportedPattern::REMEDY,
         }
@@ -42,11 +51,32 @@ pub async fn of_realm(
     let mut patterns =
         UnsupportedPattern::of_realm(realm, &realm.configs, realm.profile(), realm.scopes.values());
     patterns.extend(clients().filter_map(UnsupportedPattern::of_client));
-    Ok(patterns
+    Ok(missing_login_hook(realm)
         .into_iter()
-        .map(UnusableSetting::Pattern)
+        .chain(patterns.into_iter().map(UnusableSetting::Pattern))
         .chain(clients().filter_map(placeholder_secret))
         .collect())
+}
+
+/// Checks a realm's authorization policies. It reads every resource server, which is too costly for the home page.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn of_policies(db: &Db, realm: &RealmId) -> Result<Vec<UnusableSetting>, Error> {
+    let sets = db.read(async |tx| resource_servers::read_all(&tx, realm).await).await?;
+    let mut found = Vec::new();
+    for set in sets {
+        let Some(client) = clients::find(db, realm, &set.server.id).await? else { continue };
+        let patterns =
+            set.policies().filter_map(|policy| UnsupportedPattern::of_policy(&client.value, policy));
+        found.extend(patterns.map(UnusableSetting::Pattern));
+    }
+    Ok(found)
+}
+
+fn missing_login_hook(realm: &RealmView) -> Option<UnusableSetting> {
+    let name = login_hook(realm)?;
+    realm.hook(name, HookKind::Login).is_none().then(|| UnusableSetting::LoginHook(name.to_owned()))
 }
 
 fn placeholder_secret(client: &Client) -> Option<UnusableSetting> {

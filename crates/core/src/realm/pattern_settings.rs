@@ -5,10 +5,12 @@
 
 use std::fmt;
 
+use keyraft_authz::evaluation::unsupported_pattern;
 use keyraft_crypto::client_certificate::DistinguishedName;
 use keyraft_model::{
     AuthenticatorConfig, Client, ClientScope, ClientUuid, HasSettings as _, IdentityProvider,
     IdentityProviderMapper, Realm,
+    authorization::Policy,
     client_attribute::{X509_ALLOW_REGEX, X509_SUBJECTDN},
     client_policy::ClientProfile,
     scope_attribute,
@@ -175,6 +177,7 @@ pub enum PatternSite {
     ClientProfile(String),
     ClientScope(String),
     Client(ClientUuid, String),
+    Policy { client_id: String, name: String },
 }
 
 impl fmt::Display for PatternSite {
@@ -190,6 +193,9 @@ impl fmt::Display for PatternSite {
             Self::ClientProfile(name) => write!(f, "client profile {name}"),
             Self::ClientScope(name) => write!(f, "client scope {name}"),
             Self::Client(_, client_id) => write!(f, "client {client_id}"),
+            Self::Policy { client_id, name } => {
+                write!(f, "authorization policy {name} of the client {client_id}")
+            }
         }
     }
 }
@@ -212,6 +218,12 @@ impl UnsupportedPattern {
 
     pub(crate) fn of_client(client: &Client) -> Option<Self> {
         Self::first_of(client, || PatternSite::Client(client.id.clone(), client.client_id.clone()))
+    }
+
+    pub(crate) fn of_policy(client: &Client, policy: &Policy) -> Option<Self> {
+        let text = unsupported_pattern(policy)?.to_owned();
+        let site = PatternSite::Policy { client_id: client.client_id.clone(), name: policy.name.clone() };
+        Some(Self { site, text })
     }
 
     /// Returns the first of each entity in a realm, except its clients.

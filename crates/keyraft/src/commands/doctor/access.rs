@@ -1,7 +1,10 @@
 //! Reports a missing `master` realm, closed realms, and the settings that protect less than they seem to.
 
 use keyraft_core::{
-    admin::access_warnings::{self, AccessWarning},
+    admin::{
+        access_warnings::{self, AccessWarning},
+        unusable_settings,
+    },
     features::Features,
     realm::{
         admin_roles::MASTER,
@@ -82,9 +85,10 @@ async fn examine(db: &Db, features: Features) -> anyhow::Result<Vec<Finding>> {
 async fn of_unusable_settings(db: &Db, id: &keyraft_model::RealmId) -> anyhow::Result<Vec<Finding>> {
     let Some(parts) = keyraft_store::realm_parts::load(db, id).await? else { return Ok(Vec::new()) };
     let realm = keyraft_core::RealmView::of(parts);
-    let found = keyraft_core::admin::unusable_settings::of_realm(db, &realm, None).await?.into_iter();
+    let mut found = unusable_settings::of_realm(db, &realm, None).await?;
+    found.extend(Box::pin(unusable_settings::of_policies(db, id)).await?);
     let name = &realm.name;
-    Ok(found.map(|one| Finding::warning(AREA, format!("realm {name}: {one}"), one.remedy())).collect())
+    Ok(found.iter().map(|one| Finding::warning(AREA, format!("realm {name}: {one}"), one.remedy())).collect())
 }
 
 fn of_closed_realm(migration: &Migration) -> Finding {

@@ -29,7 +29,6 @@ type Check = fn(&Context, &Loaded) -> Option<Finding>;
 /// The checks, most urgent first, each with the permission to view what it reveals.
 const CHECKS: &[(Permission, Check)] = &[
     (Permission::ViewRealm, disabled_realm),
-    (Permission::ViewRealm, missing_login_hook),
     (Permission::ViewUsers, temporary_administrator),
     (Permission::ViewRealm, expiring_certificate),
     (Permission::ViewRealm, missing_email_server),
@@ -165,14 +164,6 @@ fn flow_warnings(cx: &Context) -> Vec<Finding> {
 fn disabled_realm(cx: &Context, _: &Loaded) -> Option<Finding> {
     (!cx.realm.enabled).then(|| {
         Finding::new("This realm is disabled.", "No user can sign in.", "Open the settings", "settings")
-    })
-}
-
-fn missing_login_hook(cx: &Context, _: &Loaded) -> Option<Finding> {
-    let name = keyraft_core::auth::admission::login_hook(&cx.realm)?;
-    cx.realm.hook(name, keyraft_model::HookKind::Login).is_none().then(|| {
-        let problem = format!("The realm asks the login hook {name}, which does not exist.");
-        Finding::new(problem, "No user can sign in.", "Open the login settings", "settings/login")
     })
 }
 

@@ -1,4 +1,4 @@
-//! The findings about placeholder secrets and regular expressions that cannot run.
+//! The findings about a missing login hook, placeholder secrets and regular expressions that cannot run.
 
 use keyraft_core::{
     admin::unusable_settings::{self, UnusableSetting},
@@ -21,6 +21,7 @@ pub(super) async fn findings(cx: &Context) -> Result<Vec<Finding>, Error> {
             UnusableSetting::ClientSecret(id, _) => {
                 (Permission::ViewClients, path!("clients/{}/credentials", id))
             }
+            UnusableSetting::LoginHook(_) => (Permission::ViewRealm, "settings/login".into()),
             UnusableSetting::Pattern(pattern) => page_of(cx, &pattern.site),
         };
         cx.has(permission)
@@ -39,6 +40,7 @@ fn page_of(cx: &Context, site: &PatternSite) -> (Permission, String) {
             (Permission::ViewIdentityProviders, alias_path(cx, provider))
         }
         PatternSite::ClientProfile(_) => (Permission::ViewRealm, "settings/client-policies".into()),
+        PatternSite::Policy { .. } => (Permission::ViewAuthorization, "clients".into()),
         PatternSite::ClientScope(_) => (Permission::ViewClients, "client-scopes".into()),
         PatternSite::Client(id, _) => (Permission::ViewClients, path!("clients/{}/credentials", id)),
     }
