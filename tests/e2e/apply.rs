@@ -5,6 +5,7 @@ mod connect_to;
 mod federation;
 mod files;
 mod interruptions;
+mod login_hook;
 mod property;
 mod realms;
 mod tool;

@@ -5,7 +5,7 @@ pub(crate) mod input;
 mod patch;
 pub(crate) mod settings;
 
-use check::{check, no_reserved};
+use check::{check, check_login_hook, no_reserved};
 pub use input::{RealmDocument, RealmInput, RealmPatch};
 use keyraft_cluster::{command::FenceScope, session::Kind};
 pub use keyraft_model::secrets::MASKED;
@@ -145,6 +145,7 @@ impl Administration<'_> {
             return Err(invalid("enabled", "Can't disable master realm"));
         }
         check(&wanted, view)?;
+        check_login_hook(&wanted, view)?;
         own_settings::check_config(Some(&view.attributes), Some(&wanted.attributes))?;
         self.check_admin_permissions_switch(view, &wanted).await?;
         let policy = input.password_policy.as_deref();

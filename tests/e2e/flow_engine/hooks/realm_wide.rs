@@ -11,7 +11,9 @@ use crate::{
     console::Console,
     flow_engine::{assert_page, has_code, registration::register, reset, sign_in},
     keyraft,
+    regular_expressions::doctor,
     shop::Shop,
+    transfer::site::Site,
     webhooks::call,
 };
 
@@ -42,7 +44,36 @@ async fn realm_login_hook_is_one_setting_that_keeps_the_otp_and_covers_admin_cli
     assert_eq!(last_error(&realm).await?["error"], "hook_denied");
     assert_eq!(call(&realm, Method::DELETE, "/hooks/risk", &Value::Null).await?.status, 400);
 
-    realm.change(asking("gone")).await?;
+    mock.register(&realm, "texts", "sms").await?;
+    for name in ["gone", "texts", " "] {
+        assert_eq!(call(&realm, Method::PUT, "", &asking(name)).await?.status, 400, "{name:?}");
+    }
+    Ok(())
+}
+
+#[test]
+fn import_and_doctor_name_a_missing_realm_login_hook() -> Result<()> {
+    let site = Site::new()?;
+    let mut file = asking("gone");
+    file["realm"] = "shop".into();
+
+    let report = site.import(&file)?;
+
+    assert!(report.contains(r#"there is no login hook "gone""#), "{report}");
+    assert!(doctor(&site)?.contains("login hook gone, which does not exist"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn missing_realm_login_hook_refuses_logins_and_can_be_saved_again() -> Result<()> {
+    let keyraft = keyraft().await?;
+    let realm = keyraft.realm("missing-hook", asking("gone")).await?;
+    let bob = realm.person("bob").await?;
+    let cli = Shop { realm: &realm, client_id: "admin-cli".into(), uuid: String::new() };
+    let mut console = Console::sign_in(&realm, "master", &keyraft.administrator()).await?;
+
+    let stored = keyraft.read(&realm.path("")).await?;
+    assert_eq!(call(&realm, Method::PUT, "", &stored).await?.status, 204);
     assert_eq!(direct_grant(&cli, &bob).await?.status, 503);
     assert!(console.open("home").await?.text().contains("login hook gone, which does not exist"));
     console.submit("settings/login", &[(FIELD, "")]).await?;

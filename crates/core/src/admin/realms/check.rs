@@ -1,14 +1,15 @@
 //! Validates a realm's settings.
 
 use keyraft_model::{
-    HasSettings as _, Realm,
+    HasSettings as _, HookKind, Realm,
+    realm_attribute::LOGIN_HOOK,
     setting::smtp_config::{self, PORT},
 };
 
 use super::MAX_NAME;
 use crate::{
     Error, Field, RealmView,
-    auth::{abuse_limits, second_factor::Requirement},
+    auth::{abuse_limits, admission::login_hook, second_factor::Requirement},
     realm::user_profile::is_email,
     representation::merge::{fits, invalid},
     services::{key_rotation, mail::MailError},
@@ -54,6 +55,15 @@ pub(crate) fn check(realm: &Realm, view: &RealmView) -> Result<(), Error> {
         return Err(invalid("browserSecurityHeaders", "Newline not allowed."));
     }
     fits("displayName", realm.display_name.as_deref().unwrap_or_default(), MAX_NAME)
+}
+
+/// Refuses a login hook that the realm lacks, which would stop every login. A stored name blocks no other change.
+pub(super) fn check_login_hook(realm: &Realm, view: &RealmView) -> Result<(), Error> {
+    let changed = login_hook(realm).filter(|name| Some(*name) != login_hook(view));
+    if changed.is_some_and(|name| view.hook(name, HookKind::Login).is_none()) {
+        return Err(invalid(LOGIN_HOOK.key, "This realm has no login hook of that name."));
+    }
+    Ok(())
 }
 
 /// Refuses invalid values of the attributes that only Keyraft has. An import checks these too.

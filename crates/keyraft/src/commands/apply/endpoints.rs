@@ -6,7 +6,7 @@ use keyraft_core::realm::{
     hooks::Hook,
     webhooks::Webhook,
 };
-use keyraft_model::{Attributes, secrets::is_placeholder};
+use keyraft_model::{Attributes, HookKind, realm_attribute::LOGIN_HOOK, secrets::is_placeholder};
 use serde_json::Value;
 
 use super::{
@@ -22,6 +22,19 @@ pub(super) async fn webhooks(pass: &mut Pass<'_>) -> anyhow::Result<()> {
 
 pub(super) async fn hooks(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     reconcile::<Hook>(pass, "hooks", "HookRepresentation", |stored| &stored.name).await
+}
+
+/// Fails for a login hook that neither the file nor the realm has. A server without hooks ignores the name.
+pub(super) async fn ensure_login_hook_exists(pass: &mut Pass<'_>, name: &str) -> anyhow::Result<()> {
+    if name.is_empty() || pass.preview.realm().hook(name, HookKind::Login).is_some() {
+        return Ok(());
+    }
+    let stored: List<Entry> = pass.read("hooks").await?;
+    let is_named = |hook: &Entry| hook.name == name && hook.json["kind"] == HookKind::Login.as_str();
+    if !stored.is_present() || stored.iter().any(is_named) {
+        return Ok(());
+    }
+    pass.missing(LOGIN_HOOK.key, &format!("the login hook {name}"))
 }
 
 /// The file's realm attributes, as strings.

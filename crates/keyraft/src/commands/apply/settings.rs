@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{
     desired::{Desired, fields, retain, text, without},
-    diff, flows,
+    diff, endpoints, flows,
     objects::{Entry, List, Realm, find},
     pass::{Mode, Pass},
     schema::{self, REALM},
@@ -105,6 +105,10 @@ pub(super) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
         if let Some(alias) = wanted[binding].as_str().filter(|alias| has[binding] != *alias) {
             flows::ensure_exists(pass, binding, alias).await?;
         }
+    }
+    let key = realm_attribute::LOGIN_HOOK.key;
+    if let Some(name) = wanted["attributes"][key].as_str().filter(|name| has["attributes"][key] != *name) {
+        endpoints::ensure_login_hook_exists(pass, name).await?;
     }
     if pass.changed("realm settings", &wanted, &has).is_some() {
         update(pass, &wanted, &has).await?;

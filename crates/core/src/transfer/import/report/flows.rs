@@ -2,10 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use keyraft_model::{Execution, Flow, FlowId, HookKind, Requirement, Support, script, setting::flow_config};
+use keyraft_model::{
+    Execution, Flow, FlowId, HookKind, Requirement, Support, realm_attribute, script, setting::flow_config,
+};
 
 use super::replacement;
 use crate::{
+    auth::admission::login_hook,
     realm::{
         client_policies::selected_flows,
         endpoints::Endpoint as _,
@@ -17,6 +20,10 @@ use crate::{
 
 pub(super) fn flows(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut Vec<String>) {
     let (parts, realm) = (&data.parts, &data.parts.realm);
+    if let Some(name) = login_hook(realm).filter(|name| !has_login_hook(data, name)) {
+        let key = realm_attribute::LOGIN_HOOK.key;
+        unbuilt.push(format!("{key}: there is no login hook {name:?}; every login is refused"));
+    }
     let mut report = FlowReport { data, unbuilt, ignored };
     let by_policy = selected_flows(realm);
     let first_logins: BTreeSet<_> =
@@ -57,6 +64,11 @@ pub(super) fn flows(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut V
             }
         }
     }
+}
+
+fn has_login_hook(data: &RealmData, name: &str) -> bool {
+    let mut hooks = data.parts.components.iter().filter_map(Hook::from_component);
+    hooks.any(|hook| hook.name == name && hook.kind == HookKind::Login)
 }
 
 struct FlowReport<'a> {
@@ -121,8 +133,7 @@ impl FlowReport<'_> {
         }
         if provider.is_some_and(|provider| provider.has(flow_config::LOGIN_HOOK.key)) {
             let named = config.get(flow_config::LOGIN_HOOK.key).unwrap_or_default();
-            let mut hooks = self.data.parts.components.iter().filter_map(Hook::from_component);
-            if !hooks.any(|hook| hook.name == named && hook.kind == HookKind::Login) {
+            if !has_login_hook(self.data, named) {
                 self.unbuilt
                     .push(format!("{subject}: there is no login hook {named:?}; its users are refused"));
             }
