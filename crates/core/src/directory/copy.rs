@@ -96,7 +96,8 @@ impl Source<'_> {
             user.email_verified &= trusts_email;
         }
         // A directory's account state lifts neither a permanent lockout nor a block that was never written to it.
-        let is_blocked_here = before.blocker().is_some() && self.provider.edit_mode() != EditMode::Writable;
+        let is_writable = self.provider.edit_mode() == EditMode::Writable;
+        let is_blocked_here = before.blocker().is_some_and(|by| !is_writable || !by.reaches_directory());
         user.enabled &= !before.is_locked_out_permanently() && !is_blocked_here;
         if user.enabled && !before.enabled {
             user.unblock();

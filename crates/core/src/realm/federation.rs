@@ -187,10 +187,16 @@ pub fn is_read_only(realm: &RealmView, user: &User) -> bool {
     link(user).is_some_and(|id| provider(realm, id).is_none_or(|of| of.edit_mode == EditMode::ReadOnly))
 }
 
+/// Whether the user is a copy from an LDAP directory or a Kerberos realm, which a login would make again.
+pub(crate) fn is_from_directory(realm: &RealmView, user: &User) -> bool {
+    link(user)
+        .and_then(|id| provider(realm, id))
+        .is_some_and(|of| matches!(of.kind, Kind::Ldap | Kind::Kerberos))
+}
+
 /// Whether the user's directory would keep their entry if they were deleted, and supply them again at their next login.
 pub fn outlasts_deletion(realm: &RealmView, user: &User) -> bool {
-    owner(realm, user).is_some_and(|provider| provider.kind != Kind::Store)
-        && edit_mode(realm, user) != Some(EditMode::Writable)
+    is_from_directory(realm, user) && edit_mode(realm, user) != Some(EditMode::Writable)
 }
 
 /// Whether an emailed link may set the user's password.

@@ -21,21 +21,29 @@ pub enum Blocker {
     Workflow,
     /// An administrator, also through a user job.
     Administrator,
+    /// A workflow's deletion that must leave the user's directory entry as it is. The directory cannot lift this block.
+    WorkflowDeletion,
 }
 
 impl Blocker {
+    /// Whether its block is written to a `WRITABLE` directory.
+    pub fn reaches_directory(self) -> bool {
+        self != Self::WorkflowDeletion
+    }
+
     fn name(self) -> &'static str {
         match self {
             Self::OrganizationScim => "organization-scim",
             Self::Scim => "scim",
             Self::Workflow => "workflow",
             Self::Administrator => "administrator",
+            Self::WorkflowDeletion => "workflow-deletion",
         }
     }
 
     /// An unknown name counts as an administrator, whose block nothing else lifts.
     fn parse(name: &str) -> Self {
-        let others = [Self::OrganizationScim, Self::Scim, Self::Workflow];
+        let others = [Self::OrganizationScim, Self::Scim, Self::Workflow, Self::WorkflowDeletion];
         others.into_iter().find(|other| other.name() == name).unwrap_or(Self::Administrator)
     }
 }
@@ -44,6 +52,11 @@ impl User {
     /// The party that disabled the user; `None` if the user is enabled or there is no record.
     pub fn blocker(&self) -> Option<Blocker> {
         self.extra.get(BLOCKER_FIELD)?.as_str().filter(|_| !self.enabled).map(Blocker::parse)
+    }
+
+    /// Whether a party other than the user's organization holds their block.
+    pub fn is_blocked_outside_organization(&self) -> bool {
+        self.blocker() > Some(Blocker::OrganizationScim)
     }
 
     /// Whether brute-force detection disabled the user.
@@ -123,6 +136,7 @@ mod tests {
             (&[OrganizationScim], Scim, false),
             (&[OrganizationScim, Scim], Scim, true),
             (&[Workflow], Scim, false),
+            (&[WorkflowDeletion, Scim], Scim, false),
             (&[Administrator, Scim], Scim, false),
             (&[Scim, Administrator], Scim, false),
         ] {

@@ -7,8 +7,11 @@ use super::{
     step::{Report, Step, adding_actions},
 };
 use crate::{
-    Error, admin::users::Disabling, directory::Purpose, identity::actor::Resource,
-    realm::admin_roles::Permission,
+    Error,
+    admin::users::Disabling,
+    directory::Purpose,
+    identity::actor::Resource,
+    realm::{admin_roles::Permission, federation},
 };
 
 impl Step<'_> {
@@ -64,6 +67,9 @@ impl Step<'_> {
                         Disabling::by_administrator(*end_sessions == Some(true)),
                     )
                     .await?;
+            }
+            JobAction::Delete if federation::outlasts_deletion(realm, &record.user) => {
+                admin.disable_user(actor, realm, record, Disabling::by_administrator(true)).await?;
             }
             JobAction::Delete => {
                 admin.delete_user(actor, realm, &record.user).await?;

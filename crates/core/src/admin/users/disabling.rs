@@ -26,6 +26,10 @@ pub struct Disabling {
 }
 
 impl Disabling {
+    /// The block that replaces a workflow's deletion of a user whose directory entry stays.
+    pub(crate) const WORKFLOW_DELETION: Self =
+        Self { by: Blocker::WorkflowDeletion, ends_all_sessions: true };
+
     /// The block of an administrator.
     pub fn by_administrator(ends_all_sessions: bool) -> Self {
         Self { by: Blocker::Administrator, ends_all_sessions }
@@ -65,7 +69,11 @@ impl Administration<'_> {
             // Also before the transaction, because a write to the directory cannot be rolled back.
             lockout::require_other_holder(&self.store, realm, id, kept_role).await?;
             let [before, after] = [true, false].map(|enabled| User { enabled, ..record.user.clone() });
-            let in_directory = Box::pin(self.update_entry(realm, &before, &after)).await;
+            let in_directory = if disabling.by.reaches_directory() {
+                Box::pin(self.update_entry(realm, &before, &after)).await
+            } else {
+                Ok(())
+            };
             // A workflow repeats only a step that has written nothing.
             if in_directory.is_err() && disabling.by == Blocker::Workflow {
                 return in_directory;

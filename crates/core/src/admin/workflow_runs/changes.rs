@@ -15,7 +15,6 @@ use crate::{
         roles::RoleInput,
         users::{Disabling, UserPatch},
     },
-    auth::removal::Removal,
     identity::{actor::Actor, workflows::Resolved},
     realm::{
         federation,
@@ -36,8 +35,6 @@ pub(super) enum Change<'a> {
     Leave(&'a Group),
     Unlink(String),
     Delete,
-    /// Deletes a federated user, but not their entry in the directory.
-    DeleteCopy,
 }
 
 /// Returns the changes that a step has yet to make to a user, or the reason why it cannot.
@@ -85,16 +82,11 @@ pub(super) fn plan<'a>(
             let change = Change::Disable(Disabling::by_workflow(ends_sessions));
             Vec::from_iter((user.enabled || ends_sessions).then_some(change))
         }
-        StepKind::DeleteUser if federation::outlasts_deletion(realm, user) => {
-            vec![Change::Disable(Disabling::by_workflow(true))]
-        }
         StepKind::DeleteUser => {
             let propagates = step.value(key::PROPAGATE).is_some_and(|flag| flag.eq_ignore_ascii_case("true"));
-            vec![if propagates || federation::link(user).is_none() {
-                Change::Delete
-            } else {
-                Change::DeleteCopy
-            }]
+            let keeps_entry = federation::outlasts_deletion(realm, user)
+                || (!propagates && federation::is_from_directory(realm, user));
+            vec![if keeps_entry { Change::Disable(Disabling::WORKFLOW_DELETION) } else { Change::Delete }]
         }
         StepKind::NotifyUser | StepKind::Restart | StepKind::DisableClient | StepKind::DeleteClient => {
             Vec::new()
@@ -139,7 +131,7 @@ pub(super) fn patch_of(field: &str, value: Value) -> JsonObject {
 impl Change<'_> {
     pub(super) fn loss(&self) -> Option<Loss> {
         match self {
-            Self::Disable(_) | Self::Unlink(_) | Self::Delete | Self::DeleteCopy => Some(Loss::Access),
+            Self::Disable(_) | Self::Unlink(_) | Self::Delete => Some(Loss::Access),
             Self::Revoke(role) => Some(Loss::Role(role.id.clone())),
             Self::Leave(group) => Some(Loss::Group(group.id.clone())),
             Self::Patch(..) | Self::Unmanaged(_) | Self::Grant(_) | Self::Join(_) => None,
@@ -185,10 +177,6 @@ impl Change<'_> {
             Self::Leave(group) => admin.leave_group(actor, realm, record, group).await,
             Self::Unlink(alias) => admin.remove_federated_identity(actor, realm, record, alias).await,
             Self::Delete => admin.delete_user(actor, realm, &record.user).await,
-            Self::DeleteCopy => {
-                let audit = actor.audit_user(realm, Operation::Delete, id, "");
-                admin.remove_user(actor, &audit, realm, id, Removal::Final).await
-            }
         }
     }
 }

@@ -103,7 +103,10 @@ impl Action {
                 "They must complete the actions at the next sign-in, besides those that they have."
             }
             Self::SignOut => "Their sessions end, except offline sessions.",
-            Self::Delete => "Their sessions end, and their data is deleted. This cannot be undone.",
+            Self::Delete => {
+                "Their sessions end, and their data is deleted. This cannot be undone. A user whose LDAP or Kerberos \
+                 entry cannot be deleted is disabled instead."
+            }
         }
     }
 

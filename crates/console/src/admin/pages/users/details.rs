@@ -117,6 +117,14 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
     if user.service_account_client.is_some() {
         form = form.consequence("This is a client's service account. The client loses its roles.");
     }
+    if federation::outlasts_deletion(&cx.realm, user) {
+        form = form.consequence(
+            Text::strong("The user can sign in again.")
+                + " Their directory keeps the entry, and only the copy here is deleted, with any block. To keep them out, "
+                + cx.link("disable the user", &format!("{}/disable", user_path(user)))
+                + " instead.",
+        );
+    }
     let authored = AuthoredWorkflows::of(&cx, user).await?;
     let form = authored.add_to(&cx, form, is_caller(&cx, user));
     form.serve(&cx, question(&cx, user, "Delete", format!("Delete the user {name}?")), async |submission| {

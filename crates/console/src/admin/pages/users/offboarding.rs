@@ -27,6 +27,9 @@ pub(super) fn cause(user: &User) -> &'static str {
     match user.blocker() {
         Some(Blocker::Administrator) => " An administrator did this.",
         Some(Blocker::Workflow) => " A workflow did this.",
+        Some(Blocker::WorkflowDeletion) => {
+            " A workflow did this instead of deleting them, because their directory entry stays."
+        }
         Some(Blocker::Scim) => " A SCIM client did this.",
         Some(Blocker::OrganizationScim) => " Their organization's SCIM client did this.",
         None if user.is_locked_out_permanently() => " Brute force detection did this.",
