@@ -32,3 +32,5 @@ pub const DISABLED_BY: &str = "keyraft.disabled-by";
 pub const OFFBOARDING_REFUSED: &str = "keyraft.scim.offboardingRefused";
 /// The prefix of the attributes that hold what a SCIM client sent and the user profile does not map.
 pub const SCIM_PREFIX: &str = "keyraft.scim.";
+/// The annotation of a profile attribute that holds its SCIM path.
+pub const SCIM_ANNOTATION: &str = "kc.scim.schema.attribute";

@@ -12,13 +12,11 @@ use keyraft_core::{
     RealmView,
     realm::user_profile::{self, Attribute, Editor},
 };
+pub use keyraft_model::user_attribute::SCIM_ANNOTATION as ANNOTATION;
 use keyraft_model::user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, LOCALE, SCIM_PREFIX, USERNAME};
 
 use self::lists::Slot;
 use crate::{filter::Path, urn};
-
-/// The annotation of a profile attribute that holds its SCIM path.
-pub const ANNOTATION: &str = "kc.scim.schema.attribute";
 
 /// The key of a group's name among its values.
 pub(crate) const GROUP_NAME: &str = "name";

@@ -153,7 +153,7 @@ pub(super) async fn delete(cx: &Context, id: &str) -> Result<(), Error> {
         let admin = cx.core.admin();
         let disabling = Disabling::by_scim(&cx.actor);
         // Prevents a customer from lifting the operator's block by creating the user again.
-        if cx.actor.organization().is_some() && record.user.blocker() > Some(disabling.by) {
+        if cx.actor.organization().is_some() && record.user.is_blocked_outside_organization() {
             return Err(Error::new(StatusCode::CONFLICT, "The user was blocked outside the organization"));
         }
         if federation::outlasts_deletion(&cx.realm, &record.user) {

@@ -138,6 +138,23 @@ impl Actor {
     }
 }
 
+/// Whether a change frees a username, an email address or an `externalId`.
+fn is_renamed(realm: &RealmView, before: &User, after: &User) -> bool {
+    let is_external_id = |name: &str| {
+        let mapped =
+            || realm.profile().attribute(name)?.annotations.get(user_attribute::SCIM_ANNOTATION)?.as_str();
+        let path = name.strip_prefix(user_attribute::SCIM_PREFIX).or_else(mapped);
+        path.and_then(|path| path.trim().rsplit(':').next())
+            .is_some_and(|last| last.eq_ignore_ascii_case("externalId"))
+    };
+    before.username != after.username
+        || before.email != after.email
+        || before
+            .attributes
+            .iter()
+            .any(|(name, values)| is_external_id(name) && after.attributes.get(name) != Some(values))
+}
+
 impl Provisioner {
     /// Checks a new or changed user.
     pub(super) fn check_user(
@@ -168,6 +185,13 @@ impl Provisioner {
         before: &User,
         after: &User,
     ) -> Result<(), Error> {
+        // Prevents a customer from lifting the operator's block by giving the names to a new user.
+        if before.is_blocked_outside_organization() && is_renamed(realm, before, after) {
+            return Err(invalid(
+                user_attribute::USERNAME,
+                "The user was blocked outside the organization, so their username, email address and externalId cannot change",
+            ));
+        }
         let username = Some(&after.username).filter(|name| name.contains('@') && **name != before.username);
         let claims_email = after.email != before.email || (after.email_verified && !before.email_verified);
         let email = after.email.as_ref().filter(|_| claims_email);
