@@ -3,10 +3,11 @@
 //! [`Removal::delete`] runs in the caller's transaction, which may also delete an organization or change a client.
 //! [`Core::finish_removal`] follows its commit. `docs/guides/offboarding.md` has the table of origins and effects.
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, try_join_all};
 use keyraft_model::{RealmId, UnixMs, User, UserId, user::RemovedUser};
 use keyraft_store::{Source, Tx, removed_users, users};
 
+use super::logout::BOTH_KINDS;
 use crate::{
     Core, Error, RealmView,
     identity::{
@@ -14,7 +15,11 @@ use crate::{
         fine_grained::{Deleted, schema::EntityType},
     },
     realm::federation,
+    storage::read::is_unstorable,
 };
+
+/// The most users whose sessions are looked up at once.
+const CONCURRENT_LOOKUPS: usize = 8;
 
 /// The reason why a user is deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,6 +65,47 @@ pub(crate) async fn was_removed(on: &impl Source, realm: &RealmId, account: &Use
 }
 
 impl Core {
+    /// Ends the sessions that earlier users left under these ids. It precedes the creation of users with chosen ids.
+    ///
+    /// Release 0.2.0 kept a deleted user's offline sessions, and so does a crash before [`Self::finish_removal`].
+    /// Only an id that has sessions costs a Raft command.
+    pub(crate) fn end_orphaned_sessions<'a>(
+        &'a self,
+        realm: &'a RealmView,
+        mut ids: Vec<UserId>,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let view = self.sessions.view().await?;
+            if !view.may_be_stored_of_realm(&realm.id) {
+                ids.retain(|id| {
+                    BOTH_KINDS.iter().any(|kind| !view.sessions_of_user(&realm.id, id, *kind).is_empty())
+                });
+            }
+            for some in ids.chunks(CONCURRENT_LOOKUPS) {
+                let lookups: Vec<_> =
+                    some.iter().map(|id| self.end_sessions_if_orphaned(realm, id)).collect();
+                try_join_all(lookups).await?;
+            }
+            Ok(())
+        })
+    }
+
+    async fn end_sessions_if_orphaned(&self, realm: &RealmView, id: &UserId) -> Result<(), Error> {
+        // An LDAP user who is not imported exists without a row, and a migration brings their sessions along.
+        let is_in_directory = id
+            .split_external()
+            .and_then(|(link, _)| federation::provider(realm, link))
+            .is_some_and(|provider| provider.kind == federation::Kind::Ldap);
+        if is_in_directory
+            || is_unstorable(id.as_str())
+            || self.sessions.of_user(&realm.id, id, &BOTH_KINDS).await?.is_empty()
+            || users::find(&self.store, &realm.id, id).await?.is_some()
+        {
+            return Ok(());
+        }
+        self.sessions.end_of_user(&realm.id, id, None).await
+    }
+
     /// Ends all sessions of deleted users, notifies their clients, and removes the admin permissions on them.
     ///
     /// Otherwise these would apply to a later user with the same id. It is safe to repeat.

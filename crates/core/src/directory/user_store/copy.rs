@@ -118,6 +118,7 @@ impl Core {
         self.require_no_admin_access(realm, &record).await?;
         self.require_no_promotion(realm, &UserRecord::default(), &record).await?;
         given.create_missing(self, realm).await?;
+        self.end_orphaned_sessions(realm, Vec::from_iter(account.id())).await?;
         Box::pin(self.add_user(realm, Origin::Directory, record, otps, None)).await.map(drop)
     }
 

@@ -193,6 +193,9 @@ impl Transfer<'_> {
         self.check_setting_names(view, &built).await?;
         let policy = view.password_policy.as_deref();
         hash_passwords(&self.hasher, policy, &mut built.users, now, &Progress::default()).await?;
+        let chosen_ids =
+            plan.users.iter().filter_map(|planned| text(&planned.input, "id")).map(UserId::from).collect();
+        self.end_orphaned_sessions(view, chosen_ids).await?;
         let done = results(&plan, &built, &client_id_of);
         let audit = actor.audit(view, Operation::Create, ResourceType::Realm, "partialImport");
         let audit = audit.for_each(done.iter().filter_map(admin_event));
