@@ -246,6 +246,22 @@ impl Administration<'_> {
         if is_refused { Err(BEYOND_CALLER) } else { Ok(()) }
     }
 
+    /// Checks that a user may leave a group. A token that may offboard them may start workflows that only take access away.
+    pub(super) async fn require_control_of_leaver(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+        group: &GroupId,
+    ) -> Result<(), Error> {
+        if !actor.may_offboard(realm, &record.user) || actor.has_all_permissions_of_user(realm, record) {
+            return self.require_control_of_member(actor, realm, record, group).await;
+        }
+        let member = UserRecord { groups: vec![group.clone()], ..UserRecord::default() };
+        let lost = actor.losses_following(realm, member).ok_or(BEYOND_CALLER)?;
+        if Box::pin(self.affects_logins(realm, &lost)).await? { Err(BEYOND_CALLER) } else { Ok(()) }
+    }
+
     /// Checks that the members of `group` may gain or lose what these groups give.
     pub(super) async fn require_control_of_subgroup(
         &self,
@@ -285,6 +301,11 @@ impl Administration<'_> {
         if actor.has(Permission::ManageRealm) {
             return Ok(false);
         }
+        Ok(actor.steers_workflow(realm, holder) || Box::pin(self.affects_logins(realm, holder)).await?)
+    }
+
+    /// Whether a flow or requirement treats the holders of these roles and groups differently.
+    async fn affects_logins(&self, realm: &RealmView, holder: &UserRecord) -> Result<bool, Error> {
         let has_attribute = |id| {
             realm
                 .groups
@@ -292,8 +313,7 @@ impl Administration<'_> {
                 .iter()
                 .any(|group| changes_sign_in(realm, &group.attributes, &MultiAttributes::default()))
         };
-        if actor.steers_workflow(realm, holder)
-            || holder.groups.iter().any(has_attribute)
+        if holder.groups.iter().any(has_attribute)
             || !self.roles_of_conditions(realm).await?.held_by(realm, Some(holder)).is_empty()
         {
             return Ok(true);

@@ -6,6 +6,7 @@
 
 pub(super) mod facts;
 mod flaws;
+pub(super) mod losses;
 mod resolved;
 
 use keyraft_model::{
@@ -13,8 +14,8 @@ use keyraft_model::{
     workflow::{Call, EventKind, Expression, NameKind, ResourceKind, Step, StepKind},
 };
 
-use self::facts::Fact;
 pub(crate) use self::resolved::Resolved;
+use self::{facts::Fact, losses::LossReactions};
 use crate::{Core, Error, RealmView, UserRecord};
 
 /// The things that one step gives to a user, or takes from them.
@@ -68,6 +69,7 @@ pub(super) struct Footprint {
     pub(super) reads: Vec<Fact>,
     /// The kinds of which it reads every entity.
     reads_every: Vec<NameKind>,
+    on_loss: LossReactions,
     is_scheduled: bool,
     /// Its `on`, with `None` for an event that needs no administered fact.
     on: Option<Expression<Option<Fact>>>,
@@ -94,6 +96,7 @@ impl Footprint {
             needs: needs.collect(),
             reads: tests().filter_map(|call| resolved.tested(call)).collect(),
             reads_every: Vec::new(),
+            on_loss: LossReactions::of(resolved),
             is_scheduled,
             on: workflow.on.as_ref().map(|on| on.map(awaited)),
             condition: workflow.condition.as_ref().map(|condition| condition.map(tested)),
@@ -145,13 +148,15 @@ impl Footprint {
 
     /// Whether gaining or losing the roles and groups of a stand-in can start, restart or end a run.
     pub(super) fn reacts_to(&self, realm: &RealmView, holder: &UserRecord) -> bool {
-        (!holder.roles.is_empty() && self.reads_every.contains(&NameKind::Role))
-            || (!holder.groups.is_empty() && self.reads_every.contains(&NameKind::Group))
-            || self
-                .reads
-                .iter()
-                .any(|fact| !matches!(fact, Fact::Attribute { .. }) && fact.holds(realm, holder))
+        names_any(realm, &self.reads, &self.reads_every, holder)
     }
+}
+
+/// Whether a role or group of a stand-in is among `facts`, or is of one of `kinds`.
+fn names_any(realm: &RealmView, facts: &[Fact], kinds: &[NameKind], holder: &UserRecord) -> bool {
+    (!holder.roles.is_empty() && kinds.contains(&NameKind::Role))
+        || (!holder.groups.is_empty() && kinds.contains(&NameKind::Group))
+        || facts.iter().any(|fact| !matches!(fact, Fact::Attribute { .. }) && fact.holds(realm, holder))
 }
 
 fn is_loss(kind: EventKind) -> bool {

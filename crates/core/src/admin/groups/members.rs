@@ -188,7 +188,7 @@ impl Administration<'_> {
                     require_manager(actor, realm, record, &group.id)?;
                 }
                 require_permissions_of_group(actor, realm, &group.id)?;
-                self.require_control_of_member(actor, realm, record, &group.id).await?;
+                Box::pin(self.require_control_of_leaver(actor, realm, record, &group.id)).await?;
                 Operation::Delete
             };
             let event = self.audit_membership(actor, realm, operation, &record.user, group).await?;

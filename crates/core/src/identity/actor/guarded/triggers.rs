@@ -13,7 +13,7 @@ use crate::{
     Core, Error, RealmView, UserRecord,
     identity::{
         actor::Actor,
-        workflows::{Footprint, StepEffect, facts::Fact, privileged_steps},
+        workflows::{Footprint, StepEffect, facts::Fact, losses, privileged_steps},
     },
     realm::{admin_roles::Permission, authz, user_profile},
 };
@@ -150,6 +150,12 @@ impl Actor {
     /// Whether a workflow that the actor cannot edit reacts if a user gains or loses the roles and groups of a stand-in.
     pub(crate) fn steers_workflow(&self, realm: &RealmView, holder: &UserRecord) -> bool {
         self.footprints().any(|workflow| workflow.reacts_to(realm, holder))
+    }
+
+    /// Applies [`losses::with_consequences`] to the workflows that limit the actor.
+    pub(crate) fn losses_following(&self, realm: &RealmView, lost: UserRecord) -> Option<UserRecord> {
+        let all = self.triggers.as_ref().map(|own| own.all.as_slice());
+        losses::with_consequences(realm, all.unwrap_or_default(), lost)
     }
 
     /// Whether an attribute helps to start a workflow that gives a permission that the actor lacks.
