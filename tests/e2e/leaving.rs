@@ -1,5 +1,7 @@
 //! Disabling and deleting users: what each origin ends, and what cannot undo it.
 
+mod ldap;
+mod restoring;
 mod scim;
 mod table;
 mod user_store;

@@ -205,7 +205,7 @@ async fn reported_leaver_cannot_dismiss_the_report() -> Result<()> {
 async fn group_that_a_workflow_names_is_replaced_and_emptied_around_an_administrator() -> Result<()> {
     let keyraft = server().await?;
     let realm = realm(&keyraft, with_staff(&[user("ann"), administrator("desk", &["query-groups"])])).await?;
-    let steps = [json!({"uses": "delete-user", "after": "30d"})];
+    let steps = [json!({"uses": "join-group", "after": "30d", "with": {"group": "/taken"}})];
     realm
         .create(
             "/workflows",
@@ -219,6 +219,90 @@ async fn group_that_a_workflow_names_is_replaced_and_emptied_around_an_administr
     let refused = directory.send(Method::DELETE, "Groups/staff", Value::Null).await?;
     assert!(refused.text("detail")?.ends_with("nonetheless: 1."), "{refused:?}");
     assert_eq!(staff(&realm).await?, ["desk"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn administrator_leaves_a_watched_group_if_its_workflows_only_take_access_away() -> Result<()> {
+    let keyraft = server().await?;
+    let realm = realm(&keyraft, with_staff(&[administrator("desk", &["query-groups"])])).await?;
+    let plain = Directory::connect(&realm, json!({})).await?;
+    let directory = Directory::connect(&realm, json!({"mayDeactivateAdministrators": true})).await?;
+    let left = "user-group-membership-removed(/staff)";
+    let takes = json!([{"uses": "disable-user", "after": "30d"}]);
+    let gives = json!([{"uses": "grant-role", "after": "30d", "with": {"role": "offline_access"}}]);
+    let leaves = json!([{"uses": "leave-group", "after": "30d", "with": {"group": "/taken"}}]);
+    let removal = [op("remove", "members", "desk")];
+
+    for (workflows, status) in [
+        (vec![json!({"on": left, "steps": takes})], 200),
+        (vec![json!({"on": "user-group-membership-removed", "steps": leaves})], 200),
+        (vec![json!({"on": "user-group-membership-added(/staff)", "steps": gives})], 200),
+        (vec![json!({"on": left, "steps": gives})], 403),
+        (vec![json!({"on": "user-created", "if": "not is-member-of(/staff)", "steps": gives})], 403),
+        (vec![json!({"on": "user-created", "if": "is-member-of(/staff)", "steps": takes})], 403),
+        (
+            vec![json!({"on": "user-created", "concurrency": {"cancel-in-progress": left}, "steps": takes})],
+            403,
+        ),
+        (
+            vec![
+                json!({"on": left, "steps": leaves}),
+                json!({"on": "user-group-membership-removed(/taken)", "steps": gives}),
+            ],
+            403,
+        ),
+    ] {
+        admin(&realm, Method::PUT, "/users/desk/groups/staff", Value::Null).await?;
+        let mut ids = Vec::new();
+        for (name, workflow) in ["first", "second"].into_iter().zip(&workflows) {
+            ids.push(realm.create("/workflows", overridden(json!({"name": name}), workflow)).await?);
+        }
+
+        assert_eq!(plain.patch("Groups/staff", &removal).await?.status, 403, "{workflows:?}");
+        assert_eq!(directory.patch("Groups/staff", &removal).await?.status, status, "{workflows:?}");
+
+        assert_eq!(staff(&realm).await?.is_empty(), status == 200, "{workflows:?}");
+        for id in ids {
+            admin(&realm, Method::DELETE, &format!("/workflows/{id}"), Value::Null).await?;
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn organization_cannot_free_the_names_of_a_member_whom_the_operator_blocked() -> Result<()> {
+    let keyraft = server().await?;
+    let settings = json!({"users": [user("ann")], "organizationsEnabled": true, "organizations": [organization_of("ann")]});
+    let realm = realm(&keyraft, settings).await?;
+    let customer = Directory::connect(&realm, json!({"organizationId": "ann"})).await?;
+    let team = customer.send(Method::POST, "Groups", json!({"displayName": "team"})).await?;
+    let team = team.text("id")?;
+    customer.set_active("ann", false).await?;
+    let own_block = [op("replace", "userName", "anna"), op("add", "externalId", "1")];
+    assert_eq!(customer.patch("Users/ann", &own_block).await?.status, 200);
+    set_enabled(&realm, "ann", false).await?;
+
+    for rename in [
+        op("replace", "userName", "gone"),
+        op("replace", "emails", "gone@ann.test"),
+        op("remove", "emails", Value::Null),
+        op("replace", "externalId", "2"),
+        op("remove", "externalId", Value::Null),
+    ] {
+        let harmless =
+            [op("add", "groups", team), op("add", "title", "Boss"), op("replace", "active", false)];
+        assert_eq!(customer.patch("Users/ann", &harmless).await?.status, 200);
+
+        let refused = customer.patch("Users/ann", &[rename, op("remove", "groups", team)]).await?;
+
+        let detail = refused.text("detail")?;
+        assert!(refused.status == 400 && detail.contains("blocked outside"), "{refused:?}");
+        assert!(detail.ends_with("nonetheless: 1."), "{detail}");
+    }
+    assert_eq!(customer.send(Method::POST, "Users", json!({"userName": "anna"})).await?.status, 409);
+    let directory = Directory::connect(&realm, json!({})).await?;
+    assert_eq!(directory.patch("Users/ann", &[op("replace", "userName", "gone")]).await?.status, 200);
     Ok(())
 }
 

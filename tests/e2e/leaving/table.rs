@@ -44,14 +44,14 @@ const DELETIONS: [(&str, bool); 9] = [
     ("provider", true),
 ];
 
-async fn run_job(realm: &Realm<'_>, id: &str, action: Value) -> Result<()> {
+pub(super) async fn run_job(realm: &Realm<'_>, id: &str, action: Value) -> Result<()> {
     let jobs = Jobs::of(realm).await?;
     let job = jobs.start(&json!({"action": action, "userIds": [id]})).await?;
     assert_eq!(jobs.outcomes(&job).await?, ["done"]);
     Ok(())
 }
 
-async fn start_workflow(realm: &Realm<'_>, id: &str, step: Value) -> Result<()> {
+pub(super) async fn start_workflow(realm: &Realm<'_>, id: &str, step: Value) -> Result<()> {
     let workflow = realm.create("/workflows", json!({"name": id, "steps": [step]})).await?;
     admin(realm, Method::POST, &format!("/workflows/{workflow}/activate/USERS/{id}"), Value::Null).await
 }
@@ -132,7 +132,7 @@ async fn until_no_permission(realm: &Realm<'_>) -> Result<()> {
     bail!("an admin permission is left")
 }
 
-async fn offline_sessions(shop: &Shop<'_>) -> Result<Value> {
+pub(super) async fn offline_sessions(shop: &Shop<'_>) -> Result<Value> {
     Ok(read(shop.realm, &format!("/clients/{}/offline-session-count", shop.uuid)).await?["count"].take())
 }
 

@@ -1,0 +1,115 @@
+//! Leavers whose LDAP entry stays.
+
+use anyhow::{Context as _, Result};
+use http::Method;
+use keyraft_harness::{
+    Realm,
+    ldap::{OpenLdap, mapper},
+};
+use serde_json::{Value, json};
+
+use super::{
+    Listener, Sessions, admin, is_enabled, read, realm, server, set_enabled, signs_in,
+    table::{run_job, start_workflow},
+    user,
+};
+use crate::console::Console;
+
+/// Adds a provider that reads `enabled` from `description`, with the entries ada and bob. Returns the path of its sync.
+async fn add_provider(realm: &Realm<'_>, ldap: &OpenLdap, edit_mode: &str) -> Result<String> {
+    for name in ["ada", "bob"] {
+        ldap.replace(&ldap.person(name)?, "description", &["TRUE"])?;
+    }
+    let id = realm.create("/components", ldap.provider(&json!({"editMode": edit_mode}))).await?;
+    let settings = json!({
+        "user.model.attribute": "enabled", "ldap.attribute": "description",
+        "read.only": (edit_mode != "WRITABLE").to_string(), "always.read.value.from.ldap": "true",
+    });
+    realm.create("/components", mapper(&id, "state", "user-attribute-ldap-mapper", &settings)).await?;
+    Ok(format!("/user-storage/{id}/sync?action=triggerFullSync"))
+}
+
+/// Starts an online and an offline session, and returns the user's id.
+async fn sign_in(listener: &Listener<'_>, name: &str) -> Result<String> {
+    Sessions::start(&listener.shop, name, OpenLdap::PASSWORD).await?;
+    let found = read(listener.shop.realm, &format!("/users?username={name}")).await?;
+    Ok(found[0]["id"].as_str().context("no id")?.to_owned())
+}
+
+#[tokio::test]
+async fn applications_get_a_logout_when_a_sync_or_a_login_finds_the_entry_disabled() -> Result<()> {
+    let Some(ldap) = OpenLdap::start().await? else { return Ok(()) };
+    let keyraft = server().await?;
+    let realm = realm(&keyraft, json!({})).await?;
+    let sync = add_provider(&realm, &ldap, "READ_ONLY").await?;
+    let listener = Listener::start(&realm).await?;
+
+    for (name, syncs) in [("ada", true), ("bob", false)] {
+        let id = sign_in(&listener, name).await?;
+        ldap.replace(&OpenLdap::person_dn(name), "description", &["FALSE"])?;
+
+        if syncs {
+            admin(&realm, Method::POST, &sync, Value::Null).await?;
+        } else {
+            assert!(!signs_in(&listener.shop, name, OpenLdap::PASSWORD).await?);
+        }
+
+        listener.until_notified(&id, 1).await?;
+        assert!(!is_enabled(&realm, &id).await?, "{name}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn deleting_job_keeps_a_read_only_user_out_and_the_console_warns_that_it_does_not() -> Result<()> {
+    let Some(ldap) = OpenLdap::start().await? else { return Ok(()) };
+    let keyraft = server().await?;
+    let realm = realm(&keyraft, json!({"users": [user("local")]})).await?;
+    add_provider(&realm, &ldap, "READ_ONLY").await?;
+    let listener = Listener::start(&realm).await?;
+    let mut console = Console::of(&realm).await?;
+    let ada = sign_in(&listener, "ada").await?;
+
+    run_job(&realm, &ada, json!({"type": "delete"})).await?;
+
+    listener.until_notified(&ada, 2).await?;
+    assert!(!signs_in(&listener.shop, "ada", OpenLdap::PASSWORD).await?);
+    for (id, warns) in [(ada.as_str(), true), ("local", false)] {
+        let page = console.open(&format!("users/{id}/delete")).await?;
+        assert_eq!(
+            ["can sign in again", "disable the user"].map(|text| page.text().contains(text)),
+            [warns; 2]
+        );
+    }
+    admin(&realm, Method::DELETE, &format!("/users/{ada}"), Value::Null).await?;
+    assert!(signs_in(&listener.shop, "ada", OpenLdap::PASSWORD).await?);
+    Ok(())
+}
+
+#[tokio::test]
+async fn deleting_step_keeps_a_writable_user_out_and_changes_the_entry_only_if_it_propagates() -> Result<()> {
+    let Some(ldap) = OpenLdap::start().await? else { return Ok(()) };
+    let keyraft = server().await?;
+    let realm = realm(&keyraft, json!({})).await?;
+    let sync = add_provider(&realm, &ldap, "WRITABLE").await?;
+    let listener = Listener::start(&realm).await?;
+
+    for (name, propagates) in [("ada", false), ("bob", true)] {
+        let id = sign_in(&listener, name).await?;
+        let step = json!({"uses": "delete-user", "with": {"propagate-to-provider": propagates}});
+
+        start_workflow(&realm, &id, step).await?;
+
+        listener.until_notified(&id, 2).await?;
+        admin(&realm, Method::POST, &sync, Value::Null).await?;
+        assert!(!signs_in(&listener.shop, name, OpenLdap::PASSWORD).await?, "{name}");
+        let entries = ldap.search(OpenLdap::PEOPLE, &format!("(uid={name})"))?;
+        assert_eq!(entries.is_empty(), propagates);
+        if !propagates {
+            assert_eq!(entries[0]["description"], ["TRUE"]);
+            set_enabled(&realm, &id, true).await?;
+            assert!(signs_in(&listener.shop, name, OpenLdap::PASSWORD).await?);
+        }
+    }
+    Ok(())
+}
