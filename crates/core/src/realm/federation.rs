@@ -130,6 +130,11 @@ fn components_in<'a>(
     current.map(Cow::Borrowed).chain(legacy::providers(realm).map(Cow::Owned))
 }
 
+/// The realm's LDAP providers, including the disabled ones.
+pub(crate) fn ldap_providers(realm: &RealmView) -> Vec<Cow<'_, Component>> {
+    components_in(&realm.settings, &realm.components).filter(|component| is_ldap(component)).collect()
+}
+
 /// Whether the realm has a provider.
 pub(crate) fn has_providers(realm: &RealmView) -> bool {
     components_in(&realm.settings, &realm.components).next().is_some()

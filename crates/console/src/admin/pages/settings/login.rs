@@ -1,8 +1,7 @@
 //! The options of the sign-in pages, and the role of email addresses.
 
 use keyraft_model::{
-    HasSettings as _, HookKind,
-    realm_attribute::{
+    HasSettings as _,    realm_attribute::{
         LOGIN_HOOK, OFFER_PASSKEY, SECOND_FACTOR_ENROL_BY_EMAIL, SECOND_FACTOR_KEY_IN_PASSWORD_GRANT,
         SECOND_FACTOR_ON_RESET,
     },
@@ -98,11 +97,6 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
         let is_on = |name: &str| *patch.get(name).unwrap_or(&current[name]) == true;
         if is_on(DUPLICATES) && NEED_UNIQUE.into_iter().any(is_on) {
             return Err(invalid(DUPLICATES, "An email address that users share cannot be used to sign in."));
-        }
-        // The admin API accepts any name, because tools create a realm before its hooks.
-        let hook = patch.get("attributes").and_then(|attributes| attributes[LOGIN_HOOK.key].as_str());
-        if hook.is_some_and(|name| realm.hook(name, HookKind::Login).is_none()) {
-            return Err(invalid(LOGIN_HOOK.key, "This realm has no login hook of that name."));
         }
         Ok(())
     });
