@@ -1,5 +1,5 @@
 //! Minifies the files that this crate embeds.
 
 fn main() -> std::io::Result<()> {
-    keyraft_minify::templates(&["account", "console", "layout", "login"])
+    keyraft_minify::templates(&["console", "layout", "login"])
 }

@@ -2,7 +2,7 @@
 
 #![no_main]
 
-#[path = "../../crates/core/src/representation"]
+#[path = "../../crates/realm/src/representation"]
 mod representation {
     pub mod json;
 }

@@ -7,21 +7,19 @@ mod users;
 use std::fs;
 
 use anyhow::{Context as _, Result};
-use keyraft_core::{
-    features::Features,
-    storage::seal,
-    transfer::{
-        bootstrap::BootstrapAdmin,
-        migrate::{self, Migration, Progress, Report},
-    },
-};
+use keyraft_core::storage::seal;
 use keyraft_crypto::{
     password::Hasher,
     seal::{DataKeys, MasterKeys},
 };
 use keyraft_harness::{Database, KeycloakRecording};
 use keyraft_model::{Credential, RealmId, UnixMs};
+use keyraft_realm::features::Features;
 use keyraft_store::{Db, Settings, UserRecord, credentials, realms};
+use keyraft_transfer::{
+    bootstrap::BootstrapAdmin,
+    migrate::{self, Migration, Progress, Report},
+};
 use serde_json::Value;
 
 /// A day after the recording.

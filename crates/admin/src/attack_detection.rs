@@ -1,6 +1,6 @@
 //! `attack-detection/brute-force/users`.
 
-use keyraft_core::admin::login_failures::BruteForceStatus;
+use keyraft_management::{AdministrationExt as _, login_failures::BruteForceStatus};
 use keyraft_model::UserId;
 use serde_json::json;
 

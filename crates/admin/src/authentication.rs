@@ -8,12 +8,9 @@ mod representations;
 pub(crate) mod required_actions;
 
 use http::StatusCode;
-use keyraft_core::admin::flows::FlowError;
+use keyraft_management::flows::FlowError;
 
-use crate::{
-    error::Error,
-    json::{self, Object},
-};
+use crate::{error::Error, json::{self, Object}};
 
 /// The operation-specific error messages for a rejected flow change.
 pub(crate) struct FlowErrorMessages {

@@ -9,7 +9,9 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use keyraft_authz::PolicySet;
-use keyraft_core::{ClientView, Error as CoreError, Field, realm::admin_roles::Permission};
+use keyraft_core::{ClientView, Error as CoreError, Field};
+use keyraft_management::AdministrationExt as _;
+use keyraft_realm::admin_roles::Permission;
 use serde::Serialize;
 use serde_json::Value;
 

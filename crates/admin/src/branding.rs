@@ -1,6 +1,7 @@
 //! `branding/images`: the images that the branding attributes of a realm and its clients refer to.
 
-use keyraft_core::{Error as CoreError, admin::branding_images::ImageInfo};
+use keyraft_core::Error as CoreError;
+use keyraft_management::{AdministrationExt as _, branding_images::ImageInfo};
 use keyraft_model::{EntityKind, branding::ImageId};
 use serde_json::{Value, json};
 

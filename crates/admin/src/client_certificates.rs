@@ -1,6 +1,7 @@
 //! `clients/{id}/certificates/{attr}`: a client's keys, stored in its attributes.
 
-use keyraft_core::representation::input::Input;
+use keyraft_management::AdministrationExt as _;
+use keyraft_realm::representation::input::Input;
 
 use crate::{context::Context, error::Error, key_files, reply::Reply};
 

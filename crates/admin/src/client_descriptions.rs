@@ -1,7 +1,7 @@
 //! `client-description-converter`: converts client metadata in another format to a `ClientRepresentation`.
 
 use http::StatusCode;
-use keyraft_oidc::client_descriptions::{self, DescriptionError};
+use keyraft_management::client_descriptions::{self, DescriptionError};
 use keyraft_saml::client_description::{self as saml, MetadataError};
 
 use crate::{context::Context, error::Error, reply::Reply};

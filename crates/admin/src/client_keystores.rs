@@ -1,8 +1,10 @@
 //! `clients/{id}/certificates/{attr}/download` and `…/generate-and-download`: a client's key as a Java keystore.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, Field, admin::clients::KeystoreInput, representation::input::Input};
+use keyraft_core::{Error as CoreError, Field};
+use keyraft_management::{AdministrationExt as _, clients::KeystoreInput};
 use keyraft_model::EntityKind;
+use keyraft_realm::representation::input::Input;
 
 use crate::{context::Context, error::Error, json, reply::Reply};
 

@@ -1,6 +1,7 @@
 //! `clients/{id}/nodes`: a client's registered cluster nodes. These operations contact none of them.
 
 use keyraft_core::{Error as CoreError, Field};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::EntityKind;
 use serde_json::Value;
 

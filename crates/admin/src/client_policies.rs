@@ -1,12 +1,12 @@
 //! `client-policies`, and the list of client registration policies.
 
 use http::StatusCode;
-use keyraft_core::{
-    Error as CoreError,
-    realm::{client_policies::global_profiles, settings::registration_policies::POLICIES},
-    representation::input::Input,
-};
+use keyraft_core::Error as CoreError;
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::client_policy::PolicyList;
+use keyraft_realm::{
+    client_policies::global_profiles, representation::input::Input, settings::registration_policies::POLICIES,
+};
 use serde_json::{Value, json};
 
 use crate::{components::property, context::Context, error::Error, reply::Reply, server_info};

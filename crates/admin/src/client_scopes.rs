@@ -1,9 +1,8 @@
 //! `client-scopes`.
 
-use keyraft_core::{
-    admin::client_scopes::ClientScopeInput, identity::actor::Resource, realm::admin_roles::Permission,
-    representation::input::Input,
-};
+use keyraft_core::identity::actor::Resource;
+use keyraft_management::{AdministrationExt as _, client_scopes::ClientScopeInput};
+use keyraft_realm::{admin_roles::Permission, representation::input::Input};
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, json as body, nulls, reply::Reply, representation};

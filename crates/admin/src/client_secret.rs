@@ -1,6 +1,7 @@
 //! A client's secret and its service account.
 
-use keyraft_core::realm::client_secrets;
+use keyraft_management::AdministrationExt as _;
+use keyraft_realm::client_secrets;
 use serde_json::json;
 
 use crate::{context::Context, error::Error, reply::Reply, representation};

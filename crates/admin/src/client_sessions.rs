@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_management::AdministrationExt as _;
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, query::DEFAULT_MAX, reply::Reply, representation};
@@ -45,7 +46,7 @@ async fn list_reply(cx: Context, kind: Kind) -> Result<Reply, Error> {
 async fn represent(cx: &Context, sessions: &[Arc<UserSession>]) -> Result<Reply, Error> {
     let ids = sessions.iter().flat_map(|session| session.clients.keys());
     let ids: Vec<_> = ids.filter(|id| cx.actor.sees_sessions_at(&cx.realm, id)).cloned().collect();
-    let names = cx.core.admin().client_ids(&cx.realm, ids).await?;
+    let names = cx.core.client_ids(&cx.realm, ids).await?;
     let mut shown = Vec::with_capacity(sessions.len());
     for session in sessions {
         // The sessions of a deleted user are about to be removed.
@@ -58,11 +59,8 @@ async fn represent(cx: &Context, sessions: &[Arc<UserSession>]) -> Result<Reply,
 /// `GET client-session-stats`: the clients that have sessions. Counts are strings, as in Keycloak.
 pub(crate) async fn stats(cx: Context) -> Result<Reply, Error> {
     let stats = cx.core.admin().client_session_stats(&cx.actor, &cx.realm).await?;
-    let names = cx
-        .core
-        .admin()
-        .client_ids(&cx.realm, stats.iter().map(|(id, _, _)| id.clone()).collect::<Vec<_>>())
-        .await?;
+    let names =
+        cx.core.client_ids(&cx.realm, stats.iter().map(|(id, _, _)| id.clone()).collect::<Vec<_>>()).await?;
     let shown = stats.iter().filter_map(|(id, active, offline)| {
         let client_id = names.get(id)?;
         Some(json!({

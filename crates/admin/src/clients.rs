@@ -1,11 +1,12 @@
 //! `clients`.
 
 use http::StatusCode;
-use keyraft_core::{
-    Error as CoreError,
-    admin::clients::{ClientPatch, ClientSearch},
-    realm::admin_roles::Permission,
+use keyraft_core::Error as CoreError;
+use keyraft_management::{
+    AdministrationExt as _,
+    clients::{ClientPatch, ClientSearch},
 };
+use keyraft_realm::admin_roles::Permission;
 use serde_json::json;
 
 use crate::{context::Context, error::Error, reply::Reply, representation};

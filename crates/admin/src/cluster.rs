@@ -1,5 +1,6 @@
 //! `GET /admin/cluster`: the status of the Raft cluster. Keycloak has no such endpoint.
 
+use keyraft_management::AdministrationExt as _;
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, reply::Reply};

@@ -1,15 +1,14 @@
 //! `components`: a realm's configured providers, including key providers.
 
 use http::StatusCode;
-use keyraft_core::{
-    Error as CoreError, Field,
-    admin::{
-        components::{self, AdaptedProvider, AdaptedSetting, ComponentInput},
-        workflows::is_internal,
-    },
-    realm::{federation, settings::directories::synchronized_by},
+use keyraft_core::{Error as CoreError, Field};
+use keyraft_management::{
+    AdministrationExt as _,
+    components::{self, AdaptedProvider, AdaptedSetting, ComponentInput},
+    workflows::is_internal,
 };
 use keyraft_model::{Component, ComponentId, Setting};
+use keyraft_realm::{federation, settings::directories::synchronized_by};
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, json::Fault, reply::Reply, representation::plain};

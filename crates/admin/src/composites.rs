@@ -1,9 +1,7 @@
 //! The composites of a role.
 
-use keyraft_core::{
-    RolesOf,
-    admin::{role_lists::RoleList, roles::RoleInput},
-};
+use keyraft_core::RolesOf;
+use keyraft_management::{AdministrationExt as _, role_lists::RoleList, roles::RoleInput};
 use keyraft_model::{ClientUuid, Role};
 
 use crate::{

@@ -1,8 +1,9 @@
 //! `console/whoami`: information about the signed-in user for the admin console.
 
 use http::StatusCode;
-use keyraft_core::{identity::actor::Actor, realm::admin_roles::AdminRole};
+use keyraft_core::identity::actor::Actor;
 use keyraft_model::user_attribute;
+use keyraft_realm::admin_roles::AdminRole;
 use serde_json::{Map, Value, json};
 
 use crate::{context::Context, error::Error, reply::Reply};

@@ -8,11 +8,13 @@ use keyraft_core::{
     ClientView, Core, RealmView, UserRecord,
     directory::Purpose,
     identity::actor::{Actor, Resource},
-    realm::admin_roles::{Permission, Principal},
-    representation::input::Input,
 };
 use keyraft_model::{ClientUuid, GroupId, ScopeId, UserId};
 use keyraft_oidc::Oidc;
+use keyraft_realm::{
+    admin_roles::{Permission, Principal},
+    representation::input::Input,
+};
 use keyraft_web::RequestOrigin;
 use serde_json::Value;
 

@@ -1,11 +1,11 @@
 //! `users/{id}/credentials` and setting passwords.
 
 use http::StatusCode;
-use keyraft_core::{
-    Error as CoreError, Field, admin::users::CredentialInput, auth::passwords::NewPassword, realm::federation,
-};
+use keyraft_core::{Error as CoreError, Field, auth::passwords::NewPassword};
 use keyraft_crypto::Secret;
+use keyraft_management::{AdministrationExt as _, users::CredentialInput};
 use keyraft_model::CredentialId;
+use keyraft_realm::federation;
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, reply::Reply, representation};
@@ -13,7 +13,7 @@ use crate::{context::Context, error::Error, reply::Reply, representation};
 /// `GET …/credentials`: the metadata of each credential, never its secret.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
-    let held = cx.core.admin().list_credentials(&cx.actor, &cx.realm, &record.user.id).await?;
+    let held = cx.core.list_credentials(&cx.actor, &cx.realm, &record.user.id).await?;
     Ok(Reply::Json(
         held.iter().map(|credential| Value::Object(representation::credential(credential))).collect(),
     ))
@@ -23,7 +23,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
 pub(crate) async fn remove(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let id = CredentialId::from(cx.parameter("credentialId"));
-    to_reply(cx.core.admin().delete_credential(&cx.actor, &cx.realm, &record.user.id, &id).await)
+    to_reply(cx.core.delete_credential(&cx.actor, &cx.realm, &record.user.id, &id).await)
 }
 
 /// `POST …/credentials/{id}/moveToFirst`.
@@ -47,7 +47,7 @@ pub(crate) async fn label(cx: Context) -> Result<Reply, Error> {
     let record = cx.user().await?;
     let id = CredentialId::from(cx.parameter("credentialId"));
     let label = std::str::from_utf8(&cx.body).map_err(|_| Error::plain("The label is not UTF-8"))?;
-    to_reply(cx.core.admin().label_credential(&cx.actor, &cx.realm, &record.user.id, &id, label).await)
+    to_reply(cx.core.label_credential(&cx.actor, &cx.realm, &record.user.id, &id, label).await)
 }
 
 fn to_reply(done: Result<(), CoreError>) -> Result<Reply, Error> {

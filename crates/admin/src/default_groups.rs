@@ -1,6 +1,6 @@
 //! `default-groups`: the groups that every new user joins.
 
-use keyraft_core::admin::groups::visible_defaults;
+use keyraft_management::{AdministrationExt as _, groups::visible_defaults};
 use serde_json::Value;
 
 use crate::{

@@ -3,9 +3,9 @@
 use keyraft_core::{
     Core, RealmView,
     identity::actor::{Actor, Collection, Resource, Target},
-    realm::admin_roles::Permission,
 };
 use keyraft_model::RoleId;
+use keyraft_realm::admin_roles::Permission;
 
 use crate::{
     error::Error,

@@ -14,13 +14,14 @@ use http::{HeaderValue, Method, StatusCode, header, request::Parts};
 use keyraft_core::{
     RealmView,
     identity::actor::{Actor, RequestInfo, Resource},
-    realm::admin_roles::Permission,
 };
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{ClientUuid, GroupId, OrganizationId, ScopeId, UserId};
 use keyraft_oidc::{
     Oidc,
     bearer::{self, Bearer, BearerError},
 };
+use keyraft_realm::admin_roles::Permission;
 use keyraft_web::RequestOrigin;
 use percent_encoding::percent_decode_str;
 

@@ -1,9 +1,10 @@
 //! Emails that an administrator triggers: action links for a user, and a test of the realm's SMTP settings.
 
 use http::StatusCode;
-use keyraft_core::{
-    admin::emails::{LinkAction, LinkOptions},
-    services::mail::MailError,
+use keyraft_core::services::mail::MailError;
+use keyraft_management::{
+    AdministrationExt as _,
+    emails::{LinkAction, LinkOptions},
 };
 use keyraft_model::Attributes;
 use keyraft_oidc::emails::EmailRequest;

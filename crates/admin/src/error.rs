@@ -5,8 +5,9 @@
 
 use axum::{body::Body, response::Response};
 use http::{HeaderValue, StatusCode, header};
-use keyraft_core::{Field, realm::user_profile::Fault as ProfileFault};
+use keyraft_core::{Field, services::external_mappers::MapperFailure};
 use keyraft_model::Conflict;
+use keyraft_realm::user_profile::Fault as ProfileFault;
 use serde_json::{Value, json};
 
 use crate::{json::Fault, reply};
@@ -155,7 +156,7 @@ fn map_core_error(error: &keyraft_core::Error) -> (StatusCode, Value) {
             json!({"error": violation.error, "error_description": violation.description}),
         ),
         E::Profile(faults) => (StatusCode::BAD_REQUEST, profile(faults)),
-        E::Unavailable(cause) if error.mapper_failure().is_some() => (
+        E::Unavailable(cause) if MapperFailure::of(&error).is_some() => (
             StatusCode::SERVICE_UNAVAILABLE,
             json!({"error": "mapper_failed", "error_description": cause.to_string()}),
         ),

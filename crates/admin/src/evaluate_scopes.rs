@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{ClientView, UserRecord, realm::authz};
+use keyraft_core::{ClientView, UserRecord};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{ClientScope, ClientUuid, ProtocolMapper, Role, UserId};
 use keyraft_oidc::{
     example::{Example, ExampleRequest, example},
     tokens::GrantedScopes,
 };
+use keyraft_realm::authz;
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, reply::Reply, representation};

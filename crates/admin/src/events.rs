@@ -2,8 +2,11 @@
 
 use keyraft_core::{
     Error as CoreError, Field,
-    admin::events::{AdminFilter, LONGEST_PAGE},
     services::events::{Filter, represent},
+};
+use keyraft_management::{
+    AdministrationExt as _,
+    events::{AdminFilter, LONGEST_PAGE},
 };
 use keyraft_model::{EventType, Operation, ResourceType};
 use serde_json::{Value, json};

@@ -1,7 +1,8 @@
 //! `users/{id}/federated-identity`: the identity provider accounts that a user is linked to.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, admin::federated_identities};
+use keyraft_core::Error as CoreError;
+use keyraft_management::{AdministrationExt as _, federated_identities};
 use serde_json::json;
 
 use crate::{context::Context, error::Error, reply::Reply};

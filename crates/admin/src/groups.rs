@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 
 use http::StatusCode;
-use keyraft_core::{
-    Error as CoreError, admin::groups::GroupInput, identity::actor::Resource, realm::admin_roles::Permission,
-};
+use keyraft_core::{Error as CoreError, identity::actor::Resource};
+use keyraft_management::{AdministrationExt as _, groups::GroupInput};
 use keyraft_model::{ClientUuid, Group, GroupId};
+use keyraft_realm::admin_roles::Permission;
 use serde_json::{Value, json};
 
 use crate::{
@@ -34,7 +34,7 @@ pub(crate) async fn client_ids(
     if cx.actor.has_grants() && !groups.iter().all(is_shown_by_role) {
         clients.retain(|id| cx.may(Permission::ViewClients, Resource::Client(id)));
     }
-    Ok(cx.core.admin().client_ids(&cx.realm, clients).await?)
+    Ok(cx.core.client_ids(&cx.realm, clients).await?)
 }
 
 /// The level of detail that the query requests for listed groups.

@@ -1,11 +1,9 @@
 //! `hooks`: the endpoints that a realm's logins and token requests call.
 
-use keyraft_core::{
-    admin::endpoints::RotationInput,
-    realm::{
-        endpoints::{Endpoint as _, find},
-        hooks::Hook,
-    },
+use keyraft_management::{AdministrationExt as _, endpoints::RotationInput};
+use keyraft_realm::{
+    endpoints::{Endpoint as _, find},
+    hooks::Hook,
 };
 use serde_json::json;
 

@@ -5,18 +5,20 @@ mod mappers;
 
 pub(crate) use configs::{import, upload_certificate};
 use http::StatusCode;
-use keyraft_core::{
-    Error as CoreError, Field,
-    admin::identity_providers::{self, IdentityProviderInput},
+use keyraft_core::{Error as CoreError, Field};
+use keyraft_management::{
+    AdministrationExt as _,
+    identity_providers::{self, IdentityProviderInput},
 };
 use keyraft_model::{IdentityProvider, ListKey};
+use serde_json::{Value, json};
+
+use crate::{components, context::Context, error::Error, json::Fault, reply::Reply};
+
 pub(crate) use mappers::{
     create as create_mapper, delete as delete_mapper, list as list_mappers, read as read_mapper,
     types as mapper_types, update as update_mapper,
 };
-use serde_json::{Value, json};
-
-use crate::{components, context::Context, error::Error, json::Fault, reply::Reply};
 
 /// The values of the `type` filter.
 const TYPES: [&str; 6] = [

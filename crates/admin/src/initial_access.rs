@@ -1,7 +1,8 @@
 //! `clients-initial-access`, and a client's registration access token.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, Field, admin::clients};
+use keyraft_core::{Error as CoreError, Field};
+use keyraft_management::{AdministrationExt as _, clients};
 use serde_json::json;
 
 use crate::{context::Context, error::Error, reply::Reply, representation};

@@ -1,6 +1,7 @@
 //! `clients/{id}/installation/providers/{providerId}`: settings for Keycloak's adapters.
 
 use http::StatusCode;
+use keyraft_management::AdministrationExt as _;
 use keyraft_oidc::installation::{FORMATS, settings};
 use keyraft_saml::installation::{self as saml, Installation};
 

@@ -1,8 +1,8 @@
-//! Request bodies, read by [`keyraft_core::representation::json`] against the class that an operation takes.
+//! Request bodies, read by [`keyraft_realm::representation::json`] against the class that an operation takes.
 
 mod schema;
 
-pub(crate) use keyraft_core::representation::json::{Fault, Object, lenient_object, list, object, ordered};
+pub(crate) use keyraft_realm::representation::json::{Fault, Object, lenient_object, list, object, ordered};
 pub(crate) use schema::{schema, schemas};
 
 /// Returns the string field `name`.

@@ -1,7 +1,7 @@
 //! `keys`: a realm's signing and encryption keys, without their private parts.
 
-use keyraft_core::realm::keys::RealmKey;
 use keyraft_crypto::encoding;
+use keyraft_realm::keys::RealmKey;
 use serde_json::{Map, Value, json};
 
 use crate::{

@@ -85,7 +85,7 @@ use keyraft_oidc::Oidc;
 
 /// The implemented operations: method, path (`~` stands for `/admin/realms/{realm}`) and required permission.
 pub fn operations()
--> impl Iterator<Item = (&'static str, &'static str, keyraft_core::realm::admin_roles::Permission)> {
+-> impl Iterator<Item = (&'static str, &'static str, keyraft_realm::admin_roles::Permission)> {
     let built = routes::all().filter(|route| route.is_built() && !route.is_in_later_keycloak());
     built.map(|route| (route.method, route.path, route.permission))
 }

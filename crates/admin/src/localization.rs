@@ -1,7 +1,9 @@
 //! `localization`: a realm's message overrides.
 
-use keyraft_core::{Error as CoreError, representation::input::AttributesInput};
+use keyraft_core::Error as CoreError;
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Attributes, EntityKind};
+use keyraft_realm::representation::input::AttributesInput;
 use serde_json::json;
 
 use crate::{

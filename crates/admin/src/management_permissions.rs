@@ -1,8 +1,7 @@
 //! The switches of version 1 of fine-grained admin permissions: `management/permissions`.
 
-use keyraft_core::{
-    features::AdminPermissions, identity::fine_grained::Protected, realm::admin_roles::Permission,
-};
+use keyraft_core::identity::fine_grained::Protected;
+use keyraft_realm::{admin_roles::Permission, features::AdminPermissions};
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, json::Object, reply::Reply, roles, unbuilt};

@@ -12,6 +12,14 @@ pub(crate) use groups::{
     update as update_group,
 };
 use http::StatusCode;
+use keyraft_core::{Error as CoreError, Field, identity::actor::Resource};
+use keyraft_management::{AdministrationExt as _, organizations};
+use keyraft_model::{Organization, OrganizationId, text};
+use keyraft_realm::admin_roles::Permission;
+use serde_json::json;
+
+use crate::{context::Context, error::Error, json::Fault, reply::Reply, users::attributes};
+
 pub(crate) use identity_providers::{
     add as add_provider, list as list_providers, read as read_provider, remove as remove_provider,
 };
@@ -19,18 +27,10 @@ pub(crate) use invitations::{
     invite, invite_user, list as list_invitations, read as read_invitation, remove as remove_invitation,
     resend as resend_invitation,
 };
-use keyraft_core::{
-    Error as CoreError, Field, admin::organizations, identity::actor::Resource,
-    realm::admin_roles::Permission,
-};
-use keyraft_model::{Organization, OrganizationId, text};
 pub(crate) use members::{
     add as add_member, count as count_members, list as list_members, of_member, of_user, read as read_member,
     remove as remove_member,
 };
-use serde_json::json;
-
-use crate::{context::Context, error::Error, json::Fault, reply::Reply, users::attributes};
 
 /// The default page size for organizations and their members.
 const DEFAULT_MAX: usize = 10;

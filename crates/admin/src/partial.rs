@@ -1,15 +1,14 @@
 //! `partial-export` and `partialImport`: exports and imports parts of a realm.
 
 use http::StatusCode;
-use keyraft_core::{
-    Error as CoreError, Field,
-    transfer::{
-        export::PartialExport,
-        import::partial::{Action, IfExists, ImportResult, PartialImport},
-        memory,
-    },
-};
+use keyraft_core::{Error as CoreError, Field};
 use keyraft_model::{Conflict, EntityKind};
+use keyraft_transfer::{
+    Transfer,
+    export::PartialExport,
+    import::partial::{Action, IfExists, ImportResult, PartialImport},
+    memory,
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -24,12 +23,13 @@ pub(crate) async fn export(cx: Context) -> Result<Reply, Error> {
     let is_on = |name: &str| cx.query.flag(name) == Some(true);
     let parts =
         PartialExport { clients: is_on("exportClients"), roles_and_groups: is_on("exportGroupsAndRoles") };
-    let exported = cx.core.transfer().export_partially(&cx.actor, &cx.realm, parts).await.map_err(
-        |error| match error {
-            CoreError::NotFound(EntityKind::Realm) => Error::not_found("Realm not found."),
-            other => other.into(),
-        },
-    )?;
+    let exported =
+        Transfer::new(&cx.core).export_partially(&cx.actor, &cx.realm, parts).await.map_err(|error| {
+            match error {
+                CoreError::NotFound(EntityKind::Realm) => Error::not_found("Realm not found."),
+                other => other.into(),
+            }
+        })?;
     Ok(Reply::PlainJson(exported.into()))
 }
 
@@ -39,7 +39,7 @@ pub(crate) async fn import(cx: Context) -> Result<Reply, Error> {
     keyraft_web::body::reserve_total(memory::of_partial_import(&document.0)).await?;
     let if_exists = IfExists::from_name(json::text(&document.0, "ifResourceExists").unwrap_or("FAIL"))
         .ok_or_else(|| unreadable("unknown_error"))?;
-    let imported = cx.core.transfer().import_partially(&cx.actor, &cx.realm, &document, if_exists).await;
+    let imported = Transfer::new(&cx.core).import_partially(&cx.actor, &cx.realm, &document, if_exists).await;
     let done = imported.map_err(map_core_error)?;
     let count = |action: Action| done.iter().filter(|done| done.action == action).count();
     Ok(Reply::Json(json!({

@@ -1,8 +1,9 @@
 //! `users/profile`: the realm's user profile configuration.
 
-use keyraft_core::{
-    realm::user_profile::{Editor, UserProfile, input::UserProfileInput},
+use keyraft_management::AdministrationExt as _;
+use keyraft_realm::{
     representation::input::Input as _,
+    user_profile::{Editor, UserProfile, input::UserProfileInput},
 };
 use serde_json::json;
 

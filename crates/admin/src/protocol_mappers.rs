@@ -1,12 +1,13 @@
 //! Protocol mappers of clients and client scopes.
 
 use http::StatusCode;
-use keyraft_core::{
-    Error as CoreError, Field,
-    admin::mappers::{MapperInput, MapperOwner},
-    representation::input::Input,
+use keyraft_core::{Error as CoreError, Field};
+use keyraft_management::{
+    AdministrationExt as _,
+    mappers::{MapperInput, MapperOwner},
 };
 use keyraft_model::{EntityKind, ProtocolMapper};
+use keyraft_realm::representation::input::Input;
 use serde_json::Value;
 
 use crate::{context::Context, error::Error, reply::Reply, representation::effective_mapper};

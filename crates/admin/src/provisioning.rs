@@ -1,10 +1,11 @@
 //! `clients/{client-uuid}/provisioning`: the application that receives a client's users. Its messages are in `webhooks`.
 
-use keyraft_core::{
-    admin::provisioning::{ProvisioningInput, ReconciliationInput, target},
-    realm::admin_roles::Permission,
+use keyraft_management::{
+    AdministrationExt as _,
+    provisioning::{ProvisioningInput, ReconciliationInput, target},
 };
 use keyraft_model::ClientUuid;
+use keyraft_realm::admin_roles::Permission;
 use serde_json::json;
 
 use crate::{context::Context, error::Error, reply::Reply};

@@ -2,16 +2,19 @@
 
 mod list;
 
-use keyraft_core::{
-    Error as CoreError, Field,
-    admin::realms::{Cache, RealmDocument, RealmPatch},
-    realm::admin_roles::Permission,
+use keyraft_core::{Error as CoreError, Field};
+use keyraft_management::{
+    AdministrationExt as _,
+    realms::{Cache, RealmDocument, RealmPatch},
 };
 use keyraft_model::action_id;
+use keyraft_realm::admin_roles::Permission;
+use keyraft_transfer::Transfer;
 use serde_json::Value;
 
-pub(crate) use self::list::list;
 use crate::{context::Context, error::Error, json, nulls, reply::Reply, representation};
+
+pub(crate) use self::list::list;
 
 /// `POST /admin/realms`. Every invalid body gets the same error message.
 pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
@@ -22,14 +25,14 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
     let mut representation = json::object(&cx.body, "RealmRepresentation")
         .map_err(|_| Error::message("unable to read contents from stream"))?;
     nulls::strip(&mut representation);
-    keyraft_web::body::reserve_total(keyraft_core::transfer::memory::of_realm(&representation)).await?;
-    let report =
-        cx.core.transfer().create_realm(&cx.actor, RealmDocument(representation)).await.map_err(|error| {
-            match error {
-                CoreError::Invalid { field: Field::Name, rule } => Error::plain(rule),
-                CoreError::Invalid { rule, .. } => Error::message(rule),
-                other => other.into(),
-            }
+    keyraft_web::body::reserve_total(keyraft_transfer::memory::of_realm(&representation)).await?;
+    let report = Transfer::new(&cx.core)
+        .create_realm(&cx.actor, RealmDocument(representation))
+        .await
+        .map_err(|error| match error {
+            CoreError::Invalid { field: Field::Name, rule } => Error::plain(rule),
+            CoreError::Invalid { rule, .. } => Error::message(rule),
+            other => other.into(),
         })?;
     Ok(cx.created(&report.realm))
 }

@@ -12,24 +12,20 @@ use axum::{
     extract::{Request, State},
     response::Response,
 };
-use caller::Caller;
 use http::{HeaderValue, Method, StatusCode, header};
-use keyraft_core::{
-    Error as CoreError, Field,
-    admin::{
-        client_registration,
-        client_registration::{RegisteredClient, Registration, RegistrationError},
-        clients,
-        clients::ClientInput,
-    },
-    representation::input::Input,
+use keyraft_core::{Error as CoreError, Field};
+use keyraft_management::{
+    AdministrationExt as _, client_metadata,
+    client_registration::{self, RegisteredClient, Registration, RegistrationError},
+    clients::{self, ClientInput},
 };
 use keyraft_model::JsonObject;
-use keyraft_oidc::{Oidc, bearer, client_auth, client_metadata, installation, realm_request::RealmRequest};
+use keyraft_oidc::{Oidc, bearer, client_auth, installation, realm_request::RealmRequest};
+use keyraft_realm::representation::input::Input;
 use keyraft_web::body::{BodyLimit, read_document};
-use metadata::ResponseExtras;
 use serde_json::{Value, json};
 
+use self::{caller::Caller, metadata::ResponseExtras};
 use crate::{
     error::Error,
     json::{self as body, Fault},

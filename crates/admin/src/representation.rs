@@ -7,7 +7,7 @@ mod session;
 mod user;
 
 pub(crate) use client::{client, client_scope, effective_mapper, scope_reference};
-pub(crate) use keyraft_core::admin::groups::representation::{GroupShape, group};
+pub(crate) use keyraft_management::groups::representation::{GroupShape, group};
 pub(crate) use realm::{realm, realm_brief, realm_outline};
 pub(crate) use role::{role, roles};
 pub(crate) use session::session;

@@ -1,7 +1,8 @@
 //! Decides how large a request's body may be, and reads it once the caller has the permission.
 
 use axum::{body::Bytes, extract::Request};
-use keyraft_core::{identity::actor::Resource, realm::admin_roles::Permission};
+use keyraft_core::identity::actor::Resource;
+use keyraft_realm::admin_roles::Permission;
 use keyraft_web::body::{self, BodyError, BodyLimit};
 
 use crate::{

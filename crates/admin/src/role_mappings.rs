@@ -1,13 +1,9 @@
 //! Role mappings of users and groups.
 
-use keyraft_core::{
-    Error as CoreError, Field, RolesOf,
-    admin::{role_lists::RoleList, roles::RoleInput},
-    identity::actor::Resource,
-    realm::{admin_roles::Permission, authz},
-    representation::input::Input,
-};
+use keyraft_core::{Error as CoreError, Field, RolesOf, identity::actor::Resource};
+use keyraft_management::{AdministrationExt as _, role_lists::RoleList, roles::RoleInput};
 use keyraft_model::{ClientUuid, EntityKind, GroupId, Role, RoleId, UserId};
+use keyraft_realm::{admin_roles::Permission, authz, representation::input::Input};
 use serde_json::{Map, Value, json};
 
 use crate::{context::Context, error::Error, organizations, reply::Reply, representation};
@@ -96,7 +92,7 @@ pub(crate) async fn by_container(cx: &Context, ids: &[RoleId]) -> Result<Reply, 
         shown.insert("realmMappings".to_owned(), representation::roles(&cx.realm, of_realm, true));
     }
     let clients = ids.iter().filter_map(|id| cx.realm.roles.find(id)?.client.clone());
-    let names = cx.core.admin().client_ids(&cx.realm, clients).await?;
+    let names = cx.core.client_ids(&cx.realm, clients).await?;
     let mut of_clients = Map::new();
     for (id, client_id) in names {
         let roles = representation::roles(&cx.realm, in_container(cx, ids, Some(&id)), true);

@@ -1,8 +1,10 @@
 //! Roles of a realm or a client, by name, and any role by id.
 
 use http::StatusCode;
-use keyraft_core::{Error as CoreError, Field, identity::actor::Resource, realm::admin_roles::Permission};
+use keyraft_core::{Error as CoreError, Field, identity::actor::Resource};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{ClientUuid, Role, RoleId, text};
+use keyraft_realm::admin_roles::Permission;
 use serde_json::Value;
 
 use crate::{

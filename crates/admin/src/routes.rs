@@ -19,7 +19,7 @@ mod users;
 
 use std::{collections::HashMap, future::Future, pin::Pin, sync::LazyLock};
 
-use keyraft_core::realm::admin_roles::Permission;
+use keyraft_realm::admin_roles::Permission;
 
 use crate::{context::Context, error::Error, reply::Reply};
 
@@ -68,7 +68,7 @@ macro_rules! routes {
         pub(super) static ROUTES: &[Route] = &[$(Route {
             method: stringify!($method),
             path: $path,
-            permission: keyraft_core::realm::admin_roles::Permission::$permission,
+            permission: keyraft_realm::admin_roles::Permission::$permission,
             operation: routes!(@ $($module $function)?),
             module: concat!($(stringify!($module))?),
         }),*];

@@ -1,6 +1,6 @@
 //! `scim-tokens`: the long-lived tokens of the realm's SCIM server.
 
-use keyraft_core::admin::scim_tokens::representation;
+use keyraft_management::{AdministrationExt as _, scim_tokens::representation};
 
 use crate::{context::Context, error::Error, reply::Reply};
 

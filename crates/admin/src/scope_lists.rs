@@ -1,9 +1,9 @@
 //! The default and optional client scopes of a client, and the realm's defaults for new clients.
 
-use keyraft_core::{
-    admin::client_scopes::ScopeList, identity::actor::Resource, realm::admin_roles::Permission,
-};
+use keyraft_core::identity::actor::Resource;
+use keyraft_management::{AdministrationExt as _, client_scopes::ScopeList};
 use keyraft_model::ScopeId;
+use keyraft_realm::admin_roles::Permission;
 use serde_json::Value;
 
 use crate::{context::Context, error::Error, reply::Reply, representation::scope_reference};

@@ -1,6 +1,7 @@
 //! Scope mappings of clients and client scopes: roles that tokens may carry.
 
-use keyraft_core::{RolesOf, admin::role_lists::RoleList};
+use keyraft_core::RolesOf;
+use keyraft_management::role_lists::RoleList;
 use keyraft_model::{ClientUuid, Role, RoleId, ScopeId};
 
 use crate::{

@@ -4,16 +4,15 @@ mod features;
 mod providers;
 mod saml;
 
-use keyraft_core::{
-    admin::mappers,
-    features::Features,
-    realm::settings::mappers::available,
-    realm::{admin_roles::Permission, policies::password, scope_parameters},
-    transfer::realm_defaults,
-};
 use keyraft_crypto::keys::Algorithm;
+use keyraft_management::{mappers, server_info};
 use keyraft_model::{EventType, ResourceType};
-use keyraft_oidc::{installation, server_info};
+use keyraft_oidc::installation;
+use keyraft_realm::{
+    admin_roles::Permission, features::Features, policies::password, scope_parameters,
+    settings::mappers::available,
+};
+use keyraft_transfer::realm_defaults;
 use serde_json::{Map, Value, json};
 
 use crate::{context::Context, error::Error, reply::Reply};
@@ -39,7 +38,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
         "cryptoInfo".to_owned(),
         json!({
             "cryptoProvider": "aws-lc-rs",
-            "supportedKeystoreTypes": keyraft_oidc::key_files::KEYSTORE_FORMATS,
+            "supportedKeystoreTypes": keyraft_management::key_files::KEYSTORE_FORMATS,
             "clientSignatureSymmetricAlgorithms": sorted(&Algorithm::SYMMETRIC),
             "clientSignatureAsymmetricAlgorithms": sorted(&Algorithm::ASYMMETRIC),
         }),

@@ -5,6 +5,7 @@ use keyraft_core::{
     Error as CoreError,
     services::admin_urls::{AdminAction, notify_clients},
 };
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::Client;
 
 use crate::{context::Context, error::Error, reply::Reply};

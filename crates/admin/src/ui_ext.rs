@@ -3,16 +3,18 @@
 mod roles;
 mod sessions;
 
-use keyraft_core::{admin::events::settings::LISTENERS, auth::attempts};
+use keyraft_core::auth::attempts;
+use keyraft_management::{AdministrationExt as _, events::settings::LISTENERS};
 use keyraft_model::{Client, Flow, ListKey};
-pub(crate) use roles::{available, delete, effective, mappings};
 use serde_json::{Value, json};
-pub(crate) use sessions::{all as sessions, of_client as client_sessions};
 
 use crate::{
     authentication::required_actions::is_configurable, context::Context, error::Error, query::DEFAULT_MAX,
     reply::Reply, users,
 };
+
+pub(crate) use roles::{available, delete, effective, mappings};
+pub(crate) use sessions::{all as sessions, of_client as client_sessions};
 
 /// `GET info`: no user storage provider supplies its own user profile.
 pub(crate) async fn info(_: Context) -> Result<Reply, Error> {

@@ -1,5 +1,6 @@
 //! `users/{id}/groups`.
 
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Group, GroupId};
 use serde_json::{Value, json};
 

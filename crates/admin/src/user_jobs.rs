@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use keyraft_core::admin::{
+use keyraft_management::{
+    AdministrationExt as _,
     user_jobs::{ImportRow, JobAction, JobInput, MAX_PAGE, MAX_ROWS, Outcome, Subjects, Submitter},
     users::UserQuery,
 };

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::{ClientView, Error as CoreError, UserRecord, auth::consent_screen};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::UserId;
 use serde_json::{Value, json};
 
@@ -30,7 +31,7 @@ pub(crate) async fn offline(cx: Context) -> Result<Reply, Error> {
 async fn represent(cx: &Context, record: &UserRecord, sessions: &[Arc<UserSession>]) -> Result<Reply, Error> {
     let ids = sessions.iter().flat_map(|session| session.clients.keys());
     let ids: Vec<_> = ids.filter(|id| cx.actor.sees_sessions_at(&cx.realm, id)).cloned().collect();
-    let names = cx.core.admin().client_ids(&cx.realm, ids).await?;
+    let names = cx.core.client_ids(&cx.realm, ids).await?;
     let shown =
         sessions.iter().map(|session| representation::session(session, &record.user.username, &names));
     Ok(Reply::Json(shown.collect::<Value>()))

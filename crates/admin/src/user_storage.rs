@@ -1,11 +1,9 @@
 //! `user-storage`, `removed-users` and the tests of LDAP connections.
 
-use keyraft_core::{
-    directory::{ConnectionTestInput, SyncKind},
-    realm::federation::USER_STORAGE,
-    representation::input::Input as _,
-};
+use keyraft_core::directory::{ConnectionTestInput, SyncKind};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::Component;
+use keyraft_realm::{federation::USER_STORAGE, representation::input::Input as _};
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, query::Query, reply::Reply};

@@ -1,15 +1,15 @@
 //! `users`: searching, creating, reading, changing and deleting.
 
-use keyraft_core::{
-    admin::{
-        federated_identities,
-        users::{UserInput, UserPatch, UserQuery, search, search::LinkQuery},
+use keyraft_core::identity::actor::Resource;
+use keyraft_management::{
+    AdministrationExt as _, federated_identities,
+    users::{
+        UserInput, UserPatch, UserQuery,
+        search::{self, LinkQuery},
     },
-    identity::actor::Resource,
-    realm::{admin_roles::Permission, user_profile::Editor},
-    representation::input::Input,
 };
 use keyraft_model::User;
+use keyraft_realm::{admin_roles::Permission, representation::input::Input, user_profile::Editor};
 use serde_json::{Value, json};
 
 use crate::{

@@ -1,14 +1,13 @@
 //! `webhooks`: the endpoints that receive a realm's events, and their messages.
 
-use keyraft_core::{
-    admin::{
-        endpoints::RotationInput,
-        webhooks::{MessageState, Outbox, represent_message},
-    },
-    realm::{
-        endpoints::{Endpoint as _, find},
-        webhooks::Webhook,
-    },
+use keyraft_management::{
+    AdministrationExt as _,
+    endpoints::RotationInput,
+    webhooks::{MessageState, Outbox, represent_message},
+};
+use keyraft_realm::{
+    endpoints::{Endpoint as _, find},
+    webhooks::Webhook,
 };
 use serde_json::{Map, Value, json};
 

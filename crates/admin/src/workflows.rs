@@ -1,15 +1,16 @@
 //! `workflows`: their definitions in JSON or YAML, and their scheduled steps.
 
 use http::StatusCode;
-use keyraft_core::{
-    Error as CoreError,
-    admin::workflows::{self, Definition, Unreadable},
-    representation::yaml,
+use keyraft_core::Error as CoreError;
+use keyraft_management::{
+    AdministrationExt as _,
+    workflows::{self, Definition, Unreadable},
 };
 use keyraft_model::{
     ComponentId, text,
     workflow::{ResourceKind, STEP_PROVIDER, WORKFLOW_PROVIDER, Workflow},
 };
+use keyraft_realm::representation::yaml;
 use keyraft_web::accept;
 use serde_json::Value;
 

@@ -44,7 +44,8 @@ pub fn router(oidc: Oidc) -> Router {
 
 /// The names that most page handlers use.
 mod prelude {
-    pub(super) use keyraft_core::{Error, realm::admin_roles::Permission};
+    pub(super) use keyraft_core::Error;
+    pub(super) use keyraft_realm::admin_roles::Permission;
     pub(super) use serde::Deserialize;
     pub(super) use serde_json::{Value, json};
 

@@ -16,8 +16,8 @@ mod target;
 #[cfg(test)]
 mod tests;
 
-use keyraft_core::admin::user_jobs::Invitation;
-pub use keyraft_core::admin::user_jobs::{MAX_ROWS, MAX_UPLOAD as MAX_BYTES};
+use keyraft_management::user_jobs::Invitation;
+pub use keyraft_management::user_jobs::{MAX_ROWS, MAX_UPLOAD as MAX_BYTES};
 use keyraft_model::action_id;
 
 pub use self::{

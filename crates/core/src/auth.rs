@@ -1,5 +1,7 @@
 //! Authenticates users and keeps their sessions, for every protocol.
 
+pub mod login_effects;
+mod impersonation;
 pub mod abuse_limits;
 pub mod account_setup;
 pub mod action_tokens;
@@ -20,14 +22,14 @@ mod hashing;
 pub(crate) mod hotp_counters;
 pub mod logout;
 pub mod migrated;
-pub(crate) mod new_user;
+pub mod new_user;
 pub mod notes;
 pub mod passwords;
 pub mod persistent_names;
 mod policy_names;
 pub mod recovery_codes;
 pub mod registration;
-pub(crate) mod removal;
+pub mod removal;
 pub mod second_factor;
 pub mod sessions;
 pub(crate) mod timing_equalization;

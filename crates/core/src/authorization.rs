@@ -4,8 +4,8 @@ pub(crate) mod quota;
 pub mod representation;
 pub mod requester;
 pub mod requests;
-pub(crate) mod resource_servers;
+pub mod resource_servers;
 pub mod script_policies;
 
 /// The role with which a resource server registers its resources.
-pub(crate) const PROTECTION: &str = "uma_protection";
+pub const PROTECTION: &str = "uma_protection";

@@ -1,7 +1,7 @@
 //! Identity brokering: signing in through an upstream identity provider.
 
 pub mod assertions;
-mod defects;
+pub mod defects;
 pub mod exchange;
 pub mod existing;
 pub mod home_discovery;
@@ -10,9 +10,9 @@ pub(crate) mod logins;
 pub mod mappers;
 pub mod organizations;
 pub mod saml;
-pub(crate) mod sessions;
-pub(crate) mod tokens;
-pub(crate) mod upstream;
+pub mod sessions;
+pub mod tokens;
+pub mod upstream;
 pub mod users;
 
 pub use self::{

@@ -2,9 +2,9 @@
 
 mod connection_test;
 mod copy;
-mod defects;
+pub mod defects;
 mod freshness;
-pub(crate) mod groups;
+pub mod groups;
 mod import;
 pub mod kerberos;
 mod lookup;
@@ -16,10 +16,12 @@ mod revalidate;
 mod search;
 pub(crate) mod sync;
 mod user_handle;
-pub(crate) mod user_store;
-pub(crate) mod writes;
+pub mod user_store;
+pub mod writes;
 
-pub(crate) use self::{connection_test::testable, defects::log_defects, providers::Directories};
+pub(crate) use self::providers::Directories;
+pub use self::defects::log_defects;
+pub use self::connection_test::testable;
 pub use self::{
     connection_test::{Capability, ConnectionTestInput, Step, StepResult},
     defects::defects,

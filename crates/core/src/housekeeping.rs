@@ -83,12 +83,6 @@ pub fn jobs() -> Vec<Job> {
             hurries: false,
             round: Arc::new(|core| Box::pin(crate::auth::cut_off::reap_round(core))),
         },
-        Job {
-            name: "old user jobs",
-            every: Duration::from_mins(10),
-            hurries: false,
-            round: Arc::new(|core| Box::pin(crate::admin::user_jobs::worker::prune(core))),
-        },
         crate::directory::sync::schedule::job(),
         crate::services::webhooks::delivery::job(crate::provisioning::converge::send),
         crate::provisioning::reconcile::job(),

@@ -6,6 +6,6 @@ pub(crate) mod deletion;
 pub mod fine_grained;
 pub mod memberships;
 mod named_users;
-pub(crate) mod names;
-pub(crate) mod new_client;
+pub mod names;
+pub mod new_client;
 pub mod workflows;

@@ -5,42 +5,33 @@
 //! changes are then published to the log. This crate is independent of HTTP and of any protocol: each caller maps
 //! [`Error`] to its own response.
 
-pub mod admin;
+pub mod account;
 pub mod auth;
 pub mod authorization;
 pub mod broker;
 pub mod directory;
-pub mod error;
-pub mod features;
 pub mod housekeeping;
 pub mod identity;
 pub mod operator;
 pub mod provisioning;
-pub mod realm;
-mod references;
-pub mod representation;
+pub mod references;
 pub mod runtime;
 pub mod saml;
 pub mod services;
 pub mod sharing;
 pub mod storage;
-pub mod transfer;
 
 use std::{fmt, ops::Deref, sync::Arc};
 
-pub use error::{Error, Field};
 use keyraft_cluster::Cluster;
 use keyraft_crypto::{password::Hasher, seal::DataKeys};
-use keyraft_model::ErasedArc;
+use keyraft_model::{ErasedArc, UnixMs};
 use keyraft_store::Db;
-pub use keyraft_store::RolesOf;
-pub use realm::view::{ClientView, RealmView, UserRecord};
 
-use crate::{
-    auth::sessions::Sessions,
-    services::{events::Events, jobs::JobLease, mail::Mailer, outbound::Outbound},
-    storage::{cache::Caches, change_log::ChangeLog, disk_cache::DiskCache, peers::Peers},
-};
+use crate::{auth::sessions::Sessions, services::{events::Events, jobs::JobLease, mail::Mailer, outbound::Outbound}, storage::{cache::Caches, change_log::ChangeLog, disk_cache::DiskCache, peers::Peers}};
+
+pub use keyraft_store::RolesOf;
+pub use keyraft_realm::{Error, Field, ClientView, RealmView, UserRecord};
 
 /// The shared state of all operations. There is one per server, and it is cheap to clone.
 #[derive(Clone)]
@@ -65,7 +56,7 @@ pub struct Parts {
     /// The SMTP client.
     pub mail: Mailer,
     /// The secrets that realms name as `${vault.key}`.
-    pub vault: realm::vault::Vault,
+    pub vault: keyraft_realm::vault::Vault,
     /// The in-memory caches.
     pub caches: Arc<Caches>,
     /// The LDAP providers with their connections.
@@ -73,7 +64,7 @@ pub struct Parts {
     /// The cache of resource servers.
     pub(crate) policy_sets: authorization::resource_servers::PolicySets,
     /// The cache of branding images.
-    pub(crate) images: storage::images::ImageCache,
+    pub images: storage::images::ImageCache,
     /// The running requests and cached keys of identity providers.
     pub(crate) upstreams: broker::upstream::ProviderStates,
     /// The running calls of hooks.
@@ -84,14 +75,14 @@ pub struct Parts {
     pub(crate) provisioning_tokens: services::access_tokens::Tokens,
     /// The metadata of SAML peers.
     pub(crate) saml_metadata: saml::MetadataCache,
-    /// The limits and running fetches of client ID metadata documents.
-    pub(crate) documents: admin::client_registration::documents::Documents,
+    /// The administrative changes that a login can cause.
+    pub(crate) login_effects: std::sync::OnceLock<Box<dyn auth::login_effects::LoginEffects>>,
     /// The issuers for work without a request.
     pub issuers: auth::logout::Issuers,
     /// The certificate revocation lists.
     pub(crate) crls: auth::x509::CrlCache,
     /// The encrypted disk cache.
-    pub(crate) disk_cache: DiskCache,
+    pub disk_cache: DiskCache,
     /// The writers that wait for the disk cache.
     pub(crate) writers: Arc<storage::disk_cache::fill::Writers>,
     /// The running loads of realms, clients and users.
@@ -103,15 +94,15 @@ pub struct Parts {
     /// This node's state of the job lease.
     pub(crate) job_lease: JobLease,
     /// Wakes this node's worker for user jobs.
-    pub(crate) user_job_submitted: tokio::sync::Notify,
+    pub user_job_submitted: tokio::sync::Notify,
     /// The link between this node's transactions and its workflow runner.
-    pub(crate) workflow_watcher: Arc<services::workflow_events::WorkflowWatcher>,
+    pub workflow_watcher: Arc<services::workflow_events::WorkflowWatcher>,
     /// This node's side of the abuse limit counters.
     pub(crate) abuse_counters: auth::abuse_limits::Counters,
     /// The failed passwords that this node has counted against an abuse limit.
     pub(crate) recent_failures: auth::abuse_limits::RecentFailures,
     /// The features that the operator has switched on or off.
-    pub(crate) features: std::sync::OnceLock<features::Features>,
+    pub(crate) features: std::sync::OnceLock<keyraft_realm::features::Features>,
     /// Runs the deployed scripts, if there are any.
     pub(crate) script_runner: std::sync::OnceLock<Arc<dyn keyraft_model::script::Runner>>,
     /// The operator's settings that bind every realm.
@@ -119,7 +110,7 @@ pub struct Parts {
     /// The addresses from which clients have presented their secrets to this node.
     pub(crate) client_addresses: auth::abuse_limits::ClientAddresses,
     /// Whether an imported `**********` is stored as the secret.
-    pub(crate) keeps_masked_secrets: std::sync::atomic::AtomicBool,
+    pub keeps_masked_secrets: std::sync::atomic::AtomicBool,
 }
 
 impl Core {
@@ -166,14 +157,14 @@ impl Core {
             provisioning_tokens: services::access_tokens::Tokens::new(outbound.clone()),
             outbound,
             caches,
-            vault: realm::vault::Vault::default(),
+            vault: keyraft_realm::vault::Vault::default(),
             directories: directory::Directories::default(),
             policy_sets: authorization::resource_servers::PolicySets::new(),
             images: storage::images::ImageCache::new(),
             upstreams: broker::upstream::ProviderStates::default(),
             hook_calls: services::hooks::RunningCalls::default(),
             saml_metadata: saml::MetadataCache::default(),
-            documents: admin::client_registration::documents::Documents::default(),
+            login_effects: std::sync::OnceLock::new(),
             crls: auth::x509::CrlCache::default(),
             disk_cache,
             writers,
@@ -191,6 +182,11 @@ impl Core {
             client_addresses: auth::abuse_limits::ClientAddresses::default(),
             keeps_masked_secrets: false.into(),
         }))
+    }
+
+    /// Returns the cluster's time.
+    pub async fn now(&self) -> Result<UnixMs, Error> {
+        Ok(self.cluster.view().await?.now())
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use keyraft_realm::features::Features;
+
 use crate::Core;
 
 /// See the module.
@@ -34,6 +36,16 @@ impl Core {
     /// Sets them once, before requests are served.
     pub fn set_operator_settings(&self, settings: OperatorSettings) {
         self.operator.get_or_init(|| settings);
+    }
+
+    /// Returns the features of this node.
+    pub fn features(&self) -> Features {
+        self.features.get().copied().unwrap_or_default()
+    }
+
+    /// Sets the features at startup. Later calls have no effect.
+    pub fn set_features(&self, features: Features) {
+        self.features.get_or_init(|| features);
     }
 }
 

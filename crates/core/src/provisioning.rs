@@ -4,11 +4,11 @@
 //! application has received, and sends the difference. A reconciliation queues the differences that no message announces.
 //! The requests themselves belong to a [`Protocol`].
 
-pub(crate) mod connection;
+pub mod connection;
 pub(crate) mod converge;
-pub(crate) mod reconcile;
+pub mod reconcile;
 pub(crate) mod scan;
-pub(crate) mod scope;
+pub mod scope;
 
 use keyraft_model::{GroupId, User};
 pub use keyraft_store::provisioning::Subject;

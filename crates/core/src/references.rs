@@ -13,26 +13,16 @@ mod user_stores;
 
 use std::{collections::HashSet, fmt};
 
-use keyraft_model::{
-    ClientUuid, FlowId, HookKind, ScopeId,
-    setting::{Effect, Target},
-    workflow,
-};
+use keyraft_model::{ClientUuid, FlowId, HookKind, ScopeId, setting::{Effect, Target}, workflow};
 use keyraft_store::clients;
+use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
+
+use self::{sites::{Document, Visit}, user_stores::StoreKind};
+use crate::{Core, Error, RealmView, auth::client_access::AccessList, identity::actor::{Actor, Resource}};
 
 pub use self::names::Names;
-pub(crate) use self::{follow::Rename, restricting::Restricting};
-use self::{
-    sites::{Document, Visit},
-    user_stores::StoreKind,
-};
-use crate::{
-    Core, Error, RealmView,
-    auth::client_access::AccessList,
-    identity::actor::{Actor, Resource},
-    realm::admin_roles::Permission,
-    representation::merge::invalid,
-};
+pub use self::restricting::Restricting;
+pub use self::follow::Rename;
 
 /// The way in which a reference names its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -159,7 +149,7 @@ impl Owner {
 }
 
 /// Returns the user attributes that a flow step identifies a user by, or decides by.
-pub(crate) fn sign_in_attributes(realm: &RealmView) -> Vec<String> {
+pub fn sign_in_attributes(realm: &RealmView) -> Vec<String> {
     let mut names = Vec::new();
     visit_flow_steps(realm, &mut |site, name| {
         if site.kind == Kind::Attribute {
@@ -196,7 +186,7 @@ fn visit_all<'a, D: Document + 'a>(documents: impl IntoIterator<Item = &'a D>, v
 
 impl Core {
     /// Lists the settings that name an entity, as far as the actor may view them.
-    pub(crate) async fn visible_referrers(
+    pub async fn visible_referrers(
         &self,
         actor: &Actor,
         realm: &RealmView,
@@ -206,18 +196,18 @@ impl Core {
     }
 
     /// Whether an entity decides whether a rule applies.
-    pub(crate) async fn decides_a_rule(&self, realm: &RealmView, names: &Names) -> Result<bool, Error> {
+    pub async fn decides_a_rule(&self, realm: &RealmView, names: &Names) -> Result<bool, Error> {
         Ok(!self.referrers(realm, names, &|site| site.effect == Effect::Restricts).await?.is_empty())
     }
 
     /// Returns the entities that decide whether a rule applies.
-    pub(crate) async fn restricting(&self, realm: &RealmView) -> Result<Restricting, Error> {
+    pub async fn restricting(&self, realm: &RealmView) -> Result<Restricting, Error> {
         let sets: Vec<_> = self.resource_servers(realm).await?.into_iter().map(|(_, set)| set).collect();
         Restricting::of(&self.store, realm, &sets).await
     }
 
     /// Refuses the deletion of an entity that decides whether a rule applies. The rules of `deleted_clients` go with it.
-    pub(crate) async fn require_deletable(
+    pub async fn require_deletable(
         &self,
         actor: &Actor,
         realm: &RealmView,

@@ -1,18 +1,19 @@
 //! Services that operations use: events, webhooks, hooks, background jobs, email and outbound HTTP.
 
+pub mod vault;
 pub(crate) mod access_tokens;
 pub mod admin_urls;
 pub mod events;
 pub mod external_mappers;
-pub(crate) mod fallback_keys;
+pub mod fallback_keys;
 pub mod hooks;
-mod intents;
+pub mod intents;
 pub mod jobs;
-pub(crate) mod key_rotation;
+pub mod key_rotation;
 pub mod keystores;
 pub mod mail;
 pub mod outbound;
 pub mod scripts;
 pub(crate) mod signed_requests;
-pub(crate) mod webhooks;
+pub mod webhooks;
 pub(crate) mod workflow_events;

@@ -1,5 +1,6 @@
 //! Connects the database, the caches and the Raft log.
 
+mod client_lists;
 mod audiences;
 pub mod cache;
 pub(crate) mod change_log;
@@ -7,7 +8,7 @@ pub mod changes;
 mod client_attributes;
 pub mod database_backing;
 pub mod disk_cache;
-pub(crate) mod images;
+pub mod images;
 pub(crate) mod load;
 pub mod migration;
 pub mod owner;

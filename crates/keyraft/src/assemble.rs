@@ -24,10 +24,9 @@ use keyraft_core::{
     storage::{
         database_backing::DatabaseBacking,
         disk_cache::DiskCache,
-        migration, seal,
-        seal::{OpenError, Opened},
+        migration,
+        seal::{self, OpenError, Opened},
     },
-    transfer::bootstrap,
 };
 use keyraft_crypto::{
     password::Hasher,
@@ -38,6 +37,7 @@ use keyraft_model::{DurationMs, Event, Realm, UnixMs};
 use keyraft_oidc::{Oidc, OpenIdConnect};
 use keyraft_saml::SamlProtocol;
 use keyraft_store::{Db, Error as StoreError};
+use keyraft_transfer::bootstrap;
 use keyraft_web::{RealmSource, RequestId, RequestOrigin, assets, layers, page, pages::Cause};
 use tokio::runtime::Handle;
 
@@ -121,7 +121,7 @@ pub(crate) async fn open(
     spawn_event_mail(&loops, config, &core);
     spawn_admin_workers(&loops, config, &core);
     if core.vault.is_configured() {
-        spawn_task(&loops, "vault", &core, keyraft_core::realm::vault::follow);
+        spawn_task(&loops, "vault", &core, keyraft_core::services::vault::follow);
     }
     if config.cluster.is_on() {
         spawn_task(&loops, "jobs", &core, |core, pulse| {
@@ -166,7 +166,7 @@ fn spawn_event_mail(loops: &SupervisedTasks, config: &Config, core: &Core) {
 
 /// Starts this node's workers for workflows, imports of users and bulk actions.
 fn spawn_admin_workers(loops: &SupervisedTasks, config: &Config, core: &Core) {
-    use keyraft_core::admin::{
+    use keyraft_management::{
         user_jobs::worker::{self, Texts},
         workflow_runs::runner,
     };
@@ -193,6 +193,7 @@ fn spawn_admin_workers(loops: &SupervisedTasks, config: &Config, core: &Core) {
 /// Returns the jobs that run on one node for the whole cluster.
 fn jobs(core: &Core) -> Vec<Job> {
     let mut jobs = keyraft_core::housekeeping::jobs();
+    jobs.push(keyraft_management::user_jobs::worker::pruning_job());
     jobs.push(keyraft_login::logout::job(protocols(core)));
     jobs
 }
@@ -341,7 +342,7 @@ pub(crate) fn build_core(
     core.set_provisioning_protocol(&keyraft_scim::client::ScimClient);
     core.set_operator_settings(config.operator_settings());
     core.issuers.configure(config.names().frontend.and(config.public_url()), keyraft_web::extract::segment);
-    core.admin().set_document_limits(config.cimd.limits());
+    keyraft_management::login_effects::connect(&core, config.cimd.limits());
     Ok(core)
 }
 
@@ -370,8 +371,8 @@ fn router(config: &Config, core: &Core, fence: Fence) -> Router {
         .merge(keyraft_scim::router(oidc.clone()))
         .merge(keyraft_admin::router(oidc.clone()))
         .merge(keyraft_console::admin::router(oidc.clone()))
-        .merge(keyraft_console::account::router(oidc))
-        .merge(keyraft_console::welcome::router(core.clone(), config.mode == Mode::Dev))
+        .merge(keyraft_account::router(oidc))
+        .merge(keyraft_account::welcome::router(core.clone(), config.mode == Mode::Dev))
         .merge(crate::MANUAL.get().copied().map(keyraft_console::manual::router).unwrap_or_default())
         .merge(keyraft_login::branding_images::router(core.clone()))
         .merge(keyraft_web::theme::router())

@@ -15,6 +15,7 @@ mod transfer;
 use std::io::Write as _;
 
 use clap::{Args, Parser, Subcommand};
+pub(crate) use keyraft_apply::output::{print_error, print_line};
 
 pub(crate) use self::{
     bootstrap_admin::{BootstrapCommand, NewService, NewUser},
@@ -166,16 +167,6 @@ pub(crate) enum DbCommand {
 /// Parses the command line. Exits the process for help, version and usage errors.
 pub(crate) fn parse() -> Command {
     Cli::parse_from(keycloak::rewrite(std::env::args_os().collect())).command
-}
-
-/// Writes a line to standard output. A closed pipe is not an error.
-pub(crate) fn print_line(text: &str) {
-    let _ = writeln!(std::io::stdout().lock(), "{}", text.trim_end_matches('\n'));
-}
-
-/// Writes a line to standard error.
-pub(crate) fn print_error(text: &str) {
-    let _ = writeln!(std::io::stderr().lock(), "{}", text.trim_end_matches('\n'));
 }
 
 /// Writes a warning to standard error. Control characters are escaped, because it can quote a setting.

@@ -13,9 +13,9 @@ use keyraft_core::{
         action_tokens::{ActionToken, ActionTokenError, Purpose},
         eligibility,
     },
-    realm::{federation, required_actions::Action},
 };
 use keyraft_model::{EventType, UserId, action_id};
+use keyraft_realm::{federation, required_actions::Action};
 use keyraft_web::page::redirect;
 
 use crate::{

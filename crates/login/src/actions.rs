@@ -27,18 +27,19 @@ use keyraft_cluster::session::Kind;
 use keyraft_core::{
     Error, UserRecord,
     auth::account_setup::{self, FlowLogin},
-    realm::{required_actions::Action, user_profile::Fault},
 };
 use keyraft_model::{action_id, credential_type};
+use keyraft_realm::{required_actions::Action, user_profile::Fault};
 use keyraft_web::Fields;
 
-pub(crate) use self::pages::page;
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
     second_factor,
     view::{self, Notice},
 };
+
+pub(crate) use self::pages::page;
 
 /// The implementation of a required action.
 pub(crate) trait RequiredAction: Sync {

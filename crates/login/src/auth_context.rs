@@ -18,10 +18,10 @@ use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::{
     Core, Error, UserRecord,
     auth::{attempts::SuccessfulAttempt, conditions::NamedRoles, eligibility},
-    realm::required_actions::Action,
 };
 use keyraft_crypto::{digest, encoding};
 use keyraft_model::{CredentialSummary, UnixMs, UserId, credential_type};
+use keyraft_realm::required_actions::Action;
 
 use crate::{
     actions::update_locale,

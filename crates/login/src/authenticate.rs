@@ -2,15 +2,15 @@
 
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_core::{Error, error::RATE_LIMITED, realm::flows::providers::Authenticator};
+use keyraft_core::Error;
 use keyraft_model::EventType;
+use keyraft_realm::{error::RATE_LIMITED, flows::providers::Authenticator};
 use keyraft_web::{Fields, page::redirect};
 
 use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
-    authenticators,
-    authenticators::Property,
+    authenticators::{self, Property},
     extractors::{FormSubmission, ResumedLogin},
     flow::{Prompt, Step},
     protocol::AbortReason,

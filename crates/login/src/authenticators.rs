@@ -43,7 +43,8 @@ pub(crate) mod x509_form;
 
 use axum::response::Response;
 use futures::future::BoxFuture;
-use keyraft_core::{Error, realm::flows::providers::Authenticator};
+use keyraft_core::Error;
+use keyraft_realm::flows::providers::Authenticator;
 use keyraft_web::Fields;
 
 use crate::{
@@ -255,7 +256,7 @@ pub(crate) async fn verify(
 
 #[cfg(test)]
 mod tests {
-    use keyraft_core::realm::flows::providers::{self, Kind};
+    use keyraft_realm::flows::providers::{self, Kind};
 
     use super::*;
 

@@ -7,8 +7,9 @@ use axum::{
     routing::get,
 };
 use http::StatusCode;
-use keyraft_core::{Core, Error, realm::branding::Image};
+use keyraft_core::{Core, Error};
 use keyraft_model::{RealmId, branding::ImageId};
+use keyraft_realm::branding::Image;
 use keyraft_web::theme;
 
 /// Returns the route of the images.

@@ -10,7 +10,7 @@ mod user_attribute;
 mod user_configured;
 mod user_role;
 
-use keyraft_core::realm::flows::providers::Condition;
+use keyraft_realm::flows::providers::Condition;
 
 use crate::flow::{Context, FlowFailure, tree::NodeId};
 

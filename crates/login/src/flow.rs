@@ -25,20 +25,19 @@ pub(crate) mod tree;
 
 use std::collections::BTreeMap;
 
-use keyraft_core::{
-    auth::{admission::Refusal, client_access::NotAdmitted, eligibility::Ineligible},
-    realm::flows::providers::Authenticator,
-};
+use keyraft_core::auth::{admission::Refusal, client_access::NotAdmitted, eligibility::Ineligible};
 use keyraft_model::{FlowId, credential_type};
+use keyraft_realm::flows::providers::Authenticator;
 
 use self::first_login::NoAccount;
+use crate::custom_steps::{Rejection, script::PendingScript};
+
 pub(crate) use self::interpreter::{Context, Outcome, Status};
 pub use self::{
     completion::Completion,
     facts::{Device, Facts, Session},
     tree::Flows,
 };
-use crate::custom_steps::{Rejection, script::PendingScript};
 
 /// The answers that the user has given so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -63,7 +63,7 @@ pub(crate) async fn join(cx: AuthContext, verified_link: VerifiedLink) -> Result
     if !verified_link.is_own {
         return confirm(&cx, &verified_link, Confirmation::Membership(&invited.organization)).await;
     }
-    match core.admin().accept_invitation(&realm, &invited.invitation, &user.user.id).await {
+    match core.accept_invitation(&realm, &invited.invitation, &user.user.id).await {
         Ok(()) => {}
         // A concurrent request won, or the link was opened twice at once.
         Err(Error::NotFound(_) | Error::Conflict { .. }) => {

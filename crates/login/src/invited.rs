@@ -29,7 +29,7 @@ impl Invited {
         id: &InvitationId,
         now: UnixMs,
     ) -> Result<Result<Self, &'static str>, Error> {
-        let invitation = core.admin().invitation(realm, id).await?.filter(|found| !found.is_expired(now));
+        let invitation = core.invitation(realm, id).await?.filter(|found| !found.is_expired(now));
         let found = invitation.filter(|_| realm.organizations_enabled()).and_then(|invitation| {
             let organization = realm.organizations.find(&invitation.organization)?;
             Some((invitation, organization))

@@ -2,8 +2,8 @@
 //!
 //! Registration, the required actions and the account pages share it. Fields render with `login/profile_field.html`.
 
-use keyraft_core::realm::user_profile::{Attribute, Editor, Fault, UserProfile};
 use keyraft_model::{MultiAttributes, user_attribute};
+use keyraft_realm::user_profile::{Attribute, Editor, Fault, UserProfile};
 use keyraft_web::{Fields, Messages};
 use serde_json::Value;
 

@@ -16,16 +16,18 @@ use keyraft_cluster::{
 use keyraft_core::{
     ClientView, Core, Error, RealmView,
     auth::{admission::Admitted, migrated::OpenLogin},
+    services::external_mappers::MapperFailure,
 };
 use keyraft_model::{Client, Event, EventType, InvitationId, ScopeId, UnixMs};
 use keyraft_web::{CookieJar, RequestOrigin, extract::Locales};
 use serde::{Deserialize, Serialize};
 
-pub use self::exchange::{AssertionRequest, Exchanged};
 use crate::{
     logout::{FrontChannel, LogoutMessage},
     realm_request::RealmRequest,
 };
+
+pub use self::exchange::{AssertionRequest, Exchanged};
 
 /// A client's login request. It travels sealed in `client_data`, so that an expired form can always restart the same
 /// request.
@@ -107,13 +109,16 @@ pub struct Browser {
 impl Browser {
     /// Emits an error event if the client got no response because a script mapper or a hook mapper failed.
     pub fn emit_mapper_failure(&self, core: &Core, error: &Error) {
-        if error.mapper_failure().is_some() {
-            core.events.emit(&error.with_mapper_failure(Event {
-                kind: EventType::LoginError.to_string(),
-                realm_id: self.realm.id.clone(),
-                ip_address: Some(self.origin.client_ip.to_string()),
-                ..Event::default()
-            }));
+        if MapperFailure::of(&error).is_some() {
+            core.events.emit(&MapperFailure::annotate(
+                &error,
+                Event {
+                    kind: EventType::LoginError.to_string(),
+                    realm_id: self.realm.id.clone(),
+                    ip_address: Some(self.origin.client_ip.to_string()),
+                    ..Event::default()
+                },
+            ));
         }
     }
 }

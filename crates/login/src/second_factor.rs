@@ -11,16 +11,17 @@ use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     Error,
     auth::{challenge::Recipient, notes::given as note_name, second_factor::has_step_for},
-    realm::flows::{providers, providers::EMAIL_FACTOR},
 };
 use keyraft_model::{UserId, credential_type};
+use keyraft_realm::flows::providers::{self, EMAIL_FACTOR};
 
-pub(crate) use self::guard::{login_needs_step_up, needs_step_up_to_enrol};
-pub use self::{guard::needs_step_up, password_grant::password_grant_skips_factor};
 use crate::{
     auth_context::AuthContext,
     flow::{Device, Progress},
 };
+
+pub(crate) use self::guard::{login_needs_step_up, needs_step_up_to_enrol};
+pub use self::{guard::needs_step_up, password_grant::password_grant_skips_factor};
 
 /// The credential types that a password alone must not be enough to change.
 pub const GUARDED: [&str; 6] = [

@@ -8,10 +8,10 @@ use keyraft_core::{
         abuse_limits::SmsPurpose,
         challenge::{Challenge, Channel, Recipient},
     },
-    realm::sms::{PhoneNumber, SmsSettings},
     services::hooks::{self, HookCall, HookError, payload},
 };
 use keyraft_model::{EventType, HookKind, UnixMs, credential_type};
+use keyraft_realm::sms::{PhoneNumber, SmsSettings};
 use serde::de::IgnoredAny;
 use serde_json::json;
 

@@ -6,8 +6,9 @@ mod links;
 mod steps;
 
 use axum::response::{IntoResponse as _, Response};
-use keyraft_core::{UserRecord, auth::consent_screen::ConsentItem, realm::user_profile::Fault};
+use keyraft_core::{UserRecord, auth::consent_screen::ConsentItem};
 use keyraft_model::{MultiAttributes, branding::Branding, client_attribute, user_attribute};
+use keyraft_realm::user_profile::Fault;
 use keyraft_web::{Frame, Locales, Messages, Page, headers::ContentPolicy, layout, messages::RealmLocales};
 
 use crate::{

@@ -4,9 +4,10 @@
 //! number.
 
 use keyraft_cluster::session::UserSession;
-use keyraft_core::{auth::forward_auth, realm::level_names::LevelNames};
+use keyraft_core::auth::forward_auth;
 use keyraft_login::protocol::Finished;
 use keyraft_model::{Client, Realm, client_attribute, levels};
+use keyraft_realm::level_names::LevelNames;
 use keyraft_wire::oauth::AuthorizationRequest;
 use serde::Deserialize;
 

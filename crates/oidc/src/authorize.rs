@@ -23,21 +23,19 @@ use axum::{extract::State, response::Response};
 use checks::AuthorizeError;
 use continuation::Continuation;
 use keyraft_cluster::session::Kind;
-use keyraft_core::{
-    ClientView, admin::mappers::pairwise, auth::forward_auth, realm::token_protection::Protected,
-};
+use keyraft_core::{ClientView, auth::forward_auth};
 use keyraft_login::{
     FlowBinding,
     protocol::{Browser, LoginRequest},
 };
 use keyraft_model::{Client, HasSettings as _, Realm, client_attribute};
+use keyraft_realm::{mappers::pairwise, token_protection::Protected};
 use keyraft_web::{Fields, Form, Query};
 use keyraft_wire::oauth::{AuthorizationRequest, Params, redirect_uri};
-pub use protocol::OpenIdConnect;
 use request_object::Transport;
 use respond::AuthorizationResponse;
-use signed::SealError;
 
+use self::signed::SealError;
 use crate::{
     Oidc, acr,
     client_policies::PolicyCheck,
@@ -47,6 +45,8 @@ use crate::{
     test_redirect,
     tokens::{GrantedScopes, verify::Kind as TokenKind},
 };
+
+pub use protocol::OpenIdConnect;
 
 /// Handles an authorization request in the query.
 pub(crate) async fn get(State(oidc): State<Oidc>, req: RealmRequest, Query(query): Query) -> Response {

@@ -7,15 +7,11 @@ use std::sync::Arc;
 
 use http::{HeaderMap, HeaderValue, Method, header};
 use keyraft_cluster::session::UserSession;
-use keyraft_core::{
-    ClientView, Error, RealmView, UserRecord,
-    auth::admission::SecondFactor,
-    realm::admin_roles::{MASTER, Principal, REALM_MANAGEMENT},
-};
+use keyraft_core::{ClientView, Error, RealmView, UserRecord, auth::admission::SecondFactor};
 use keyraft_crypto::jose;
+use keyraft_realm::admin_roles::{MASTER, Principal, REALM_MANAGEMENT};
 use keyraft_web::RequestOrigin;
 
-pub use crate::cors::preflight;
 use crate::{
     Oidc,
     dpop::{self, ProofError},
@@ -28,6 +24,8 @@ use crate::{
         web_origins,
     },
 };
+
+pub use crate::cors::preflight;
 
 /// The client whose requirement of a second factor applies to every administrative API.
 pub const ADMIN_CONSOLE: &str = "security-admin-console";

@@ -12,14 +12,16 @@ mod secret;
 
 use std::sync::Arc;
 
-pub use assertion::AssertionError;
 use http::{StatusCode, header};
-use keyraft_core::{ClientView, realm::client_secrets::Generation};
+use keyraft_core::ClientView;
 use keyraft_crypto::jose;
 use keyraft_model::EventType;
+use keyraft_realm::client_secrets::Generation;
 use keyraft_wire::oauth::{ErrorCode, Params};
 
 use crate::{Oidc, error_response::ErrorResponse, events::ErrorEvent, realm_request::RealmRequest};
+
+pub use assertion::AssertionError;
 
 const GENERIC: &str = "Invalid client or Invalid client credentials";
 const JWT_BEARER: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";

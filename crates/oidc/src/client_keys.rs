@@ -5,16 +5,13 @@
 
 use std::time::{Duration, Instant};
 
-use keyraft_core::{
-    Core,
-    realm::client_secrets::{self, Generation, SecretError},
-    services::outbound::UrlSource,
-};
+use keyraft_core::{Core, services::outbound::UrlSource};
 use keyraft_crypto::{
     Secret, jose,
     keys::{Algorithm, VerifyingKey},
 };
 use keyraft_model::{Client, HasSettings as _, JsonObject, RealmId, client_attribute};
+use keyraft_realm::client_secrets::{self, Generation, SecretError};
 use quick_cache::sync::Cache;
 
 use crate::{Oidc, realm_request::RealmRequest};

@@ -1,14 +1,12 @@
 //! Runs the realm's client policies on protocol requests and reports their violations.
 
 use http::{HeaderName, StatusCode};
-use keyraft_core::realm::client_policies::{Context, Effects, Event, Parameters, Violation};
 use keyraft_crypto::jose;
 use keyraft_model::{Client, EventType};
+use keyraft_realm::client_policies::{Context, Effects, Event, Parameters, Violation};
 use keyraft_wire::oauth::{ErrorCode, Params};
 
-use crate::error_response::ErrorResponse;
-use crate::realm_request::RealmRequest;
-use crate::{Oidc, events, mtls};
+use crate::{Oidc, error_response::ErrorResponse, events, mtls, realm_request::RealmRequest};
 
 const DPOP: HeaderName = HeaderName::from_static("dpop");
 

@@ -17,10 +17,6 @@ use keyraft_core::{
         credential_check::{CredentialCheck, OtpInput},
         second_factor::are_two,
     },
-    realm::{
-        flows::providers::{CERTIFICATE, DirectStep, REDIRECTOR},
-        required_actions::Action,
-    },
 };
 use keyraft_crypto::Secret;
 use keyraft_login::{
@@ -30,6 +26,10 @@ use keyraft_login::{
     second_factor,
 };
 use keyraft_model::{Client, Credential, UnixMs, credential_type};
+use keyraft_realm::{
+    flows::providers::{CERTIFICATE, DirectStep, REDIRECTOR},
+    required_actions::Action,
+};
 
 use crate::{
     acr,

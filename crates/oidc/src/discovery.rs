@@ -6,9 +6,9 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use http::{HeaderMap, StatusCode, header};
-use keyraft_core::admin::clients::browser_levels;
 use keyraft_crypto::keys::Algorithm;
 use keyraft_model::{ClientScope, HasSettings as _, scope_attribute};
+use keyraft_realm::flows::levels::browser_levels;
 use keyraft_wire::{
     oauth::token_request::GrantType,
     oidc::discovery::{Discovery, RealmMetadata},

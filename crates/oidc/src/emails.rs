@@ -4,8 +4,13 @@
 use http::HeaderMap;
 use keyraft_core::{
     RealmView,
-    admin::emails::{EmailContent, EmailContext, EmailLink},
-    services::{events::notices::Notice, mail::Message},
+    services::{
+        events::notices::Notice,
+        mail::{
+            Message,
+            content::{EmailContent, EmailContext, EmailLink},
+        },
+    },
 };
 use keyraft_model::{Client, UnixMs, User, user_attribute};
 use keyraft_web::{

@@ -4,13 +4,10 @@
 
 use std::time::Instant;
 
-use keyraft_core::{
-    Core, Error,
-    realm::token_protection::{self, Protected},
-    services::outbound::UrlSource,
-};
+use keyraft_core::{Core, Error, services::outbound::UrlSource};
 use keyraft_crypto::jose::jwe::{self, EncryptionKey, Recipient};
 use keyraft_model::{Client, HasSettings as _, RealmId, client_attribute};
+use keyraft_realm::token_protection::{self, Protected};
 use quick_cache::sync::Cache;
 
 use crate::{

@@ -1,10 +1,10 @@
 //! OAuth error responses: JSON with a code and a description (RFC 6749 section 5.2).
 
-use std::borrow::Cow;
-use std::error::Error as _;
+use std::{borrow::Cow, error::Error as _};
 
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
+use keyraft_core::services::external_mappers::MapperFailure;
 use keyraft_wire::oauth::{ErrorBody, ErrorCode};
 
 /// An OAuth error response.
@@ -52,7 +52,7 @@ impl ErrorResponse {
                 ErrorCode::TemporarilyUnavailable,
                 "Too many failed logins from this IP address, try again later",
             ),
-            _ if error.mapper_failure().is_some() => Self::new(
+            _ if MapperFailure::of(&error).is_some() => Self::new(
                 StatusCode::SERVICE_UNAVAILABLE,
                 ErrorCode::TemporarilyUnavailable,
                 "A script or hook that adds claims failed, try again later",

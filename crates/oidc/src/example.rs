@@ -2,23 +2,24 @@
 //! is started.
 
 pub mod explain;
-pub mod trial;
 
 use std::sync::Arc;
 
 use keyraft_cluster::{handle, session::Notes};
-use keyraft_core::{
-    ClientView, Error, RealmView, UserRecord, realm::limits, services::external_mappers::Purpose,
-};
+use keyraft_core::{ClientView, Error, RealmView, UserRecord, services::external_mappers::Purpose};
 use keyraft_crypto::random;
 use keyraft_model::UnixMs;
+use keyraft_realm::limits;
+use keyraft_web::RequestOrigin;
 use serde_json::Value;
 
-use crate::Oidc;
-use crate::mappers::{External, Mapped, Mapper, Occasion, to_object};
-use crate::tokens::{
-    AccessLimits, AccessTokenType, GrantedScopes, Hashes, RequestValues, Subject, TokenBuilder, TokenContext,
-    userinfo_fields,
+use crate::{
+    Oidc,
+    mappers::{External, Mapped, Mapper, Occasion, to_object},
+    tokens::{
+        AccessLimits, AccessTokenType, GrantedScopes, Hashes, RequestValues, Subject, TokenBuilder,
+        TokenContext, userinfo_fields,
+    },
 };
 
 /// The kind of example.
@@ -56,6 +57,20 @@ pub struct ExampleRequest<'a> {
 /// [`Error::Unavailable`], also if a script or hook fails.
 pub async fn example(oidc: &Oidc, case: ExampleRequest<'_>, kind: Example) -> Result<Value, Error> {
     with_builder(oidc, case, kind, |_, _, token| token).await
+}
+
+/// Returns the claims of an example access token with the client's default scopes.
+pub async fn access_token(
+    oidc: &Oidc,
+    realm: &Arc<RealmView>,
+    origin: &RequestOrigin,
+    client: &Arc<ClientView>,
+    user: &UserRecord,
+) -> Result<Value, Error> {
+    let issuer = &origin.issuer(&realm.settings);
+    let base_url = origin.realm_base(&realm.settings);
+    example(oidc, ExampleRequest { realm, issuer, base_url, client, user, scope: None }, Example::AccessToken)
+        .await
 }
 
 /// Builds the claims of one example with any mappers. Ids and times are the same in every call.

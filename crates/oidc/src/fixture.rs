@@ -2,11 +2,9 @@
 
 use std::sync::Arc;
 
-use keyraft_core::realm::group_index::Groups;
-use keyraft_core::realm::keys::KeyRing;
-use keyraft_core::realm::role_index::Roles;
 use keyraft_core::{ClientView, RealmView, UserRecord};
 use keyraft_model::{Client, ClientScope, Group, ProtocolMapper, Realm, Role, RoleId, User};
+use keyraft_realm::{group_index::Groups, keys::KeyRing, role_index::Roles};
 use serde_json::{Value, json};
 
 /// Returns a mapper that applies to every token except lightweight ones.
@@ -162,8 +160,8 @@ pub(crate) fn realm() -> Arc<RealmView> {
         optional_scopes: Vec::new(),
         roles: Roles::new(roles()),
         groups: Groups::new(vec![staff]),
-        organization_groups: keyraft_core::realm::group_index::Groups::default(),
-        organizations: keyraft_core::realm::organization_index::Organizations::default(),
+        organization_groups: keyraft_realm::group_index::Groups::default(),
+        organizations: keyraft_realm::organization_index::Organizations::default(),
         organization_scopes: Vec::new(),
         scope_parameters: std::collections::HashMap::new(),
         scripts: keyraft_model::script::Catalog::default(),

@@ -1,7 +1,8 @@
 //! Signs an administrator's browser in as another user.
 
-use keyraft_core::{Error, RealmView, UserRecord, identity::actor::Actor, realm::admin_roles::Principal};
+use keyraft_core::{Error, RealmView, UserRecord, identity::actor::Actor};
 use keyraft_login::identity;
+use keyraft_realm::admin_roles::Principal;
 use keyraft_web::{CookieJar, RequestOrigin};
 
 use crate::Oidc;
@@ -20,7 +21,7 @@ pub struct Impersonator<'a> {
 /// Starts a session of `user` for this browser and sets its cookies. The browser's current session in the realm ends.
 ///
 /// # Errors
-/// As [`keyraft_core::admin::Administration::impersonate`].
+/// As [`keyraft_core::Core::impersonate`].
 pub async fn sign_in(
     oidc: &Oidc,
     realm: &RealmView,
@@ -32,7 +33,7 @@ pub async fn sign_in(
     let issuer = origin.issuer(&realm.settings);
     let current = identity::find(&oidc.core, realm, &issuer, cookies).await?;
     let current = current_sid.or(current.as_ref().map(|identity| identity.session.sid.as_str()));
-    let (session, now) = oidc.core.admin().impersonate(actor, realm, user, principal, current).await?;
+    let (session, now) = oidc.core.impersonate(actor, realm, user, principal, current).await?;
     let signed = identity::sign(&oidc.core, realm, &issuer, &session, now).await?;
     identity::set(realm, &session, &signed, now, cookies);
     Ok(())

@@ -8,12 +8,16 @@ use std::sync::Arc;
 use keyraft_cluster::View;
 use keyraft_core::{
     ClientView, Error, RealmView, UserRecord,
-    auth::{admission, cut_off::Void, eligibility, eligibility::Ineligible},
+    auth::{
+        admission,
+        cut_off::Void,
+        eligibility::{self, Ineligible},
+    },
     identity::actor::{Actor, Resource},
-    realm::admin_roles::Permission,
 };
 use keyraft_crypto::{Error as CryptoError, encoding, jose};
 use keyraft_model::UnixMs;
+use keyraft_realm::admin_roles::Permission;
 use serde_json::Value;
 
 use crate::{

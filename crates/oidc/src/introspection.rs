@@ -14,10 +14,10 @@ use keyraft_cluster::{View, session::Notes};
 use keyraft_core::{
     ClientView,
     auth::eligibility,
-    realm::client_policies::{self, Violation},
-    services::external_mappers::Purpose,
+    services::external_mappers::{MapperFailure, Purpose},
 };
 use keyraft_model::{Event, EventType, HasSettings as _, client_attribute};
+use keyraft_realm::client_policies::{self, Violation};
 use keyraft_web::Form;
 use keyraft_wire::{
     oauth::{ErrorCode, Params},
@@ -155,9 +155,9 @@ fn emit_event(
     let event =
         || Event { error, ..event(req, kind, client_auth::claimed_client_id(req, params).as_deref()) };
     if let Err(IntrospectionError::Failure(cause)) = answer
-        && cause.mapper_failure().is_some()
+        && MapperFailure::of(&cause).is_some()
     {
-        return oidc.core.events.emit(&cause.with_mapper_failure(event()));
+        return oidc.core.events.emit(&MapperFailure::annotate(&cause, event()));
     }
     oidc.core.events.passed(&req.realm.settings, kind, event);
 }

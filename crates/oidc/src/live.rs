@@ -13,7 +13,6 @@ use keyraft_cluster::{
 };
 use keyraft_core::{
     ClientView, Error, RealmView, UserRecord,
-    admin::mappers::pairwise,
     auth::{
         admission::{Admitted, Evidence, Path, Refusal, SecondFactor},
         consent_screen,
@@ -22,9 +21,9 @@ use keyraft_core::{
         migrated::{self, NamedSession},
         sessions::{self, ChainedToken},
     },
-    realm::limits,
 };
 use keyraft_model::{UnixMs, UserId};
+use keyraft_realm::{limits, mappers::pairwise};
 
 use crate::{
     Oidc,

@@ -11,9 +11,9 @@ use keyraft_core::{
         admission::{self, Admitted, Evidence, Path},
         eligibility, sessions,
     },
-    realm::limits,
 };
 use keyraft_model::{UnixMs, client_attribute};
+use keyraft_realm::limits;
 use keyraft_wire::oauth::Params;
 
 use crate::{

@@ -13,16 +13,13 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use http::{Method, StatusCode};
-use keyraft_core::{
-    ClientView,
-    realm::client_policies::{Event, Parameters, Violation},
-};
+use keyraft_core::ClientView;
 use keyraft_crypto::{encoding, random};
 use keyraft_model::{DurationMs, EventType, HasSettings as _, Realm, realm_attribute};
+use keyraft_realm::client_policies::{Event, Parameters, Violation};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, Params};
 use serde::Serialize;
-pub(crate) use ticket::Ticket;
 
 use crate::{
     Oidc,
@@ -37,6 +34,8 @@ use crate::{
     error_response::{ErrorResponse, json},
     realm_request::RealmRequest,
 };
+
+pub(crate) use ticket::Ticket;
 
 /// The prefix of a pushed request's `request_uri`.
 const PREFIX: &str = "urn:ietf:params:oauth:request_uri:";

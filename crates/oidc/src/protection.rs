@@ -1,7 +1,10 @@
 //! Denies tokens to clients whose configured protection cannot be applied, and explains why.
 
-use keyraft_core::realm::token_protection::{self, Protected, UnsupportedAlgorithm};
-use keyraft_core::{ClientView, RealmView, admin::mappers};
+use keyraft_core::{ClientView, RealmView};
+use keyraft_realm::{
+    mappers::blocks_tokens,
+    token_protection::{self, Protected, UnsupportedAlgorithm},
+};
 use keyraft_wire::oauth::scope;
 
 use crate::tokens::GrantedScopes;
@@ -43,7 +46,7 @@ pub(crate) fn check_mappers(
     let scopes = GrantedScopes::of(realm, client, scope);
     let mut all =
         scopes.iter().flat_map(|scope| &scope.protocol_mappers).chain(&client.client.protocol_mappers);
-    match all.find(|mapper| mappers::blocks_tokens(mapper)) {
+    match all.find(|mapper| blocks_tokens(mapper)) {
         Some(mapper) => Err(Unprotected::Mapper(mapper.name.clone(), mapper.protocol_mapper.clone())),
         None => Ok(()),
     }

@@ -3,14 +3,16 @@
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 use keyraft_core::Error;
-use keyraft_core::realm::keys::RealmKey;
+use keyraft_realm::keys::RealmKey;
 use keyraft_web::accept;
 use serde::Serialize;
 
-use crate::cors::Cors;
-use crate::error_response::{ErrorResponse, json};
-use crate::pages::{self, ErrorMessage};
-use crate::realm_request::RealmRequest;
+use crate::{
+    cors::Cors,
+    error_response::{ErrorResponse, json},
+    pages::{self, ErrorMessage},
+    realm_request::RealmRequest,
+};
 
 /// The response, with fields in Keycloak's order.
 #[derive(Serialize)]

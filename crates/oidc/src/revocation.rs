@@ -6,26 +6,32 @@
 
 use std::sync::Arc;
 
-use axum::extract::State;
-use axum::response::{IntoResponse, Response};
+use axum::{
+    extract::State,
+    response::{IntoResponse, Response},
+};
 use http::{Method, StatusCode};
-use keyraft_cluster::command::{RevokeGrant, RevokedToken};
-use keyraft_cluster::session::{Kind as SessionKind, UserSession};
-use keyraft_core::realm::client_policies::{Event, Violation};
+use keyraft_cluster::{
+    command::{RevokeGrant, RevokedToken},
+    session::{Kind as SessionKind, UserSession},
+};
 use keyraft_core::{ClientView, auth::migrated::public_sid};
 use keyraft_model::{Client, DurationMs, EventType, UnixMs};
+use keyraft_realm::client_policies::{Event, Violation};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{ErrorCode, Params};
 
-use crate::Oidc;
-use crate::client_auth::{self, ClientAuthError};
-use crate::client_policies::{self, PolicyCheck};
-use crate::cors::{Cors, ForeignOrigin};
-use crate::dpop::{self, ProofError};
-use crate::error_response::ErrorResponse;
-use crate::events::{ErrorEvent, client_auth_method, details, event};
-use crate::realm_request::RealmRequest;
-use crate::tokens::verify::{Kind, Token};
+use crate::{
+    Oidc,
+    client_auth::{self, ClientAuthError},
+    client_policies::{self, PolicyCheck},
+    cors::{Cors, ForeignOrigin},
+    dpop::{self, ProofError},
+    error_response::ErrorResponse,
+    events::{ErrorEvent, client_auth_method, details, event},
+    realm_request::RealmRequest,
+    tokens::verify::{Kind, Token},
+};
 
 /// An error of the revocation endpoint.
 #[derive(Debug, thiserror::Error)]

@@ -13,8 +13,8 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use http::{Method, StatusCode};
-use keyraft_core::realm::{client_policies::Violation, token_protection::Protected};
 use keyraft_model::{HasSettings as _, client_attribute};
+use keyraft_realm::{client_policies::Violation, token_protection::Protected};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{
     ErrorCode, Params,
@@ -210,13 +210,8 @@ pub(crate) async fn redeem(grant: GrantType, cx: grants::GrantContext<'_>) -> Re
     about.get_or_init(|| authorization.user.user.id.clone());
     policies::after_grant(&mut check, grant, &authorization.scope)?;
     if let Some(rotation) = check.effects.secret_rotation {
-        Box::pin(oidc.core.admin().start_secret_lifespan(
-            &req.realm,
-            &client.client,
-            rotation,
-            req.origin.at,
-        ))
-        .await;
+        let effects = oidc.core.login_effects()?;
+        effects.start_secret_lifespan(&oidc.core, &req.realm, &client.client, rotation, req.origin.at).await;
     }
     let target = Arc::clone(authorization.target().unwrap_or(client));
     mtls::require(&target.client, &req.origin).map_err(GrantError::from)?;

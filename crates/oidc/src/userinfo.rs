@@ -13,14 +13,14 @@ use keyraft_cluster::session::Notes;
 use keyraft_core::{
     ClientView,
     auth::migrated::public_sid,
-    realm::{
-        client_policies::{self, Violation},
-        token_protection::Protected,
-    },
-    services::external_mappers::Purpose,
+    services::external_mappers::{MapperFailure, Purpose},
 };
 use keyraft_crypto::{jose::jwe::Recipient, keys::Algorithm};
 use keyraft_model::{Event, EventType, HasSettings as _, client_attribute};
+use keyraft_realm::{
+    client_policies::{self, Violation},
+    token_protection::Protected,
+};
 use keyraft_web::Form;
 use keyraft_wire::{
     oauth::{ErrorCode, Params, scope},
@@ -196,9 +196,9 @@ async fn respond(oidc: &Oidc, req: &RealmRequest, method: &Method, in_form: InFo
                 }
             };
             if let UserinfoError::Failure(cause) = &error
-                && cause.mapper_failure().is_some()
+                && MapperFailure::of(&cause).is_some()
             {
-                oidc.core.events.emit(&cause.with_mapper_failure(event()));
+                oidc.core.events.emit(&MapperFailure::annotate(&cause, event()));
             } else {
                 oidc.core.events.passed(&req.realm.settings, EventType::UserInfoRequestError, event);
             }

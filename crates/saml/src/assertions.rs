@@ -10,12 +10,12 @@ use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord,
     auth::{admission::SecondFactor, migrated::public_sid},
-    realm::saml_encryption,
     services::external_mappers::Purpose,
 };
 use keyraft_model::{
     Client, ClientUuid, DurationMs, HasSettings as _, ScopeId, UnixMs, saml_attribute as attribute,
 };
+use keyraft_realm::saml_encryption;
 use keyraft_wire::saml::{
     self,
     assertion::{Assertion, AuthnStatement, Conditions, Confirmation, NameId},
@@ -24,10 +24,11 @@ use keyraft_wire::saml::{
     xml::{self, Element},
 };
 
-pub use self::mappers::requested_scopes;
 use self::mappers::{Draft, Mappers, Subject};
-pub(crate) use self::names::{example_name_id, name_id, name_id_notes, noted_name_id};
 use crate::client;
+
+pub use self::mappers::requested_scopes;
+pub(crate) use self::names::{example_name_id, name_id, name_id_notes, noted_name_id};
 
 /// The time by which `NotBefore` lies in the past, for service providers whose clock is behind.
 const CLOCK_SKEW: DurationMs = DurationMs::from_secs(2);

@@ -4,12 +4,10 @@ mod refusal;
 
 use std::sync::Arc;
 
-use keyraft_core::{
-    ClientView, Core, RealmView,
-    realm::client_policies::{Context, Effects, Event},
-};
+use keyraft_core::{ClientView, Core, RealmView};
 use keyraft_login::realm_request::RealmRequest;
 use keyraft_model::{Client, EventType, HasSettings as _, UnixMs, saml_attribute};
+use keyraft_realm::client_policies::{Context, Effects, Event};
 use keyraft_wire::saml::{
     Document, Error, Trusted,
     binding::{Binding, MAX_RELAY_STATE, Received},
@@ -18,12 +16,13 @@ use keyraft_wire::saml::{
 };
 use url::Url;
 
-pub(crate) use self::refusal::quoted;
-pub use self::refusal::{Failure, Refusal};
 use crate::{
     client, descriptor, logout,
     sign_on::{self, Plan},
 };
+
+pub(crate) use self::refusal::quoted;
+pub use self::refusal::{Failure, Refusal};
 
 /// The maximum distance between a message's `IssueInstant` and now. It covers a clock that is set to any local time.
 pub(crate) const MAX_AGE_HOURS: i64 = 24;

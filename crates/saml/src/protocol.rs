@@ -8,10 +8,7 @@ use keyraft_cluster::{
     session::{ClientSession, Kind, Notes},
 };
 use keyraft_core::{
-    ClientView, Core, Error, RealmView,
-    auth::migrated::OpenLogin,
-    realm::{client_policies, limits},
-    services::external_mappers::Purpose,
+    ClientView, Core, Error, RealmView, auth::migrated::OpenLogin, services::external_mappers::Purpose,
 };
 use keyraft_crypto::keys::Algorithm;
 use keyraft_login::{
@@ -24,6 +21,7 @@ use keyraft_login::{
     realm_request::RealmRequest,
 };
 use keyraft_model::{Client, EventType, HasSettings as _, UnixMs, saml_attribute};
+use keyraft_realm::{client_policies, limits};
 use keyraft_web::{RequestOrigin, page::redirect};
 use keyraft_wire::saml::{
     assertion::NameId,

@@ -2,13 +2,10 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{
-    ClientView,
-    auth::migrated::OpenLogin,
-    realm::client_policies::{Event, SamlAuthnRequest},
-};
+use keyraft_core::{ClientView, auth::migrated::OpenLogin};
 use keyraft_login::protocol::LoginRequest;
 use keyraft_model::{Client, HasSettings as _, saml_attribute};
+use keyraft_realm::client_policies::{Event, SamlAuthnRequest};
 use keyraft_wire::saml::{
     binding::Binding,
     message::{AuthnRequest, RequestedContext},

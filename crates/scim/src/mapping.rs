@@ -8,15 +8,13 @@ mod lists;
 pub(crate) mod render;
 pub(crate) mod user;
 
-use keyraft_core::{
-    RealmView,
-    realm::user_profile::{self, Attribute, Editor},
-};
-pub use keyraft_model::user_attribute::SCIM_ANNOTATION as ANNOTATION;
+use keyraft_core::RealmView;
 use keyraft_model::user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, LOCALE, SCIM_PREFIX, USERNAME};
+use keyraft_realm::user_profile::{self, Attribute, Editor};
 
 use self::lists::Slot;
 use crate::{filter::Path, urn};
+pub use keyraft_model::user_attribute::SCIM_ANNOTATION as ANNOTATION;
 
 /// The key of a group's name among its values.
 pub(crate) const GROUP_NAME: &str = "name";

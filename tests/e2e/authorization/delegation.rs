@@ -2,8 +2,8 @@
 
 use anyhow::{Context as _, Result};
 use http::Method;
-use keyraft_core::realm::admin_roles::{AdminRole, AdminRoles};
 use keyraft_harness::{Keyraft, Person, Realm};
+use keyraft_realm::admin_roles::{AdminRole, AdminRoles};
 use serde_json::{Value, json};
 
 use crate::{

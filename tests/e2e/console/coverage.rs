@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use keyraft_console::admin::routes;
-use keyraft_core::realm::admin_roles::{AdminRole, AdminRoles, Permission};
+use keyraft_realm::admin_roles::{AdminRole, AdminRoles, Permission};
 
 /// An operation without the realm's prefix and without the names of its parameters.
 fn normalized(operation: &str) -> String {

@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use anyhow::{Result, ensure};
 use keyraft_console::admin::{Route, routes};
-use keyraft_core::realm::admin_roles::{AdminRole, AdminRoles, Permission};
 use keyraft_harness::{Agent, Form};
+use keyraft_realm::admin_roles::{AdminRole, AdminRoles, Permission};
 use serde_json::json;
 
 use super::{

@@ -1,14 +1,19 @@
 //! Data that only Keycloak's database has, apart from sessions, and the admin event of a run.
 
 use anyhow::{Context as _, Result};
-use keyraft_core::{storage::seal, transfer::migrate::Report};
+use keyraft_core::storage::seal;
 use keyraft_crypto::seal::MasterKeys;
 use keyraft_store::{Settings, admin_events, broker_tokens, events, realms};
+use keyraft_transfer::migrate::Report;
 use serde_json::json;
 
 use super::{Move, NOW};
-use crate::workflow_definitions::{WORKFLOW, components};
-use crate::{console::Console, server::in_process_on, starting::Folder};
+use crate::{
+    console::Console,
+    server::in_process_on,
+    starting::Folder,
+    workflow_definitions::{WORKFLOW, components},
+};
 
 const STEPS: [&str; 4] = ["registration tokens", "initial access tokens", "provider tokens", "invitations"];
 

@@ -1,6 +1,9 @@
 //! `authentication/config`, and the configuration below an execution.
 
-use keyraft_core::admin::flows::{ConfigInput, FlowError};
+use keyraft_management::{
+    AdministrationExt as _,
+    flows::{ConfigInput, FlowError, masked_config},
+};
 use keyraft_model::FlowId;
 use serde_json::json;
 
@@ -31,7 +34,7 @@ async fn create_for(cx: &Context, execution: Option<&FlowId>) -> Result<Reply, E
 
 /// `GET config/{id}`, also below an execution.
 pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(json!(cx.realm.masked_config(cx.parameter("id")).ok_or(FlowError::NoConfig)?)))
+    Ok(Reply::Json(json!(masked_config(&cx.realm, cx.parameter("id")).ok_or(FlowError::NoConfig)?)))
 }
 
 /// `PUT config/{id}`.

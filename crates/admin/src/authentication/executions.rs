@@ -1,6 +1,9 @@
 //! `authentication/executions`, and the executions below a flow.
 
-use keyraft_core::admin::flows::{Direction, ExecutionUpdate, ProviderExecutionInput, SubFlowInput};
+use keyraft_management::{
+    AdministrationExt as _,
+    flows::{Direction, ExecutionUpdate, ProviderExecutionInput, SubFlowInput},
+};
 use keyraft_model::{Flow, FlowId};
 use serde_json::Value;
 

@@ -1,8 +1,9 @@
 //! `authentication/flows`.
 
-use keyraft_core::admin::flows::{CopyInput, FlowInput};
+use keyraft_management::{AdministrationExt as _, flows::{CopyInput, FlowInput}};
 use keyraft_model::{Flow, FlowId};
 use serde_json::json;
+use keyraft_realm::flows::walk::walk;
 
 use super::{FlowErrorMessages, representations, string};
 use crate::{context::Context, error::Error, reply::Reply};
@@ -17,7 +18,7 @@ pub(super) fn by_alias(cx: &Context) -> Result<&Flow, Error> {
 
 /// `GET flows`: the top-level flows.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
-    let flows = keyraft_core::admin::flows::top_level(&cx.realm.flows).into_iter();
+    let flows = keyraft_management::flows::top_level(&cx.realm.flows).into_iter();
     Ok(Reply::Json(flows.map(|flow| representations::flow(&cx.realm, flow)).collect()))
 }
 
@@ -71,7 +72,7 @@ pub(crate) async fn copy(cx: Context) -> Result<Reply, Error> {
 
 /// `GET flows/{flowAlias}/executions`: all executions, depth first.
 pub(crate) async fn executions(cx: Context) -> Result<Reply, Error> {
-    let steps = keyraft_core::admin::flows::walk(&cx.realm, by_alias(&cx)?);
+    let steps = walk(&cx.realm, by_alias(&cx)?);
     let output: Result<Vec<_>, Error> =
         steps.iter().map(|step| representations::info(&cx.realm, step)).collect();
     Ok(Reply::Json(json!(output?)))

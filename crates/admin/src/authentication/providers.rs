@@ -1,10 +1,10 @@
 //! Lists and descriptions of execution providers.
 
-use keyraft_core::realm::flows::{
+use keyraft_model::{Setting, setting::flow_config};
+use keyraft_realm::flows::{
     catalog::{self, by_kind},
     providers::{FORMS, Provider},
 };
-use keyraft_model::{Setting, setting::flow_config};
 use serde::Serialize;
 use serde_json::{Value, json};
 

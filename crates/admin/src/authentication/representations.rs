@@ -1,7 +1,8 @@
 //! Representations of flows and executions.
 
-use keyraft_core::{RealmView, admin::flows::Step, realm::flows::catalog};
+use keyraft_core::RealmView;
 use keyraft_model::{Execution, Flow};
+use keyraft_realm::flows::{catalog, walk::Step};
 use serde_json::{Map, Value, json};
 
 use crate::error::Error;

@@ -1,12 +1,13 @@
 //! `authentication/required-actions`.
 
 use http::StatusCode;
-use keyraft_core::{
-    Error as CoreError,
-    admin::flows::{ActionConfigInput, ActionRegistration, Direction, FlowError},
-    realm::{flows::catalog, settings::required_actions::ACTIONS},
+use keyraft_core::Error as CoreError;
+use keyraft_management::{
+    AdministrationExt as _,
+    flows::{ActionConfigInput, ActionRegistration, Direction, FlowError, required_action_properties},
 };
 use keyraft_model::{ProviderDescriptor, RequiredAction, Setting};
+use keyraft_realm::{flows::catalog, settings::required_actions::ACTIONS};
 use serde_json::json;
 
 use super::string;
@@ -95,13 +96,13 @@ pub(crate) fn is_configurable(action: &RequiredAction) -> bool {
 
 /// `GET required-actions/{alias}/config`.
 pub(crate) async fn read_config(cx: Context) -> Result<Reply, Error> {
-    cx.realm.required_action_properties(cx.parameter("alias"))?;
+    required_action_properties(&cx.realm, cx.parameter("alias"))?;
     Ok(Reply::Json(json!({"config": find_action(&cx)?.config})))
 }
 
 /// `GET required-actions/{alias}/config-description`.
 pub(crate) async fn describe_config(cx: Context) -> Result<Reply, Error> {
-    let properties = cx.realm.required_action_properties(cx.parameter("alias")).ok();
+    let properties = required_action_properties(&cx.realm, cx.parameter("alias")).ok();
     let unknown = || Error::not_found("Could not find configurable RequiredAction provider");
     let properties: Vec<_> = properties.ok_or_else(unknown)?.iter().map(Setting::representation).collect();
     Ok(Reply::Json(json!({"properties": properties})))
@@ -110,7 +111,7 @@ pub(crate) async fn describe_config(cx: Context) -> Result<Reply, Error> {
 /// `PUT required-actions/{alias}/config`.
 pub(crate) async fn update_config(cx: Context) -> Result<Reply, Error> {
     // Keycloak checks this before it reads the body.
-    cx.realm.required_action_properties(cx.parameter("alias"))?;
+    required_action_properties(&cx.realm, cx.parameter("alias"))?;
     configure(&cx, Some(&cx.input()?)).await
 }
 

@@ -3,13 +3,13 @@
 use std::collections::{BTreeSet, HashSet};
 
 use keyraft_authz::PolicySet;
-use keyraft_core::{
-    admin::authorization::{Evaluation, EvaluationInput, PolicyVerdict, Verdict},
-    authorization::representation::show_scope,
-    identity::fine_grained::schema::EntityType,
+use keyraft_core::{authorization::representation::show_scope, identity::fine_grained::schema::EntityType};
+use keyraft_management::{
+    AdministrationExt as _,
+    authorization::{Evaluation, EvaluationInput, PolicyVerdict, TrialToken, Verdict},
 };
 use keyraft_model::authorization::{Rule, Scope};
-use keyraft_oidc::example::trial;
+use keyraft_oidc::example;
 use serde_json::{Value, json};
 
 use super::{refusal, server_for, to_json};
@@ -19,7 +19,13 @@ use crate::{context::Context, error::Error, nulls, reply::Reply};
 pub(crate) async fn evaluate(cx: Context) -> Result<Reply, Error> {
     let (client, set) = server_for(&cx, false).await?;
     let input: EvaluationInput = cx.input()?;
-    let evaluation = trial::evaluate(&cx.oidc, &cx.actor, &cx.realm, &client, &cx.origin, &input).await;
+    let admin = cx.core.admin();
+    let subject = admin.trial_subject(&cx.actor, &cx.realm, &client, &input).await.map_err(refusal)?;
+    let claims = example::access_token(&cx.oidc, &cx.realm, &cx.origin, &subject.client, &subject.user)
+        .await
+        .map_err(refusal)?;
+    let token = TrialToken { user: &subject.user, claims, ip: cx.origin.client_ip };
+    let evaluation = admin.evaluate_authorization(&cx.actor, &cx.realm, &client, &input, token).await;
     let evaluation = evaluation.map_err(refusal)?;
     let mut response = if cx.core.has_authorization_schema(&cx.realm, &client.client.id) {
         of_admin_permissions(&evaluation, &input)

@@ -9,11 +9,14 @@ use http::StatusCode;
 use keyraft_authz::PolicySet;
 use keyraft_core::{
     ClientView, Error as CoreError,
-    admin::authorization::{PolicyView, policy_providers},
     authorization::representation::{PolicyForm, PolicyInput, PolicyQuery},
-    representation::input::Input as _,
+};
+use keyraft_management::{
+    AdministrationExt as _,
+    authorization::{PolicyView, policy_providers},
 };
 use keyraft_model::{Conflict, PolicyId, script};
+use keyraft_realm::representation::input::Input as _;
 
 use super::{filter, json, json_or_nothing, refusal, server, to_json};
 use crate::{

@@ -2,6 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::{Error as CoreError, authorization::representation::ResourceQuery};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Conflict, ResourceId};
 
 use super::{filter, json, json_or_nothing, or_bare_404, refusal, server, to_json};

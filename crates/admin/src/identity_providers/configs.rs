@@ -1,9 +1,10 @@
 //! Derives an identity provider's configuration from a discovery document, SAML metadata or a certificate.
 
 use http::StatusCode;
-use keyraft_core::{
-    Error as CoreError, Field,
-    admin::identity_providers::{self, discovery},
+use keyraft_core::{Error as CoreError, Field};
+use keyraft_management::{
+    AdministrationExt as _,
+    identity_providers::{self, discovery},
 };
 
 use crate::{context::Context, error::Error, form::Form, json as body, key_files, reply::Reply};

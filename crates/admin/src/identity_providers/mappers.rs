@@ -1,9 +1,9 @@
 //! `identity-provider/instances/{alias}/mappers`.
 
-use keyraft_core::{
-    Error as CoreError,
-    admin::identity_providers::{self, IdentityProviderMapperInput},
-    broker::mappers::mappers_of,
+use keyraft_core::{Error as CoreError, broker::mappers::mappers_of};
+use keyraft_management::{
+    AdministrationExt as _,
+    identity_providers::{self, IdentityProviderMapperInput},
 };
 use keyraft_model::{Conflict, IdentityProviderMapper};
 use serde_json::{Map, Value, json};

@@ -1,6 +1,6 @@
 //! The classes of request bodies as JSON Schema, for the `OpenAPI` document.
 
-use keyraft_core::representation::json::shape::{Shape, classes};
+use keyraft_realm::representation::json::shape::{Shape, classes};
 use serde_json::{Map, Value, json};
 
 /// Returns a `$ref` to the schema of a class.

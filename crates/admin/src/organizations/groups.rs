@@ -4,10 +4,10 @@
 use std::collections::HashMap;
 
 use http::StatusCode;
-use keyraft_core::{
-    Error as CoreError, UserRecord, admin::groups::GroupInput, realm::organization_index::groups_of,
-};
+use keyraft_core::{Error as CoreError, UserRecord};
+use keyraft_management::{AdministrationExt as _, groups::GroupInput};
 use keyraft_model::{Group, GroupId, Organization, UserId};
+use keyraft_realm::organization_index::groups_of;
 use serde_json::Value;
 
 use super::{find_organization, identity_providers, members};

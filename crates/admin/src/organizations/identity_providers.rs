@@ -1,8 +1,9 @@
 //! `organizations/{org-id}/identity-providers`: the identity providers that an organization's members sign in with.
 
 use http::StatusCode;
-use keyraft_core::{admin::identity_providers, realm::organization_index::identity_providers_of};
+use keyraft_management::{AdministrationExt as _, identity_providers};
 use keyraft_model::IdentityProvider;
+use keyraft_realm::organization_index::identity_providers_of;
 use serde_json::Value;
 
 use super::find_organization;

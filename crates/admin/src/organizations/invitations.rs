@@ -4,10 +4,10 @@
 //! in Keycloak.
 
 use http::StatusCode;
-use keyraft_core::{
-    Error as CoreError, Field,
-    admin::organizations::{InvitationInput, Invitations},
-    services::mail::MailError,
+use keyraft_core::{Error as CoreError, Field, services::mail::MailError};
+use keyraft_management::{
+    AdministrationExt as _,
+    organizations::{InvitationInput, Invitations},
 };
 use keyraft_model::{EntityKind, Invitation, InvitationId, Organization, UserId};
 use serde_json::Value;

@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{
-    Error as CoreError, UserRecord, admin::organizations::Members, identity::actor::Resource,
-    realm::admin_roles::Permission,
-};
+use keyraft_core::{Error as CoreError, UserRecord, identity::actor::Resource};
+use keyraft_management::{AdministrationExt as _, organizations::Members};
 use keyraft_model::{EntityKind, Organization, User, UserId};
+use keyraft_realm::admin_roles::Permission;
 use serde_json::{Value, json};
 
 use super::{DEFAULT_MAX, find_organization, require_enabled};

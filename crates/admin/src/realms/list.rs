@@ -4,12 +4,9 @@ use std::collections::HashMap;
 
 use axum::body::Body;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use keyraft_core::{
-    Core,
-    admin::lists::RealmSummary,
-    identity::actor::Actor,
-    realm::admin_roles::{MASTER, Permission},
-};
+use keyraft_core::{Core, identity::actor::Actor};
+use keyraft_management::{AdministrationExt as _, lists::RealmSummary};
+use keyraft_realm::admin_roles::{MASTER, Permission};
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, reply::Reply, representation};

@@ -2,6 +2,7 @@
 
 use http::{StatusCode, header};
 use keyraft_core::identity::actor::{Actor, RequestInfo, registration::RegistrationToken};
+use keyraft_management::AdministrationExt as _;
 use keyraft_oidc::{
     Oidc,
     bearer::{self, BearerError},

@@ -1,14 +1,15 @@
 //! Client metadata as defined by OpenID Connect Dynamic Client Registration 1.0 section 2 and RFC 7591 section 2.
 
 use http::{StatusCode, Uri};
-use keyraft_core::{RealmView, realm::client_secrets};
-use keyraft_model::{
-    Client, HasSettings as _, JsonObject, Setting, client_attribute, setting::mapper_config,
-};
-use keyraft_oidc::{
+use keyraft_core::RealmView;
+use keyraft_management::{
     client_descriptions::{ALGORITHMS, GRANTS},
     client_metadata::{BOOLEAN_FIELDS, OPENID, OPTIONAL_FIELDS},
 };
+use keyraft_model::{
+    Client, HasSettings as _, JsonObject, Setting, client_attribute, setting::mapper_config,
+};
+use keyraft_realm::client_secrets;
 use serde_json::{Value, json};
 
 use crate::{

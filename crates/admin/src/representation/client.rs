@@ -2,11 +2,11 @@
 
 use keyraft_core::{
     RealmView,
-    admin::{clients, clients::VisibleClient},
     identity::actor::{Actor, Resource},
-    realm::admin_roles::Permission,
 };
+use keyraft_management::clients::{self, VisibleClient};
 use keyraft_model::{ClientScope, ProtocolMapper};
+use keyraft_realm::admin_roles::Permission;
 use serde_json::{Value, json};
 
 use super::{JsonFields, plain, put, put_some};

@@ -1,12 +1,9 @@
 //! Realms.
 
-use keyraft_core::{
-    RealmView,
-    admin::{groups::visible_defaults, lists::RealmSummary},
-    identity::actor::Actor,
-    realm::admin_roles::Permission,
-};
+use keyraft_core::{RealmView, identity::actor::Actor};
+use keyraft_management::{groups::visible_defaults, lists::RealmSummary};
 use keyraft_model::{Realm, Secrets as _, WebAuthnPolicy, secrets::mask};
+use keyraft_realm::admin_roles::Permission;
 use serde_json::{Value, json};
 
 use super::{JsonFields, plain, put, put_some, role};

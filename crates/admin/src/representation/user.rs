@@ -4,9 +4,9 @@ use keyraft_core::{
     RealmView, UserRecord,
     auth::eligibility,
     identity::actor::{Actor, Resource},
-    realm::{admin_roles::Permission, federation, user_profile::Editor},
 };
 use keyraft_model::{Credential, User};
+use keyraft_realm::{admin_roles::Permission, federation, user_profile::Editor};
 use serde_json::{Value, json};
 
 use super::{JsonFields, put, put_some};

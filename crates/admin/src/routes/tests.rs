@@ -1,6 +1,6 @@
 //! Tests of the route table: no duplicates, Keycloak's responses to unmatched requests, and permissions.
 
-use keyraft_core::realm::admin_roles::{AdminRole, AdminRoles};
+use keyraft_realm::admin_roles::{AdminRole, AdminRoles};
 
 use super::*;
 

@@ -1,7 +1,7 @@
 //! Keycloak's feature list, in which those that run are enabled.
 
-use keyraft_core::features::Features;
-use keyraft_oidc::server_info::{Feature, features};
+use keyraft_management::server_info::{Feature, features};
+use keyraft_realm::features::Features;
 use serde_json::{Value, json};
 
 /// The `features` field.

@@ -1,14 +1,15 @@
 //! The providers that `serverinfo` lists. Tools look a provider up before they configure it.
 
-use keyraft_core::{
-    admin::{components, identity_providers, workflows},
-    features::Features,
-    realm::flows::{catalog as steps, providers::Provider},
+use keyraft_management::{
+    components, identity_providers,
+    server_info::{self, identity_providers, running_steps},
+    workflows,
 };
 use keyraft_model::{Setting, workflow};
-use keyraft_oidc::{
-    installation,
-    server_info::{self, identity_providers, running_steps},
+use keyraft_oidc::installation;
+use keyraft_realm::{
+    features::Features,
+    flows::{catalog as steps, providers::Provider},
 };
 use serde_json::{Map, Value, json};
 

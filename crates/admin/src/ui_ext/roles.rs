@@ -1,7 +1,9 @@
 //! The available and effective client roles of a user, group, client, client scope or role.
 
-use keyraft_core::{RolesOf, realm::authz};
+use keyraft_core::RolesOf;
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{ClientUuid, GroupId, Role, RoleId, ScopeId, UserId};
+use keyraft_realm::authz;
 use serde_json::{Value, json};
 
 use crate::{
@@ -80,7 +82,7 @@ async fn load_mappings(cx: &Context) -> Result<RoleMappings, Error> {
 /// Returns rows of client roles, sorted by client and name.
 async fn rows(cx: &Context, roles: Vec<&Role>) -> Result<Vec<Value>, Error> {
     let clients: Vec<_> = roles.iter().filter_map(|role| role.client.clone()).collect();
-    let names = cx.core.admin().client_ids(&cx.realm, clients).await?;
+    let names = cx.core.client_ids(&cx.realm, clients).await?;
     let mut rows: Vec<(&str, &Role)> = roles
         .into_iter()
         .filter_map(|role| Some((names.get(role.client.as_ref()?)?.as_str(), role)))

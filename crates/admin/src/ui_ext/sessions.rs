@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::auth::migrated::public_sid;
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::ClientUuid;
 use serde_json::{Value, json};
 
@@ -69,7 +70,7 @@ async fn row(
     }
     let clients = session.clients.keys().filter(|id| client.is_none_or(|client| client == *id));
     let clients = clients.filter(|id| cx.actor.sees_sessions_at(&cx.realm, id));
-    let clients = cx.core.admin().client_ids(&cx.realm, clients.cloned().collect::<Vec<_>>()).await?;
+    let clients = cx.core.client_ids(&cx.realm, clients.cloned().collect::<Vec<_>>()).await?;
     let clients: serde_json::Map<String, Value> =
         clients.into_iter().map(|(id, name)| (id.to_string(), json!(name))).collect();
     Ok(Some(json!({

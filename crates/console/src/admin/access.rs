@@ -3,8 +3,8 @@
 use keyraft_core::{
     RealmView, UserRecord,
     identity::actor::{Actor, Resource, Target},
-    realm::admin_roles::{Permission, Principal},
 };
+use keyraft_realm::admin_roles::{Permission, Principal};
 
 use super::route::{Parameters, Route};
 

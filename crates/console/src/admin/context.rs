@@ -7,10 +7,10 @@ use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord,
     directory::Purpose,
     identity::actor::{Actor, RequestInfo, Resource},
-    realm::admin_roles::{Permission, Principal},
 };
 use keyraft_model::{ClientUuid, EntityKind, UnixMs, UserId};
 use keyraft_oidc::Oidc;
+use keyraft_realm::admin_roles::{Permission, Principal};
 use keyraft_web::{Fields, RequestId, RequestOrigin, extract::query_value};
 
 use super::{

@@ -13,10 +13,11 @@ use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
 use keyraft_core::{
     Error, RealmView,
     identity::actor::{Actor, Target},
-    realm::admin_roles::Permission,
 };
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{DurationMs, EntityKind};
 use keyraft_oidc::{Oidc, realm_request::RealmRequest};
+use keyraft_realm::admin_roles::Permission;
 use keyraft_web::{
     CookieJar, Query, RequestId,
     cookies::{Cookie, Lifetime},

@@ -1,8 +1,10 @@
 //! Describes the errors of `core` to an administrator.
 
 use http::StatusCode;
-use keyraft_core::{Error, admin::user_jobs, realm::user_profile::Fault};
+use keyraft_core::{Error, services::external_mappers::MapperFailure};
+use keyraft_management::user_jobs;
 use keyraft_model::Conflict;
+use keyraft_realm::user_profile::Fault;
 use keyraft_web::{Messages, RequestId, body::BodyError};
 
 /// An error at the form field with that key.
@@ -52,7 +54,7 @@ pub(super) fn describe(error: &Error, id: RequestId) -> (StatusCode, Vec<Problem
         Error::RateLimited => {
             (StatusCode::TOO_MANY_REQUESTS, "", "Too many requests. Try again in a minute.".to_owned())
         }
-        Error::Unavailable(_) if error.mapper_failure().is_some() => {
+        Error::Unavailable(_) if MapperFailure::of(&error).is_some() => {
             (StatusCode::SERVICE_UNAVAILABLE, "", "A script or hook that adds claims failed.".to_owned())
         }
         Error::Busy | Error::Unavailable(_) => {

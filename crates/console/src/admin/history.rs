@@ -9,12 +9,14 @@ pub(super) mod sentence;
 use std::{cmp::Reverse, collections::HashSet};
 
 use askama::Template;
-use keyraft_core::{admin::revisions::ResourceEvents, services::events::storage::RETENTION_DAYS};
+use keyraft_core::services::events::storage::RETENTION_DAYS;
+use keyraft_management::{AdministrationExt as _, revisions::ResourceEvents};
 use keyraft_model::UnixMs;
 
-pub(super) use self::entry::author_name;
 use self::entry::{Authors, Entry};
 use super::prelude::*;
+
+pub(super) use self::entry::author_name;
 
 /// The number of entries on a page.
 const PAGE_SIZE: u8 = 25;

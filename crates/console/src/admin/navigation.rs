@@ -1,6 +1,6 @@
 //! The side column: the pages that the administrator may open.
 
-use keyraft_core::realm::admin_roles::Permission;
+use keyraft_realm::admin_roles::Permission;
 
 use super::{context::Context, layout, ui::Link};
 use crate::manual;

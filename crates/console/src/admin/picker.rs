@@ -6,12 +6,10 @@ use std::collections::BTreeSet;
 
 use axum::{Json, response::IntoResponse as _};
 use http::header;
-use keyraft_core::{
-    admin::{clients::ClientSearch, users::UserQuery},
-    identity::actor::Resource,
-    realm::webhooks,
-};
+use keyraft_core::identity::actor::Resource;
+use keyraft_management::{AdministrationExt as _, clients::ClientSearch, users::UserQuery};
 use keyraft_model::{EntityKind, EventType, HookKind, Role, setting::Target, text};
+use keyraft_realm::webhooks;
 use keyraft_web::page::NO_STORE;
 
 use super::prelude::*;
@@ -238,7 +236,7 @@ async fn roles(
     found.sort_by_cached_key(|role| (rank(&role.name, &lower), role.client.is_some(), &role.name));
     found.truncate(CANDIDATES.into());
     let ids: Vec<_> = found.iter().filter_map(|role| role.client.clone()).collect();
-    let client_ids = cx.core.admin().client_ids(&cx.realm, ids).await?;
+    let client_ids = cx.core.client_ids(&cx.realm, ids).await?;
     let name = |role: &Role| match &role.client {
         Some(client) => Some(format!("{}{separator}{}", client_ids.get(client)?, role.name)),
         None => Some(role.name.clone()),

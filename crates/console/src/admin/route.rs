@@ -2,11 +2,8 @@
 
 use std::{collections::HashMap, fmt, pin::Pin, sync::LazyLock};
 
-use keyraft_core::{
-    Error,
-    identity::actor::Actor,
-    realm::admin_roles::{Permission, Principal},
-};
+use keyraft_core::{Error, identity::actor::Actor};
+use keyraft_realm::admin_roles::{Permission, Principal};
 use keyraft_web::body::BodyLimit;
 
 use super::{context::Context, pages, reply::Reply};

@@ -5,9 +5,10 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{Core, Error, RealmView, auth::admission::Path, realm::admin_roles::Principal};
+use keyraft_core::{Core, Error, RealmView, auth::admission::Path};
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_oidc::{Oidc, local_client};
+use keyraft_realm::admin_roles::Principal;
 use keyraft_web::{
     CookieJar,
     cookies::{Cookie, Lifetime, SameSite},

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use keyraft_core::realm::user_profile::is_email;
+use keyraft_realm::user_profile::is_email;
 
 use super::{
     MAX_COLUMNS, Unreadable, quoted,

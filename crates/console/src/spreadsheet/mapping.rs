@@ -1,6 +1,7 @@
 //! Turns the rows of a sheet into the rows of an import job.
 
-use keyraft_core::{admin::user_jobs::ImportRow, realm::user_profile::UserProfile};
+use keyraft_management::user_jobs::ImportRow;
+use keyraft_realm::user_profile::UserProfile;
 
 use super::{Sheet, Target, Unreadable, quoted, row::RowBuilder, target::MAX_NAME};
 

@@ -1,9 +1,7 @@
 //! Words the results of a user job, for the console and the command line.
 
-use keyraft_core::{
-    admin::user_jobs::{JobAction, Outcome, Problem, RowResult, UserJob},
-    representation::passwords::PasswordKind,
-};
+use keyraft_management::user_jobs::{JobAction, Outcome, Problem, RowResult, UserJob};
+use keyraft_realm::representation::passwords::PasswordKind;
 
 use super::csv;
 

@@ -1,14 +1,11 @@
 //! Reads the values of one user from their cells.
 
-use keyraft_core::{
-    admin::{
-        user_jobs::{ImportRow, Problem},
-        users::CredentialInput,
-    },
-    realm::user_profile::UserProfile,
-    representation::input::List,
+use keyraft_management::{
+    user_jobs::{ImportRow, Problem},
+    users::CredentialInput,
 };
 use keyraft_model::{MultiAttributes, credential_type, secrets::is_placeholder};
+use keyraft_realm::{representation::input::List, user_profile::UserProfile};
 
 use super::{Grants, Target, VALUE_SEPARATOR, quoted, target::is_settable_attribute};
 

@@ -1,7 +1,7 @@
 //! The fields of a user that a column can fill, and the headings by which they are recognized.
 
-use keyraft_core::realm::user_profile::{Editor, ROOT, Unmanaged, UserProfile};
 use keyraft_model::user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, LOCALE, USERNAME};
+use keyraft_realm::user_profile::{Editor, ROOT, Unmanaged, UserProfile};
 
 /// The start of an attribute's key.
 const ATTRIBUTE: &str = "attributes.";

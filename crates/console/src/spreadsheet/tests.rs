@@ -1,4 +1,4 @@
-use keyraft_core::realm::user_profile::UserProfile;
+use keyraft_realm::user_profile::UserProfile;
 use serde_json::{Value, json};
 
 use super::*;

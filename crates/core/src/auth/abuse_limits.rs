@@ -15,17 +15,14 @@ mod wrong_codes;
 use std::net::{IpAddr, Ipv4Addr};
 
 use keyraft_model::{Event, EventType, UserId};
+use keyraft_realm::error::RATE_LIMITED;
+
+use self::{counters::Counter, settings::Limit};
+use crate::{Core, Error, RealmView, services::events::notices::{self, Notice}};
 
 pub use self::sms::SmsPurpose;
-pub(crate) use self::{
-    client_secrets::ClientAddresses, counters::Counters, logins::RecentFailures, settings::check_settings,
-};
-use self::{counters::Counter, settings::Limit};
-use crate::{
-    Core, Error, RealmView,
-    error::RATE_LIMITED,
-    services::events::notices::{self, Notice},
-};
+pub(crate) use self::{client_secrets::ClientAddresses, counters::Counters, logins::RecentFailures};
+pub use self::settings::check_settings;
 
 /// The action that is limited. Each action has counters of its own, so a flood of one does not block another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

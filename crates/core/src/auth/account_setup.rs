@@ -3,16 +3,9 @@
 use std::collections::BTreeSet;
 
 use keyraft_model::{UnixMs, User};
+use keyraft_realm::{federation, policies::password::PasswordPolicy, required_actions::Action, user_profile::{self, Change, Editor, Fault}};
 
-use crate::{
-    RealmView,
-    realm::{
-        federation,
-        policies::password::PasswordPolicy,
-        required_actions::Action,
-        user_profile::{self, Change, Editor, Fault},
-    },
-};
+use crate::RealmView;
 
 /// The facts of a login that runs an authentication flow.
 #[derive(Clone, Copy, Debug)]

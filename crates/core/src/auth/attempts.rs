@@ -289,7 +289,7 @@ pub async fn has_failed_second_factor(
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub(crate) async fn clear(sessions: &Sessions, realm: &RealmId, user: Option<&UserId>) -> Result<(), Error> {
+pub async fn clear(sessions: &Sessions, realm: &RealmId, user: Option<&UserId>) -> Result<(), Error> {
     let command = Command::ClearFailures { realm: realm.clone(), user: user.cloned() };
     sessions.write(command).await.map(|_| ())
 }

@@ -11,14 +11,10 @@ use keyraft_cluster::command::{AttemptOutcome, Command, OnceKey, OnceKind, Outco
 use keyraft_crypto::{digest, encoding};
 use keyraft_model::{DurationMs, UnixMs, UserId};
 use serde_json::json;
+use keyraft_realm::flows::code_options::CodeOptions;
 
-use super::{
-    attempts,
-    attempts::{Admission, SuccessfulAttempt},
-    credential_check::CredentialCheck,
-    eligibility,
-};
-use crate::{Core, Error, RealmView, UserRecord, realm::flows::code_options::CodeOptions};
+use super::{attempts::{self, Admission, SuccessfulAttempt}, credential_check::CredentialCheck, eligibility};
+use crate::{Core, Error, RealmView, UserRecord};
 
 /// The lifespan of a marker. It exceeds the longest lifespan of a code, which an administrator may raise at any time.
 const MARKER_LIFESPAN: DurationMs = DurationMs::from_secs(1_860);

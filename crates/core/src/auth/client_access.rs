@@ -1,17 +1,15 @@
 //! Restricts a client to the users who hold one of some roles or belong to one of some groups.
 //!
 //! The restriction is three client attributes, each a list of names separated by `##`. Names keep it portable between
-//! realms, and [`crate::admin::references`] keeps them pointing at the same role or group. A name that matches nothing stays
+//! realms, and [`keyraft_management::references`] keeps them pointing at the same role or group. A name that matches nothing stays
 //! in its list and admits nobody, so deleting a role never lifts a restriction.
 
 use std::collections::HashSet;
 
 use keyraft_model::{Client, ClientUuid, Group, Role, client_attribute};
+use keyraft_realm::{authz, group_index::Groups};
 
-use crate::{
-    Core, Error, RealmView, UserRecord,
-    realm::{authz, group_index::Groups},
-};
+use crate::{Core, Error, RealmView, UserRecord};
 
 /// Keycloak's separator for attributes with several values.
 pub(crate) const SEPARATOR: &str = "##";
@@ -24,7 +22,7 @@ const MAX_NAME: usize = 1_024;
 
 /// The clients of the admin console and the account pages, whose users are chosen by their own roles. They cannot be
 /// restricted, so that no restriction locks administrators out.
-pub(crate) const OWN_CLIENTS: [&str; 3] = ["security-admin-console", "account", "account-console"];
+pub const OWN_CLIENTS: [&str; 3] = ["security-admin-console", "account", "account-console"];
 
 /// One of the lists of a restriction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -70,12 +68,12 @@ impl AccessList {
     }
 
     /// Returns the names in a client's list, or a sentence that says why the list is malformed.
-    pub(crate) fn names(self, client: &Client) -> Result<Vec<&str>, String> {
+    pub fn names(self, client: &Client) -> Result<Vec<&str>, String> {
         self.parse(client.attribute(self.attribute()))
     }
 
     /// Splits and checks the value of a list's attribute.
-    pub(crate) fn parse(self, text: Option<&str>) -> Result<Vec<&str>, String> {
+    pub fn parse(self, text: Option<&str>) -> Result<Vec<&str>, String> {
         let Some(text) = text else { return Ok(Vec::new()) };
         let names: Vec<&str> = text.split(SEPARATOR).take(MAX_NAMES + 1).collect();
         if names.len() > MAX_NAMES {
@@ -185,7 +183,7 @@ impl Core {
     }
 
     /// Whether a user has one of the roles or groups in these lists, which are in the order of [`AccessList::ALL`].
-    pub(crate) async fn is_listed(
+    pub async fn is_listed(
         &self,
         realm: &RealmView,
         lists: &[Vec<&str>; 3],

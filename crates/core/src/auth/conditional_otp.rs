@@ -3,11 +3,9 @@
 use std::fmt;
 
 use keyraft_model::{User, setting::flow_config};
+use keyraft_realm::{flows::providers::Config, pattern_settings::header_pattern};
 
-use crate::{
-    RealmView,
-    realm::{flows::providers::Config, pattern_settings::header_pattern},
-};
+use crate::RealmView;
 
 /// A request's headers as `name: value`. Empty unless a rule of the realm reads them.
 #[derive(Clone, Default)]

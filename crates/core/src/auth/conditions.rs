@@ -3,11 +3,10 @@
 use std::collections::HashMap;
 
 use keyraft_model::{RoleId, setting::flow_config};
+use keyraft_realm::{authz, user_profile};
+use keyraft_authz::pattern::Pattern;
 
-use crate::{
-    Core, Error, RealmView, UserRecord,
-    realm::{authz, pattern::Pattern, user_profile},
-};
+use crate::{Core, Error, RealmView, UserRecord};
 
 /// The settings of `conditional-user-role` and `auth-conditional-otp-form` that name a role.
 pub const ROLE_KEYS: [&str; 3] =

@@ -2,14 +2,12 @@
 
 use std::borrow::Cow;
 
-use keyraft_model::{
-    Client, ClientScope, ClientUuid, Consent, HasSettings as _, RealmId, ScopeId, UnixMs, UserId,
-    client_attribute, scope_attribute,
-};
+use keyraft_model::{Client, ClientScope, ClientUuid, Consent, HasSettings as _, RealmId, ScopeId, UnixMs, UserId, client_attribute, scope_attribute};
 use keyraft_store::consents;
+use keyraft_realm::authz;
 
 use super::consent_screen;
-use crate::{Core, Error, RealmView, UserRecord, realm::authz};
+use crate::{Core, Error, RealmView, UserRecord};
 
 /// The most values of parameterized scopes in one stored consent.
 const MAX_STORED_VALUES: usize = 500;

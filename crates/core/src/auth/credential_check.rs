@@ -7,24 +7,12 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use keyraft_cluster::command::{AttemptOutcome, Lockout, OnceKey, OnceKind};
-use keyraft_crypto::{
-    Secret, digest,
-    otp::{Otp, OtpKind},
-    password::{self, Hash, HashParameters},
-};
+use keyraft_crypto::{Secret, digest, otp::{Otp, OtpKind}, password::{self, Hash, HashParameters}};
 use keyraft_federation::ldap::users::Bind;
 use keyraft_model::{Credential, DurationMs, Event, EventType, UnixMs, User, UserId, credential_type, text};
+use keyraft_realm::{federation, policies::password::PasswordPolicy, representation::passwords::PasswordKind};
 
-use crate::{
-    Core, Error, RealmView, UserRecord,
-    auth::{
-        attempts::{self, Admission, OtpStep, SuccessfulAttempt},
-        cut_off, hashing,
-        sessions::predates_epoch,
-    },
-    realm::{federation, policies::password::PasswordPolicy},
-    representation::passwords::PasswordKind,
-};
+use crate::{Core, Error, RealmView, UserRecord, auth::{attempts::{self, Admission, OtpStep, SuccessfulAttempt}, cut_off, hashing, sessions::predates_epoch}};
 
 /// The maximum length of a password that is checked, in bytes.
 pub const MAX_PASSWORD: usize = 1024;
@@ -229,7 +217,8 @@ impl Core {
         result.map(|_| CredentialCheck::Invalid)
     }
 
-    pub(crate) async fn compare(
+    /// Verifies a password against a stored hash, and renews an outdated hash. It counts no login failure.
+    pub async fn compare(
         &self,
         realm: &RealmView,
         user: &User,
@@ -342,7 +331,7 @@ impl Core {
                 secret_data: hash.secret_data(),
                 ..credential.clone()
             };
-            if let Err(error) = core.replace_credential(&realm, &user, &credential, &renewed).await {
+            if let Err(error) = core.renew_credential(&realm, &user, &credential, &renewed).await {
                 tracing::warn!(%error, "failed to rehash a password; will retry at the next login");
             }
         });

@@ -4,8 +4,9 @@
 //! them instead of reading an `enabled` field. They are pure functions of the cached realm, client and user.
 
 use keyraft_model::{User, user_attribute};
+use keyraft_realm::federation;
 
-use crate::{ClientView, RealmView, UserRecord, realm::federation};
+use crate::{ClientView, RealmView, UserRecord};
 
 /// The reason why tokens are neither issued nor accepted. The texts are for logs and administrators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

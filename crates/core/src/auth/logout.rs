@@ -32,7 +32,8 @@ use crate::{Core, Error, RealmView, identity::actor::Actor};
 /// The most sessions of which one `logout-all` notifies clients. Notifications wait in every node's memory.
 const MAX_NOTIFIED_SESSIONS: usize = 100_000;
 
-pub(crate) const BOTH_KINDS: [Kind; 2] = [Kind::Online, Kind::Offline];
+/// Online and offline sessions.
+pub const BOTH_KINDS: [Kind; 2] = [Kind::Online, Kind::Offline];
 
 fn notification(issuer: &str, session: &UserSession, clients: Vec<ClientUuid>) -> NewNotification {
     NewNotification {
@@ -83,7 +84,7 @@ impl Sessions {
 
 impl Core {
     /// Ends the online and offline sessions of a user, notifies their clients, and returns the sessions.
-    pub(crate) async fn end_all_sessions(
+    pub async fn end_all_sessions(
         &self,
         actor: &Actor,
         realm: &RealmView,
@@ -107,7 +108,7 @@ impl Core {
     /// Ends those online sessions of a disabled user in which a client expects a back-channel logout.
     ///
     /// As in Keycloak, the others stay and work again if the user is enabled.
-    pub(crate) async fn log_out_disabled_user(
+    pub async fn log_out_disabled_user(
         &self,
         actor: &Actor,
         realm: &RealmView,
@@ -129,7 +130,8 @@ impl Core {
         self.sessions.end_several(&Vec::from_iter(ending), notify).await.map(drop)
     }
 
-    pub(crate) async fn notifications_of_realm(
+    /// Builds the logout notifications for the sessions of these clients, up to a limit.
+    pub async fn notifications_of_realm(
         &self,
         actor: &Actor,
         realm: &RealmId,

@@ -6,24 +6,15 @@
 
 use keyraft_crypto::Secret;
 use keyraft_federation::identity::BrokeredIdentity;
-use keyraft_model::{
-    Conflict, Credential, EntityKind, IdentityProvider, Invitation, User, credential_type::PASSWORD,
-    workflow::EventKind,
-};
+use keyraft_model::{Conflict, Credential, EntityKind, IdentityProvider, Invitation, User, credential_type::PASSWORD, workflow::EventKind};
 use keyraft_store::{Tx, credentials, invitations, organizations, role_lists, users, workflows};
+use keyraft_realm::{federation, user_profile, representation::merge::invalid};
 
-use crate::{
-    Core, Error, RealmView, RolesOf, UserRecord,
-    auth::removal::was_removed,
-    broker::users::require_unlinked,
-    identity::{actor::Actor, audit::Audit},
-    realm::{federation, user_profile},
-    representation::merge::invalid,
-};
+use crate::{Core, Error, RealmView, RolesOf, UserRecord, auth::removal::was_removed, broker::users::require_unlinked, identity::{actor::Actor, audit::Audit}};
 
 /// The source of a new user.
 #[derive(Clone, Copy)]
-pub(crate) enum Origin<'a> {
+pub enum Origin<'a> {
     /// The admin API or the console, with the admin event.
     Administrator(&'a Actor, &'a Audit),
     /// The registration form, with the invitation that it accepts.
@@ -36,7 +27,7 @@ pub(crate) enum Origin<'a> {
 
 impl Origin<'_> {
     /// Adds the realm's default role, groups and required actions.
-    pub(crate) fn apply_defaults(realm: &RealmView, record: &mut UserRecord) {
+    pub fn apply_defaults(realm: &RealmView, record: &mut UserRecord) {
         prepend(&mut record.roles, vec![realm.default_role.clone()]);
         prepend(&mut record.groups, realm.default_groups.clone());
         // As in Keycloak, a directory user who is not imported gets no actions.
@@ -86,18 +77,18 @@ fn prepend<T: PartialEq>(own: &mut Vec<T>, defaults: Vec<T>) {
 }
 
 /// A user whom an actor may create.
-pub(crate) struct NewUser(UserRecord);
+pub struct NewUser(UserRecord);
 
 impl NewUser {
     /// # Errors
     /// [`Error::Denied`] if the user would have permissions that the actor lacks.
-    pub(crate) fn checked(actor: &Actor, realm: &RealmView, record: UserRecord) -> Result<Self, Error> {
+    pub fn checked(actor: &Actor, realm: &RealmView, record: UserRecord) -> Result<Self, Error> {
         actor.require_no_gain(realm, None, &record)?;
         Ok(Self(record))
     }
 
     /// Writes the user with their roles, groups and credentials.
-    pub(crate) async fn insert(&self, tx: &Tx, realm: &RealmView, held: &[Credential]) -> Result<(), Error> {
+    pub async fn insert(&self, tx: &Tx, realm: &RealmView, held: &[Credential]) -> Result<(), Error> {
         let (of, UserRecord { user, roles, groups, .. }) = (&realm.id, &self.0);
         users::insert(tx, of, user, !realm.duplicate_emails_allowed).await?;
         role_lists::add(tx, of, RolesOf::User(&user.id), roles).await?;
@@ -118,7 +109,7 @@ impl Core {
     /// # Errors
     /// [`Error::Conflict`] (`email`, `username`, `link`); [`Error::NotFound`] if the invitation no longer exists;
     /// [`Error::Denied`] if the user would have permissions that the administrator lacks.
-    pub(crate) async fn add_user(
+    pub async fn add_user(
         &self,
         realm: &RealmView,
         origin: Origin<'_>,

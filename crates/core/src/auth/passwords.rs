@@ -1,29 +1,12 @@
 //! Sets passwords: applies the realm's policy, hashes off the async threads and maintains the history.
 
-use keyraft_crypto::{
-    Secret,
-    password::{Hash, HashParameters},
-    random,
-};
-use keyraft_model::{
-    Credential, RealmId, UnixMs, User, UserId,
-    action_id::UPDATE_PASSWORD,
-    credential_type::{PASSWORD, PASSWORD_HISTORY},
-};
+use keyraft_crypto::{Secret, password::{Hash, HashParameters}, random};
+use keyraft_model::{Credential, RealmId, UnixMs, User, UserId, action_id::UPDATE_PASSWORD, credential_type::{PASSWORD, PASSWORD_HISTORY}};
 use keyraft_store::{Tx, credentials, users};
+use keyraft_realm::{federation, policies::password::{PasswordPolicy, Subject, Violation}, user_profile::Editor, representation::passwords::PasswordKind};
 
 use super::{credential_check::MAX_PASSWORD, hashing};
-use crate::{
-    Core, Error, RealmView, UserRecord,
-    directory::passwords::is_policy_applied,
-    identity::audit::Audit,
-    realm::{
-        federation,
-        policies::password::{PasswordPolicy, Subject, Violation},
-        user_profile::Editor,
-    },
-    representation::passwords::PasswordKind,
-};
+use crate::{Core, Error, RealmView, UserRecord, directory::passwords::is_policy_applied, identity::audit::Audit};
 
 /// The password belongs to a user federation provider.
 const READ_ONLY: Violation = Violation { key: "readOnlyPasswordMessage", argument: None };
@@ -67,7 +50,7 @@ impl Core {
     }
 
     /// Checks a new password of an existing user against the realm's policy, including the history.
-    pub(crate) async fn meets_policy(
+    pub async fn meets_policy(
         &self,
         realm: &RealmView,
         user: &User,
@@ -104,7 +87,7 @@ impl Core {
     }
 
     /// Returns the user's stored password if it was made from `text`. It counts as no login attempt.
-    pub(crate) async fn password_made_from(
+    pub async fn password_made_from(
         &self,
         realm: &RealmId,
         user: &UserId,
@@ -168,7 +151,7 @@ impl Core {
     }
 
     /// Like [`Self::set_password`], for an administrator and with an admin event.
-    pub(crate) async fn set_password_audited(
+    pub async fn set_password_audited(
         &self,
         audit: &Audit,
         realm: &RealmView,
@@ -228,7 +211,7 @@ impl Core {
 /// Stores a user's new password under the id and at the position of the previous one, as Keycloak does.
 ///
 /// The previous one joins the history, which is trimmed to what the policy needs.
-pub(crate) async fn replace(
+pub async fn replace(
     tx: &Tx,
     realm: &RealmId,
     user: &UserId,

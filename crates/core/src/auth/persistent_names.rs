@@ -4,8 +4,9 @@ use std::sync::{Mutex, PoisonError};
 
 use keyraft_crypto::random;
 use keyraft_model::{EntityKind, User};
+use keyraft_realm::user_profile::reserved::ATTRIBUTE_PREFIX;
 
-use crate::{Core, Error, RealmView, realm::user_profile::reserved::ATTRIBUTE_PREFIX};
+use crate::{Core, Error, RealmView};
 
 /// Returns a new opaque name in Keycloak's form.
 pub fn generate() -> String {

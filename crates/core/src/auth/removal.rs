@@ -4,26 +4,19 @@
 //! [`Core::finish_removal`] follows its commit. `docs/guides/offboarding.md` has the table of origins and effects.
 
 use futures::future::{BoxFuture, try_join_all};
-use keyraft_model::{RealmId, UnixMs, User, UserId, user::RemovedUser};
+use keyraft_model::{RealmId, UnixMs, User, UserId, user::RemovedUser, EntityKind};
 use keyraft_store::{Source, Tx, removed_users, users};
+use keyraft_realm::federation;
 
 use super::logout::BOTH_KINDS;
-use crate::{
-    Core, Error, RealmView,
-    identity::{
-        actor::Actor,
-        fine_grained::{Deleted, schema::EntityType},
-    },
-    realm::federation,
-    storage::read::is_unstorable,
-};
+use crate::{Core, Error, RealmView, identity::{actor::Actor, fine_grained::{Deleted, schema::EntityType}, audit::Audit}, storage::read::is_unstorable};
 
 /// The most users whose sessions are looked up at once.
 const CONCURRENT_LOOKUPS: usize = 8;
 
 /// The reason why a user is deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Removal {
+pub enum Removal {
     /// The account ends, and no legacy user store may create it again.
     Final,
     /// A provider's copies are discarded, and it may supply those again that were not blocked.
@@ -32,7 +25,7 @@ pub(crate) enum Removal {
 
 impl Removal {
     /// Deletes a user's rows.
-    pub(crate) async fn delete(
+    pub async fn delete(
         self,
         tx: &Tx,
         realm: &RealmView,
@@ -69,7 +62,7 @@ impl Core {
     ///
     /// Release 0.2.0 kept a deleted user's offline sessions, and so does a crash before [`Self::finish_removal`].
     /// Only an id that has sessions costs a Raft command.
-    pub(crate) fn end_orphaned_sessions<'a>(
+    pub fn end_orphaned_sessions<'a>(
         &'a self,
         realm: &'a RealmView,
         mut ids: Vec<UserId>,
@@ -109,7 +102,7 @@ impl Core {
     /// Ends all sessions of deleted users, notifies their clients, and removes the admin permissions on them.
     ///
     /// Otherwise these would apply to a later user with the same id. It is safe to repeat.
-    pub(crate) fn finish_removal<'a>(
+    pub fn finish_removal<'a>(
         &'a self,
         actor: &'a Actor,
         realm: &'a RealmView,
@@ -124,5 +117,40 @@ impl Core {
             }
             self.remove_admin_permissions(realm, &Deleted::of(EntityType::Users, deleted)).await
         })
+    }
+
+    /// Deletes the entry of a user whom the actor may delete, if the provider is `WRITABLE`.
+    pub async fn delete_entry_as(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &UserId,
+    ) -> Result<(), Error> {
+        if federation::has_providers(realm)
+            && let Some(record) = self.user(realm, id).await?
+        {
+            actor.require_permissions_of_user(realm, &record)?;
+            self.delete_entry(realm, &record.user).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes a user as part of an operation that has checked its own permission.
+    pub async fn remove_user(
+        &self,
+        actor: &Actor,
+        audit: &Audit,
+        realm: &RealmView,
+        id: &UserId,
+        removal: Removal,
+    ) -> Result<(), Error> {
+        let now = self.sessions.view().await?.now();
+        self.write_audited(audit, async |tx| {
+            let found = users::load(&tx, &realm.id, id).await?.ok_or(Error::NotFound(EntityKind::User))?;
+            actor.require_permissions_of_user(realm, &found.value)?;
+            removal.delete(&tx, realm, id, now).await
+        })
+        .await?;
+        self.finish_removal(actor, realm, std::slice::from_ref(id)).await
     }
 }

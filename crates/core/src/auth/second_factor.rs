@@ -7,15 +7,13 @@ mod withheld;
 use keyraft_cluster::session::Notes;
 use keyraft_model::{Attributes, Client, Realm, client_attribute, credential_type, realm_attribute};
 use keyraft_store::clients;
+use keyraft_realm::flows::providers::{self, CERTIFICATE, EMAIL_FACTOR};
 
 use super::client_access::{AccessList, SEPARATOR};
-use crate::{
-    Core, Error, RealmView, UserRecord,
-    realm::flows::providers::{self, CERTIFICATE, EMAIL_FACTOR},
-};
+use crate::{Core, Error, RealmView, UserRecord};
 
 /// The note of a session that has verified two factors.
-pub(crate) const NOTE: &str = "second-factor-given";
+pub const NOTE: &str = "second-factor-given";
 /// The attributes that list roles and groups, in the order of [`AccessList::ALL`].
 pub const LISTS: [(AccessList, &str); 3] = [
     (AccessList::RealmRoles, client_attribute::SECOND_FACTOR_REALM_ROLES),
@@ -156,7 +154,7 @@ impl Core {
     }
 
     /// Returns the clients that have a requirement of their own.
-    pub(crate) async fn clients_with_second_factor(&self, realm: &RealmView) -> Result<Vec<Client>, Error> {
+    pub async fn clients_with_second_factor(&self, realm: &RealmView) -> Result<Vec<Client>, Error> {
         let mut found = clients::containing(&self.store, &realm.id, client_attribute::SECOND_FACTOR).await?;
         found.retain(|client| Requirement::of(&client.attributes) != Requirement::Nobody);
         Ok(found)

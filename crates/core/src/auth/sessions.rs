@@ -8,27 +8,15 @@ mod read;
 
 use std::sync::Arc;
 
-use keyraft_cluster::{
-    Cluster, View,
-    command::{
-        AttachClient, Command, OfflineGrant, OnceKey, Outcome, PushRequest, RedeemCode, Redemption,
-        RevokeGrant, RotateRefresh, Rotation, SessionStep, SignIn, StartSession, Touch,
-    },
-    session::{Kind, Limits, UserSession},
-};
+use keyraft_cluster::{Cluster, View, command::{AttachClient, Command, OfflineGrant, OnceKey, Outcome, PushRequest, RedeemCode, Redemption, RevokeGrant, RotateRefresh, Rotation, SessionStep, SignIn, StartSession, Touch}, session::{Kind, Limits, UserSession}};
 use keyraft_model::{Client, ClientUuid, DurationMs, RealmId, UnixMs};
 use keyraft_store::Db;
+use keyraft_realm::limits;
+
+use super::{admission::{Admitted, SecondFactor}, second_factor};
+use crate::{Error, RealmView, auth::{attempts::SuccessfulAttempt, timing_equalization::TimingEqualizer}};
 
 pub use self::{chains::ChainedToken, read::find_in};
-use super::{
-    admission::{Admitted, SecondFactor},
-    second_factor,
-};
-use crate::{
-    Error, RealmView,
-    auth::{attempts::SuccessfulAttempt, timing_equalization::TimingEqualizer},
-    realm::limits,
-};
 
 /// The interface to the replicated session maps.
 #[derive(Clone, Debug)]

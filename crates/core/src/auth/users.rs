@@ -5,8 +5,9 @@ use std::{net::IpAddr, sync::Arc};
 use futures::future::BoxFuture;
 use keyraft_model::{Credential, CredentialSummary, RealmId, User, UserId, credential_type, user_attribute};
 use keyraft_store::{credentials, users};
+use keyraft_realm::federation;
 
-use crate::{Core, Error, RealmView, UserRecord, realm::federation};
+use crate::{Core, Error, RealmView, UserRecord};
 
 impl Core {
     /// Finds a user by username, or by email address if the realm allows that, ignoring case.
@@ -64,7 +65,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Unavailable`].
-    pub(crate) async fn replace_credential(
+    pub(crate) async fn renew_credential(
         &self,
         realm: &RealmId,
         user: &UserId,
@@ -126,7 +127,7 @@ impl Core {
     }
 
     /// Like [`Self::change_user`], with an admin event.
-    pub(crate) async fn change_user_audited(
+    pub async fn change_user_audited(
         &self,
         audit: &crate::identity::audit::Audit,
         realm: &RealmView,

@@ -13,12 +13,14 @@ use std::sync::Arc;
 
 use keyraft_crypto::{client_certificate::ClientCertificate, pkix::certificate::Certificate};
 use keyraft_model::{HasSettings as _, setting::x509_config};
+use keyraft_realm::flows::providers::Config;
+
+use self::revocation::Revocation;
+use super::eligibility;
+use crate::{Core, Error, RealmView, UserRecord};
 
 pub use self::crl_cache::set_crl_folder;
-use self::revocation::Revocation;
 pub(crate) use self::{crl_cache::CrlCache, identity::user_attributes};
-use super::eligibility;
-use crate::{Core, Error, RealmView, UserRecord, realm::flows::providers::Config};
 
 /// The maximum number of characters of a detail in an event. An unverified certificate can have any names.
 const MAX_DETAIL: usize = 1_024;

@@ -25,7 +25,7 @@ pub use self::{
     search::{PolicyQuery, ResourceQuery, ScopeQuery, search_policies, search_resources, search_scopes},
     transfer::{ImportMode, Problem, export, import},
 };
-use crate::representation::merge::invalid;
+use keyraft_realm::representation::merge::invalid;
 
 /// Returns a text unless it is missing or blank.
 fn filled(text: Option<&String>) -> Option<&str> {

@@ -3,46 +3,20 @@
 use std::collections::HashSet;
 
 use keyraft_authz::{RealmNames, Requester};
-use keyraft_model::{Client, ClientUuid, GroupId, JsonObject, MultiAttributes, RoleId, ScopeId, UnixMs};
+use keyraft_model::{Client, ClientUuid, JsonObject, MultiAttributes, RoleId, ScopeId, UnixMs};
 use serde_json::Value;
+use keyraft_realm::{admin_roles::Principal, authz};
 
-use crate::{
-    ClientView, Core, Error, RealmView, UserRecord,
-    realm::{admin_roles::Principal, authz},
-};
+use crate::{ClientView, Core, Error, RealmView, UserRecord};
 
 /// The context attribute with the `client_id` of the request.
 pub(crate) const CLIENT_ATTRIBUTE: &str = "kc.client.id";
 /// The claim with the `client_id` of the request.
-pub(crate) const CLIENT_CLAIM: &str = "azp";
+pub const CLIENT_CLAIM: &str = "azp";
 /// The claim with an administrator's username.
-pub(crate) const USERNAME_CLAIM: &str = "preferred_username";
+pub const USERNAME_CLAIM: &str = "preferred_username";
 /// The claims with an administrator's names and email address.
-pub(crate) const NAME_CLAIMS: [&str; 4] = [USERNAME_CLAIM, "email", "given_name", "family_name"];
-
-impl RealmNames for RealmView {
-    fn has_role(&self, id: &RoleId) -> bool {
-        self.roles.find(id).is_some()
-    }
-
-    fn has_client_scope(&self, id: &ScopeId) -> bool {
-        self.scopes.contains_key(id)
-    }
-
-    fn group(&self, id: &GroupId) -> Option<(String, String)> {
-        // An organization's group is left out: its path may equal that of a realm group.
-        Some((self.groups.find(id)?.name.clone(), self.groups.path(id)))
-    }
-
-    fn membership_path(&self, id: &GroupId) -> Option<String> {
-        let mut path = String::new();
-        for group in self.groups.with_ancestors(id).iter().rev() {
-            path.push('/');
-            path.push_str(&group.name.replace('%', "%25").replace('/', "%2F"));
-        }
-        (!path.is_empty()).then_some(path)
-    }
-}
+pub const NAME_CLAIMS: [&str; 4] = [USERNAME_CLAIM, "email", "given_name", "family_name"];
 
 /// The HTTP request that asks for a decision.
 #[derive(Clone, Debug, Default)]

@@ -4,12 +4,12 @@
 
 mod cache;
 mod revision;
-pub(crate) mod settings;
+pub mod settings;
 
 use std::{sync::Arc, time::Duration};
 
 use futures::{FutureExt as _, future::BoxFuture};
-use keyraft_authz::{Changes, Edit, EditError, PolicySet};
+use keyraft_authz::{Changes, Edit, PolicySet};
 use keyraft_model::{ClientUuid, EntityKind, RealmId};
 use keyraft_store::{
     Error as StoreError, Tx, clients,
@@ -28,7 +28,7 @@ use crate::{
 const MAX_WAIT: Duration = Duration::from_secs(30);
 
 /// Reads every resource server of a realm, for a caller that holds a transaction and so cannot wait for the cache.
-pub(crate) async fn read_all(tx: &Tx, realm: &RealmId) -> Result<Vec<Arc<PolicySet>>, Error> {
+pub async fn read_all(tx: &Tx, realm: &RealmId) -> Result<Vec<Arc<PolicySet>>, Error> {
     let mut all = Vec::new();
     for head in rows::list(tx, realm).await? {
         all.extend(Revision::read(tx, realm, &head.server.id, None).await?.map(|found| found.value.set));
@@ -36,14 +36,6 @@ pub(crate) async fn read_all(tx: &Tx, realm: &RealmId) -> Result<Vec<Arc<PolicyS
     Ok(all)
 }
 
-impl From<EditError> for Error {
-    fn from(error: EditError) -> Self {
-        match error {
-            EditError::Duplicate { what, name } => Self::Conflict { what, name },
-            EditError::Invalid { field, rule } => Self::Invalid { field: field.into(), rule },
-        }
-    }
-}
 
 impl Core {
     /// Returns a client's resource server; `None` if it has none, or if authorization services are switched off.
@@ -64,7 +56,7 @@ impl Core {
     /// `change` sees the current state, and runs again if another writer came first. The change is visible on every node
     /// when this returns. Fails with [`Error::NotFound`] if the client has no resource server, and with [`Error::Busy`]
     /// if it does not get its turn within 30 seconds.
-    pub(crate) async fn edit_resource_server<T: Send>(
+    pub async fn edit_resource_server<T: Send>(
         &self,
         realm: &RealmView,
         client: &ClientUuid,
@@ -92,7 +84,7 @@ impl Core {
     }
 
     /// Gives a client an empty resource server unless it has one, without a service account or default entities.
-    pub(crate) async fn ensure_resource_server(
+    pub async fn ensure_resource_server(
         &self,
         realm: &RealmView,
         client: &ClientUuid,

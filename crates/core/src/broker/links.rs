@@ -1,18 +1,12 @@
 //! The rules by which users link and unlink their own accounts at identity providers.
 
 use keyraft_federation::upstream::{default_display_name, signs_in};
-use keyraft_model::{
-    FederatedIdentity, HasSettings as _, IdentityProvider, User, UserId, WebAuthnPolicyKind, credential_type,
-    setting::broker_config,
-};
+use keyraft_model::{FederatedIdentity, HasSettings as _, IdentityProvider, User, UserId, WebAuthnPolicyKind, credential_type, setting::broker_config};
 use keyraft_store::users;
+use keyraft_realm::{admin_roles::Principal, federation};
 
 use super::organizations::of_provider;
-use crate::{
-    Core, Error, RealmView,
-    identity::actor::Actor,
-    realm::{admin_roles::Principal, federation},
-};
+use crate::{Core, Error, RealmView, identity::actor::Actor};
 
 /// The roles of the `account` client that allow linking; any one is sufficient.
 pub const LINKING_ROLES: &[&str] = &["manage-account", "manage-account-links"];

@@ -10,16 +10,15 @@ mod settings;
 mod template;
 mod user;
 
-use keyraft_federation::{
-    identity::{BrokeredIdentity, Claims},
-    upstream::{GROUPS_LINK, has_group_overage},
-};
+use keyraft_federation::{identity::{BrokeredIdentity, Claims}, upstream::{GROUPS_LINK, has_group_overage}};
 use keyraft_model::{IdentityProvider, IdentityProviderMapper, ListKey, Realm, User, text};
 use keyraft_wire::saml::assertion::Attribute;
+use keyraft_realm::representation::merge::invalid;
+
+use self::{settings::Mapper, user::Target};
+use crate::{Error, RealmView};
 
 pub(super) use self::{grants::Granted, settings::SyncMode};
-use self::{settings::Mapper, user::Target};
-use crate::{Error, RealmView, representation::merge::invalid};
 
 /// The maximum number of notes that mappers add to a session.
 const MAX_NOTES: usize = 32;
@@ -201,7 +200,7 @@ pub fn is_server_note(name: &str) -> bool {
         || ["IMPERSONATOR_", "identity_provider", "SAML_", "exchanged "]
             .iter()
             .any(|prefix| name.starts_with(prefix))
-        || name.starts_with(crate::realm::flows::providers::COMPLETED_NOTE)
+        || name.starts_with(keyraft_realm::flows::providers::COMPLETED_NOTE)
         || name.ends_with("-given")
 }
 

@@ -20,11 +20,11 @@ use super::tokens::{Row, succeed};
 use crate::{Core, Error, RealmView};
 
 /// The session note that names the provider of a brokered session.
-pub(crate) const PROVIDER_NOTE: &str = "identity_provider";
+pub const PROVIDER_NOTE: &str = "identity_provider";
 /// The purpose of the key that seals ID tokens.
 const PURPOSE: &str = "broker session";
 /// The most bytes of a `NameID` by which sessions are indexed.
-pub(crate) const MAX_NAME: usize = 1024;
+pub const MAX_NAME: usize = 1024;
 const BOTH_KINDS: [Kind; 2] = [Kind::Online, Kind::Offline];
 /// The shortest and the longest time between two checks of a row.
 const MIN_CHECK: DurationMs = DurationMs::from_secs(60);
@@ -88,7 +88,7 @@ impl Core {
     }
 
     /// Ends the sessions that came from a provider, which is being deleted. As in Keycloak, no client is notified.
-    pub(crate) async fn end_sessions_of_provider(&self, realm: &RealmView, alias: &str) -> Result<(), Error> {
+    pub async fn end_sessions_of_provider(&self, realm: &RealmView, alias: &str) -> Result<(), Error> {
         loop {
             let keys = &broker_sessions::of_provider(&self.store, &realm.id, alias).await?;
             if keys.is_empty() {
@@ -158,20 +158,23 @@ pub(crate) async fn prune(core: Core) -> Result<(), Error> {
 }
 
 /// Returns the time at which to check a session that expires then, unless it is used again.
-pub(crate) fn next_check(now: UnixMs, expires: UnixMs) -> UnixMs {
+pub fn next_check(now: UnixMs, expires: UnixMs) -> UnixMs {
     expires.clamp(now.plus(MIN_CHECK), now.plus(MAX_CHECK))
 }
 
-pub(crate) fn key_of(session: &UserSession, alias: &str) -> Key {
+/// The key of the row that links a session to an identity provider.
+pub fn key_of(session: &UserSession, alias: &str) -> Key {
     let (realm, user) = (session.realm.clone(), session.user.clone());
     Key { realm, user, sid: session.sid.clone(), alias: alias.to_owned() }
 }
 
-pub(crate) fn seal_id_token(keys: &DataKeys, key: &Key, token: &str) -> String {
+/// Encrypts a provider's ID token for one row.
+pub fn seal_id_token(keys: &DataKeys, key: &Key, token: &str) -> String {
     keys.derive(PURPOSE, "").seal(&aad(key), token.as_bytes())
 }
 
-pub(crate) fn open_id_token(keys: &DataKeys, key: &Key, sealed: &str) -> Option<String> {
+/// Reverses [`seal_id_token`].
+pub fn open_id_token(keys: &DataKeys, key: &Key, sealed: &str) -> Option<String> {
     String::from_utf8(keys.derive(PURPOSE, "").open(&aad(key), sealed).ok()?).ok()
 }
 

@@ -18,11 +18,11 @@ use keyraft_store::broker_tokens::{self, Link};
 use serde_json::Value;
 use tokio::time::Instant;
 
-pub(crate) use self::row::Row;
+pub use self::row::Row;
 use crate::{Core, Error, RealmView};
 
 /// Keycloak's member for the Unix time at which the access token expires.
-pub(crate) const EXPIRATION: &str = "accessTokenExpiration";
+pub const EXPIRATION: &str = "accessTokenExpiration";
 /// The time for which one request alone may refresh a row. It exceeds the deadline of the request to the provider.
 const REFRESH_LEASE: DurationMs = DurationMs::from_secs(15);
 /// The longest wait for another request's refresh, and the interval at which its result is looked for.

@@ -3,23 +3,14 @@
 use std::{borrow::Cow, sync::Arc};
 
 use futures::future::BoxFuture;
-use keyraft_crypto::jose::jwe::Encrypted;
-use keyraft_crypto::keys::{Algorithm, SigningKey};
-use keyraft_federation::{
-    identity::{BrokeredIdentity, Tokens},
-    upstream::{
-        AuthorizationRequest, Callback, Host, HttpRequest, HttpResponse, LogoutToken, ProviderState,
-        Upstream, UpstreamError, UrlOrigin,
-    },
-};
+use keyraft_crypto::{jose::jwe::Encrypted, keys::{Algorithm, SigningKey}};
+use keyraft_federation::{identity::{BrokeredIdentity, Tokens}, upstream::{AuthorizationRequest, Callback, Host, HttpRequest, HttpResponse, LogoutToken, ProviderState, Upstream, UpstreamError, UrlOrigin}};
 use keyraft_model::{IdentityProvider, RealmId};
 use quick_cache::sync::Cache;
+use keyraft_authz::pattern::Pattern;
+use keyraft_realm::user_profile;
 
-use crate::{
-    Core, RealmView,
-    realm::{pattern::Pattern, user_profile},
-    services::outbound::{OutboundError, UrlSource},
-};
+use crate::{Core, RealmView, services::outbound::{OutboundError, UrlSource}};
 
 /// The maximum number of providers whose state a node keeps.
 const MAX_PROVIDERS: usize = 10_000;
@@ -37,7 +28,7 @@ impl Default for ProviderStates {
 }
 
 /// A realm's access to one of its providers.
-pub(crate) struct Connection<'a> {
+pub struct Connection<'a> {
     core: &'a Core,
     realm: &'a RealmView,
     /// The provider, with the vault's secret in place of an expression.
@@ -46,14 +37,15 @@ pub(crate) struct Connection<'a> {
 }
 
 impl<'a> Connection<'a> {
-    pub(crate) fn new(core: &'a Core, realm: &'a RealmView, provider: &'a IdentityProvider) -> Self {
+    /// Prepares requests to an identity provider.
+    pub fn new(core: &'a Core, realm: &'a RealmView, provider: &'a IdentityProvider) -> Self {
         let key = (realm.id.clone(), core.caches.generation(&realm.id), provider.alias.clone());
         let state = core.upstreams.0.get_or_insert_with(&key, || Ok::<_, ()>(Arc::default()));
         Self::with_state(core, realm, provider, state.unwrap_or_default())
     }
 
     /// A connection with a state of its own, so that the keys of unsaved settings never verify a login.
-    pub(crate) fn isolated(core: &'a Core, realm: &'a RealmView, provider: &'a IdentityProvider) -> Self {
+    pub fn isolated(core: &'a Core, realm: &'a RealmView, provider: &'a IdentityProvider) -> Self {
         Self::with_state(core, realm, provider, Arc::default())
     }
 
@@ -74,11 +66,13 @@ impl<'a> Connection<'a> {
         Self { core, realm, provider, state }
     }
 
-    pub(crate) fn client(&self) -> Result<Upstream<'_>, UpstreamError> {
+    /// Returns the client that authenticates to the provider.
+    pub fn client(&self) -> Result<Upstream<'_>, UpstreamError> {
         Upstream::new(&self.provider, &self.state, self)
     }
 
-    pub(crate) fn assertions(&self) -> Upstream<'_> {
+    /// Returns a client that only verifies the provider's assertions.
+    pub fn assertions(&self) -> Upstream<'_> {
         Upstream::for_assertions(&self.provider, &self.state, self)
     }
 }

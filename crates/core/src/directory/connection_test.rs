@@ -1,22 +1,13 @@
 //! Tests the connection to a directory, with given or stored settings.
 
 use keyraft_federation::ldap::{self, Depth};
-pub use keyraft_federation::ldap::{Capability, Step, StepResult};
-use keyraft_model::{
-    Component, ComponentId, EntityKind, HasSettings as _, secrets::MASKED, setting::directory_config,
-};
+use keyraft_model::{Component, ComponentId, EntityKind, HasSettings as _, secrets::MASKED, setting::directory_config};
 use serde::{Deserialize, Serialize};
+use keyraft_realm::{admin_roles::Permission, federation::{is_ldap, setting}, representation::{input::Input, merge::invalid}};
 
 use super::kerberos::takes_tickets;
-use crate::{
-    Core, Error, RealmView,
-    identity::actor::{Actor, Resource},
-    realm::{
-        admin_roles::Permission,
-        federation::{is_ldap, setting},
-    },
-    representation::{input::Input, merge::invalid},
-};
+use crate::{Core, Error, RealmView, identity::actor::{Actor, Resource}};
+pub use keyraft_federation::ldap::{Capability, Step, StepResult};
 
 /// The settings of a connection test.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -82,7 +73,7 @@ fn is_same_destination(stored: &Component, tested: &Component) -> bool {
 }
 
 /// Returns the provider with that id, if it can be tested.
-pub(crate) fn testable<'a>(realm: &'a RealmView, id: &ComponentId) -> Result<&'a Component, Error> {
+pub fn testable<'a>(realm: &'a RealmView, id: &ComponentId) -> Result<&'a Component, Error> {
     let found = realm.components.iter().find(|of| of.id == *id && (is_ldap(of) || takes_tickets(of)));
     found.ok_or(Error::NotFound(EntityKind::LdapProvider))
 }
@@ -156,7 +147,7 @@ impl Core {
     }
 
     /// Runs the steps of a test. The caller checks the permission.
-    pub(crate) async fn directory_steps(
+    pub async fn directory_steps(
         &self,
         actor: &Actor,
         realm: &RealmView,
@@ -182,7 +173,7 @@ impl Core {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::realm::federation::USER_STORAGE;
+    use keyraft_realm::federation::USER_STORAGE;
 
     #[test]
     fn stored_password_is_used_only_for_its_own_server_account_and_encryption() {

@@ -1,23 +1,12 @@
 //! Computes the user that a directory entry stands for.
 
 use keyraft_crypto::{digest, encoding};
-use keyraft_federation::ldap::{
-    Dn, referral_urls,
-    users::{Read, UserEntry},
-};
-use keyraft_model::{
-    HasSettings as _, UnixMs, User, UserId,
-    setting::directory_config,
-    text::lower,
-    user_attribute::{FIRST_NAME, LAST_NAME},
-};
+use keyraft_federation::ldap::{Dn, referral_urls, users::{Read, UserEntry}};
+use keyraft_model::{HasSettings as _, UnixMs, User, UserId, setting::directory_config, text::lower, user_attribute::{FIRST_NAME, LAST_NAME}};
+use keyraft_realm::federation::{ENTRY_MISSING, EditMode, LDAP_ENTRY_DN, LDAP_ID, MAX_MAPPED};
 
 use super::{LdapProvider, groups::Memberships};
-use crate::{
-    RealmView, UserRecord,
-    auth::new_user::Origin,
-    realm::federation::{ENTRY_MISSING, EditMode, LDAP_ENTRY_DN, LDAP_ID, MAX_MAPPED},
-};
+use crate::{RealmView, UserRecord, auth::new_user::Origin};
 
 /// The internal field with a digest of the [`SEARCH_SETTINGS`] under which the user's entry was last seen.
 const SEEN_UNDER: &str = "_seenUnder";

@@ -1,19 +1,11 @@
 //! Runs the checks of a login on a provider's configuration alone.
 
-use keyraft_federation::{
-    kerberos::{KerberosError, Service},
-    ldap::{Directory, LdapError, expects_referrals, referral_urls, users::Users},
-};
+use keyraft_federation::{kerberos::{KerberosError, Service}, ldap::{Directory, LdapError, expects_referrals, referral_urls, users::Users}};
 use keyraft_model::Component;
+use keyraft_realm::{federation::{USER_STORAGE, is_ldap}, group_index::Groups};
 
 use super::{groups::Mapper, kerberos::takes_tickets};
-use crate::{
-    RealmView,
-    realm::{
-        federation::{USER_STORAGE, is_ldap},
-        group_index::Groups,
-    },
-};
+use crate::RealmView;
 
 const REFERRALS: &str = "signs in nobody behind a referral: referral is follow, but referralUrls is empty, and \
     users and groups that a search with a referral misses are kept; list the other servers in referralUrls, or set \
@@ -51,7 +43,7 @@ pub fn defects(provider: &Component, components: &[Component], groups: &Groups) 
 /// Logs the defects that a provider has once it, or one of its mappers, is saved.
 ///
 /// Saving does not refuse them: as with Keycloak, tools create a provider first and complete it later.
-pub(crate) fn log_defects(realm: &RealmView, saved: &Component) {
+pub fn log_defects(realm: &RealmView, saved: &Component) {
     let parent = realm.components.iter().find(|parent| parent.id.as_str() == saved.parent_id);
     let provider = parent.unwrap_or(saved);
     if provider.provider_type != USER_STORAGE {

@@ -17,26 +17,24 @@ use std::sync::Arc;
 
 use keyraft_federation::ldap::users::UserEntry;
 use keyraft_model::{ClientUuid, Component, GroupId, RoleId, User, setting::ldap_mapper_config};
+use keyraft_realm::{federation::{has_stores, link}, group_index::Groups, role_index::Roles};
 
-pub(crate) use self::{
-    changes::{Edit, maps_groups, maps_roles},
-    mapper::{GROUP_MAPPER, HARDCODED_GROUP, HARDCODED_ROLE, Mapper, ROLE_MAPPER, user_attributes},
-    members::Mapped,
-    origins::{local_memberships, release},
-};
-use self::{
-    mapper::{Mode, Target},
-    origins::{Decided, Origins},
-};
+use self::{mapper::{Mode, Target}, origins::{Decided, Origins}};
 use super::LdapProvider;
-use crate::{
-    Core, Error, RealmView, UserRecord,
-    realm::{
-        federation::{has_stores, link},
-        group_index::Groups,
-        role_index::Roles,
-    },
-};
+use crate::{Core, Error, RealmView, UserRecord};
+
+pub(crate) use self::mapper::user_attributes;
+pub use self::origins::local_memberships;
+pub use self::changes::maps_roles;
+pub use self::origins::release;
+pub use self::changes::Edit;
+pub use self::members::Mapped;
+pub use self::changes::maps_groups;
+pub use self::mapper::HARDCODED_GROUP;
+pub use self::mapper::GROUP_MAPPER;
+pub use self::mapper::ROLE_MAPPER;
+pub use self::mapper::Mapper;
+pub use self::mapper::HARDCODED_ROLE;
 
 /// The groups and roles that a directory decides for one user.
 #[derive(Clone, Debug, Default)]

@@ -1,27 +1,19 @@
 //! Signs users in with Kerberos, for `kerberos` providers and for LDAP providers with `allowKerberosAuthentication`.
 
 mod diagnose;
-pub(crate) mod executions;
+pub mod executions;
 mod users;
 
 use std::sync::Arc;
 
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_crypto::Secret;
-use keyraft_federation::{
-    kerberos::{Accepted, Kdc, KerberosError, MAX_SKEW, Principal, Service, Token},
-    ldap::LdapError,
-};
-use keyraft_model::{
-    Component, DurationMs, HasSettings as _, RealmId, User, setting::directory_config, text,
-};
+use keyraft_federation::kerberos::{Accepted, Kdc, KerberosError, MAX_SKEW, Principal, Service, Token};
+use keyraft_model::{Component, DurationMs, HasSettings as _, RealmId, User, setting::directory_config, text};
+use keyraft_realm::federation::{self, USER_STORAGE};
 
 use super::providers::log_failure;
-use crate::{
-    Core, Error, RealmView, UserRecord,
-    auth::cut_off,
-    realm::{federation, federation::USER_STORAGE},
-};
+use crate::{Core, Error, RealmView, UserRecord, auth::cut_off};
 
 /// The provider id of a Kerberos realm without a directory.
 const PROVIDER: &str = "kerberos";
@@ -44,12 +36,6 @@ pub enum Negotiated {
     Refused(KerberosError),
 }
 
-impl From<KerberosError> for Error {
-    /// A KDC's failure gets the same responses as a directory's.
-    fn from(error: KerberosError) -> Self {
-        LdapError::Unreachable(error.to_string()).into()
-    }
-}
 
 /// Whether a component is a provider that is set up for tickets. It may be disabled.
 pub fn takes_tickets(component: &Component) -> bool {

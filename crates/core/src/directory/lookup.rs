@@ -3,18 +3,11 @@
 use std::sync::Arc;
 
 use keyraft_federation::ldap::{Filter, LdapError, users::UserEntry};
-use keyraft_model::{
-    Component, HasSettings as _, UserId,
-    setting::directory_config,
-    text::lower,
-    user_attribute::{EMAIL, USERNAME},
-};
+use keyraft_model::{Component, HasSettings as _, UserId, setting::directory_config, text::lower, user_attribute::{EMAIL, USERNAME}};
+use keyraft_realm::federation::{self, Kind, Provider};
 
 use super::{LdapProvider, Purpose, freshness::Check, misses::Lookup, providers::log_failure};
-use crate::{
-    Core, Error, RealmView, UserRecord,
-    realm::federation::{self, Kind, Provider},
-};
+use crate::{Core, Error, RealmView, UserRecord};
 
 /// The maximum length in characters of a name that is sent to a provider.
 const MAX_NAME: usize = 255;
@@ -24,7 +17,7 @@ impl Core {
     ///
     /// As in Keycloak, a directory that fails is skipped. An error for unknown names alone would reveal which names are
     /// local users. A legacy user store that fails is an error nonetheless, because its users are all unknown at first.
-    pub(crate) async fn find_federated_user(
+    pub async fn find_federated_user(
         &self,
         realm: &RealmView,
         name: &str,

@@ -5,8 +5,9 @@
 
 use keyraft_model::{ComponentId, Event, RealmId, text::lower};
 use quick_cache::sync::Cache;
+use keyraft_realm::federation;
 
-use crate::{Core, RealmView, realm::federation};
+use crate::{Core, RealmView};
 
 /// The most names whose reason a node remembers.
 const MAX_NAMES: usize = 1_000;

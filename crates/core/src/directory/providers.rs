@@ -3,17 +3,13 @@
 use std::{borrow::Cow, sync::Arc};
 
 use keyraft_crypto::Secret;
-use keyraft_federation::ldap::{Directory, LdapError, users::Users};
-use keyraft_model::{
-    Component, ComponentId, RealmId, User, UserId, setting::directory_config::BIND_CREDENTIAL,
-};
+use keyraft_federation::ldap::{Directory, users::Users};
+use keyraft_model::{Component, ComponentId, RealmId, User, UserId, setting::directory_config::BIND_CREDENTIAL};
 use quick_cache::sync::Cache;
+use keyraft_realm::federation::{self, EditMode, Kind, Provider};
 
 use super::{freshness::Check, groups, misses::Misses};
-use crate::{
-    Core, Error, RealmView,
-    realm::federation::{self, EditMode, Kind, Provider},
-};
+use crate::{Core, Error, RealmView};
 
 /// The most providers whose connections a node keeps.
 const PROVIDERS: usize = 1_000;
@@ -73,18 +69,7 @@ impl LdapProvider {
     }
 }
 
-impl From<LdapError> for Error {
-    fn from(error: LdapError) -> Self {
-        Self::Unavailable(Box::new(error))
-    }
-}
 
-impl Error {
-    /// Whether the cause is a directory, rather than the database or the cluster.
-    pub fn is_of_directory(&self) -> bool {
-        matches!(self, Self::Unavailable(source) if source.is::<LdapError>() || source.is::<super::user_store::StoreFailure>())
-    }
-}
 
 impl Core {
     /// Returns the LDAP provider with that id, even if it is disabled.
@@ -131,7 +116,7 @@ impl Core {
     }
 
     /// Drops this node's connections to a provider.
-    pub(crate) fn forget_ldap_provider(&self, realm: &RealmView, id: &ComponentId) {
+    pub fn forget_ldap_provider(&self, realm: &RealmView, id: &ComponentId) {
         self.directories.providers.remove(&(realm.id.clone(), id.clone()));
     }
 
@@ -150,6 +135,6 @@ impl Core {
 
 /// Logs a failure of a provider that the request survives.
 pub(super) fn log_failure(realm: &RealmView, provider: &str, error: &Error) {
-    let error = crate::error::chain(error);
+    let error = keyraft_realm::error::chain(error);
     tracing::warn!(realm = realm.name, provider, error, "user federation provider failed");
 }

@@ -3,17 +3,12 @@
 use std::time::{Duration, Instant};
 
 use keyraft_federation::ldap::{Filter, LdapError, users::UserEntry};
-use keyraft_model::{
-    Component, User,
-    user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, USERNAME},
-};
+use keyraft_model::{Component, User, user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, USERNAME}};
 use keyraft_store::{UserQuery, users};
+use keyraft_realm::federation::{self, LDAP_ID};
 
 use super::{LdapProvider, Purpose, providers::log_failure};
-use crate::{
-    Core, Error, RealmView,
-    realm::federation::{self, LDAP_ID},
-};
+use crate::{Core, Error, RealmView};
 
 /// The most entries that one search reads from one directory. It is the default size limit of `slapd`.
 const MAX_FOUND: usize = 500;
@@ -28,7 +23,7 @@ const FIELDS: [&str; 4] = [USERNAME, EMAIL, FIRST_NAME, LAST_NAME];
 
 impl Core {
     /// Lists a page of users. Directories are searched if the stored users do not fill it; one that fails is left out.
-    pub(crate) async fn list_with_directories(
+    pub async fn list_with_directories(
         &self,
         realm: &RealmView,
         query: &UserQuery,
@@ -91,7 +86,7 @@ impl Core {
     }
 
     /// Counts the matching users whose rows only stand in for entries that are not imported.
-    pub(crate) async fn count_external_users(
+    pub async fn count_external_users(
         &self,
         realm: &RealmView,
         query: &UserQuery,

@@ -6,8 +6,9 @@
 use keyraft_crypto::{digest, encoding};
 use keyraft_model::{UserId, text::lower};
 use keyraft_store::users;
+use keyraft_realm::federation;
 
-use crate::{Core, Error, RealmView, realm::federation};
+use crate::{Core, Error, RealmView};
 
 const MAX_BYTES: usize = 64;
 const DIGEST_BYTES: usize = 12;

@@ -12,23 +12,15 @@ mod rest;
 use futures::future::BoxFuture;
 use keyraft_crypto::Secret;
 use keyraft_federation::ldap::users::Bind;
-use keyraft_model::{
-    Component, Conflict, Credential, User, action_id::UPDATE_PASSWORD, credential_type::PASSWORD,
-    setting::user_store_config as config, text::lower,
-};
+use keyraft_model::{Component, Conflict, Credential, User, action_id::UPDATE_PASSWORD, credential_type::PASSWORD, setting::user_store_config as config, text::lower};
 use keyraft_store::{credentials, users};
+use keyraft_realm::{endpoints::check_url, federation, policies::password::PasswordPolicy, required_actions::Action, representation::merge::invalid};
 
 use self::client::Client;
-pub(super) use self::client::StoreFailure;
-use crate::{
-    Core, Error, RealmView,
-    auth::{passwords, removal::was_removed},
-    realm::{endpoints::check_url, federation, policies::password::PasswordPolicy, required_actions::Action},
-    representation::merge::invalid,
-};
+use crate::{Core, Error, RealmView, auth::{passwords, removal::was_removed}};
 
 /// Validates the configuration of a store.
-pub(crate) fn check(store: &Component) -> Result<(), Error> {
+pub fn check(store: &Component) -> Result<(), Error> {
     if store.provider_id == federation::REST_STORE {
         let url = federation::setting(store, config::URL.key).unwrap_or_default();
         if check_url(url).is_err() || url.contains(['?', '#']) {

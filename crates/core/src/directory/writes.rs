@@ -7,24 +7,11 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use keyraft_crypto::Secret;
 use keyraft_federation::ldap::{LdapError, users::UserEntry};
-use keyraft_model::{
-    Conflict, EntityKind, HasSettings as _, User, UserId,
-    setting::directory_config,
-    text::lower,
-    user_attribute::{EMAIL, LOCALE, USERNAME},
-};
+use keyraft_model::{Conflict, EntityKind, HasSettings as _, User, UserId, setting::directory_config, text::lower, user_attribute::{EMAIL, LOCALE, USERNAME}};
+use keyraft_realm::{federation::{self, EditMode, LDAP_ID, Provider}, user_profile, representation::merge::invalid};
 
 use super::{LdapProvider, providers::log_failure, search::within_patience};
-use crate::{
-    Core, Error, RealmView,
-    identity::names::SERVICE_ACCOUNT,
-    realm::{
-        federation,
-        federation::{EditMode, LDAP_ID, Provider},
-        user_profile,
-    },
-    representation::merge::invalid,
-};
+use crate::{Core, Error, RealmView, identity::names::SERVICE_ACCOUNT};
 
 /// The result `entryAlreadyExists`.
 const ALREADY_EXISTS: u16 = 68;
@@ -49,7 +36,7 @@ impl NewEntry {
 }
 
 /// The error for a change that a read-only provider refuses, with Keycloak's message.
-pub(crate) fn read_only() -> Error {
+pub fn read_only() -> Error {
     invalid("federationLink", "Federated storage is not writable")
 }
 
@@ -111,7 +98,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Invalid`] if the provider is read-only or the directory refuses; [`Error::Conflict`].
-    pub(crate) async fn update_entry(
+    pub async fn update_entry(
         &self,
         realm: &RealmView,
         before: &User,

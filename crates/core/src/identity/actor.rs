@@ -26,21 +26,14 @@ mod target;
 use std::sync::Arc;
 
 use keyraft_model::{AuthDetails, ClientUuid, GroupId, OrganizationId, RealmId, RoleId, ScopeId, UserId};
+use keyraft_realm::{admin_roles::{AdminRole, AdminRoles, MASTER, Permission, Principal, Privileges, RolePrivileges, privileges::Privilege}, authz};
 
 use self::delegation::Delegation;
-pub(crate) use self::registration::RegistrationCaller;
-pub use self::target::{Collection, Target};
 use super::audit::stage::Stage;
-use crate::{
-    Core, Error, RealmView, UserRecord,
-    realm::{
-        admin_roles::{
-            AdminRole, AdminRoles, MASTER, Permission, Principal, Privileges, RolePrivileges,
-            privileges::Privilege,
-        },
-        authz,
-    },
-};
+use crate::{Core, Error, RealmView, UserRecord};
+
+pub use self::registration::RegistrationCaller;
+pub use self::target::{Collection, Target};
 
 /// The caller of an operation, with its permissions in one realm. It has none in any other realm.
 #[derive(Clone, Debug)]
@@ -60,7 +53,7 @@ pub struct Actor {
     triggers: Option<Arc<guarded::Triggers>>,
     request: RequestInfo,
     /// The revision that the next audited write commits.
-    pub(crate) stage: Stage,
+    pub stage: Stage,
 }
 
 #[derive(Clone, Debug)]
@@ -153,7 +146,7 @@ impl Actor {
     }
 
     /// The identity that admin events record; `None` for an actor that causes none.
-    pub(crate) fn auth_details(&self) -> Option<AuthDetails> {
+    pub fn auth_details(&self) -> Option<AuthDetails> {
         let details = match &self.kind {
             Kind::Administrator(details) => details.clone(),
             Kind::Provisioner(own) => AuthDetails {
@@ -166,7 +159,8 @@ impl Actor {
         Some(AuthDetails { ip_address: self.request.ip.clone(), ..details })
     }
 
-    pub(crate) fn acts_in(&self, realm: &RealmView) -> bool {
+    /// Whether the actor's permissions apply to this realm.
+    pub fn acts_in(&self, realm: &RealmView) -> bool {
         matches!(self.kind, Kind::System) || self.realm == realm.id
     }
 
@@ -176,7 +170,7 @@ impl Actor {
     }
 
     /// Whether the actor has `permission` in any given realm, for operations that span realms.
-    pub(crate) fn has_in(&self, realm: &RealmId, permission: Permission) -> bool {
+    pub fn has_in(&self, realm: &RealmId, permission: Permission) -> bool {
         matches!(self.kind, Kind::System) || self.held.allows(realm, permission)
     }
 
@@ -222,7 +216,7 @@ impl Actor {
     }
 
     /// Checks an operation that only users themselves may perform.
-    pub(crate) fn require_self(&self, realm: &RealmView, user: &UserId) -> Result<(), Error> {
+    pub fn require_self(&self, realm: &RealmView, user: &UserId) -> Result<(), Error> {
         if self.is_self(realm, user) {
             Ok(())
         } else {
@@ -328,7 +322,7 @@ impl Core {
     }
 
     /// The actor of the workflows that have no author. It holds every admin role of that realm, and its events name no user.
-    pub(crate) async fn importer(&self, realm: &RealmView) -> Result<Actor, Error> {
+    pub async fn importer(&self, realm: &RealmView) -> Result<Actor, Error> {
         let admin_roles = Arc::clone(&self.management(realm).await?.admin_roles);
         let kind = Kind::Administrator(AuthDetails { realm_id: realm.id.clone(), ..AuthDetails::default() });
         let (roles, held) = (AdminRole::ALL.into_iter().collect(), admin_roles.iter().collect());
@@ -336,7 +330,7 @@ impl Core {
     }
 
     /// Checks that the actor has `permission` for the user with that id. The user is read only if roles do not decide.
-    pub(crate) async fn require_user(
+    pub async fn require_user(
         &self,
         actor: &Actor,
         realm: &RealmView,
@@ -351,7 +345,7 @@ impl Core {
     }
 
     /// Like [`Self::require_user`], for an operation that users may also perform on their own account.
-    pub(crate) async fn require_user_or_self(
+    pub async fn require_user_or_self(
         &self,
         actor: &Actor,
         realm: &RealmView,

@@ -8,29 +8,21 @@
 mod representation;
 pub mod stage;
 
-use std::{
-    fmt::Display,
-    sync::atomic::{AtomicBool, Ordering},
-};
+use std::{fmt::Display, sync::atomic::{AtomicBool, Ordering}};
 
-use keyraft_model::{AdminEvent, Attributes, JsonObject, Operation, Realm, RealmId, ResourceType, ScimToken};
+use keyraft_model::{AdminEvent, Attributes, JsonObject, Operation, Realm, RealmId, ResourceType, ScimToken, UserId};
 use keyraft_store::{Error as StoreError, Tx, admin_events, revisions, webhook_messages};
 use serde_json::Value;
+use keyraft_realm::{endpoints::attributes, representation::input::Input};
 
 use self::stage::{Companion, Stage};
-use crate::{
-    Core, Error, RealmView,
-    identity::actor::Actor,
-    realm::endpoints::attributes,
-    representation::input::Input,
-    services::{webhooks, webhooks::AdminReceivers},
-};
+use crate::{Core, Error, RealmView, identity::actor::Actor, services::webhooks::{self, AdminReceivers}};
 
 /// The admin events of one operation. It is empty if the realm neither stores nor sends any, or if the actor
 /// causes none.
 #[derive(Debug, Default)]
 #[must_use = "an audit does nothing until it is written"]
-pub(crate) struct Audit {
+pub struct Audit {
     events: Vec<AdminEvent>,
     /// Whether the realm stores representations, or a webhook receives them.
     with_representation: bool,
@@ -44,22 +36,25 @@ pub(crate) struct Audit {
 
 /// The position of a generated `id` among the fields of a recorded representation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum IdPosition {
+pub enum IdPosition {
+    /// Before the other fields.
     First,
+    /// After them.
     Last,
 }
 
 /// A realm's settings for admin events.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct AuditSettings {
+pub struct AuditSettings {
     /// `adminEventsEnabled`.
-    pub(crate) enabled: bool,
+    pub enabled: bool,
     /// `adminEventsDetailsEnabled`.
-    pub(crate) with_representation: bool,
+    pub with_representation: bool,
 }
 
 impl AuditSettings {
-    pub(crate) fn of(realm: &Realm) -> Self {
+    /// Reads a realm's settings.
+    pub fn of(realm: &Realm) -> Self {
         let settings = realm.event_settings();
         Self {
             enabled: settings.admin_events_enabled,
@@ -70,7 +65,7 @@ impl AuditSettings {
 
 impl Actor {
     /// The audit of an operation that has no admin event. It writes only the actor's staged revision.
-    pub(crate) fn without_event(&self, realm: &RealmView) -> Audit {
+    pub fn without_event(&self, realm: &RealmView) -> Audit {
         Audit {
             stage: self.acts_in(realm).then(|| (realm.id.clone(), self.stage.clone())),
             ..Audit::default()
@@ -78,7 +73,7 @@ impl Actor {
     }
 
     /// Starts the admin event of an operation. `path` is its path in the admin API, below the realm.
-    pub(crate) fn audit(
+    pub fn audit(
         &self,
         realm: &RealmView,
         operation: Operation,
@@ -89,7 +84,7 @@ impl Actor {
     }
 
     /// Like [`Self::audit`], for an operation that changes the settings themselves.
-    pub(crate) fn audit_with(
+    pub fn audit_with(
         &self,
         settings: AuditSettings,
         realm: &RealmView,
@@ -125,11 +120,22 @@ impl Actor {
             ..self.without_event(realm)
         }
     }
+
+    /// Starts a `USER` event. `subpath` follows the user's path, and is empty or starts with a slash.
+    pub fn audit_user(
+        &self,
+        realm: &RealmView,
+        operation: Operation,
+        user: &UserId,
+        subpath: &str,
+    ) -> Audit {
+        self.audit(realm, operation, ResourceType::User, format_args!("users/{user}{subpath}"))
+    }
 }
 
 impl Audit {
     /// Appends the id or name of the created resource to the path.
-    pub(crate) fn created(mut self, id: impl Display) -> Self {
+    pub fn created(mut self, id: impl Display) -> Self {
         if let Some(path) = self.events.first_mut().and_then(|event| event.resource_path.as_mut()) {
             *path = format!("{path}/{id}");
         }
@@ -137,12 +143,12 @@ impl Audit {
     }
 
     /// Records the operation's input, without its secrets.
-    pub(crate) fn input<I: Input>(self, input: &I) -> Self {
+    pub fn input<I: Input>(self, input: &I) -> Self {
         self.representation(I::CLASS, || input.to_object().into())
     }
 
     /// Records the input, with the id of the created resource.
-    pub(crate) fn input_with_id<I: Input>(self, input: &I, id: impl Display, position: IdPosition) -> Self {
+    pub fn input_with_id<I: Input>(self, input: &I, id: impl Display, position: IdPosition) -> Self {
         self.verbatim(|| {
             let mut recorded = representation::sanitize(&input.to_object().into(), I::CLASS);
             if let Value::Object(fields) = &mut recorded {
@@ -155,7 +161,7 @@ impl Audit {
     }
 
     /// Records a JSON Merge Patch without its secrets. Its `null` fields are kept.
-    pub(crate) fn patch(self, class: &str, patch: &JsonObject) -> Self {
+    pub fn patch(self, class: &str, patch: &JsonObject) -> Self {
         self.verbatim(|| {
             let mut recorded = representation::sanitize(&patch.clone().into(), class);
             for (name, _) in patch.iter().filter(|(_, value)| value.is_null()) {
@@ -166,17 +172,17 @@ impl Audit {
     }
 
     /// Records a value without its secrets. `shape` is a class or type of `json/shapes.txt`.
-    pub(crate) fn representation(self, shape: &str, value: impl FnOnce() -> Value) -> Self {
+    pub fn representation(self, shape: &str, value: impl FnOnce() -> Value) -> Self {
         self.verbatim(|| representation::sanitize(&value(), shape))
     }
 
     /// Records a value as it is. It must contain no secret.
-    pub(crate) fn verbatim(mut self, value: impl FnOnce() -> Value) -> Self {
+    pub fn verbatim(mut self, value: impl FnOnce() -> Value) -> Self {
         if let Some(event) = self.events.first_mut().filter(|_| self.with_representation) {
             let mut value = value();
             if let Some(map) = value.get_mut("attributes").and_then(Value::as_object_mut) {
                 let omitted = [
-                    crate::realm::event_senders::ATTRIBUTE_PREFIX,
+                    keyraft_realm::event_senders::ATTRIBUTE_PREFIX,
                     keyraft_model::branding::IMAGE_DATA_PREFIX,
                     keyraft_model::user::RemovedUser::ATTRIBUTE_PREFIX,
                     ScimToken::ATTRIBUTE_PREFIX,
@@ -192,7 +198,7 @@ impl Audit {
     }
 
     /// Adds an entry to the event's `details`.
-    pub(crate) fn detail(mut self, name: &str, value: &str) -> Self {
+    pub fn detail(mut self, name: &str, value: &str) -> Self {
         if let Some(event) = self.events.first_mut() {
             event.details.insert(name.to_owned(), value.to_owned());
         }
@@ -200,7 +206,7 @@ impl Audit {
     }
 
     /// Replaces the event by one for each change: its operation type, path and representation.
-    pub(crate) fn for_each(mut self, changes: impl IntoIterator<Item = (Operation, String, Value)>) -> Self {
+    pub fn for_each(mut self, changes: impl IntoIterator<Item = (Operation, String, Value)>) -> Self {
         let Some(template) = self.events.pop() else { return self };
         let event = |(operation, path, representation): (Operation, String, Value)| AdminEvent {
             id: keyraft_crypto::random::uuid(),
@@ -215,7 +221,7 @@ impl Audit {
     }
 
     /// Returns a copy with a second event at the same path. `value` must contain no secret.
-    pub(crate) fn followed_by(&self, operation: Operation, resource: ResourceType, value: &Value) -> Self {
+    pub fn followed_by(&self, operation: Operation, resource: ResourceType, value: &Value) -> Self {
         let second = self.events.first().map(|first| AdminEvent {
             id: keyraft_crypto::random::uuid(),
             operation_type: operation.to_string(),
@@ -234,7 +240,7 @@ impl Audit {
     }
 
     /// Adds the events of another operation by the same actor in the same realm and transaction.
-    pub(crate) fn and(mut self, other: Self) -> Self {
+    pub fn and(mut self, other: Self) -> Self {
         self.events.extend(other.events);
         self
     }
@@ -259,7 +265,7 @@ impl Core {
     /// Runs a transaction that also writes the events of `audit`.
     ///
     /// An operation with several transactions passes the same audit to each: the first that commits writes the events.
-    pub(crate) async fn write_audited<T, E, F, R>(&self, audit: &Audit, body: F) -> Result<T, Error>
+    pub async fn write_audited<T, E, F, R>(&self, audit: &Audit, body: F) -> Result<T, Error>
     where
         F: Fn(Tx) -> R + Send + Sync,
         R: Future<Output = Result<T, E>> + Send,
@@ -271,7 +277,7 @@ impl Core {
     }
 
     /// Like [`Self::write_audited`], for an operation with an error type of its own.
-    pub(crate) async fn try_write_audited<T, E, F, R>(&self, audit: &Audit, body: F) -> Result<T, E>
+    pub async fn try_write_audited<T, E, F, R>(&self, audit: &Audit, body: F) -> Result<T, E>
     where
         F: Fn(Tx) -> R + Send + Sync,
         R: Future<Output = Result<T, E>> + Send,
@@ -343,7 +349,7 @@ impl Core {
     }
 
     /// Writes the events of an operation that changed no row. Does nothing if they are written already.
-    pub(crate) async fn write_audit(&self, audit: &Audit) -> Result<(), Error> {
+    pub async fn write_audit(&self, audit: &Audit) -> Result<(), Error> {
         if !audit.is_pending() {
             return Ok(());
         }

@@ -13,7 +13,7 @@ impl Core {
     ///
     /// With less than one batch it is atomic. Otherwise a failure leaves the owner with fewer rows, and calling it again
     /// continues the work. The admin event is written with the first batch.
-    pub(crate) async fn delete_in_batches<R>(
+    pub async fn delete_in_batches<R>(
         &self,
         audit: &Audit,
         realm: &RealmId,

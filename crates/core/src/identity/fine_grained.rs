@@ -15,31 +15,19 @@ mod trial;
 mod v1;
 mod v2;
 
-use std::{
-    collections::{HashMap, HashSet},
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::{HashMap, HashSet}, sync::{Arc, Mutex, PoisonError}};
 
-use keyraft_authz::{
-    PolicySet, Requester,
-    evaluation::{self, Context},
-};
-use keyraft_model::{
-    Client, ClientUuid, PolicyId, Realm, Role, UnixMs,
-    authorization::{Logic, Policy},
-};
+use keyraft_authz::{PolicySet, Requester, evaluation::{self, Context}};
+use keyraft_model::{Client, ClientUuid, PolicyId, Realm, Role, UnixMs, authorization::{Logic, Policy}};
 use serde_json::Value;
+use keyraft_realm::{features::AdminPermissions, admin_roles::{AdminRole, AdminRoles, MASTER, Permission, Principal}};
 
-pub(crate) use self::lifecycle::Deleted;
+use crate::{Core, Error, RealmView, authorization::requester};
+
+pub use self::lifecycle::Deleted;
 pub use self::{
     check::{Check, ClientAction, GroupAction, Listing, OrganizationAction, RoleAction, UserAction, Visible},
     switches::{ManagementPermissions, Protected},
-};
-use crate::{
-    Core, Error, RealmView,
-    authorization::requester,
-    features::AdminPermissions,
-    realm::admin_roles::{AdminRole, AdminRoles, MASTER, Permission, Principal},
 };
 
 /// The policies that apply to one administrator in one realm, in either version. Cheap to clone.
@@ -220,7 +208,8 @@ impl Core {
         Ok(self.resource_server_of(realm, client.as_ref()).await?.map(|set| (version, set)))
     }
 
-    pub(crate) async fn resource_server_of(
+    /// Returns the resource server of the client with this id, if both exist.
+    pub async fn resource_server_of(
         &self,
         realm: &RealmView,
         client: Option<&ClientUuid>,

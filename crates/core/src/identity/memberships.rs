@@ -7,7 +7,7 @@ use super::actor::Actor;
 use crate::{Error, RealmView};
 
 /// Adds a user who is not yet a member as an unmanaged member, whose account outlives the organization.
-pub(crate) async fn join(
+pub async fn join(
     tx: &Tx,
     view: &RealmView,
     id: &OrganizationId,

@@ -2,13 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::{
-    ClientView, Core, Error, RealmView, UserRecord,
-    realm::{
-        admin_roles::{Permission, Principal},
-        scope_parameters::ScopeParameter,
-    },
-};
+use keyraft_realm::{admin_roles::{Permission, Principal}, scope_parameters::ScopeParameter};
+
+use crate::{ClientView, Core, Error, RealmView, UserRecord};
 
 impl Core {
     /// Whether the tokens of `user` at this client may have claims about `named`, whom a value of the scope names.

@@ -44,7 +44,7 @@ pub(crate) async fn are_free(
 
 /// As [`are_free`], for an administrator. As in Keycloak, an email address that several users share is a
 /// [`Conflict::User`].
-pub(crate) async fn are_free_for_admin(
+pub async fn are_free_for_admin(
     on: &impl Source,
     realm: &RealmView,
     submitted: &MultiAttributes,
@@ -76,7 +76,7 @@ async fn is_email_taken(
 }
 
 /// The prefix of a service account's username.
-pub(crate) const SERVICE_ACCOUNT: &str = "service-account-";
+pub const SERVICE_ACCOUNT: &str = "service-account-";
 
 impl Core {
     /// Rejects a username or email address that a user other than `own` has. If both are taken, the email address is

@@ -9,11 +9,11 @@ use url::Url;
 use crate::Error;
 
 /// The length of a generated client secret, as in Keycloak.
-pub(crate) const SECRET_LENGTH: usize = 86;
+pub const SECRET_LENGTH: usize = 86;
 
 /// The source of a new client.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Origin {
+pub enum Origin {
     /// The admin API, the console or client registration.
     Request,
     /// A realm file or a partial import.
@@ -21,15 +21,17 @@ pub(crate) enum Origin {
 }
 
 /// The realm's client scopes for clients that name none.
-pub(crate) struct RealmScopes<'a> {
-    pub(crate) defaults: &'a [ScopeId],
-    pub(crate) optionals: &'a [ScopeId],
+pub struct RealmScopes<'a> {
+    /// The default client scopes.
+    pub defaults: &'a [ScopeId],
+    /// The optional client scopes.
+    pub optionals: &'a [ScopeId],
     /// Whether a scope is for that protocol.
-    pub(crate) is_for: &'a dyn Fn(&ScopeId, &str) -> bool,
+    pub is_for: &'a dyn Fn(&ScopeId, &str) -> bool,
 }
 
 /// Builds a client from its representation. `read` parses the fields, and resolves the names in them.
-pub(crate) fn new_client(
+pub fn new_client(
     origin: Origin,
     mut fields: JsonObject,
     scopes: &RealmScopes<'_>,
@@ -64,7 +66,7 @@ pub(crate) fn new_client(
 }
 
 /// Fills in Keycloak's defaults for the fields that a client omits.
-pub(crate) fn fill_defaults(fields: &mut JsonObject) {
+pub fn fill_defaults(fields: &mut JsonObject) {
     let consents = fields.get("consentRequired").and_then(Value::as_bool).unwrap_or(false);
     for (name, value) in [
         ("enabled", json!(true)),
@@ -83,14 +85,15 @@ pub(crate) fn fill_defaults(fields: &mut JsonObject) {
     }
 }
 
-pub(crate) fn generate_secret(client: &mut Client, now: UnixMs) {
+/// Gives a client a random secret.
+pub fn generate_secret(client: &mut Client, now: UnixMs) {
     client.secret = Some(random::alphanumeric(SECRET_LENGTH));
     client.attributes.insert(client_attribute::SECRET_CREATION_TIME.key.to_owned(), now.secs().to_string());
 }
 
 impl Origin {
     /// The default web origins, which are those of the redirect URIs. An import normalizes them.
-    pub(crate) fn web_origins(self, client: &Client) -> Vec<String> {
+    pub fn web_origins(self, client: &Client) -> Vec<String> {
         let origins = client.redirect_uris.iter().filter_map(|uri| match self {
             Self::Request => web_origin(uri),
             Self::Import => {
@@ -103,7 +106,7 @@ impl Origin {
 }
 
 /// Returns the origin of an HTTP or HTTPS URL, without normalizing it.
-pub(crate) fn web_origin(uri: &str) -> Option<String> {
+pub fn web_origin(uri: &str) -> Option<String> {
     let scheme = ["https://", "http://"].into_iter().find(|scheme| uri.starts_with(scheme))?;
     let end = uri[scheme.len()..].find(['/', '?', '#']).map_or(uri.len(), |at| scheme.len() + at);
     Some(uri[..end].to_owned()).filter(|origin| origin.len() > scheme.len())

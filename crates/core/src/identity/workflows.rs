@@ -14,7 +14,7 @@ use keyraft_model::{
     workflow::{Call, EventKind, Expression, NameKind, ResourceKind, Step, StepKind},
 };
 
-pub(crate) use self::resolved::Resolved;
+pub use self::resolved::Resolved;
 use self::{facts::Fact, losses::LossReactions};
 use crate::{Core, Error, RealmView, UserRecord};
 
@@ -196,7 +196,7 @@ pub enum Lending {
 }
 
 /// The privileged steps of a realm.
-pub(crate) type PrivilegedSteps = std::collections::HashMap<ComponentId, Lending>;
+pub type PrivilegedSteps = std::collections::HashMap<ComponentId, Lending>;
 
 impl Core {
     /// Returns the footprints of the workflows that change users.
@@ -230,7 +230,7 @@ impl Core {
     }
 
     /// Finds the steps that lead to any admin role or fine-grained permission.
-    pub(crate) async fn privileged_workflow_steps(
+    pub async fn privileged_workflow_steps(
         &self,
         realm: &RealmView,
     ) -> Result<PrivilegedSteps, Error> {

@@ -3,28 +3,23 @@
 use http::{HeaderValue, header};
 use keyraft_crypto::Secret;
 use keyraft_model::secrets::MASKED;
+use keyraft_realm::provisioning::Settings;
 
 use super::{Answer, Call, Subject};
-use crate::{
-    Core, Error, RealmView,
-    realm::provisioning::Settings,
-    services::{
-        access_tokens::{TokenClient, TokenError},
-        outbound::OutboundError,
-        signed_requests::describe,
-        webhooks::request::{self, Outcome},
-    },
-};
+use crate::{Core, Error, RealmView, services::{access_tokens::{TokenClient, TokenError}, outbound::OutboundError, signed_requests::describe, webhooks::request::{self, Outcome}}};
 
 /// The length from which a part of a credential is removed from an application's text, in characters.
 const MIN_QUOTED: usize = 8;
 
 /// An application and the realm whose vault has its secret.
 #[derive(Clone, Copy)]
-pub(crate) struct Connection<'a> {
-    pub(crate) core: &'a Core,
-    pub(crate) realm: &'a RealmView,
-    pub(crate) settings: &'a Settings,
+pub struct Connection<'a> {
+    /// The server's state.
+    pub core: &'a Core,
+    /// The application's realm.
+    pub realm: &'a RealmView,
+    /// The application's URL and credential.
+    pub settings: &'a Settings,
 }
 
 impl Connection<'_> {
@@ -62,7 +57,7 @@ impl Connection<'_> {
     }
 
     /// Looks for a user, and a group if those are sent, with a random name. Returns the last outcome.
-    pub(crate) async fn test(self) -> Result<Outcome, Error> {
+    pub async fn test(self) -> Result<Outcome, Error> {
         let name = keyraft_crypto::random::uuid();
         let (outcome, answer) = self.send(&Subject::User(name.as_str().into()), Call::Find(&name)).await?;
         if answer.is_none() || !self.settings.groups {

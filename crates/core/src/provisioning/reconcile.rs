@@ -3,24 +3,14 @@
 //! A run counts its removals before it queues anything. Its position is stored with each page's messages, so another
 //! node continues it.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::{Duration, Instant}};
 
 use keyraft_model::{ComponentId, DurationMs, UnixMs};
-use keyraft_store::{
-    Error as StoreError, Tx, clients, components,
-    provisioning::{self, Phase, Reconciliation, Subject},
-    webhook_messages::{self, Queue, State},
-};
+use keyraft_store::{Error as StoreError, Tx, clients, components, provisioning::{self, Phase, Reconciliation, Subject}, webhook_messages::{self, Queue, State}};
+use keyraft_realm::provisioning::Target;
 
 use super::{scan::Action, scope::Scope};
-use crate::{
-    Core, Error,
-    realm::provisioning::Target,
-    services::{jobs::Job, webhooks::retention},
-};
+use crate::{Core, Error, services::{jobs::Job, webhooks::retention}};
 
 /// The time between two runs.
 const INTERVAL: DurationMs = DurationMs::from_secs(86_400);
@@ -41,7 +31,7 @@ pub(crate) fn job() -> Job {
 }
 
 /// Starts a run from its beginning. Permission to remove, and a confirmation, hold only for the rules that they were given for.
-pub(crate) fn restart(state: &mut Reconciliation, rules: &str, confirmed: u32, now: UnixMs) {
+pub fn restart(state: &mut Reconciliation, rules: &str, confirmed: u32, now: UnixMs) {
     if state.rules != rules {
         (state.rules, state.may_remove, state.held) = (rules.to_owned(), false, 0);
     }

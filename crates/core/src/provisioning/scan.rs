@@ -99,7 +99,8 @@ fn compare(subject: Subject, wanted: Wanted, link: Link, differs_otherwise: bool
 }
 
 impl Scope<'_> {
-    pub(crate) async fn preview(&self) -> Result<Preview, Error> {
+    /// Returns the changes that a reconciliation would send.
+    pub async fn preview(&self) -> Result<Preview, Error> {
         let (start, mut preview) = (Instant::now(), Preview::default());
         for phase in [Phase::Links, Phase::Groups, Phase::Users] {
             let mut next = Some(String::new());

@@ -4,34 +4,22 @@ use std::sync::Arc;
 
 use keyraft_crypto::digest;
 use keyraft_model::{EntityKind, GroupId, UserId};
-use keyraft_store::{
-    provisioning::{self, Link, Reconciliation, Subject},
-    users::holdings,
-    webhook_messages::Queue,
-};
+use keyraft_store::{provisioning::{self, Link, Reconciliation, Subject}, users::holdings, webhook_messages::Queue};
 use serde_json::json;
+use keyraft_realm::{federation, provisioning::{Settings, Target}};
 
 use super::{Document, Protocol};
-use crate::{
-    ClientView, Core, Error, RealmView, UserRecord,
-    auth::{
-        client_access::is_restricted,
-        eligibility::{Ineligible, check_user},
-    },
-    realm::{
-        federation,
-        provisioning::{Settings, Target},
-    },
-};
+use crate::{ClientView, Core, Error, RealmView, UserRecord, auth::{client_access::is_restricted, eligibility::{Ineligible, check_user}}};
 
 /// A target with its realm, client and reconciliation, as of one moment.
-pub(crate) struct Scope<'a> {
+pub struct Scope<'a> {
     pub(super) core: &'a Core,
     pub(super) realm: &'a RealmView,
     pub(super) client: Arc<ClientView>,
     pub(super) settings: &'a Settings,
     pub(super) queue: Queue,
-    pub(crate) state: Reconciliation,
+    /// The stored state of the application's reconciliation.
+    pub state: Reconciliation,
     pub(super) protocol: &'static dyn Protocol,
 }
 
@@ -55,7 +43,7 @@ pub(super) fn invalidate(link: &mut Link) {
 
 impl<'a> Scope<'a> {
     /// Fails with [`Error::NotFound`] if the client is deleted.
-    pub(crate) async fn load(
+    pub async fn load(
         core: &'a Core,
         realm: &'a RealmView,
         target: &'a Target,
@@ -76,7 +64,7 @@ impl<'a> Scope<'a> {
     }
 
     /// The versions of the realm and the client. [`Self::rules`] changes only with them.
-    pub(crate) fn versions(&self) -> (i64, i64) {
+    pub fn versions(&self) -> (i64, i64) {
         (self.realm.ver, self.client.ver)
     }
 
@@ -148,7 +136,7 @@ impl<'a> Scope<'a> {
     }
 
     /// Returns a digest of everything that affects many users without changing any of them.
-    pub(crate) async fn rules(&self) -> Result<String, Error> {
+    pub async fn rules(&self) -> Result<String, Error> {
         let is_restricted = is_restricted(&self.client.client);
         let mut admitting = Vec::new();
         if is_restricted {

@@ -2,24 +2,21 @@
 
 use keyraft_model::{EntityKind, Group, RealmId};
 use keyraft_store::{Tx, client_scopes, clients, components, flows, groups, realms, roles};
+use keyraft_realm::{admin_roles::Permission, group_index::Groups, representation::merge::invalid};
 
 use super::{Effect, Kind, Names, Owner, Site, names::role_readings, sites::Document};
-use crate::{
-    Error, RealmView,
-    auth::client_access::AccessList,
-    identity::actor::Actor,
-    realm::{admin_roles::Permission, group_index::Groups},
-    representation::merge::invalid,
-};
+use crate::{Error, RealmView, auth::client_access::AccessList, identity::actor::Actor};
 
 /// The creation, rename or move of an entity.
-pub(crate) struct Rename<'a> {
-    pub(crate) actor: &'a Actor,
+pub struct Rename<'a> {
+    /// The caller who renames.
+    pub actor: &'a Actor,
     /// Its names so far; none for a new entity.
-    pub(crate) from: Names,
-    pub(crate) to: Names,
+    pub from: Names,
+    /// The new names.
+    pub to: Names,
     /// Whether the actor has every permission that the entity gives.
-    pub(crate) may_grant: bool,
+    pub may_grant: bool,
 }
 
 impl Rename<'_> {
@@ -28,7 +25,7 @@ impl Rename<'_> {
     /// # Errors
     /// [`Error::Denied`] if a new name is referenced already, and the actor may not decide what it stands for;
     /// [`Error::Invalid`] if a reference cannot express the new name.
-    pub(crate) async fn follow(&self, tx: &Tx, realm: &RealmView) -> Result<(), Error> {
+    pub async fn follow(&self, tx: &Tx, realm: &RealmView) -> Result<(), Error> {
         let may_take_any = self.may_grant
             && self.actor.has(Permission::ManageRealm)
             && self.actor.has(Permission::ManageClients)

@@ -10,7 +10,7 @@ use super::{Effect, Kind, Visit, names::role_readings, policies, visit_all, visi
 use crate::{Error, RealmView, auth::client_access::AccessList};
 
 /// The ids of the roles and groups that a restricting rule names, and of all that a restricting authorization policy names.
-pub(crate) struct Restricting(HashSet<String>);
+pub struct Restricting(HashSet<String>);
 
 impl Restricting {
     pub(super) async fn of(
@@ -50,17 +50,17 @@ impl Restricting {
     }
 
     /// Whether a rule names the entity itself.
-    pub(crate) fn names(&self, id: &str) -> bool {
+    pub fn names(&self, id: &str) -> bool {
         self.0.contains(id)
     }
 
     /// Whether a rule names a role or one that it includes.
-    pub(crate) fn covers_role(&self, realm: &RealmView, id: &RoleId) -> bool {
+    pub fn covers_role(&self, realm: &RealmView, id: &RoleId) -> bool {
         realm.roles.effective([id]).iter().any(|role| self.names(role.id.as_str()))
     }
 
     /// Whether a rule names a group, an ancestor, or a role that one of them gives.
-    pub(crate) fn covers_group(&self, realm: &RealmView, id: &GroupId) -> bool {
+    pub fn covers_group(&self, realm: &RealmView, id: &GroupId) -> bool {
         realm.groups.with_ancestors(id).iter().any(|group| {
             self.names(group.id.as_str()) || group.roles.iter().any(|role| self.covers_role(realm, role))
         })

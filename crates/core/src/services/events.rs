@@ -42,7 +42,8 @@ pub struct Events {
     queue: Arc<queue::Queue>,
     pub(crate) notices: Arc<notices::Notices>,
     caches: Arc<OnceLock<Arc<Caches>>>,
-    pub(crate) refusals: Arc<refusals::Memory>,
+    /// This node's recent refusals.
+    pub refusals: Arc<refusals::Memory>,
     /// The source of a refusal's time.
     cluster: Arc<OnceLock<Cluster>>,
     request_id: Arc<OnceLock<fn() -> String>>,

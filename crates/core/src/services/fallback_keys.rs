@@ -8,21 +8,14 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use futures::future::BoxFuture;
-use keyraft_crypto::{
-    jose::{self, HeaderFields},
-    keys::{Algorithm, Curve, KeyMaterial, RsaBits, SigningKey},
-};
-use keyraft_model::{
-    Client, Component, EntityKind, Realm, UnixMs, client_attribute, component::KEY_PROVIDER,
-};
+use keyraft_crypto::{jose::{self, HeaderFields}, keys::{Algorithm, Curve, KeyMaterial, RsaBits, SigningKey}};
+use keyraft_model::{Client, Component, EntityKind, Realm, UnixMs, client_attribute, component::KEY_PROVIDER};
 use keyraft_store::components;
 use serde::Serialize;
 use tokio::{sync::Mutex, task::spawn_blocking};
+use keyraft_realm::{keys::KeyRing, view::ClientData};
 
-use crate::{
-    Core, Error, RealmView,
-    realm::{keys::KeyRing, view::ClientData},
-};
+use crate::{Core, Error, RealmView};
 
 /// Lower than the priority of any configured key.
 const PRIORITY: &str = "-100";
@@ -55,7 +48,7 @@ impl Core {
     }
 
     /// Generates the keys that a saved client needs. A failure is only logged, because the first use tries again.
-    pub(crate) async fn publish_keys_for(&self, realm: &RealmView, client: &Client) {
+    pub async fn publish_keys_for(&self, realm: &RealmView, client: &Client) {
         for algorithm in public_algorithms(client) {
             if realm.keys.active(algorithm).is_none()
                 && let Err(error) = self.add_fallback_key(realm, algorithm).await
@@ -114,7 +107,7 @@ impl Core {
 }
 
 /// Adds the keys that its clients need to the components of a realm that is not stored yet.
-pub(crate) async fn add_missing(
+pub async fn add_missing(
     realm: &Realm,
     clients: &[ClientData],
     components: &mut Vec<Component>,

@@ -2,26 +2,23 @@
 
 use serde::Deserialize;
 use serde_json::json;
+use keyraft_realm::client_policies::{Violation, executors::intent::IntentCheck, violation::require};
 
 use super::outbound::UrlSource;
-use crate::{
-    Core,
-    realm::client_policies::{Violation, executors::intent::IntentCheck, violation::require},
-};
+use crate::Core;
 
 #[derive(Deserialize)]
 struct Answer {
     is_bound: bool,
 }
 
-impl IntentCheck {
     /// Asks the service whether the intent belongs to this client.
     ///
     /// # Errors
     /// A [`Violation`] if it does not, or if the service gives no valid answer.
-    pub async fn run(&self, core: &Core, client_id: &str) -> Result<(), Violation> {
-        let question = json!({ "intent_id": self.intent, "client_id": client_id });
-        match core.outbound.post_json::<Answer>(&self.endpoint, UrlSource::Administrator, &question).await {
+    pub async fn verify(core: &Core, check: &IntentCheck, client_id: &str) -> Result<(), Violation> {
+        let question = json!({ "intent_id": check.intent, "client_id": client_id });
+        match core.outbound.post_json::<Answer>(&check.endpoint, UrlSource::Administrator, &question).await {
             Ok(answer) => {
                 require(answer.is_bound, "invalid_request", "The intent is not bound with the client")
             }
@@ -31,4 +28,3 @@ impl IntentCheck {
             }
         }
     }
-}

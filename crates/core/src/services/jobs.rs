@@ -171,7 +171,7 @@ async fn repeat(core: Core, job: Job) {
             }
             Ok(Err(error)) => {
                 failures += 1;
-                let error = crate::error::chain(&error);
+                let error = keyraft_realm::error::chain(&error);
                 if is_warned_of(failures) {
                     tracing::warn!(
                         job = job.name,

@@ -4,13 +4,11 @@
 //! verifies for one more period, and is then deleted. Secrets are not rotated, because offline tokens and emailed links
 //! depend on them. Nor are imported keys, because applications may have pinned them.
 
-use keyraft_model::{
-    Component, DurationMs, HasSettings as _, Realm, UnixMs, component::KEY_PROVIDER, realm_attribute,
-    setting::key_config,
-};
+use keyraft_model::{Component, DurationMs, HasSettings as _, Realm, UnixMs, component::KEY_PROVIDER, realm_attribute, setting::key_config};
 use keyraft_store::{Error as StoreError, Versioned, components};
+use keyraft_realm::key_providers;
 
-use crate::{Core, Error, realm::key_providers};
+use crate::{Core, Error};
 
 /// The realm attribute with the rotation period in days. Without it, keys are not rotated.
 pub(crate) const DAYS: &str = realm_attribute::ROTATE_SIGNING_KEYS_AFTER_DAYS.key;
@@ -22,7 +20,7 @@ const SIGNERS: [&str; 3] = ["rsa-generated", "ecdsa-generated", "eddsa-generated
 ///
 /// # Errors
 /// [`Error::Invalid`] if the attribute is not a valid number of days.
-pub(crate) fn period(realm: &Realm) -> Result<Option<DurationMs>, Error> {
+pub fn period(realm: &Realm) -> Result<Option<DurationMs>, Error> {
     let days = realm.checked(realm_attribute::ROTATE_SIGNING_KEYS_AFTER_DAYS)?;
     Ok(days.map(|days| DurationMs::from_secs(days * 24 * 3_600)))
 }

@@ -1,29 +1,13 @@
 //! Reads the files of `java-keystore` key providers when one is saved or imported.
 
-use std::{
-    fs::File,
-    io::{self, Read as _},
-    path::{self, Path, PathBuf},
-};
+use std::{fs::File, io::{self, Read as _}, path::{self, Path, PathBuf}};
 
 use keyraft_crypto::keystore::{Format, KeystoreError, KeystoreFile};
 use keyraft_model::{Component, Setting, UnixMs, setting::key_config as config};
-use tokio::{
-    sync::Mutex,
-    task::{JoinError, spawn_blocking},
-};
+use tokio::{sync::Mutex, task::{JoinError, spawn_blocking}};
+use keyraft_realm::{key_providers::{self, java_keystore::{self, refused}}, vault::Vault, representation::merge::{fits, invalid}};
 
-use crate::{
-    Core, Error,
-    realm::{
-        key_providers::{
-            self,
-            java_keystore::{self, refused},
-        },
-        vault::Vault,
-    },
-    representation::merge::{fits, invalid},
-};
+use crate::{Core, Error};
 
 const MAX_FILE_BYTES: u64 = 1 << 20;
 const MAX_PATH_LENGTH: usize = 1_024;
@@ -62,7 +46,7 @@ impl Core {
 
 impl Keystores {
     /// Whether a realm of this name would have a folder on this node.
-    pub(crate) async fn has_folder(&self, realm: &str) -> bool {
+    pub async fn has_folder(&self, realm: &str) -> bool {
         let Some(folder) = self.folder.as_ref().filter(|_| is_folder_name(realm)) else { return false };
         let own = folder.join(realm);
         spawn_blocking(move || own.is_dir()).await.unwrap_or(true)
@@ -72,7 +56,7 @@ impl Keystores {
     ///
     /// # Errors
     /// [`Error::Invalid`] with the setting that is wrong.
-    pub(crate) async fn prepare(
+    pub async fn prepare(
         &self,
         component: &mut Component,
         was: Option<&Component>,
@@ -118,7 +102,7 @@ impl Keystores {
 
 /// Loads the keys of a realm that is being imported, and returns the report's lines about those that will not sign.
 /// Without `keystores`, only the settings are checked.
-pub(crate) async fn load_imported(
+pub async fn load_imported(
     keystores: Option<&Keystores>,
     components: &mut [Component],
     realm: &str,

@@ -3,6 +3,7 @@
 //! Untrusted text is checked for header injection. A message takes at most two minutes, and the number in flight is
 //! bounded. Neither the server's password nor a message's content is logged, because its links sign users in.
 
+pub mod content;
 mod connect;
 mod permits;
 mod smtp;
@@ -11,30 +12,16 @@ mod transport;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use keyraft_model::{
-    Attributes, HasSettings as _, RealmId, Setting,
-    setting::smtp_config::{
-        AUTH, AUTH_TOKEN_CLIENT_SECRET, AUTH_TOKEN_URL, AUTH_TYPE, HOST, PASSWORD, PORT, SSL, STARTTLS,
-        TIMEOUT, USER,
-    },
-    settings,
-};
-use lettre::{
-    Address,
-    address::Envelope,
-    message::{Mailbox, MultiPart},
-};
-pub use smtp::Smtp;
+use keyraft_model::{Attributes, HasSettings as _, RealmId, Setting, setting::smtp_config::{AUTH, AUTH_TOKEN_CLIENT_SECRET, AUTH_TOKEN_URL, AUTH_TYPE, HOST, PASSWORD, PORT, SSL, STARTTLS, TIMEOUT, USER}, settings};
+use lettre::{Address, address::Envelope, message::{Mailbox, MultiPart}};
 use tracing::Instrument as _;
+use keyraft_realm::{error::chain, vault::VaultError};
 
 use self::{connect::Connector, permits::Permits};
 use super::access_tokens::{TokenError, Tokens};
-use crate::{
-    Core, RealmView,
-    error::chain,
-    realm::vault::VaultError,
-    services::outbound::{Outbound, tls::TlsRefusal},
-};
+use crate::{Core, RealmView, services::outbound::{Outbound, tls::TlsRefusal}};
+
+pub use smtp::Smtp;
 
 /// The maximum length of an SMTP reply that an administrator sees, in characters.
 const MAX_REPLY: usize = 500;
@@ -195,7 +182,7 @@ impl Mailer {
 
 impl Core {
     /// Reads `smtpServer` settings to send with, taking their secret from the vault if they name an entry.
-    pub(crate) fn smtp_of(&self, realm: &RealmView, mut settings: Attributes) -> Result<Smtp, MailError> {
+    pub fn smtp_of(&self, realm: &RealmView, mut settings: Attributes) -> Result<Smtp, MailError> {
         let name = secret_in_use(&settings);
         if settings.setting(AUTH)
             && let Some(stored) = settings.get_mut(name)

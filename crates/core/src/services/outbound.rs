@@ -10,7 +10,7 @@ mod guard;
 mod kubernetes;
 mod proxy;
 mod source;
-pub(crate) mod source_hosts;
+pub mod source_hosts;
 pub mod tls;
 pub(crate) mod tunnel;
 

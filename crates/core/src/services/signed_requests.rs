@@ -4,12 +4,10 @@ use http::{Request, header};
 use keyraft_crypto::{Secret, digest, encoding};
 use keyraft_model::UnixMs;
 use serde_json::{Value, json};
+use keyraft_realm::endpoints::secrets::{SECRET_FORMAT, SigningSecrets, key_of};
 
 use super::outbound::OutboundError;
-use crate::{
-    Core, RealmView,
-    realm::endpoints::secrets::{SECRET_FORMAT, SigningSecrets, key_of},
-};
+use crate::{Core, RealmView};
 
 /// Returns the body of a request.
 pub(super) fn envelope(kind: &str, time: UnixMs, realm: &str, data: &Value) -> String {

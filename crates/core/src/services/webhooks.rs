@@ -3,21 +3,15 @@
 //! The caller writes the messages in the transaction of their events. A background job delivers them.
 
 pub(crate) mod delivery;
-pub(crate) mod request;
-pub(crate) mod retention;
+pub mod request;
+pub mod retention;
 
 use keyraft_model::{AdminEvent, Event, RealmId, UnixMs};
-use keyraft_store::{
-    events::Stored,
-    webhook_messages::{Message, Progress, Queue, State},
-};
+use keyraft_store::{events::Stored, webhook_messages::{Message, Progress, Queue, State}};
 use serde_json::{Value, json};
+use keyraft_realm::webhooks::{Format, Webhook, admin_type, user_type};
 
-use crate::{
-    RealmView,
-    realm::webhooks::{Format, Webhook, admin_type, user_type},
-    services::{events::represent, signed_requests::envelope},
-};
+use crate::{RealmView, services::{events::represent, signed_requests::envelope}};
 
 /// The maximum length of a text in a user event, in characters. Unauthenticated callers choose some of them.
 const MAX_TEXT: usize = 1_000;
@@ -25,7 +19,7 @@ const MAX_TEXT: usize = 1_000;
 const MAX_REPRESENTATION: usize = 128 * 1024;
 
 /// Returns a pending message for one endpoint. `realm` is the realm's id and name.
-pub(crate) fn message(
+pub fn message(
     realm: (&RealmId, &str),
     webhook: &Webhook,
     (id, time): (&str, UnixMs),

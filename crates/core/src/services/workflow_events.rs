@@ -16,11 +16,11 @@ use tokio::sync::Notify;
 use crate::{Core, Error, RealmView, storage::cache::Caches};
 
 /// The link between this node's transactions and its workflow runner.
-pub(crate) struct WorkflowWatcher {
+pub struct WorkflowWatcher {
     caches: Arc<Caches>,
     cluster: Cluster,
     /// Wakes the runner.
-    pub(crate) has_work: Notify,
+    pub has_work: Notify,
 }
 
 impl WorkflowWatcher {

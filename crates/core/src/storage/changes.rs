@@ -194,7 +194,7 @@ impl OrphanedChanges {
 
 impl Core {
     /// Runs a transaction without an admin event, for changes that no administrator makes.
-    pub(crate) async fn write<T, E, F, R>(&self, body: F) -> Result<T, E>
+    pub async fn write<T, E, F, R>(&self, body: F) -> Result<T, E>
     where
         F: Fn(Tx) -> R + Send + Sync,
         R: Future<Output = Result<T, E>> + Send,

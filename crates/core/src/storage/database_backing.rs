@@ -142,7 +142,7 @@ fn notification_key(id: u64) -> String {
 }
 
 /// Decodes the row of a pending logout notification.
-pub(crate) fn waiting(row: DeliveryRow) -> Row {
+pub fn waiting(row: DeliveryRow) -> Row {
     let DeliveryRow { id, expires, doc, version: at } = row;
     // Invalid base64 becomes an empty payload, which is rejected as unreadable.
     let payload = STANDARD.decode(doc.unwrap_or_default()).unwrap_or_default();
@@ -173,7 +173,7 @@ async fn list(
 }
 
 /// Adds a row to a batch, in its stored form.
-pub(crate) fn put(batch: &mut sessions::Batch, row: Row) {
+pub fn put(batch: &mut sessions::Batch, row: Row) {
     let Row { key, realm, user, clients, created, expires, version, ended, payload } = row;
     let doc = (!ended).then(|| STANDARD.encode(payload));
     let version = of_version(version);

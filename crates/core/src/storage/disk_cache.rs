@@ -38,7 +38,7 @@ const QUEUE: usize = 256;
 
 /// The key of a disk cache file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Key<'a> {
+pub enum Key<'a> {
     /// A realm's name.
     Realm(&'a str),
     /// A realm's name. The file holds a [`RealmDelta`].
@@ -57,7 +57,7 @@ pub(crate) enum Key<'a> {
 
 impl Key<'_> {
     /// Returns the key's unique encoding, to which the file's encryption is bound.
-    pub(crate) fn bytes(&self) -> Vec<u8> {
+    pub fn bytes(&self) -> Vec<u8> {
         let (kind, realm, name) = match self {
             Self::Realm(name) => ("realm", "", *name),
             Self::RealmDelta(name) => ("realm-delta", "", *name),
@@ -226,7 +226,7 @@ impl DiskCache {
 
     /// Returns the encrypted content for an encoded key. Peers receive it in this form, because they have the same data
     /// keys.
-    pub(crate) async fn find_sealed(&self, key: &[u8]) -> Option<Vec<u8>> {
+    pub async fn find_sealed(&self, key: &[u8]) -> Option<Vec<u8>> {
         let files = &self.0.as_ref()?.files;
         let name = files.name(key);
         // A write to `realms` deletes the file in `users`, so one that is in both was last written to `users`.

@@ -7,17 +7,11 @@ use std::time::{Duration, Instant};
 
 use keyraft_crypto::encoding;
 use keyraft_model::{RealmId, UnixMs, branding::ImageId};
-use keyraft_store::{
-    Error as StoreError, Source, Tx,
-    branding_images::{self, ImageInfo},
-    clients, realms,
-};
+use keyraft_store::{Error as StoreError, Source, Tx, branding_images::{self, ImageInfo}, clients, realms};
 use quick_cache::{Weighter, sync::Cache};
+use keyraft_realm::branding::{self, Image};
 
-use crate::{
-    Core, Error, RealmView,
-    realm::branding::{self, Image},
-};
+use crate::{Core, Error, RealmView};
 
 /// The capacity of the cache, in bytes.
 const CACHE_BYTES: u64 = 32 * 1024 * 1024;
@@ -41,7 +35,7 @@ impl Weighter<Key, Entry> for BySize {
 }
 
 /// The images that this node has served, with the time at which it read them.
-pub(crate) struct ImageCache(Cache<Key, Entry, BySize>);
+pub struct ImageCache(Cache<Key, Entry, BySize>);
 
 impl ImageCache {
     pub(crate) fn new() -> Self {
@@ -49,7 +43,8 @@ impl ImageCache {
         Self(Cache::with_weighter(32, CACHE_BYTES, BySize))
     }
 
-    pub(crate) fn remove(&self, realm: &RealmId, id: ImageId) {
+    /// Drops an image from this node's cache.
+    pub fn remove(&self, realm: &RealmId, id: ImageId) {
         self.0.remove(&(realm.clone(), id));
     }
 }
@@ -111,13 +106,14 @@ async fn prune(tx: &Tx, realm: &RealmId, now: UnixMs) -> Result<(), StoreError> 
 }
 
 /// Returns the images that a stored realm and its clients use.
-pub(crate) async fn used_in(tx: &Tx, realm: &RealmId) -> Result<Vec<ImageId>, StoreError> {
+pub async fn used_in(tx: &Tx, realm: &RealmId) -> Result<Vec<ImageId>, StoreError> {
     let Some(settings) = realms::find(tx, realm).await? else { return Ok(Vec::new()) };
     let clients = clients::list(tx, realm, None, 0, None).await?;
     Ok(branding::used_images(&settings.value, clients.iter().map(|client| &client.value)))
 }
 
-pub(crate) async fn find(
+/// Returns an image from the cache or the database.
+pub async fn find(
     on: &impl Source,
     realm: &RealmId,
     id: ImageId,
@@ -127,7 +123,7 @@ pub(crate) async fn find(
 }
 
 /// Stores an image whose quota has been checked. Without a name, it is called after its id.
-pub(crate) async fn insert(
+pub async fn insert(
     tx: &Tx,
     realm: &RealmId,
     image: &Image,
@@ -143,7 +139,7 @@ pub(crate) async fn insert(
 }
 
 /// Stores an image within the realm's quota. Without a name, one that is stored already keeps its own.
-pub(crate) async fn add(
+pub async fn add(
     tx: &Tx,
     realm: &RealmId,
     image: &Image,

@@ -5,16 +5,13 @@ use std::sync::Arc;
 
 use futures::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
 use keyraft_model::{ClientUuid, Consent, Credential, CredentialSummary, Realm, RealmId, UserId, text};
-use keyraft_store::{credentials, realm_lists, realm_lists::RealmSummary, realms, users};
+use keyraft_store::{credentials, realm_lists::{self, RealmSummary}, realms, users};
+use keyraft_realm::error::RealmClosed;
 
-use crate::{
-    ClientView, Core, Error, RealmView, UserRecord,
-    error::RealmClosed,
-    storage::{disk_cache::Key, load::ClientKey, migration, unavailable::or_cached},
-};
+use crate::{ClientView, Core, Error, RealmView, UserRecord, storage::{disk_cache::Key, load::ClientKey, migration, unavailable::or_cached}};
 
 /// Whether a name contains NUL, which no database can store. No entity has such a name, and a query would fail.
-pub(crate) fn is_unstorable(name: &str) -> bool {
+pub fn is_unstorable(name: &str) -> bool {
     name.contains('\0')
 }
 
@@ -264,7 +261,7 @@ impl Core {
     }
 
     /// As [`Core::credential_summaries`], without the password of a user federation provider.
-    pub(crate) fn credential_summaries_stored<'a>(
+    pub fn credential_summaries_stored<'a>(
         &'a self,
         realm: &'a RealmId,
         user: &'a UserId,
@@ -305,7 +302,7 @@ impl Core {
     }
 
     /// The summaries of all realms, by name.
-    pub(crate) async fn list_realm_summaries(&self) -> Result<Vec<RealmSummary>, Error> {
+    pub async fn list_realm_summaries(&self) -> Result<Vec<RealmSummary>, Error> {
         Ok(realm_lists::summaries(&self.store).await?)
     }
 }

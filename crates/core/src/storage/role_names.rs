@@ -10,7 +10,7 @@ const MAX_CLIENTS: usize = 25;
 impl Core {
     /// Resolves `client.role` or a realm role's name. Both parts may contain dots: the longest prefix that is a client
     /// wins, and no other client's roles are searched.
-    pub(crate) async fn role_named(&self, realm: &RealmView, name: &str) -> Result<Option<RoleId>, Error> {
+    pub async fn role_named(&self, realm: &RealmView, name: &str) -> Result<Option<RoleId>, Error> {
         for (dot, _) in name.rmatch_indices('.').take(MAX_CLIENTS) {
             // A client without the role is passed over, or registering one would switch a condition off.
             if let Some(client) = self.client(realm, &name[..dot]).await?
@@ -23,7 +23,7 @@ impl Core {
     }
 
     /// Resolves `name` or `client.name` to a role. A client id may contain dots, so each split is tried.
-    pub(crate) async fn role_by_qualified_name(
+    pub async fn role_by_qualified_name(
         &self,
         realm: &RealmView,
         name: &str,

@@ -11,11 +11,11 @@ use std::{
 use anyhow::ensure;
 use keyraft_core::{
     Core,
-    realm::admin_roles::MASTER,
     runtime::supervised_tasks::{SupervisedTasks, TaskHeartbeat},
     storage::seal,
-    transfer::bootstrap,
 };
+use keyraft_realm::admin_roles::MASTER;
+use keyraft_transfer::bootstrap;
 use tokio::{runtime::Handle, time::sleep};
 
 use super::{CATCH_UP_EVERY, NO_ADMIN_HINT, cluster_time, first_admin, saved_keys};

@@ -4,8 +4,8 @@
 //! come from an environment variable or the terminal, never from the command line, which every process can read.
 
 use anyhow::{Context as _, bail};
-use keyraft_core::transfer::bootstrap::{self, BootstrapAdmin};
 use keyraft_crypto::Secret;
+use keyraft_transfer::bootstrap::{self, BootstrapAdmin};
 
 use super::offline;
 use crate::{

@@ -1,12 +1,10 @@
 //! Creates a client of the admin API from the options of a command.
 
 use anyhow::bail;
+use keyraft_apply::admin_client::{Address, Login, Server};
 use keyraft_crypto::Secret;
 
-use super::{
-    admin_client::{Address, Login, Server},
-    bootstrap_admin::read,
-};
+use super::bootstrap_admin::read;
 use crate::cli::Connection;
 
 /// Returns the client. It prompts for the password unless an option names its variable.

@@ -14,11 +14,10 @@ use std::{
 };
 
 use anyhow::{Context as _, bail, ensure};
-use keyraft_core::transfer::import::{Progress, files};
 use keyraft_store::{Db, realms, users};
-use output::Staged;
-use writer::Writer;
+use keyraft_transfer::import::{Progress, files};
 
+use self::{output::Staged, writer::Writer};
 use super::{import::terminal, offline};
 use crate::{
     cli::{Export, Users, print_error, print_line},

@@ -6,19 +6,17 @@
 pub(super) mod terminal;
 
 use anyhow::{Context as _, ensure};
-use keyraft_core::{
-    Core,
-    realm::vault::Vault,
-    transfer::{
-        bootstrap,
-        import::{
-            Batch, IfRealmExists, Imported, MaskedSecrets, Progress,
-            files::{self, Placeholders, Source},
-        },
+use keyraft_core::Core;
+use keyraft_crypto::password::Hasher;
+use keyraft_realm::vault::Vault;
+use keyraft_store::Db;
+use keyraft_transfer::{
+    Transfer, bootstrap,
+    import::{
+        Batch, IfRealmExists, Imported, MaskedSecrets, Progress,
+        files::{self, Placeholders, Source},
     },
 };
-use keyraft_crypto::password::Hasher;
-use keyraft_store::Db;
 
 use super::offline;
 use crate::{
@@ -82,7 +80,7 @@ pub(crate) async fn first_start(
     now: keyraft_model::UnixMs,
 ) -> anyhow::Result<bool> {
     if config.mode == Mode::Dev {
-        core.transfer().keep_masked_secrets();
+        Transfer::new(&core).keep_masked_secrets();
     }
     let sources = if import { sources_to_import(config, &core.vault)? } else { Vec::new() };
     let (store, hasher, first) = (&core.store, &core.hasher, assemble::first_admin(config));

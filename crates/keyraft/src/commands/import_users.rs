@@ -8,16 +8,15 @@ mod progress;
 use std::path::Path;
 
 use anyhow::{Context as _, bail, ensure};
+use keyraft_apply::admin_client::Server;
 use keyraft_console::spreadsheet::{self, Format, Grants, MAX_BYTES, Mapping, Sheet, report};
-use keyraft_core::{
-    admin::user_jobs::{Existing, ImportRow, JobAction, JobState, UserJob},
-    realm::user_profile::UserProfile,
-};
+use keyraft_management::user_jobs::{Existing, ImportRow, JobAction, JobState, UserJob};
 use keyraft_model::user_attribute::LOCALE;
+use keyraft_realm::user_profile::UserProfile;
 use serde_json::json;
 use tokio::{fs, io::AsyncReadExt as _};
 
-use super::{admin_client::Server, connection};
+use super::connection;
 use crate::cli::{import_users::ImportUsers, print_error, print_line};
 
 /// The error of an import in which some rows failed. It has an exit code of its own.

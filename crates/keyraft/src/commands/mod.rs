@@ -1,6 +1,5 @@
 //! The commands, one module each.
 
-mod admin_client;
 mod apply;
 mod bootstrap_admin;
 mod build;

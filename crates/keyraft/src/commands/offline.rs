@@ -1,9 +1,9 @@
 //! The settings, keys and clock of commands that work on the database without starting the server.
 
-use keyraft_core::transfer::bootstrap::BootstrapAdmin;
 use keyraft_crypto::{password::Hasher, seal::DataKeys};
 use keyraft_model::UnixMs;
 use keyraft_store::Db;
+use keyraft_transfer::bootstrap::BootstrapAdmin;
 
 use crate::{
     assemble,
@@ -55,7 +55,7 @@ pub(super) async fn ensure_master(
     hasher: &Hasher,
     first: &BootstrapAdmin,
 ) -> anyhow::Result<bool> {
-    Ok(keyraft_core::transfer::bootstrap::run(store, hasher, first, now()).await?)
+    Ok(keyraft_transfer::bootstrap::run(store, hasher, first, now()).await?)
 }
 
 /// Returns the wall-clock time.

@@ -1,11 +1,9 @@
 //! `keyraft repair`: runs Keycloak's migrations on realms that were imported without them.
 
 use anyhow::Context as _;
-use keyraft_core::{
-    realm::admin_roles::MASTER,
-    transfer::import::{repair, repair::Repair},
-};
+use keyraft_realm::admin_roles::MASTER;
 use keyraft_store::{Db, realms};
+use keyraft_transfer::import::repair::{self, Repair};
 
 use super::offline;
 use crate::cli::{RepairRealms, print_line};

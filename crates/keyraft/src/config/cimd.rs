@@ -1,6 +1,6 @@
 //! Settings for client ID metadata documents.
 
-use keyraft_core::admin::client_registration::DocumentLimits;
+use keyraft_management::client_registration::DocumentLimits;
 
 use super::section::section;
 

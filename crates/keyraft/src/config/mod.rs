@@ -148,7 +148,7 @@ pub(crate) struct Config {
     /// Keycloak's features that the operator switched off.
     pub disabled_features: Vec<Feature>,
     /// The state of the features that change what operations do.
-    pub features: keyraft_core::features::Features,
+    pub features: keyraft_realm::features::Features,
     /// The data folder of `dev-mem`, which is removed when the last copy of this value is dropped.
     pub temporary_folder: Option<Arc<TemporaryFolder>>,
 }
@@ -341,7 +341,7 @@ impl Config {
     /// Makes password policies read their blacklists from the configured folder.
     pub(crate) fn use_blacklists_folder(&self) {
         let folder = self.password_policy.blacklists_folder(&self.general);
-        keyraft_core::realm::policies::blacklist::set_folder(folder);
+        keyraft_realm::policies::blacklist::set_folder(folder);
     }
 
     /// Makes the X.509 authenticators read CRL files from `conf` in the data folder, or else in Keycloak's folder.

@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use keyraft_core::realm::vault::{self, KeyResolver, VaultSettings, VaultSource};
 use keyraft_crypto::Secret;
+use keyraft_realm::vault::{self, KeyResolver, VaultSettings, VaultSource};
 
 use super::{
     Problem,

@@ -6,16 +6,13 @@
 use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
 use keyraft_cluster::command::{OnceKey, OnceKind};
-use keyraft_core::{
-    Error, RealmView, UserRecord,
-    auth::recovery_codes,
-    realm::{flows::providers::Authenticator, required_actions::Action},
-};
+use keyraft_core::{Error, RealmView, UserRecord, auth::recovery_codes};
 use keyraft_crypto::{digest, random};
 use keyraft_model::{
     CredentialId, DurationMs, EventType, HasSettings as _, action_id, credential_type::RECOVERY_CODES,
     setting::action_config,
 };
+use keyraft_realm::{flows::providers::Authenticator, required_actions::Action};
 use keyraft_web::{Fields, Page, layout};
 
 use super::{ActionOutcome, Prepared, RequiredAction, end_others, is_cancellable};
@@ -137,7 +134,7 @@ impl RequiredAction for ConfigureRecoveryCodes {
                     Some(label).filter(|label| !label.is_empty()),
                     cx.now,
                 );
-                cx.core().admin().replace_credential(&cx.browser.realm, &user.user.id, &set).await?;
+                cx.core().replace_credential(&cx.browser.realm, &user.user.id, &set).await?;
                 cx.event(EventType::UpdateCredential, None, &EVENT_DETAILS);
                 if form.has("logout-sessions") {
                     end_others(cx, user).await?;

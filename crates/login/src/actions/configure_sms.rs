@@ -2,15 +2,12 @@
 
 use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
-use keyraft_core::{
-    Error, UserRecord,
-    auth::abuse_limits::SmsPurpose,
-    realm::{
-        required_actions::Action,
-        sms::{PhoneNumber, SmsSettings},
-    },
-};
+use keyraft_core::{Error, UserRecord, auth::abuse_limits::SmsPurpose};
 use keyraft_model::{EventType, action_id};
+use keyraft_realm::{
+    required_actions::Action,
+    sms::{PhoneNumber, SmsSettings},
+};
 use keyraft_web::{Fields, Page, layout, time};
 
 use super::{ActionOutcome, RequiredAction, end_others, is_cancellable};
@@ -120,7 +117,7 @@ async fn confirm(
         return Ok(ActionOutcome::Stale);
     }
     let credential = sent.to.to_credential(cx.now);
-    cx.core().admin().replace_credential(&cx.browser.realm, &user.user.id, &credential).await?;
+    cx.core().replace_credential(&cx.browser.realm, &user.user.id, &credential).await?;
     codes.forget(cx);
     cx.auth_session.notes.remove(TYPED);
     cx.event(EventType::UpdateCredential, None, &details);

@@ -8,12 +8,13 @@ use std::sync::Arc;
 use axum::response::Response;
 use futures::future::BoxFuture;
 use keyraft_cluster::command::{OnceKey, OnceKind};
-use keyraft_core::{Error, UserRecord, realm::required_actions::Action};
+use keyraft_core::{Error, UserRecord};
 use keyraft_crypto::{
     digest,
     otp::{Otp, OtpAlgorithm, OtpKind, OtpParameters},
 };
 use keyraft_model::{Credential, CredentialId, DurationMs, EventType, Realm, action_id, credential_type};
+use keyraft_realm::required_actions::Action;
 use keyraft_web::Fields;
 
 use super::{ActionOutcome, RequiredAction, end_others, pages};
@@ -117,11 +118,11 @@ impl RequiredAction for ConfigureTotp {
                 // Prevents replay of the first OTP at login.
                 cx.core().take_otp_step(&realm, user, &credential, &otp, matched).await?;
             }
-            cx.core().admin().add_credential(&realm, &user.user.id, &credential).await?;
+            cx.core().add_credential(&realm, &user.user.id, &credential).await?;
             let replaced = cx.credentials.iter().flatten().filter(|held| held.kind == credential_type::OTP);
             for old in replaced.filter(|_| cx.completion.replaces_otp) {
                 let owner = keyraft_core::identity::actor::Actor::user(&realm.id, &user.user.id);
-                cx.core().admin().delete_credential(&owner, &realm, &user.user.id, &old.id).await?;
+                cx.core().delete_credential(&owner, &realm, &user.user.id, &old.id).await?;
             }
             cx.credential_event(EventType::UpdateTotp, None, &EVENT_DETAILS);
             super::configure_recovery_codes::require_after_otp(cx, user).await?;

@@ -28,7 +28,7 @@ impl RequiredAction for DeleteAccount {
         user: &'a UserRecord,
     ) -> BoxFuture<'a, Result<Prepared, Error>> {
         Box::pin(async move {
-            let is_allowed = cx.core().admin().may_delete_own_account(&cx.browser.realm, user).await?;
+            let is_allowed = cx.core().may_delete_own_account(&cx.browser.realm, user).await?;
             Ok(if is_allowed { Prepared::Show } else { Prepared::Respond(Box::new(forbidden(cx))) })
         })
     }
@@ -71,7 +71,7 @@ impl RequiredAction for DeleteAccount {
                 ..RequestInfo::default()
             });
             let action = ("custom_required_action", action_id::DELETE_ACCOUNT);
-            match cx.core().admin().delete_own_account(&owner, realm, &user.user.id).await {
+            match cx.core().delete_own_account(&owner, realm, &user.user.id).await {
                 Ok(()) => {
                     cx.event(EventType::DeleteAccount, None, &[action, ("username", &user.user.username)]);
                 }

@@ -6,12 +6,17 @@
 use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
 use http::StatusCode;
-use keyraft_core::{Error, UserRecord, admin::credentials::is_removable_by_owner, identity::actor::Actor};
+use keyraft_core::{Error, UserRecord, account::credentials::is_removable_by_owner, identity::actor::Actor};
 use keyraft_model::{CredentialSummary, EventType, action_id, credential_type};
 use keyraft_web::{Fields, Messages, Page};
 
 use super::{Action, ActionOutcome, Change, Prepared, RequiredAction};
-use crate::{auth_context::AuthContext, pages::ConfirmDeletionPage, second_factor, view, view::Notice};
+use crate::{
+    auth_context::AuthContext,
+    pages::ConfirmDeletionPage,
+    second_factor,
+    view::{self, Notice},
+};
 
 const ACTION_DETAIL: (&str, &str) = ("custom_required_action", action_id::DELETE_CREDENTIAL);
 
@@ -76,12 +81,7 @@ impl RequiredAction for DeleteCredential {
                 return Ok(ActionOutcome::Stale);
             }
             let (realm, id) = (&cx.browser.realm, &user.user.id);
-            match cx
-                .core()
-                .admin()
-                .delete_credential(&Actor::user(&realm.id, id), realm, id, &credential.id)
-                .await
-            {
+            match cx.core().delete_credential(&Actor::user(&realm.id, id), realm, id, &credential.id).await {
                 Ok(()) => emit(cx, &credential, None),
                 // The form was submitted twice.
                 Err(Error::NotFound(_)) => {}

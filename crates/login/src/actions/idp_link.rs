@@ -8,8 +8,9 @@ use std::sync::Arc;
 use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
 use http::StatusCode;
-use keyraft_core::{Error, UserRecord, broker::links, realm::admin_roles::Principal};
+use keyraft_core::{Error, UserRecord, broker::links};
 use keyraft_model::{EventType, IdentityProvider, action_id};
+use keyraft_realm::admin_roles::Principal;
 use keyraft_web::{Fields, Page};
 
 use super::{Action, ActionOutcome, Change, Prepared, RequiredAction};
@@ -17,8 +18,8 @@ use crate::{
     auth_context::AuthContext,
     broker::{Purpose, providers},
     pages::LinkProviderPage,
-    second_factor, view,
-    view::Notice,
+    second_factor,
+    view::{self, Notice},
 };
 
 /// Returns the provider that the request names, if it can be linked.

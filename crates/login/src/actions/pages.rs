@@ -2,11 +2,9 @@
 
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
-use keyraft_core::{
-    UserRecord,
-    realm::{required_actions::Action, user_profile::Fault},
-};
+use keyraft_core::UserRecord;
 use keyraft_model::MultiAttributes;
+use keyraft_realm::{required_actions::Action, user_profile::Fault};
 use keyraft_web::{Fields, Messages, Page, layout};
 
 use crate::{
@@ -160,7 +158,7 @@ pub(super) fn update_profile(
     let url = cx.url("required-action", Some(action.alias()), true);
     let is_name_fixed =
         !cx.browser.realm.edit_username_allowed || cx.browser.realm.registration_email_as_username;
-    let values = keyraft_core::realm::user_profile::values_of(&user.user);
+    let values = keyraft_realm::user_profile::values_of(&user.user);
     let mut fields = if let Notice::Profile(submitted, faults) = notice {
         profile_fields(cx, &t, submitted, faults, is_name_fixed)
     } else {

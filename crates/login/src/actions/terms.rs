@@ -2,8 +2,9 @@
 
 use axum::response::Response;
 use futures::future::BoxFuture;
-use keyraft_core::{Error, UserRecord, realm::required_actions::Action};
+use keyraft_core::{Error, UserRecord};
 use keyraft_model::{EventType, action_id, user_attribute};
+use keyraft_realm::required_actions::Action;
 use keyraft_web::Fields;
 
 use super::{ActionOutcome, RequiredAction, pages};

@@ -11,17 +11,16 @@ use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{
     Error, UserRecord,
-    admin::users::{own_email, own_email::EmailChange},
+    account::own_email::{self, EmailChange},
     identity::actor::Actor,
-    realm::user_profile::Fault,
 };
 use keyraft_model::{
     Conflict, EventType, MultiAttributes, User, action_id,
     user_attribute::{EMAIL, PENDING_EMAIL},
 };
+use keyraft_realm::user_profile::Fault;
 use keyraft_web::{Fields, Page, Tone, layout, page::redirect};
 
-pub(crate) use self::link::follow;
 use super::{Action, ActionOutcome, Change, Prepared, RequiredAction, update_profile::taken};
 use crate::{
     auth_context::AuthContext,
@@ -30,6 +29,8 @@ use crate::{
     pages::{ProfileField, UpdateEmailPage},
     view::{self, Notice},
 };
+
+pub(crate) use self::link::follow;
 
 fn pending(user: &UserRecord) -> Option<&str> {
     user.user.attribute(PENDING_EMAIL).filter(|address| !address.is_empty())
@@ -150,7 +151,7 @@ async fn change(
     ends_sessions: bool,
 ) -> Result<ActionOutcome, Error> {
     let (realm, scopes) = (Arc::clone(&cx.browser.realm), cx.scope_names());
-    let new = cx.core().admin().check_new_email(&realm, &user.user, &scopes, typed).await?;
+    let new = cx.core().check_new_email(&realm, &user.user, &scopes, typed).await?;
     if email_step::address_needs_step_up(cx).await? {
         return Err(Error::Profile(vec![taken(EMAIL, "acrNotFulfilled")]));
     }
@@ -172,10 +173,7 @@ async fn store(
     ends_sessions: bool,
 ) -> Result<(), Error> {
     let (realm, id) = (&cx.browser.realm, &user.user.id);
-    cx.core()
-        .admin()
-        .update_own_email(&Actor::user(&realm.id, id), realm, id, &cx.scope_names(), change)
-        .await?;
+    cx.core().update_own_email(&Actor::user(&realm.id, id), realm, id, &cx.scope_names(), change).await?;
     let (EmailChange::Direct(new) | EmailChange::Confirmed { new, .. }) = change;
     let mut details = vec![("updated_email", new)];
     if matches!(change, EmailChange::Direct(_)) {

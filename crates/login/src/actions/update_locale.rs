@@ -8,11 +8,9 @@ use std::sync::Arc;
 use axum::response::Response;
 use futures::future::BoxFuture;
 use http::StatusCode;
-use keyraft_core::{
-    Error, UserRecord,
-    realm::{federation, required_actions::Action},
-};
+use keyraft_core::{Error, UserRecord};
 use keyraft_model::{EventType, User, user_attribute};
+use keyraft_realm::{federation, required_actions::Action};
 use keyraft_web::{
     Fields,
     cookies::{LOCALE, Lifetime},
@@ -20,7 +18,12 @@ use keyraft_web::{
 };
 
 use super::{ActionOutcome, Prepared, RequiredAction};
-use crate::{auth_context::AuthContext, auth_session::AuthSession, protocol::Browser, view, view::Notice};
+use crate::{
+    auth_context::AuthContext,
+    auth_session::AuthSession,
+    protocol::Browser,
+    view::{self, Notice},
+};
 
 /// The note of an authentication session that holds the chosen language.
 const NOTE: &str = "locale";

@@ -3,16 +3,14 @@
 use axum::response::Response;
 use futures::future::BoxFuture;
 use keyraft_cluster::command::{OnceKey, OnceKind};
-use keyraft_core::{
-    Error, UserRecord,
-    realm::{
-        federation::{self, EditMode},
-        policies::password::{PasswordPolicy, Violation},
-        required_actions::Action,
-    },
-};
+use keyraft_core::{Error, UserRecord};
 use keyraft_crypto::{Secret, digest};
 use keyraft_model::{DurationMs, EventType, action_id, credential_type};
+use keyraft_realm::{
+    federation::{self, EditMode},
+    policies::password::{PasswordPolicy, Violation},
+    required_actions::Action,
+};
 use keyraft_web::Fields;
 
 use super::{ActionOutcome, Change, RequiredAction, end_others, pages};

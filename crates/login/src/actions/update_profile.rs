@@ -5,17 +5,18 @@ use std::collections::BTreeSet;
 use axum::response::Response;
 use futures::future::BoxFuture;
 use http::StatusCode;
-use keyraft_core::{
-    Error, UserRecord,
-    admin::users::own_email,
-    auth::account_setup,
-    realm::user_profile::{self, Change, Editor, Fault},
-};
+use keyraft_core::{Error, UserRecord, account::own_email, auth::account_setup};
 use keyraft_model::{Conflict, EventType, MultiAttributes, User, action_id, user_attribute};
+use keyraft_realm::user_profile::{self, Change, Editor, Fault};
 use keyraft_web::Fields;
 
 use super::{Action, ActionOutcome, Prepared, RequiredAction, pages};
-use crate::{auth_context::AuthContext, authenticators::email_step, profile_form, view, view::Notice};
+use crate::{
+    auth_context::AuthContext,
+    authenticators::email_step,
+    profile_form,
+    view::{self, Notice},
+};
 
 /// Returns the validation errors of a user's profile, from the user's point of view.
 pub(super) fn faults(cx: &AuthContext, user: &UserRecord) -> Vec<Fault> {
@@ -104,7 +105,6 @@ impl RequiredAction for UpdateProfile {
             let owner = keyraft_core::identity::actor::Actor::user(&realm.id, &user.user.id);
             let faults = match cx
                 .core()
-                .admin()
                 .update_own_profile(&owner, &realm, &user.user.id, &scopes, apply_form)
                 .await
             {

@@ -5,12 +5,9 @@
 use axum::response::Response;
 use futures::future::BoxFuture;
 use http::StatusCode;
-use keyraft_core::{
-    Error, UserRecord,
-    auth::action_tokens::Purpose,
-    realm::required_actions::{Action, resend_cooldown},
-};
+use keyraft_core::{Error, UserRecord, auth::action_tokens::Purpose};
 use keyraft_model::EventType;
+use keyraft_realm::required_actions::{Action, resend_cooldown};
 use keyraft_web::{
     Fields,
     mail::{MailedLink, RenderedEmail},

@@ -6,21 +6,23 @@ mod page;
 
 use axum::response::Response;
 use futures::future::BoxFuture;
-use keyraft_core::{Error, UserRecord, realm::required_actions::Action};
+use keyraft_core::{Error, UserRecord};
 use keyraft_crypto::{
     encoding,
     webauthn::{self, Algorithm, AttestationPolicy, ExpectedRegistration, StoredCredential},
 };
 use keyraft_model::{Credential, CredentialId, EventType, WebAuthnPolicy, credential_type};
+use keyraft_realm::required_actions::Action;
 use keyraft_web::Fields;
 
-pub(super) use self::page::page;
 use super::{ActionOutcome, Prepared, RequiredAction, end_others};
 use crate::{
     auth_context::AuthContext,
     ceremony::{self, Challenge, RelyingParty},
     view::Notice,
 };
+
+pub(super) use self::page::page;
 
 /// The maximum number of characters of a label.
 const MAX_LABEL: usize = 255;
@@ -114,7 +116,7 @@ impl RequiredAction for WebAuthnRegister {
                 credential_data: stored.to_json(),
                 ..Credential::default()
             };
-            cx.core().admin().add_credential(&cx.browser.realm, &user.user.id, &credential).await?;
+            cx.core().add_credential(&cx.browser.realm, &user.user.id, &credential).await?;
             let details = [
                 ("credential_type", kind),
                 ("custom_required_action", action.alias()),

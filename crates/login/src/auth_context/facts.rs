@@ -1,7 +1,7 @@
 //! Gathers the facts about the user, the session and the request for the flow interpreter.
 
-use keyraft_core::realm::{flows::providers::EMAIL_FACTOR, required_actions::Action};
 use keyraft_model::{HasSettings as _, UnixMs, setting::action_config};
+use keyraft_realm::{flows::providers::EMAIL_FACTOR, required_actions::Action};
 
 use super::AuthContext;
 use crate::{

@@ -2,8 +2,9 @@
 
 use std::{borrow::Cow, sync::Arc};
 
-use keyraft_core::{Error, UserRecord, auth::admission::Path, realm::flows::providers};
+use keyraft_core::{Error, UserRecord, auth::admission::Path};
 use keyraft_model::{FlowId, credential_type};
+use keyraft_realm::flows::providers;
 
 use super::{AuthContext, fingerprint};
 use crate::{

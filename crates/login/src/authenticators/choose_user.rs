@@ -5,12 +5,9 @@
 
 use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
-use keyraft_core::{
-    Error,
-    auth::eligibility,
-    realm::{federation, flows::providers::Authenticator},
-};
+use keyraft_core::{Error, auth::eligibility};
 use keyraft_model::{EventType, FlowId};
+use keyraft_realm::{federation, flows::providers::Authenticator};
 use keyraft_web::{Fields, Page};
 
 use super::{Authenticate, Form, Property};

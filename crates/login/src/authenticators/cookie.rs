@@ -1,6 +1,6 @@
 //! `auth-cookie`: single sign-on with the browser's session.
 
-use keyraft_core::realm::flows::providers::Authenticator;
+use keyraft_realm::flows::providers::Authenticator;
 
 use super::{Authenticate, organization};
 use crate::flow::{Context, FlowFailure, Outcome, levels, tree::NodeId};

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use axum::{extract::State, response::Response};
 use futures::future::BoxFuture;
 use http::StatusCode;
-use keyraft_core::{Error, realm::flows::providers::Authenticator};
+use keyraft_core::Error;
+use keyraft_realm::flows::providers::Authenticator;
 use keyraft_web::{Fields, page::redirect};
 
 use super::{

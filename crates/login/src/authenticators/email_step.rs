@@ -12,14 +12,13 @@ use keyraft_core::{
         challenge::{Challenge, Channel, Recipient},
         credential_check::CredentialCheck,
     },
-    realm::flows::{
-        code_options::CodeOptions,
-        extensions::email_options,
-        providers,
-        providers::{Authenticator, Config, EMAIL_FACTOR},
-    },
 };
 use keyraft_model::{EntityKind, EventType, UnixMs};
+use keyraft_realm::flows::{
+    code_options::CodeOptions,
+    extensions::email_options,
+    providers::{self, Authenticator, Config, EMAIL_FACTOR},
+};
 use keyraft_web::{Page, time};
 
 use crate::{

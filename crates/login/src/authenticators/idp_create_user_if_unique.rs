@@ -2,8 +2,8 @@
 //!
 //! The account is created when the flow has succeeded.
 
-use keyraft_core::realm::required_actions::Action;
 use keyraft_model::{HasSettings as _, setting::flow_config};
+use keyraft_realm::required_actions::Action;
 
 use super::{Authenticate, Property};
 use crate::flow::{

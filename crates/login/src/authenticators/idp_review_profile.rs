@@ -2,15 +2,13 @@
 
 use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
-use keyraft_core::{
-    Error,
-    realm::user_profile::{self, Fault},
-};
+use keyraft_core::Error;
 use keyraft_model::{
     EventType, MultiAttributes,
     setting::flow_config,
     user_attribute::{EMAIL, USERNAME},
 };
+use keyraft_realm::user_profile::{self, Fault};
 use keyraft_web::{Fields, Page};
 
 use super::{Authenticate, Form, Property};

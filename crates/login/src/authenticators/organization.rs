@@ -12,9 +12,9 @@ use futures::future::BoxFuture;
 use keyraft_core::{
     Error, RealmView, UserRecord,
     broker::organizations::{home_provider, of_email},
-    realm::flows::providers::{Authenticator, Config},
 };
 use keyraft_model::{HasSettings as _, Organization, credential_type, setting::flow_config};
+use keyraft_realm::flows::providers::{Authenticator, Config};
 use keyraft_web::Fields;
 
 use super::{Authenticate, Form, Property, username_form};

@@ -7,16 +7,12 @@ mod recaptcha;
 
 use axum::response::Response;
 use futures::future::BoxFuture;
-use keyraft_core::{
-    Error,
-    auth::registration::FirstPassword,
-    realm::{required_actions::Action, user_profile::Fault},
-};
+use keyraft_core::{Error, auth::registration::FirstPassword};
 use keyraft_crypto::Secret;
 use keyraft_model::{Conflict, EventType, MultiAttributes, credential_type, user_attribute};
+use keyraft_realm::{required_actions::Action, user_profile::Fault};
 use keyraft_web::Fields;
 
-pub(crate) use self::parts::{Parts, Password};
 use super::{Authenticate, Form, Property};
 use crate::{
     auth_context::AuthContext,
@@ -24,6 +20,8 @@ use crate::{
     flow::{Context, Facts, FlowFailure, Outcome, Prompt, tree::NodeId},
     view::{self, Notice},
 };
+
+pub(crate) use self::parts::{Parts, Password};
 pub(super) struct RegistrationForm;
 
 impl Authenticate for RegistrationForm {
@@ -173,7 +171,7 @@ async fn register(cx: &mut AuthContext, prompt: &Prompt, form: &Fields) -> Resul
 
 /// Returns the attributes in the form, ignoring fields outside the user profile.
 fn form_attributes(cx: &AuthContext, form: &Fields) -> MultiAttributes {
-    use keyraft_core::realm::user_profile::Editor;
+    use keyraft_realm::user_profile::Editor;
     let realm = &cx.browser.realm;
     let profile = realm.profile();
     let editable = profile

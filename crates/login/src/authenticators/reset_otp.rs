@@ -2,8 +2,8 @@
 //!
 //! Old devices are deleted when the new one is saved, not when the link is opened: a mail scanner opens links too.
 
-use keyraft_core::realm::required_actions::Action;
 use keyraft_model::{credential_type, setting::flow_config};
+use keyraft_realm::required_actions::Action;
 
 use super::Authenticate;
 use crate::flow::{Context, FlowFailure, Outcome, tree::NodeId};

@@ -1,7 +1,7 @@
 //! `reset-password`: has the user choose a new password after the flow.
 
-use keyraft_core::realm::required_actions::Action;
 use keyraft_model::{Requirement, credential_type};
+use keyraft_realm::required_actions::Action;
 
 use super::Authenticate;
 use crate::flow::{Context, FlowFailure, Outcome, tree::NodeId};

@@ -1,7 +1,7 @@
 //! An extension's `restrict-client-auth-authenticator`: a client that has a certain role admits only its holders.
 
-use keyraft_core::realm::{authz::held_roles, flows::extensions};
 use keyraft_model::setting::extension_config::ACCESS_MESSAGE;
+use keyraft_realm::{authz::held_roles, flows::extensions};
 
 use super::Authenticate;
 use crate::flow::{Context, FlowFailure, Outcome, tree::NodeId};

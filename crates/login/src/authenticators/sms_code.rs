@@ -5,9 +5,9 @@ use futures::future::BoxFuture;
 use keyraft_core::{
     Error,
     auth::{abuse_limits::SmsPurpose, credential_check::CredentialCheck},
-    realm::sms::{PhoneNumber, SmsSettings},
 };
 use keyraft_model::{EventType, HookKind, credential_type};
+use keyraft_realm::sms::{PhoneNumber, SmsSettings};
 use keyraft_web::{Fields, Page, time};
 
 use super::{Authenticate, Form};

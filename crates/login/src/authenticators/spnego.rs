@@ -9,8 +9,7 @@ use http::{HeaderMap, HeaderValue, StatusCode, header};
 use keyraft_core::{
     Error,
     auth::eligibility,
-    directory::{kerberos, kerberos::Negotiated},
-    realm::flows::providers::{CERTIFICATE, KERBEROS},
+    directory::kerberos::{self, Negotiated},
 };
 use keyraft_crypto::{Secret, encoding};
 use keyraft_federation::kerberos::KerberosError;
@@ -18,6 +17,7 @@ use keyraft_model::{
     EventType, FlowId, Requirement,
     credential_type::{WEBAUTHN, WEBAUTHN_PASSWORDLESS},
 };
+use keyraft_realm::flows::providers::{CERTIFICATE, KERBEROS};
 use keyraft_web::{Fields, Page};
 
 use super::{Authenticate, Form};

@@ -5,9 +5,10 @@
 use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
 use keyraft_cluster::command::{OnceKey, OnceKind};
-use keyraft_core::{Error, auth::trusted_devices::NewDevice, realm::flows::extensions::trust_days};
+use keyraft_core::{Error, auth::trusted_devices::NewDevice};
 use keyraft_crypto::{digest, encoding};
 use keyraft_model::{DurationMs, EntityKind, EventType, User, credential_type::TRUSTED_DEVICE};
+use keyraft_realm::flows::extensions::trust_days;
 use keyraft_web::{
     Fields, Page,
     cookies::{Cookie, Lifetime, SameSite},

@@ -5,8 +5,9 @@ pub(crate) mod passkey;
 
 use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
-use keyraft_core::{Error, realm::flows::providers::Authenticator};
+use keyraft_core::Error;
 use keyraft_model::credential_type::{WEBAUTHN, WEBAUTHN_PASSWORDLESS};
+use keyraft_realm::flows::providers::Authenticator;
 use keyraft_web::{Fields, Page};
 use serde_json::json;
 

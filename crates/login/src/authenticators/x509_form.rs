@@ -9,14 +9,11 @@ use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
 use keyraft_core::{
     Error, RealmView, UserRecord,
-    auth::{
-        x509,
-        x509::{Refusal, Refused},
-    },
-    realm::flows::providers::{CERTIFICATE, Config},
+    auth::x509::{self, Refusal, Refused},
 };
 use keyraft_crypto::client_certificate::ClientCertificate;
 use keyraft_model::{EventType, FlowId, HasSettings as _, setting::x509_config};
+use keyraft_realm::flows::providers::{CERTIFICATE, Config};
 use keyraft_web::{Fields, Page};
 
 use super::{Authenticate, Form};

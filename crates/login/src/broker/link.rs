@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_core::{Error, UserRecord, broker::links, realm::required_actions::Action};
+use keyraft_core::{Error, UserRecord, broker::links};
 use keyraft_federation::identity::BrokeredIdentity;
 use keyraft_model::{EventType, IdentityProvider};
+use keyraft_realm::required_actions::Action;
 
 use crate::{
     actions::{self, idp_link},

@@ -1,7 +1,7 @@
 //! `conditional-client-scope`: holds if a client scope is requested, explicitly or as a default scope.
 
-use keyraft_core::realm::flows::providers::Config;
 use keyraft_model::{HasSettings as _, setting::flow_config};
+use keyraft_realm::flows::providers::Config;
 
 use crate::flow::Context;
 

@@ -1,7 +1,7 @@
 //! `conditional-credential`: holds depending on the credential types that earlier steps used.
 
-use keyraft_core::realm::flows::providers::Config;
 use keyraft_model::{HasSettings as _, setting::flow_config};
+use keyraft_realm::flows::providers::Config;
 
 use crate::flow::Context;
 

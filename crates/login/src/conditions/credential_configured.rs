@@ -1,7 +1,7 @@
 //! An extension's `configured-credential-condition`: holds if the user has a credential of one of the given types.
 
-use keyraft_core::realm::flows::{extensions, providers::Config};
 use keyraft_model::{HasSettings as _, setting::flow_config};
+use keyraft_realm::flows::{extensions, providers::Config};
 
 use crate::flow::{Context, FlowFailure};
 

@@ -1,6 +1,6 @@
 //! `conditional-level-of-authentication`: holds if its level is needed and the session does not have it.
 
-use keyraft_core::realm::flows::providers::{Condition, Config};
+use keyraft_realm::flows::providers::{Condition, Config};
 
 use crate::flow::{Context, Status, levels::Level, tree::NodeId};
 

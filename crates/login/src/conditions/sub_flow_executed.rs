@@ -1,7 +1,7 @@
 //! `conditional-sub-flow-executed`: holds depending on whether another sub-flow has succeeded.
 
-use keyraft_core::realm::flows::providers::Config;
 use keyraft_model::setting::flow_config;
+use keyraft_realm::flows::providers::Config;
 
 use crate::flow::{Context, Status};
 

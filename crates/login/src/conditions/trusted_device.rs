@@ -1,7 +1,7 @@
 //! `keyraft-conditional-trusted-device`: holds if the user has trusted this browser.
 
-use keyraft_core::realm::flows::extensions::TRUST_CONDITION;
 use keyraft_model::{HasSettings as _, setting::flow_config};
+use keyraft_realm::flows::extensions::TRUST_CONDITION;
 
 use crate::{
     authenticators::Property,

@@ -1,7 +1,8 @@
 //! `conditional-user-attribute`: holds if the user, or one of their groups, has an attribute value.
 
-use keyraft_core::{auth::conditions::WantedAttribute, realm::flows::providers::Config};
+use keyraft_core::auth::conditions::WantedAttribute;
 use keyraft_model::{HasSettings as _, setting::flow_config};
+use keyraft_realm::flows::providers::Config;
 
 use crate::flow::{Context, FlowFailure};
 

@@ -1,7 +1,7 @@
 //! `conditional-user-role`: holds if the user has a role.
 
-use keyraft_core::realm::flows::providers::Config;
 use keyraft_model::{HasSettings as _, setting::flow_config};
+use keyraft_realm::flows::providers::Config;
 
 use crate::flow::Context;
 

@@ -11,10 +11,15 @@ use keyraft_cluster::{
 };
 use keyraft_core::{
     Error, UserRecord,
-    auth::{admission::Admitted, attempts, migrated::public_sid, sessions, sessions::Started},
-    realm::flows::providers::EMAIL_FACTOR,
+    auth::{
+        admission::Admitted,
+        attempts,
+        migrated::public_sid,
+        sessions::{self, Started},
+    },
 };
 use keyraft_model::{DurationMs, Event, EventType, UnixMs};
+use keyraft_realm::flows::providers::EMAIL_FACTOR;
 use keyraft_web::device;
 
 use crate::{

@@ -2,8 +2,9 @@
 
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_core::{Error, realm::required_actions::Action};
+use keyraft_core::Error;
 use keyraft_model::EventType;
+use keyraft_realm::required_actions::Action;
 use keyraft_web::page::redirect;
 
 use crate::{

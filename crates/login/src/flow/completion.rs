@@ -1,7 +1,7 @@
 //! The result of a flow that has succeeded.
 
-use keyraft_core::realm::required_actions::Action;
 use keyraft_model::FlowId;
+use keyraft_realm::required_actions::Action;
 
 use super::first_login::FirstLoginResult;
 use crate::authenticators::session_limits::SessionLimits;

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use keyraft_core::{RealmView, realm::flows::providers::Authenticator};
+use keyraft_core::RealmView;
 use keyraft_model::{Requirement, setting::flow_config};
+use keyraft_realm::flows::providers::Authenticator;
 
 use super::{
     Flows,

@@ -4,23 +4,24 @@
 //! Keycloak's: the flow runs until a step needs the user; after the answer, the innermost unfinished sub-flow
 //! continues, then the flows around it.
 
-use keyraft_core::{
-    directory::kerberos,
-    realm::{
-        flows::providers::{
-            Authenticator, Config, Configured, EMAIL, EXTENSIONS, KERBEROS, NEW_ACCOUNT, Provider,
-        },
-        required_actions::Action,
-    },
-};
+use keyraft_core::directory::kerberos;
 use keyraft_model::{Requirement, credential_type, setting::flow_config};
+use keyraft_realm::{
+    flows::providers::{
+        Authenticator, Config, Configured, EMAIL, EXTENSIONS, KERBEROS, NEW_ACCOUNT, Provider,
+    },
+    required_actions::Action,
+};
 
 use super::{
     Completion, Facts, FlowFailure, Progress, Prompt, Step,
     levels::LevelState,
     tree::{NodeId, ROOT, Tree},
 };
-use crate::{authenticators, authenticators::Property, conditions};
+use crate::{
+    authenticators::{self, Property},
+    conditions,
+};
 
 /// The result of an authenticator, other than a [`FlowFailure`].
 #[derive(Debug, PartialEq, Eq)]

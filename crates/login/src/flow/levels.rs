@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use keyraft_cluster::session::UserSession;
-use keyraft_core::realm::flows::providers::{Condition, Config, EMAIL_FACTOR};
 use keyraft_model::{HasSettings as _, UnixMs, setting::flow_config};
+use keyraft_realm::flows::providers::{Condition, Config, EMAIL_FACTOR};
 
 use super::{
     Flows,

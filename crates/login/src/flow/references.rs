@@ -4,8 +4,9 @@
 //! from the execution's configuration whenever a token is built.
 
 use keyraft_cluster::session::Notes;
-use keyraft_core::{RealmView, realm::flows::providers::COMPLETED_NOTE};
+use keyraft_core::RealmView;
 use keyraft_model::{HasSettings as _, UnixMs, setting::flow_config};
+use keyraft_realm::flows::providers::COMPLETED_NOTE;
 
 use super::{Completion, Flows};
 

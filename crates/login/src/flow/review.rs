@@ -2,19 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use keyraft_core::{
-    RealmView, UserRecord,
-    realm::flows::{
-        providers,
-        providers::{Condition, EMAIL, EMAIL_FACTOR, Kind, REDIRECTOR},
-    },
-    services::mail::Smtp,
-};
+use keyraft_core::{RealmView, UserRecord, services::mail::Smtp};
 use keyraft_model::{
     Execution, Flow, FlowId, HasSettings as _, Requirement, Support,
     credential_type::{OTP, PASSWORD, RECOVERY_CODES, SMS, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
     setting::flow_config,
 };
+use keyraft_realm::flows::providers::{self, Condition, EMAIL, EMAIL_FACTOR, Kind, REDIRECTOR};
 
 use super::{
     Device, Facts, FlowFailure, Flows, Progress, Prompt, Step,

@@ -1,13 +1,11 @@
 //! Resolves a stored flow into a tree of executions with their providers and configurations.
 
-use keyraft_core::{
-    RealmView,
-    realm::flows::{
-        extensions, providers,
-        providers::{Authenticator, Condition, Config, Kind, Provider},
-    },
-};
+use keyraft_core::RealmView;
 use keyraft_model::{AuthenticatorConfig, Execution, Flow, FlowId, Requirement, script::Catalog};
+use keyraft_realm::flows::{
+    extensions,
+    providers::{self, Authenticator, Condition, Config, Kind, Provider},
+};
 
 use super::FlowFailure;
 use crate::authenticators::Property;

@@ -10,10 +10,10 @@ use keyraft_core::{
         migrated::public_sid,
     },
     broker::{UpstreamVisit, is_brokered},
-    realm::client_policies::{Context, Effects, Event as PolicyEvent},
 };
 use keyraft_crypto::random;
 use keyraft_model::{Client, ClientUuid, Event, EventType};
+use keyraft_realm::client_policies::{Context, Effects, Event as PolicyEvent};
 use keyraft_web::{CookieJar, Fields};
 
 use super::{

@@ -2,8 +2,9 @@
 
 use std::collections::VecDeque;
 
-use keyraft_core::{broker::UpstreamVisit, realm::client_policies::Violation};
+use keyraft_core::broker::UpstreamVisit;
 use keyraft_model::ClientUuid;
+use keyraft_realm::client_policies::Violation;
 use keyraft_wire::saml::{message::Status, uri};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

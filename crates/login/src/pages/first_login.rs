@@ -1,7 +1,7 @@
 //! The pages of the first broker login flow.
 
 use askama::Template;
-use keyraft_core::realm::user_profile::UserProfile;
+use keyraft_realm::user_profile::UserProfile;
 use keyraft_web::{Context, Frame, LoginPage, Messages, Notice, Tone};
 use serde_json::json;
 

@@ -1,7 +1,7 @@
 //! Describes the fields of a profile form to a theme, as `profile.attributesByName`.
 
-use keyraft_core::realm::user_profile::{Attribute, Group, UserProfile};
 use keyraft_model::JsonObject;
+use keyraft_realm::user_profile::{Attribute, Group, UserProfile};
 use keyraft_web::{Context, Messages, Notice};
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! The registration page (`registration-page-form`).
 
 use askama::Template;
-use keyraft_core::realm::user_profile::UserProfile;
+use keyraft_realm::user_profile::UserProfile;
 use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
 use serde_json::json;
 

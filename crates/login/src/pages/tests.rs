@@ -1,9 +1,11 @@
 use askama::Template as _;
-use keyraft_core::realm::user_profile::UserProfile;
 use keyraft_model::{DurationMs, UnixMs};
-use keyraft_web::layout::Link;
-use keyraft_web::pages::{Cause, ErrorPage, FormPostPage};
-use keyraft_web::{Frame, Messages, Notice, RequestId, Tone};
+use keyraft_realm::user_profile::UserProfile;
+use keyraft_web::{
+    Frame, Messages, Notice, RequestId, Tone,
+    layout::Link,
+    pages::{Cause, ErrorPage, FormPostPage},
+};
 
 use super::*;
 

@@ -1,7 +1,7 @@
 //! The page of the required actions `UPDATE_PROFILE` and `VERIFY_PROFILE`.
 
 use askama::Template;
-use keyraft_core::realm::user_profile::UserProfile;
+use keyraft_realm::user_profile::UserProfile;
 use keyraft_web::{Context, Frame, LoginPage, Messages, Notice};
 
 use super::profile_context;

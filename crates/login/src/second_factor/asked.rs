@@ -1,11 +1,8 @@
 //! Finds the factors that the flows in use ask of a user. A password alone must not get around them on another path.
 
 use futures::future::BoxFuture;
-use keyraft_core::{
-    Core, Error, RealmView, UserRecord,
-    auth::challenge::Recipient,
-    realm::{client_policies, flows::providers::EMAIL_FACTOR},
-};
+use keyraft_core::{Core, Error, RealmView, UserRecord, auth::challenge::Recipient};
+use keyraft_realm::{client_policies, flows::providers::EMAIL_FACTOR};
 
 use crate::flow::{
     Facts,
@@ -27,7 +24,7 @@ pub(super) fn asked_factors<'a>(
 
 /// Returns the aliases of the flows that the realm, a client or a client policy selects.
 pub(super) async fn flows_in_use(core: &Core, realm: &RealmView) -> Result<Vec<String>, Error> {
-    let bound = core.admin().flows_of_clients(&realm.id).await?;
+    let bound = core.flows_of_clients(&realm.id).await?;
     let of_clients = realm.flows.iter().filter(|flow| bound.iter().any(|id| id == flow.id.as_str()));
     let mut aliases = client_policies::selected_flows(&realm.settings);
     aliases.extend([realm.browser_flow.clone(), realm.direct_grant_flow.clone()]);

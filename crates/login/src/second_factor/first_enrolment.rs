@@ -3,12 +3,9 @@
 //! Prevents account takeover by someone who knows or can set the password: they would enrol a factor of their own.
 //! Changing the address and linking an identity provider need the link too, because each would be a way around it.
 
-use keyraft_core::{
-    UserRecord,
-    auth::second_factor::CREDENTIALS,
-    realm::{flows::providers::Authenticator, required_actions::Action},
-};
+use keyraft_core::{UserRecord, auth::second_factor::CREDENTIALS};
 use keyraft_model::{FlowId, HasSettings as _, realm_attribute::SECOND_FACTOR_ENROL_BY_EMAIL};
+use keyraft_realm::{flows::providers::Authenticator, required_actions::Action};
 
 use super::{GUARDED, holds};
 use crate::{

@@ -3,11 +3,9 @@
 use std::collections::BTreeMap;
 
 use keyraft_cluster::session::UserSession;
-use keyraft_core::{
-    Core, Error, RealmView, UserRecord, auth::second_factor::CREDENTIALS,
-    realm::flows::providers::EMAIL_FACTOR,
-};
+use keyraft_core::{Core, Error, RealmView, UserRecord, auth::second_factor::CREDENTIALS};
 use keyraft_model::{EntityKind, HasSettings as _, UnixMs, realm_attribute::SECOND_FACTOR_ENROL_BY_EMAIL};
+use keyraft_realm::flows::providers::EMAIL_FACTOR;
 
 use super::{
     GUARDED, SUBSTITUTES,

@@ -1,15 +1,13 @@
 //! Finds the users for whom the password grant would be a way around a second factor that it cannot verify.
 
 use futures::future::BoxFuture;
-use keyraft_core::{
-    Core, Error, RealmView, UserRecord, auth::second_factor::has_step_for,
-    realm::flows::providers::EMAIL_FACTOR,
-};
+use keyraft_core::{Core, Error, RealmView, UserRecord, auth::second_factor::has_step_for};
 use keyraft_model::{
     HasSettings as _,
     credential_type::{SMS, WEBAUTHN},
     realm_attribute::SECOND_FACTOR_KEY_IN_PASSWORD_GRANT,
 };
+use keyraft_realm::flows::providers::EMAIL_FACTOR;
 
 use super::asked::{demands_of, flows_in_use, has_factor};
 use crate::flow::dry_run::Demands;

@@ -4,15 +4,18 @@
 
 use keyraft_core::{
     Error, UserRecord,
-    auth::{notes::ONLY_FACTOR, second_factor, second_factor::CREDENTIALS},
-    realm::{
-        flows::providers::{Authenticator, CERTIFICATE, EMAIL_FACTOR, NEW_ACCOUNT},
-        required_actions::Action,
+    auth::{
+        notes::ONLY_FACTOR,
+        second_factor::{self, CREDENTIALS},
     },
 };
 use keyraft_model::{
     FlowId,
     credential_type::{OTP, PASSWORD, RECOVERY_CODES, SMS, WEBAUTHN, WEBAUTHN_PASSWORDLESS},
+};
+use keyraft_realm::{
+    flows::providers::{Authenticator, CERTIFICATE, EMAIL_FACTOR, NEW_ACCOUNT},
+    required_actions::Action,
 };
 
 use super::{GUARDED, guard, holds, needs_step_up_to_enrol};

@@ -6,14 +6,12 @@
 use std::borrow::Cow;
 
 use http::StatusCode;
-use keyraft_core::{
-    ClientView, Error,
-    realm::{
-        client_policies::Violation,
-        token_protection::{self, Protected},
-    },
-};
+use keyraft_core::{ClientView, Error};
 use keyraft_model::{Client, HasSettings as _, client_attribute};
+use keyraft_realm::{
+    client_policies::Violation,
+    token_protection::{self, Protected},
+};
 use keyraft_web::Messages;
 use keyraft_wire::oauth::{
     AuthorizationRequest, ErrorCode, RedirectUris, ResponseMode, ResponseType,

@@ -7,14 +7,11 @@ use keyraft_cluster::{
     command::{Challenge, Hash},
     session::Notes,
 };
-use keyraft_core::{
-    Error,
-    auth::migrated::public_sid,
-    realm::client_policies::{ClientPolicies, Effects},
-};
+use keyraft_core::{Error, auth::migrated::public_sid};
 use keyraft_crypto::{digest, encoding};
 use keyraft_login::protocol::{Browser, Finished, Granted, LoginRequest};
 use keyraft_model::{HasSettings as _, UnixMs, UserId, client_attribute};
+use keyraft_realm::client_policies::{ClientPolicies, Effects};
 use keyraft_wire::{
     oauth::{AuthorizationRequest, ErrorCode, ResponseMode, ResponseType, pkce::Method},
     oidc::claims_request::RequestedClaims,

@@ -2,13 +2,11 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{
-    ClientView, Error, admin::client_registration::DocumentRequest, identity::actor::RequestInfo,
-};
+use keyraft_core::{ClientView, Error, auth::login_effects::DocumentRequest, identity::actor::RequestInfo};
 use keyraft_wire::oauth::Params;
 
 use super::checks::AuthorizeError;
-use crate::{Oidc, client_metadata, realm_request::RealmRequest};
+use crate::{Oidc, realm_request::RealmRequest};
 
 /// Returns the client, after creating or updating it from its document if a client policy says so.
 pub(super) async fn client(
@@ -24,14 +22,13 @@ pub(super) async fn client(
             client_id,
             parameters: &parameters,
             request: RequestInfo { ip: req.ip(), issuer: Some(req.issuer.clone()), resource_path: None },
-            convert: |realm, document| Ok(client_metadata::registration(realm, document)?.0),
         };
-        Box::pin(core.admin().load_client_document(&req.realm, request)).await.map_err(
-            |error| match error {
+        core.login_effects()?.load_client_document(core, &req.realm, request).await.map_err(|error| {
+            match error {
                 Error::ClientPolicy(violation) => AuthorizeError::Policy(None, violation),
                 other => AuthorizeError::Failure(other),
-            },
-        )?;
+            }
+        })?;
     }
     let client = core.client(&req.realm, client_id).await?.filter(|_| !client_id.is_empty());
     client.ok_or(AuthorizeError::ClientUnknown)

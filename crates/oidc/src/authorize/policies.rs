@@ -1,12 +1,15 @@
 //! The client policy events of an authorization request.
 
-use keyraft_core::realm::client_policies::{Authorization, Event, Parameters, ResponseType};
+use keyraft_core::services::intents;
 use keyraft_model::Client;
+use keyraft_realm::client_policies::{Authorization, Event, Parameters, ResponseType};
 use keyraft_wire::oauth::Params;
 
 use super::checks::{AuthorizeError, ValidatedRequest};
-use crate::Oidc;
-use crate::client_policies::{PolicyCheck, effective};
+use crate::{
+    Oidc,
+    client_policies::{PolicyCheck, effective},
+};
 
 /// Runs before the request is validated, so a violation is shown on a page.
 pub(super) fn before_validation(
@@ -64,7 +67,7 @@ pub(super) async fn check_intents(
 ) -> Result<(), AuthorizeError> {
     for intent in &check.effects.intent_checks {
         // Boxed: few realms check intents, and the future of an outbound request is large.
-        let checked = Box::pin(intent.run(&oidc.core, &client.client_id)).await;
+        let checked = Box::pin(intents::verify(&oidc.core, &intent, &client.client_id)).await;
         checked.map_err(|violation| {
             AuthorizeError::Policy(Some(Box::new(validated.target.clone())), violation)
         })?;

@@ -9,15 +9,7 @@ use keyraft_cluster::{
     command::{LogoutNotification, NewClientSession, NewCode},
     session::{ClientSession, Kind, Notes},
 };
-use keyraft_core::{
-    ClientView, Core, Error, RealmView,
-    auth::migrated::OpenLogin,
-    realm::{
-        client_policies::{Context, Effects, Event, enforced_flow},
-        limits,
-        token_protection::Protected,
-    },
-};
+use keyraft_core::{ClientView, Core, Error, RealmView, auth::migrated::OpenLogin};
 use keyraft_login::{
     logout::FrontChannel,
     protocol::{
@@ -25,6 +17,11 @@ use keyraft_login::{
     },
 };
 use keyraft_model::{Client, DurationMs, Realm, UnixMs};
+use keyraft_realm::{
+    client_policies::{Context, Effects, Event, enforced_flow},
+    limits,
+    token_protection::Protected,
+};
 use keyraft_web::{Fields, page::redirect};
 use keyraft_wire::oauth::{ErrorCode, ResponseType};
 

@@ -4,15 +4,13 @@
 //! The object's claims override the parameters around it, except that the client and the response type may not differ.
 //! If the client must send signed objects, most outer parameters are ignored (RFC 9101 section 6.3).
 
-use keyraft_core::{
-    realm::client_secrets::SecretError,
-    services::outbound::{OutboundError, UrlSource},
-};
+use keyraft_core::services::outbound::{OutboundError, UrlSource};
 use keyraft_crypto::{
     jose::{self, jwe},
     keys::Algorithm,
 };
 use keyraft_model::{Client, client_attribute};
+use keyraft_realm::client_secrets::SecretError;
 use keyraft_wire::oauth::{Params, RedirectUris, redirect_uri, scope};
 use serde_json::{Map, Value};
 

@@ -3,14 +3,17 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{Core, Error, RealmView, realm::token_protection::Protected};
+use keyraft_core::{Core, Error, RealmView};
 use keyraft_model::{Client, DurationMs};
+use keyraft_realm::token_protection::Protected;
 use keyraft_wire::oidc::claims::{Claim, Claims, Object};
 
 use super::respond::AuthorizationResponse;
-use crate::encryption::{self, EncryptionKeys};
-use crate::protection::Unprotected;
-use crate::tokens::{Use, sign};
+use crate::{
+    encryption::{self, EncryptionKeys},
+    protection::Unprotected,
+    tokens::{Use, sign},
+};
 
 /// A failure to seal a response.
 #[derive(Debug, thiserror::Error)]

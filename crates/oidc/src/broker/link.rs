@@ -9,10 +9,11 @@ use axum::{
 };
 use http::StatusCode;
 use keyraft_cluster::session::UserSession;
-use keyraft_core::{Error, auth::migrated::public_sid, broker::links, realm::admin_roles::Principal};
+use keyraft_core::{Error, auth::migrated::public_sid, broker::links};
 use keyraft_crypto::{digest, encoding, random};
 use keyraft_login::identity;
 use keyraft_model::{Client, Event, EventType, action_id, client_attribute};
+use keyraft_realm::admin_roles::Principal;
 use keyraft_web::{CookieJar, Fields, Query, page::redirect};
 use keyraft_wire::oauth::{RedirectUris, ResponseFields, ResponseMode, redirect_uri};
 

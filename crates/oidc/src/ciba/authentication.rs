@@ -15,13 +15,13 @@ use keyraft_cluster::{
 use keyraft_core::{
     ClientView, Error, UserRecord,
     auth::admission::{Evidence, Path},
-    realm::{
-        ciba::CibaPolicy,
-        client_policies::{BackchannelRequest, Event, Parameters, SignedClaims, Violation},
-    },
     services::outbound::UrlSource,
 };
 use keyraft_model::{DurationMs, EventType, UnixMs};
+use keyraft_realm::{
+    ciba::CibaPolicy,
+    client_policies::{BackchannelRequest, Event, Parameters, SignedClaims, Violation},
+};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{ErrorCode, Params, scope};
 use serde_json::{Value, json};

@@ -9,8 +9,9 @@ use axum::{
 };
 use http::StatusCode;
 use keyraft_cluster::{command::DeviceDecision, session::Notes};
-use keyraft_core::{ClientView, Error, realm::ciba::CibaPolicy, services::outbound::UrlSource};
+use keyraft_core::{ClientView, Error, services::outbound::UrlSource};
 use keyraft_model::{Client, EventType};
+use keyraft_realm::ciba::CibaPolicy;
 use keyraft_wire::oauth::ErrorCode;
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! Reads the parameters of an authentication request (CIBA Core section 7.1).
 
-use keyraft_core::realm::ciba::CibaPolicy;
+use keyraft_realm::ciba::CibaPolicy;
 use keyraft_wire::oauth::{ErrorCode, Params};
 
 const HINTS: [&str; 3] = ["login_hint", "login_hint_token", "id_token_hint"];

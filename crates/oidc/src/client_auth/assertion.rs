@@ -7,16 +7,13 @@
 use std::sync::Arc;
 
 use keyraft_cluster::command::{OnceKey, OnceKind};
-use keyraft_core::{
-    ClientView,
-    auth::cut_off,
-    realm::client_secrets::{Generation, SecretError},
-};
+use keyraft_core::{ClientView, auth::cut_off};
 use keyraft_crypto::{
     digest, jose,
     keys::{Algorithm, VerifyingKey},
 };
 use keyraft_model::{Client, DurationMs, HasSettings as _, UnixMs, client_attribute};
+use keyraft_realm::client_secrets::{Generation, SecretError};
 use keyraft_wire::oauth::{ErrorCode, Params};
 use serde_json::{Map, Value};
 

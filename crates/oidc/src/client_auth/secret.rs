@@ -1,8 +1,8 @@
 //! A shared secret, by HTTP Basic or in the body (RFC 6749 section 2.3.1).
 
-use keyraft_core::realm::client_secrets::{Generation, SecretError};
 use keyraft_crypto::{Secret, encoding};
 use keyraft_model::{Client, client_attribute};
+use keyraft_realm::client_secrets::{Generation, SecretError};
 
 use super::{ClientAuthError, Presented};
 use crate::{Oidc, client_keys, realm_request::RealmRequest};

@@ -9,11 +9,9 @@ use axum::{
 };
 use http::{StatusCode, header};
 use keyraft_cluster::command::StartDevice;
-use keyraft_core::{
-    ClientView, Error,
-    realm::client_policies::{Event, Violation},
-};
+use keyraft_core::{ClientView, Error};
 use keyraft_model::{DurationMs, EventType, HasSettings as _, Setting, client_attribute, realm_attribute};
+use keyraft_realm::client_policies::{Event, Violation};
 use keyraft_web::{Fields, Form, page::NO_STORE};
 use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, Params};
 use serde::Serialize;

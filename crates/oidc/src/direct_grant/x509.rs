@@ -3,10 +3,10 @@
 use http::StatusCode;
 use keyraft_core::{
     ClientView,
-    auth::{x509, x509::Refusal},
-    realm::flows::providers::{Authenticator, DirectStep},
+    auth::x509::{self, Refusal},
 };
 use keyraft_login::flow::{self, Flows, Prompt};
+use keyraft_realm::flows::providers::{Authenticator, DirectStep};
 use keyraft_wire::oauth::ErrorCode;
 
 use super::{FlowRun, flow_alias, is_same};

@@ -3,14 +3,17 @@
 //! The real token builder runs once with all mappers, once with none, and once with each mapper alone. A mapper is an
 //! origin of a claim if something that it writes alone is still in the whole token. Scripts and hooks run only once.
 
-use keyraft_core::{Error, auth::eligibility};
+use keyraft_core::{Error, auth::eligibility, services::external_mappers::MapperFailure};
 use keyraft_model::{ProtocolMapper, ScopeId};
 use serde_json::Value;
 
 use super::{Example, ExampleRequest, Recipe, with_builder};
-use crate::mappers::{External, Mapper, Target, catalog};
-use crate::tokens::{GrantedScopes, TokenBuilder};
-use crate::{Oidc, protection};
+use crate::{
+    Oidc,
+    mappers::{External, Mapper, Target, catalog},
+    protection,
+    tokens::{GrantedScopes, TokenBuilder},
+};
 
 /// An example with the origins of its claims.
 #[derive(Debug)]
@@ -100,7 +103,7 @@ fn attribute(
 ) -> Result<Explanation, Error> {
     let context = &recipe.context;
     let build = |mappers: &[Mapper]| Value::Object(recipe.build(mappers).preview());
-    let refusal = token.as_ref().err().and_then(Error::mapper_failure).map(ToString::to_string);
+    let refusal = token.as_ref().err().and_then(MapperFailure::of).map(ToString::to_string);
     let token = if refusal.is_some() { build(context.mappers) } else { token? };
     let target = match recipe.kind {
         Example::AccessToken if TokenBuilder::new(*context).is_lightweight => Target::LightweightAccessToken,

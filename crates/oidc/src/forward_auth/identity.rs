@@ -4,7 +4,8 @@
 //! UTF-8, so that no name can add a header, a list item or a level of a group's path.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
-use keyraft_core::{Core, Error, RealmView, realm::authz};
+use keyraft_core::{Core, Error, RealmView};
+use keyraft_realm::authz;
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
 use crate::local_client::ActiveSession;

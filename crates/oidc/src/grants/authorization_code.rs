@@ -12,10 +12,10 @@ use keyraft_cluster::{
 use keyraft_core::{
     ClientView,
     auth::admission::{Evidence, Path},
-    realm::client_policies::Event,
 };
 use keyraft_crypto::digest;
 use keyraft_model::{Attributes, EventType, RealmId, UserId};
+use keyraft_realm::client_policies::Event;
 use keyraft_wire::oauth::{pkce, token_request::GrantType};
 
 use super::{Grant, GrantContext, GrantError, PolicyEvents, permit::Permit};

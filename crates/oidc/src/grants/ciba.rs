@@ -13,10 +13,9 @@ use keyraft_core::{
         admission::{self, Evidence, Path},
         sessions::{Started, new_limits},
     },
-    features::Features,
-    realm::{ciba::CibaPolicy, client_policies::Event, limits},
 };
 use keyraft_model::{Attributes, DurationMs, EventType, ScopeId, UnixMs};
+use keyraft_realm::{ciba::CibaPolicy, client_policies::Event, features::Features, limits};
 use keyraft_wire::oauth::{
     ErrorCode, Params,
     token_request::{GrantType, ParseError},

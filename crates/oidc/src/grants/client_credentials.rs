@@ -12,9 +12,9 @@ use keyraft_core::{
         admission::{Admitted, Evidence, Path},
         sessions::{Started, new_limits},
     },
-    realm::{client_policies::Event, limits},
 };
 use keyraft_model::{EventType, HasSettings as _, client_attribute};
+use keyraft_realm::{client_policies::Event, limits};
 use keyraft_wire::oauth::token_request::GrantType;
 
 use super::{Grant, GrantContext, GrantError, PolicyEvents};

@@ -11,10 +11,10 @@ use keyraft_core::{
         admission::{Evidence, Path},
         sessions::Started,
     },
-    realm::client_policies::Event,
 };
 use keyraft_crypto::digest;
 use keyraft_model::{Attributes, EventType, UnixMs};
+use keyraft_realm::client_policies::Event;
 use keyraft_wire::oauth::{pkce, token_request::GrantType};
 
 use super::{Grant, GrantContext, GrantError, PolicyEvents, permit::Permit};

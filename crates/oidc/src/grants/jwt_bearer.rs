@@ -10,13 +10,12 @@ use keyraft_core::{
     ClientView, Error,
     auth::admission::{Admitted, Evidence, Path},
     broker::assertions::{AssertionRules, AssertionUse},
-    features::Features,
-    realm::client_policies::Event,
 };
 use keyraft_crypto::jose;
 use keyraft_model::{
     Attributes, Client, EventType, HasSettings as _, IdentityProvider, UnixMs, client_attribute,
 };
+use keyraft_realm::{client_policies::Event, features::Features};
 use keyraft_wire::oauth::token_request::{GrantType, ParseError};
 use serde::Deserialize;
 

@@ -15,9 +15,9 @@ use keyraft_core::{
         attempts::{SuccessfulAttempt, has_failed_second_factor},
         sessions::{Started, new_limits},
     },
-    realm::{client_policies::Event, limits},
 };
 use keyraft_model::{Attributes, EventType};
+use keyraft_realm::{client_policies::Event, limits};
 use keyraft_wire::oauth::token_request::GrantType;
 
 use super::{Grant, GrantContext, GrantError, PolicyEvents};

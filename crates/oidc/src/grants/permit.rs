@@ -7,9 +7,9 @@ use keyraft_cluster::{
 use keyraft_core::{
     UserRecord,
     auth::{admission::Admitted, consent_screen, sessions::Started},
-    realm::limits,
 };
 use keyraft_model::UnixMs;
+use keyraft_realm::limits;
 use keyraft_wire::oauth::token_request::GrantType;
 
 use super::{GrantContext, GrantError};

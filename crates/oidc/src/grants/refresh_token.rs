@@ -10,11 +10,11 @@ use keyraft_cluster::{
 use keyraft_core::{
     ClientView,
     auth::admission::{Evidence, Path},
-    realm::{client_policies::Event, limits},
     services::external_mappers::Source,
 };
 use keyraft_crypto::{jose, random};
 use keyraft_model::{Attributes, DurationMs, EventType, UnixMs};
+use keyraft_realm::{client_policies::Event, limits};
 use keyraft_wire::oauth::{scope, token_request::GrantType};
 
 use super::{Grant, GrantContext, GrantError, PolicyEvents, permit::check_consent};

@@ -2,8 +2,9 @@
 
 use axum::response::Response;
 use futures::future::BoxFuture;
-use keyraft_core::{ClientView, features::Features, realm::client_policies::Event};
+use keyraft_core::ClientView;
 use keyraft_model::{Attributes, EventType};
+use keyraft_realm::{client_policies::Event, features::Features};
 use keyraft_wire::oauth::{Params, scope, token_request::GrantType};
 
 use super::{GrantContext, GrantError};

@@ -23,10 +23,9 @@ use keyraft_core::{
         consent_screen,
         sessions::Started,
     },
-    features::Features,
-    realm::{client_policies::Event, limits},
 };
 use keyraft_model::{Attributes, Client, EventType, HasSettings as _, UnixMs, client_attribute};
+use keyraft_realm::{client_policies::Event, features::Features, limits};
 use keyraft_wire::oauth::{ErrorCode, scope::OFFLINE_ACCESS, token_request::GrantType};
 
 use super::{Grant, GrantContext, GrantError, PolicyEvents};

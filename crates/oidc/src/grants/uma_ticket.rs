@@ -21,9 +21,9 @@ use keyraft_core::{
     ClientView, Error,
     auth::{admission::Path, eligibility},
     authorization::{requester::Origin, requests::AccessRequest},
-    features::Features,
 };
 use keyraft_model::{Attributes, Event, EventType, HasSettings as _, UnixMs, client_attribute};
+use keyraft_realm::features::Features;
 use keyraft_wire::oauth::{
     Params,
     token_request::{self, GrantType, ParseError},

@@ -8,22 +8,24 @@ use std::sync::Arc;
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
 use keyraft_cluster::session::{Kind as SessionKind, UserSession};
-use keyraft_core::realm::client_policies::{Event, Violation};
 use keyraft_core::{ClientView, auth::migrated::public_sid};
 use keyraft_model::{Client, EventType};
+use keyraft_realm::client_policies::{Event, Violation};
 use keyraft_wire::oauth::{ErrorCode, Params};
 
 use super::uncached;
-use crate::Oidc;
-use crate::client_auth::{self, ClientAuthError};
-use crate::client_policies::{self, PolicyCheck};
-use crate::cors::{Cors, ForeignOrigin};
-use crate::dpop::{self, ProofError};
-use crate::error_response::ErrorResponse;
-use crate::events::{ErrorEvent, client_auth_method, details, event};
-use crate::mtls::{self, BindingError};
-use crate::realm_request::RealmRequest;
-use crate::tokens::verify::Kind;
+use crate::{
+    Oidc,
+    client_auth::{self, ClientAuthError},
+    client_policies::{self, PolicyCheck},
+    cors::{Cors, ForeignOrigin},
+    dpop::{self, ProofError},
+    error_response::ErrorResponse,
+    events::{ErrorEvent, client_auth_method, details, event},
+    mtls::{self, BindingError},
+    realm_request::RealmRequest,
+    tokens::verify::Kind,
+};
 
 /// An error of the legacy logout.
 #[derive(Debug, thiserror::Error)]

@@ -1,11 +1,11 @@
 //! Tells the console what a stored mapper does.
 
-use keyraft_core::{
-    RealmView,
-    admin::mappers::{blocks_tokens, bounds, external, saml},
-    realm::settings::mappers::{MapperType, type_of},
-};
+use keyraft_core::RealmView;
 use keyraft_model::{HookKind, ProtocolMapper, Support, script, setting::mapper_config};
+use keyraft_realm::{
+    mappers::{blocks_tokens, bounds, external, saml},
+    settings::mappers::{MapperType, type_of},
+};
 
 use super::{Mapper, Targets, compile};
 

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use keyraft_core::realm::protected_claims::SERVER_ONLY;
+use keyraft_realm::protected_claims::SERVER_ONLY;
 use keyraft_wire::oidc::claims::{Claim, Claims, Text};
 
 /// The placeholder for the client that owns a role.

@@ -1,10 +1,10 @@
 //! Registers the mapper types, and compiles a mapper from its configuration.
 
-use keyraft_core::{
-    admin::mappers::bounds::{self, MAX_DEPTH},
-    realm::settings::mappers::{OidcMapper, Protocol, descriptor},
-};
 use keyraft_model::{HasSettings as _, ProtocolMapper, Setting, setting::mapper_config as config};
+use keyraft_realm::{
+    mappers::bounds::{self, MAX_DEPTH},
+    settings::mappers::{OidcMapper, Protocol, descriptor},
+};
 
 use super::{
     ClaimPath, JsonType, Mapper, Phase, Reserved, Rule, Targets, audience, external::Remote,
@@ -142,7 +142,7 @@ impl Targets {
 
 #[cfg(test)]
 mod tests {
-    use keyraft_core::realm::settings::mappers::MAPPERS;
+    use keyraft_realm::settings::mappers::MAPPERS;
 
     use super::{
         bounds::{MAX_FILLED, MAX_REPEATED},

@@ -1,6 +1,6 @@
 //! The JSON type that a mapper gives its value (`jsonType.label`).
 
-use keyraft_core::admin::mappers::bounds::MAX_JSON;
+use keyraft_realm::mappers::bounds::MAX_JSON;
 use keyraft_wire::oidc::claims::{Claim, Text};
 use serde_json::Value;
 

@@ -6,10 +6,6 @@ use futures::future::BoxFuture;
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     Core, Error, RealmView,
-    realm::{
-        protected_claims::{fold_case, is_protected},
-        settings::mappers::is_hook,
-    },
     services::{
         external_mappers::{ExternalCalls, MapperRequest, Purpose, Source, transient_session},
         scripts,
@@ -18,6 +14,10 @@ use keyraft_core::{
 use keyraft_model::{
     JsonObject, MultiAttributes, ProtocolMapper,
     script::{Call, Request},
+};
+use keyraft_realm::{
+    protected_claims::{fold_case, is_protected},
+    settings::mappers::is_hook,
 };
 use keyraft_wire::{oauth::Params, oidc::claims::Claims};
 

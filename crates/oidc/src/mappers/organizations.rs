@@ -1,7 +1,8 @@
 //! The claims for a user's organizations and organization groups.
 
-use keyraft_core::{RealmView, UserRecord, realm::user_values};
+use keyraft_core::{RealmView, UserRecord};
 use keyraft_model::{HasSettings as _, Organization, ProtocolMapper, Role, setting::mapper_config};
+use keyraft_realm::user_values;
 use keyraft_wire::oidc::claims::{Claim, Object};
 
 use super::{Draft, Mapper, Phase, Reserved, Rule, list};

@@ -1,6 +1,6 @@
 //! The mappers that write the values of their own parameterized scope.
 
-use keyraft_core::realm::user_values::{self, Property};
+use keyraft_realm::user_values::{self, Property};
 use keyraft_wire::oidc::claims::{Claim, Text};
 
 use super::{Draft, Rule};

@@ -1,7 +1,8 @@
 //! Subject identifiers (OpenID Connect Core 1.0 section 8).
 
-use keyraft_core::{ClientView, RealmView, admin::mappers::pairwise};
+use keyraft_core::{ClientView, RealmView};
 use keyraft_model::{Client, ProtocolMapper, UserId, setting::mapper_config};
+use keyraft_realm::mappers::pairwise;
 use keyraft_wire::oauth::redirect_uri;
 
 use super::{Draft, Phase, Rule, Targets};

@@ -1,11 +1,13 @@
 use keyraft_cluster::session::Notes;
-use keyraft_core::realm::authz;
 use keyraft_model::{ProtocolMapper, UnixMs};
+use keyraft_realm::authz;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::fixture::{alice, client, mapper, realm};
-use crate::tokens::{AccessTokenType, GrantedScopes, Hashes, Plan, RefreshClaims, TokenBuilder};
+use crate::{
+    fixture::{alice, client, mapper, realm},
+    tokens::{AccessTokenType, GrantedScopes, Hashes, Plan, RefreshClaims, TokenBuilder},
+};
 
 const NOON: UnixMs = UnixMs(43_200_000);
 
@@ -297,7 +299,7 @@ fn organizations(of: &[&str], config: &Value, requested: &str) -> Result<(String
     };
     let all = [("acme", true), ("beta", true), ("gone", false)].map(named).to_vec();
     let mut realm = std::sync::Arc::into_inner(realm()).unwrap();
-    realm.organizations = keyraft_core::realm::organization_index::Organizations::new(all);
+    realm.organizations = keyraft_realm::organization_index::Organizations::new(all);
     let settings = std::sync::Arc::get_mut(&mut realm.settings).unwrap();
     settings.extra.insert("organizationsEnabled".into(), json!(true));
     let mut own = json!({ "claim.name": "organization", "multivalued": "true", "jsonType.label": "String" });

@@ -1,7 +1,7 @@
 //! The mappers that write a user's fields, attributes and groups.
 
-use keyraft_core::realm::user_values::{Property, PropertyValue, attribute, group_names};
 use keyraft_model::{ProtocolMapper, Setting, setting::mapper_config as config};
+use keyraft_realm::user_values::{Property, PropertyValue, attribute, group_names};
 use keyraft_wire::oidc::claims::{Claim, Object};
 
 use super::{Draft, JsonType, Rule, list};

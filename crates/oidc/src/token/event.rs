@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use keyraft_core::{ClientView, broker::assertions::AssertionUse};
+use keyraft_core::{ClientView, broker::assertions::AssertionUse, services::external_mappers::MapperFailure};
 use keyraft_crypto::jose;
 use keyraft_model::{Attributes, Event, EventType, UserId};
 use keyraft_wire::oauth::{Params, token_request::GrantType};
@@ -13,8 +13,7 @@ use crate::{
     code::Code,
     direct_grant::x509,
     events::{self, client_auth_method},
-    grants,
-    grants::GrantError,
+    grants::{self, GrantError},
     realm_request::RealmRequest,
     tokens::issue::{Issued, TokenSet},
 };
@@ -111,7 +110,7 @@ impl GrantEvents<'_> {
         let event = self.event(self.kind().error(), client);
         let mut event = Event { session_id, error: name, details, ..event };
         if let TokenError::Failure(cause) | TokenError::Grant(GrantError::Failure(cause)) = error {
-            event = cause.with_mapper_failure(event);
+            event = MapperFailure::annotate(&cause, event);
         }
         let event = self.oidc.core.with_directory_reason(&self.req.realm, event);
         self.oidc.core.events.emit(&event);

@@ -1,13 +1,12 @@
 //! The client policy events of each grant.
 
-use keyraft_core::realm::client_policies::Violation;
+use keyraft_realm::client_policies::Violation;
 use keyraft_wire::oauth::{ErrorCode, token_request::GrantType};
 
 use super::TokenError;
 use crate::{
     client_policies::{PolicyCheck, error_code},
-    grants,
-    grants::{GrantContext, PolicyEvents},
+    grants::{self, GrantContext, PolicyEvents},
 };
 
 /// Runs the events that come before a grant is redeemed; `scope` is the request's parameter.

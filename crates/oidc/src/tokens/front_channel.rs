@@ -9,11 +9,11 @@ use keyraft_cluster::session::UserSession;
 use keyraft_core::{
     ClientView, Error, RealmView,
     auth::{admission::Admitted, migrated::public_sid},
-    realm::limits,
     services::external_mappers::Purpose,
 };
 use keyraft_crypto::{jose, random};
 use keyraft_model::{HasSettings as _, UnixMs, client_attribute};
+use keyraft_realm::limits;
 use keyraft_wire::oauth::ResponseType;
 
 use super::{

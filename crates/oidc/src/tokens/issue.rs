@@ -10,11 +10,11 @@ use keyraft_core::{
         admission::{Admitted, not_before},
         migrated::public_sid,
     },
-    realm::{client_policies::Effects, limits},
     services::external_mappers::Purpose,
 };
 use keyraft_crypto::{jose, random};
 use keyraft_model::{HasSettings as _, JsonObject, UnixMs, client_attribute};
+use keyraft_realm::{client_policies::Effects, limits};
 use keyraft_wire::{
     oauth::{Params, token_request::GrantType},
     oidc::claims::Claims,

@@ -3,8 +3,9 @@
 //! `organization` requests the user's only organization, `organization:*` all of them, and `organization:ALIAS` a
 //! specific one.
 
-use keyraft_core::{RealmView, realm::organization_index::is_organization_scope};
+use keyraft_core::RealmView;
 use keyraft_model::{ClientScope, Organization, User};
+use keyraft_realm::organization_index::is_organization_scope;
 
 /// Whether a scope value selects organizations with this scope's name.
 pub(super) fn is_selector_of(scope: &ClientScope, word: &str) -> bool {

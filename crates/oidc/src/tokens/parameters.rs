@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{ClientView, Core, Error, RealmView, UserRecord, realm::scope_parameters::ScopeParameter};
+use keyraft_core::{ClientView, Core, Error, RealmView, UserRecord};
 use keyraft_model::{Client, ClientScope};
+use keyraft_realm::scope_parameters::ScopeParameter;
 
 /// The most values in one request.
 pub(super) const MAX_VALUES: usize = 32;

@@ -1,12 +1,10 @@
 //! The limits that a token passes on to every token that is derived from it by a refresh, an exchange or the UMA grant.
 
 use keyraft_cluster::session::UserSession;
-use keyraft_core::{
-    ClientView, Core, RealmView,
-    realm::client_policies::{Context, Event},
-};
+use keyraft_core::{ClientView, Core, RealmView};
 use keyraft_crypto::random;
 use keyraft_model::{Client, UnixMs};
+use keyraft_realm::client_policies::{Context, Event};
 use keyraft_wire::{
     oauth::scope,
     oidc::claims::{Claim, Claims},

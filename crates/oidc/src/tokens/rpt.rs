@@ -9,11 +9,11 @@ use keyraft_cluster::session::{ClientSession, Kind, Notes, UserSession};
 use keyraft_core::{
     ClientView, Error, RealmView,
     auth::{admission::not_before, migrated::public_sid},
-    realm::limits,
     services::external_mappers::Purpose,
 };
 use keyraft_crypto::random;
 use keyraft_model::{Attributes, HasSettings as _, RoleId, UnixMs, client_attribute};
+use keyraft_realm::limits;
 use keyraft_wire::{
     oauth::{Params, scope, token_request::GrantType},
     oidc::claims::Claims,

@@ -4,10 +4,10 @@ use std::{collections::HashSet, sync::Arc};
 
 use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord,
-    auth::{consent_screen, consent_screen::ConsentItem},
-    realm::{authz, organization_index::is_organization_scope},
+    auth::consent_screen::{self, ConsentItem},
 };
 use keyraft_model::{Client, ClientScope, Organization, RoleId, ScopeId};
+use keyraft_realm::{authz, organization_index::is_organization_scope};
 use keyraft_wire::oauth::scope::{self, OFFLINE_ACCESS, OPENID};
 
 use super::{

@@ -6,9 +6,9 @@ use keyraft_cluster::session::Notes;
 use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord,
     auth::admission::{Admitted, SecondFactor},
-    realm::authz,
 };
 use keyraft_model::{ClientUuid, Organization, RoleId, UnixMs};
+use keyraft_realm::authz;
 
 use super::{GrantedScopes, Plan, Plans, TokenContext};
 use crate::mappers::{Access, Mapper, organizations};

@@ -13,15 +13,14 @@ use std::{
 use keyraft_cluster::session::{Kind as SessionKind, UserSession};
 use keyraft_core::{
     RealmView,
-    admin::mappers::pairwise,
     auth::{
         cut_off::keys::predates_key,
         migrated::{self, InternalToken, NamedSession},
     },
 };
-use keyraft_crypto::keys::Algorithm;
-use keyraft_crypto::{digest, jose};
+use keyraft_crypto::{digest, jose, keys::Algorithm};
 use keyraft_model::{ClientUuid, UnixMs};
+use keyraft_realm::mappers::pairwise;
 use keyraft_wire::oauth::scope;
 use quick_cache::sync::Cache;
 use serde_json::{Map, Value};

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use keyraft_core::{
-    admin::mappers::saml,
-    realm::user_values::{self, Property},
-};
 use keyraft_model::{HasSettings as _, ProtocolMapper, Role, setting::mapper_config as config};
+use keyraft_realm::{
+    mappers::saml,
+    user_values::{self, Property},
+};
 use keyraft_wire::saml::{assertion::Attribute, uri};
 
 use super::mappers::{Draft, Rule, Subject};

@@ -3,11 +3,11 @@
 use keyraft_cluster::{command::NewClientSession, session::Kind};
 use keyraft_core::{
     Core, Error,
-    realm::limits,
     services::external_mappers::{Purpose, transient_session},
 };
 use keyraft_crypto::keys::Algorithm;
 use keyraft_login::protocol::{AssertionRequest, Exchanged};
+use keyraft_realm::limits;
 
 use super::{Authentication, lifespan, name_id, name_id_notes, protected, requested_scopes};
 use crate::{consumer::Consumer, protocol::BINDING_NOTE};

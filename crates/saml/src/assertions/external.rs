@@ -2,14 +2,16 @@
 
 use keyraft_core::{
     Core, Error,
-    admin::mappers::saml::attribute_name,
-    realm::settings::mappers::{Protocol, SamlMapper},
     services::external_mappers::{ExternalCalls, MapperRequest, Source},
 };
 use keyraft_model::{
     HasSettings as _, ProtocolMapper,
     script::{Call, Output, Request},
     setting::mapper_config::SINGLE,
+};
+use keyraft_realm::{
+    mappers::saml::attribute_name,
+    settings::mappers::{Protocol, SamlMapper},
 };
 use keyraft_wire::saml::{assertion::Attribute, xml};
 use serde_json::Value;

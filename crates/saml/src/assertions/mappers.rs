@@ -3,18 +3,17 @@
 //! A mapper of an unknown type is skipped, as Keycloak skips one whose provider is not deployed.
 
 use keyraft_core::{
-    ClientView, Core, Error, RealmView, UserRecord,
-    admin::mappers::saml::{blocks_assertions, defect},
-    realm::{
-        authz,
-        settings::mappers::{Protocol, SamlMapper},
-        user_values,
-    },
-    services::external_mappers::Source,
+    ClientView, Core, Error, RealmView, UserRecord, services::external_mappers::Source,
     storage::role_owners::RoleOwners,
 };
 use keyraft_model::{
     Client, ClientScope, Organization, ProtocolMapper, Role, ScopeId, setting::mapper_config,
+};
+use keyraft_realm::{
+    authz,
+    mappers::saml::{blocks_assertions, defect},
+    settings::mappers::{Protocol, SamlMapper},
+    user_values,
 };
 use keyraft_wire::{oidc::claim_order, saml::assertion::Attribute};
 

@@ -1,12 +1,11 @@
 //! Chooses the format and the value of a user's name identifier.
 
 use keyraft_cluster::session::{ClientSession, Notes};
-use keyraft_core::{
-    ClientView, Core, Error, RealmView, UserRecord, auth::persistent_names, realm::user_values,
-};
+use keyraft_core::{ClientView, Core, Error, RealmView, UserRecord, auth::persistent_names};
 use keyraft_model::{
     Client, HasSettings as _, ProtocolMapper, saml_attribute as attribute, setting::mapper_config,
 };
+use keyraft_realm::user_values;
 use keyraft_wire::saml::{assertion::NameId, uri, xml};
 
 use super::mappers::{Mappers, Rule};

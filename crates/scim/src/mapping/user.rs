@@ -1,14 +1,14 @@
 //! Converts between a stored user and the values that SCIM reads and edits.
 
-use keyraft_core::{
-    admin::users::UserInput,
-    realm::user_profile::{self, Editor, UserProfile},
-    representation::input::{List, MultiAttributesInput},
-};
+use keyraft_management::users::UserInput;
 use keyraft_model::{
     JsonObject, MultiAttributes, User, text,
     user::Blocker,
     user_attribute::{SCIM_PREFIX, USERNAME},
+};
+use keyraft_realm::{
+    representation::input::{List, MultiAttributesInput},
+    user_profile::{self, Editor, UserProfile},
 };
 
 use super::{

@@ -3,9 +3,9 @@
 use http::{StatusCode, request::Parts};
 use keyraft_core::{
     RealmView,
-    admin::scim_tokens,
     identity::actor::{Actor, RequestInfo},
 };
+use keyraft_management::{AdministrationExt as _, scim_tokens};
 use keyraft_oidc::{
     Oidc,
     bearer::{self, BearerError},

@@ -7,9 +7,9 @@ use keyraft_core::{
     Core, RealmView, UserRecord,
     directory::Purpose,
     identity::actor::{Actor, Resource},
-    realm::{admin_roles::Permission, authz},
 };
 use keyraft_model::{Group, GroupId, JsonObject, filter::Times};
+use keyraft_realm::{admin_roles::Permission, authz};
 use keyraft_web::extract::segment;
 use serde_json::{Value, json};
 

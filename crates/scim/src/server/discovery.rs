@@ -1,7 +1,8 @@
 //! `/ServiceProviderConfig`, `/ResourceTypes` and `/Schemas` (RFC 7643 sections 5 to 7), derived from the realm's mapping.
 
-use keyraft_core::{identity::actor::Resource, realm::admin_roles::Permission};
+use keyraft_core::identity::actor::Resource;
 use keyraft_model::filter::Page;
+use keyraft_realm::admin_roles::Permission;
 use serde::Serialize;
 use serde_json::{Value, json};
 

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use http::Method;
-use keyraft_core::{
-    UserRecord,
-    admin::groups::{GroupInput, MembershipChange},
-    identity::actor::Resource,
-    realm::admin_roles::Permission,
+use keyraft_core::{UserRecord, identity::actor::Resource};
+use keyraft_management::{
+    AdministrationExt as _,
+    groups::{GroupInput, MembershipChange},
 };
 use keyraft_model::{
     Group, MultiAttributes, User,
     filter::{Filter, Page, TextTest, Times, UserCondition},
 };
+use keyraft_realm::admin_roles::Permission;
 use serde_json::Value;
 
 use super::{Context, leaving};

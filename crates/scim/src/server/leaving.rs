@@ -3,12 +3,9 @@
 //! RFC 7644 makes a request atomic, which would let one invalid surname keep a leaver's account open. See
 //! `docs/internals/decisions/0067-leaving-always-works.md`.
 
-use keyraft_core::{
-    UserRecord,
-    admin::{groups::MembershipChange, users::Disabling},
-    identity::actor::Resource,
-    realm::admin_roles::Permission,
-};
+use keyraft_core::{UserRecord, identity::actor::Resource};
+use keyraft_management::{AdministrationExt as _, groups::MembershipChange, users::Disabling};
+use keyraft_realm::admin_roles::Permission;
 
 use super::Context;
 use crate::error::Error;

@@ -3,21 +3,18 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use http::StatusCode;
-use keyraft_core::{
-    UserRecord,
-    admin::{
-        groups::MembershipChange,
-        users::{Disabling, UserInput},
-    },
-    identity::actor::Resource,
-    realm::{admin_roles::Permission, federation},
-    representation::input::List,
+use keyraft_core::{UserRecord, identity::actor::Resource};
+use keyraft_management::{
+    AdministrationExt as _,
+    groups::MembershipChange,
+    users::{Disabling, UserInput},
 };
 use keyraft_model::{
     Group, JsonObject, User,
     filter::{Page, Times},
     user_attribute::USERNAME,
 };
+use keyraft_realm::{admin_roles::Permission, federation, representation::input::List};
 use serde_json::Value;
 
 use super::{

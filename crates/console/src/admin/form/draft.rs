@@ -5,7 +5,8 @@
 
 use std::collections::HashSet;
 
-use keyraft_core::{Error, admin::revisions::FieldChange};
+use keyraft_core::Error;
+use keyraft_management::revisions::FieldChange;
 use serde_json::{Map, Value};
 
 use super::{

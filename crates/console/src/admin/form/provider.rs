@@ -147,8 +147,8 @@ mod tests {
     /// Every declared setting.
     fn declared() -> Vec<Setting> {
         use keyraft_model::{client_policy::PolicyList, setting::DECLARED};
-        let policies = [PolicyList::Policies, PolicyList::Profiles]
-            .map(keyraft_core::realm::client_policies::descriptions);
+        let policies =
+            [PolicyList::Policies, PolicyList::Profiles].map(keyraft_realm::client_policies::descriptions);
         DECLARED
             .iter()
             .copied()

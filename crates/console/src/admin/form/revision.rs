@@ -1,9 +1,9 @@
 //! Turns a submission into a revision, and compares a form with the last edit of its object.
 
-use keyraft_core::{
-    Error,
-    admin::revisions::{Author, FieldChange, Number, Revision},
-    identity::audit::stage::MAX_TEXT,
+use keyraft_core::{Error, identity::audit::stage::MAX_TEXT};
+use keyraft_management::{
+    AdministrationExt as _,
+    revisions::{Author, FieldChange, Number, Revision},
 };
 use keyraft_model::{DurationMs, EntityKind, UserId};
 

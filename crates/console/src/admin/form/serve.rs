@@ -3,7 +3,8 @@
 use std::pin::Pin;
 
 use http::StatusCode;
-use keyraft_core::{Error, admin::revisions::Revision};
+use keyraft_core::Error;
+use keyraft_management::revisions::Revision;
 
 use super::{
     Form, Kind, Submission,

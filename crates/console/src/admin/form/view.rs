@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use askama::Template;
 use http::StatusCode;
-use keyraft_core::admin::revisions::{FieldChange, Revision};
+use keyraft_management::revisions::{FieldChange, Revision};
 use keyraft_model::secrets::{takes_vault, vault_key};
 use keyraft_web::{csrf, time};
 

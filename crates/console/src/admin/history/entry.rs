@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use keyraft_core::admin::revisions::{Author, FieldChange, Revision};
+use keyraft_management::revisions::{Author, FieldChange, Revision};
 use keyraft_model::{AdminEvent, RealmId, UnixMs, UserId};
 use keyraft_web::time::rfc3339;
 

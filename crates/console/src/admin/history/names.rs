@@ -1,6 +1,6 @@
 //! Names the objects of changes, as far as the caller may view them.
 
-use keyraft_core::admin::revisions::Revision;
+use keyraft_management::revisions::Revision;
 use keyraft_model::{AdminEvent, Operation, ScimToken};
 
 use super::phrase::Phrase;

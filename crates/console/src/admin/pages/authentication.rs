@@ -14,9 +14,10 @@ mod second_factor;
 mod steps;
 pub(super) mod webauthn_policy;
 
-use keyraft_core::{
-    RealmView,
-    admin::flows::{Direction, FlowError},
+use keyraft_core::RealmView;
+use keyraft_management::{
+    AdministrationExt as _,
+    flows::{Direction, FlowError},
 };
 use keyraft_model::{EntityKind, Flow};
 
@@ -143,6 +144,6 @@ fn check_move(priorities: &[i64], index: usize, direction: Direction) -> Result<
 
 /// Saves fields of the realm. An update, unlike a patch, would reset the attributes that it omits.
 async fn patch_realm(cx: &Context, submission: &Submission) -> Result<(), Error> {
-    let patch = keyraft_core::admin::realms::RealmPatch(submission.input()?);
+    let patch = keyraft_management::realms::RealmPatch(submission.input()?);
     cx.core.admin().patch_realm(&cx.actor, &cx.realm, &patch).await.map(drop)
 }

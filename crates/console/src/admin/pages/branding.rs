@@ -2,7 +2,7 @@
 
 pub(super) mod preview;
 
-use keyraft_core::admin::branding_images::ImageInfo;
+use keyraft_management::{AdministrationExt as _, branding_images::ImageInfo};
 use keyraft_model::{
     Attributes,
     branding::{self, ACCENT, BACKGROUND, FAVICON, LOGO, MAX_IMAGE_BYTES, PAPER, RADIUS, ThemeKind},

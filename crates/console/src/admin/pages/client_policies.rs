@@ -4,7 +4,7 @@ mod entries;
 mod list;
 mod parts;
 
-use keyraft_core::realm::client_policies::global_profiles;
+use keyraft_realm::client_policies::global_profiles;
 
 use self::list::{Entry, List, POLICIES, PROFILES};
 use super::settings;

@@ -2,8 +2,9 @@
 
 mod tokens;
 
-use keyraft_core::{admin::mappers, realm::settings::registration_policies::PROVIDER_TYPE};
+use keyraft_management::mappers;
 use keyraft_model::{Component, EntityKind, Setting, setting::registration_config};
+use keyraft_realm::settings::registration_policies::PROVIDER_TYPE;
 
 use super::{
     keys::components::{self, Kind},

@@ -1,14 +1,12 @@
 //! Client scopes, and the realm's choice of those that new clients get.
 
-use keyraft_core::{
-    admin::{client_scopes::ScopeList, references::Names},
-    realm::scope_parameters,
-};
+use keyraft_management::{AdministrationExt as _, client_scopes::ScopeList, references::Names};
 use keyraft_model::{
-    ClientScope, EntityKind, ScopeId, scope_attribute,
-    scope_attribute::{ALLOW_USER_DATA, ALWAYS_CONSENT, IS_PARAMETERIZED, REPEATABLE},
+    ClientScope, EntityKind, ScopeId,
+    scope_attribute::{self, ALLOW_USER_DATA, ALWAYS_CONSENT, IS_PARAMETERIZED, REPEATABLE},
     text,
 };
+use keyraft_realm::scope_parameters;
 
 use super::{
     role_mappings::{self, Holder, Tab},

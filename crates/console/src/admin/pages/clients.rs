@@ -17,16 +17,18 @@ mod setup;
 mod transfer;
 
 use keyraft_cluster::session::Kind as SessionKind;
-use keyraft_core::{
-    ClientView,
-    admin::clients::{ClientSearch, VisibleClient, is_built_in},
+use keyraft_core::ClientView;
+use keyraft_management::{
+    AdministrationExt as _,
+    clients::{ClientSearch, VisibleClient, is_built_in},
 };
 use keyraft_model::Client;
 
 use self::kind::Kind;
-pub(super) use self::settings::pkce_link;
 use super::{authorization::management, roles};
 use crate::admin::{history, prelude::*};
+
+pub(super) use self::settings::pkce_link;
 
 /// The route of a client's first page, which is also its path in the admin API.
 const CLIENT: &str = "clients/{client-uuid}";

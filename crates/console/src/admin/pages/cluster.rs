@@ -2,10 +2,9 @@
 
 use askama::Template;
 use keyraft_cluster::{Node, Role, Status};
-use keyraft_core::{
-    identity::actor::Actor,
-    realm::admin_roles::{MASTER, Principal},
-};
+use keyraft_core::identity::actor::Actor;
+use keyraft_management::AdministrationExt as _;
+use keyraft_realm::admin_roles::{MASTER, Principal};
 
 use crate::admin::{prelude::*, ui::number};
 

@@ -1,6 +1,9 @@
 //! The delivery log of a webhook or a provisioned application: its messages, and resending them.
 
-use keyraft_core::admin::webhooks::{Attempt, Message, MessageState, Outbox};
+use keyraft_management::{
+    AdministrationExt as _,
+    webhooks::{Attempt, Message, MessageState, Outbox},
+};
 use keyraft_web::time;
 
 use super::{clients::provisioning, webhooks};

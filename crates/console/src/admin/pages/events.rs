@@ -4,16 +4,15 @@ mod filter;
 mod sentence;
 mod types;
 
-use keyraft_core::{
-    admin::events::activity::MAX_COUNTED,
-    services::events::{Stored, represent},
-};
+use keyraft_core::services::events::{Stored, represent};
+use keyraft_management::{AdministrationExt as _, events::activity::MAX_COUNTED};
 use keyraft_model::{AdminEvent, EntityKind, EventType, UnixMs};
 use keyraft_web::time;
 
-pub(super) use self::{filter::text as filter_text, sentence::Names};
 use super::refusals::{self, causes};
 use crate::admin::{csv, prelude::*, ui::number};
+
+pub(super) use self::{filter::text as filter_text, sentence::Names};
 
 /// The maximum number of events in an export, and the deepest row that paging reaches.
 const MAX_EVENTS: usize = 10_000;

@@ -5,11 +5,9 @@ mod list;
 pub(super) mod members;
 mod settings;
 
-use keyraft_core::{
-    identity::{actor::Resource, fine_grained::Protected},
-    realm::{group_index::Groups, organization_index::groups_of},
-};
+use keyraft_core::identity::{actor::Resource, fine_grained::Protected};
 use keyraft_model::{EntityKind, Group, GroupId, Organization, text};
+use keyraft_realm::{group_index::Groups, organization_index::groups_of};
 
 use super::{
     authorization::management,

@@ -7,11 +7,12 @@ mod unknown_settings;
 mod unusable;
 
 use keyraft_cluster::session::Kind;
-use keyraft_core::admin::events::AdminFilter;
+use keyraft_management::{AdministrationExt as _, events::AdminFilter};
 
-pub(super) use self::attention::Finding;
 use super::{events::Names, sessions};
 use crate::admin::{history, prelude::*};
+
+pub(super) use self::attention::Finding;
 
 /// The number of rows in a summary.
 const FEW: usize = 5;

@@ -1,13 +1,11 @@
 //! Hooks: their list, settings, secrets and test calls.
 
-use keyraft_core::{
-    admin::references::Names,
-    realm::{
-        endpoints::{self, Endpoint as _},
-        hooks::{DEFAULT_TIMEOUT_MS, Hook, MAX_NAME, MAX_TIMEOUT_MS, MIN_TIMEOUT_MS},
-    },
-};
+use keyraft_management::{AdministrationExt as _, references::Names};
 use keyraft_model::HookKind;
+use keyraft_realm::{
+    endpoints::{self, Endpoint as _},
+    hooks::{DEFAULT_TIMEOUT_MS, Hook, MAX_NAME, MAX_TIMEOUT_MS, MIN_TIMEOUT_MS},
+};
 
 use crate::admin::{
     history,

@@ -9,9 +9,12 @@ pub(super) mod test;
 
 use keyraft_core::{
     Field as Subject,
-    admin::{identity_providers as providers, identity_providers::connection::signs_in},
     broker::{defects, mappers::mappers_of},
     identity::fine_grained::Protected,
+};
+use keyraft_management::{
+    AdministrationExt as _,
+    identity_providers::{self as providers, connection::signs_in},
 };
 use keyraft_model::{
     EntityKind, IdentityProvider, ListKey, Setting, secrets::MASKED, setting::broker_config, text,

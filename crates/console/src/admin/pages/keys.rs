@@ -3,8 +3,9 @@
 pub(super) mod components;
 mod rotation;
 
-use keyraft_core::realm::keys::{JAVA_KEYSTORE, RealmKey};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Component, EntityKind, Setting, UnixMs, component::KEY_PROVIDER, setting::key_config};
+use keyraft_realm::keys::{JAVA_KEYSTORE, RealmKey};
 
 use self::components::Kind;
 use super::settings;

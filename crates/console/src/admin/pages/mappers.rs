@@ -1,11 +1,15 @@
 //! The protocol mappers of a client or a client scope.
 
-use keyraft_core::{
-    admin::mappers::{self, MapperInput, MapperOwner},
-    realm::settings::mappers::{self as registry, MapperType},
+use keyraft_management::{
+    AdministrationExt as _,
+    mappers::{MapperInput, MapperOwner},
 };
 use keyraft_model::{EntityKind, ProtocolMapper, Setting, setting::mapper_config, text};
 use keyraft_oidc::mappers::catalog;
+use keyraft_realm::{
+    mappers::pairwise,
+    settings::mappers::{self as registry, MapperType},
+};
 
 use super::{
     client_scopes::{self, OPENID_CONNECT},
@@ -114,9 +118,7 @@ fn type_of(cx: &Context, mapper: &ProtocolMapper) -> Option<MapperType> {
 
 /// The name of the claim or SAML attribute that a mapper writes.
 fn target(mapper: &ProtocolMapper) -> Option<&str> {
-    mapper
-        .config(mapper_config::CLAIM_NAME)
-        .or_else(|| keyraft_core::admin::mappers::saml::attribute_name(mapper))
+    mapper.config(mapper_config::CLAIM_NAME).or_else(|| keyraft_realm::mappers::saml::attribute_name(mapper))
 }
 
 fn type_name<'a>(cx: &Context, mapper: &'a ProtocolMapper) -> &'a str {
@@ -294,7 +296,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
     let owner = Owner::of(&cx).await?;
     let mapper = owner.mapper(&cx)?;
     let name = display_name(&mapper.name);
-    let effect = if mapper.protocol_mapper == mappers::pairwise::KIND {
+    let effect = if mapper.protocol_mapper == pairwise::KIND {
         "The sub claim of every user changes, and the salt is lost."
     } else {
         "New tokens are built without it."

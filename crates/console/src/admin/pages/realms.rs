@@ -5,16 +5,16 @@ mod lifecycle;
 mod report;
 mod transfer;
 
-use keyraft_core::{
-    admin::{lists::RealmSummary, realms::RealmDocument},
-    realm::admin_roles::MASTER,
-};
+use keyraft_management::{AdministrationExt as _, lists::RealmSummary, realms::RealmDocument};
 use keyraft_model::{Conflict, Realm, text};
+use keyraft_realm::admin_roles::MASTER;
+use keyraft_transfer::Transfer;
 use keyraft_web::body::BodyLimit;
 
-pub(super) use self::json_file::read_upload;
 use super::recommended;
 use crate::admin::prelude::*;
+
+pub(super) use self::json_file::read_upload;
 
 /// Returns the limit of an import's form: the admin API's limit for the file, and room for the other fields.
 pub(super) const fn import_form(file: BodyLimit) -> BodyLimit {
@@ -118,7 +118,7 @@ async fn create(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", "realms"));
     form.serve(&cx, page, async |submission| {
         let document = RealmDocument(submission.input()?);
-        let name = cx.core.transfer().create_realm(&cx.actor, document).await.map_err(at_name)?.realm;
+        let name = Transfer::new(&cx.core).create_realm(&cx.actor, document).await.map_err(at_name)?.realm;
         Ok(Reply::Done { url: cx.url_in(&name, "home"), message: format!("The realm {name} is created.") })
     })
     .await

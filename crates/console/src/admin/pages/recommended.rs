@@ -3,13 +3,13 @@
 use keyraft_core::{
     RealmView,
     auth::second_factor::{Requirement, has_step_for},
-    realm::policies::password,
 };
 use keyraft_model::{
     HasSettings as _, Realm, WebAuthnPolicyKind,
     credential_type::WEBAUTHN,
     realm_attribute::{ADMIN_EVENTS_EXPIRATION, SECOND_FACTOR_KEY_IN_PASSWORD_GRANT, SECOND_FACTOR_ON_RESET},
 };
+use keyraft_realm::policies::password;
 
 use super::{authentication::webauthn_policy, home::Finding};
 use crate::admin::prelude::*;

@@ -3,12 +3,11 @@
 pub(super) mod causes;
 mod fixes;
 
-use keyraft_core::{
-    admin::{
-        events::refusals::{MAX_SCANNED, RefusalSearch, Refusals, STORED_DAYS},
-        users::UserQuery,
-    },
-    services::events::refusals::{MAX_AGE, MAX_FOUND},
+use keyraft_core::services::events::refusals::{MAX_AGE, MAX_FOUND};
+use keyraft_management::{
+    AdministrationExt as _,
+    events::refusals::{MAX_SCANNED, RefusalSearch, Refusals, STORED_DAYS},
+    users::UserQuery,
 };
 use keyraft_model::{Client, Event, User};
 use keyraft_web::RequestId;

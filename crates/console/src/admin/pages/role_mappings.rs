@@ -4,11 +4,8 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use keyraft_core::{
-    ClientView, RolesOf, UserRecord,
-    admin::{role_lists::RoleList, roles::RoleInput},
-    identity::actor::Resource,
-};
+use keyraft_core::{ClientView, RolesOf, UserRecord, identity::actor::Resource};
+use keyraft_management::{AdministrationExt as _, role_lists::RoleList, roles::RoleInput};
 use keyraft_model::{ClientScope, ClientUuid, Group, GroupId, Role, RoleId, ScopeId, UserId, text};
 
 use super::roles::{description, role_path};
@@ -166,7 +163,7 @@ fn by_container<'a>(roles: &[&'a Role]) -> BTreeMap<Option<&'a ClientUuid>, Vec<
 /// The `clientId` of each role's client.
 async fn client_names(cx: &Context, roles: &[&Role]) -> Result<HashMap<ClientUuid, String>, Error> {
     let clients: Vec<_> = roles.iter().filter_map(|role| role.client.clone()).collect();
-    cx.core.admin().client_ids(&cx.realm, clients).await
+    cx.core.client_ids(&cx.realm, clients).await
 }
 
 fn container_name<'a>(clients: &'a HashMap<ClientUuid, String>, role: &Role) -> &'a str {

@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use keyraft_core::{
     ClientView,
-    admin::{references::Names, roles::representation},
     identity::{actor::Resource, fine_grained::Protected},
 };
+use keyraft_management::{AdministrationExt as _, references::Names, roles::representation};
 use keyraft_model::{ClientUuid, EntityKind, Role, RoleId, text};
 
 use super::{

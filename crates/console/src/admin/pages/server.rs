@@ -1,7 +1,7 @@
 //! The server's version, features and providers.
 
-use keyraft_core::transfer::export;
-use keyraft_oidc::server_info::{self, Feature, Spi};
+use keyraft_management::server_info::{self, Feature, Spi};
+use keyraft_transfer::export;
 
 use crate::admin::prelude::*;
 

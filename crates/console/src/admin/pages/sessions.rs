@@ -4,9 +4,10 @@ mod revocation;
 mod table;
 
 use keyraft_cluster::session::Kind;
-use keyraft_core::{
-    admin::session_lists::{MAX_SEARCHED, SessionCount},
-    services::admin_urls::{AdminAction, notify_clients},
+use keyraft_core::services::admin_urls::{AdminAction, notify_clients};
+use keyraft_management::{
+    AdministrationExt as _,
+    session_lists::{MAX_SEARCHED, SessionCount},
 };
 use keyraft_model::{Client, EntityKind};
 
@@ -110,7 +111,7 @@ async fn by_client(cx: Context) -> Result<Page, Error> {
     stats.sort_by_key(|(_, online, offline)| std::cmp::Reverse((*online, *offline)));
     let (stats, pager) = Paging::of(&cx).slice(&cx, stats);
     let ids: Vec<_> = stats.iter().map(|(id, ..)| id.clone()).collect();
-    let names = cx.core.admin().client_ids(&cx.realm, ids).await?;
+    let names = cx.core.client_ids(&cx.realm, ids).await?;
     let page = frame(&cx).await?;
     let rows = stats.iter().filter_map(|(id, online, offline)| {
         let name = names.get(id)?;

@@ -13,7 +13,7 @@ mod sessions;
 mod texts;
 mod tokens;
 
-use keyraft_core::admin::realms::RealmPatch;
+use keyraft_management::{AdministrationExt as _, realms::RealmPatch};
 use keyraft_model::{Realm, Secrets as _, secrets::mask};
 
 use crate::admin::{history, prelude::*};
@@ -199,7 +199,7 @@ async fn show_history(cx: Context) -> Result<Page, Error> {
 mod tests {
     use std::collections::HashSet;
 
-    use keyraft_core::realm::settings::{Settings, realm::FIELDS};
+    use keyraft_realm::settings::{Settings, realm::FIELDS};
 
     use super::*;
 

@@ -1,6 +1,7 @@
 //! Shows and rotates the signing secret of a webhook or a hook.
 
-use keyraft_core::{admin::endpoints::DEFAULT_GRACE_PERIOD, realm::endpoints::SigningSecrets};
+use keyraft_management::endpoints::DEFAULT_GRACE_PERIOD;
+use keyraft_realm::endpoints::SigningSecrets;
 
 use crate::admin::prelude::*;
 

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use keyraft_core::{ClientView, auth::eligibility};
 use keyraft_crypto::{digest, encoding, random, seal::DataKeys};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Client, ClientUuid, HasSettings as _, client_attribute};
 use keyraft_oidc::{test_redirect, tokens::GrantedScopes};
 use serde::{Deserialize, Serialize};

@@ -1,6 +1,9 @@
 //! Names the settings that refer to an entity.
 
-use keyraft_core::admin::references::{Names, Owner};
+use keyraft_management::{
+    AdministrationExt as _,
+    references::{Names, Owner},
+};
 
 use crate::admin::{pages::identity_providers::alias_path, prelude::*};
 

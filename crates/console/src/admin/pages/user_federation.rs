@@ -6,12 +6,10 @@ mod settings;
 mod sync;
 mod test;
 
-use keyraft_core::{
-    admin::components,
-    directory::defects,
-    realm::{federation, federation::USER_STORAGE},
-};
+use keyraft_core::directory::defects;
+use keyraft_management::{AdministrationExt as _, components};
 use keyraft_model::{Component, EntityKind, HasSettings as _, setting::directory_config};
+use keyraft_realm::federation::{self, USER_STORAGE};
 
 use crate::admin::{history, prelude::*};
 

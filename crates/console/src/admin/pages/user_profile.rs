@@ -5,13 +5,15 @@ mod groups;
 mod json;
 mod validators;
 
-use keyraft_core::realm::user_profile::{Attribute, Editor, Unmanaged, UserProfile};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::text;
+use keyraft_realm::user_profile::{Attribute, Editor, Unmanaged, UserProfile};
 use serde::de::DeserializeOwned;
 
-pub(super) use self::attributes::page_of as attribute_page;
 use super::settings;
 use crate::admin::{history, prelude::*};
+
+pub(super) use self::attributes::page_of as attribute_page;
 
 const BASE: &str = "settings/user-profile";
 

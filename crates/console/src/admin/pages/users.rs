@@ -24,9 +24,10 @@ pub(super) mod removed;
 use keyraft_core::{
     UserRecord,
     auth::eligibility::{self, Ineligible},
-    realm::{federation, required_actions::Action},
 };
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{RequiredAction, UnixMs, User, credential_type};
+use keyraft_realm::{federation, required_actions::Action};
 
 use self::lockout::Lockout;
 use super::role_mappings::{self, Holder, Tab};

@@ -1,11 +1,9 @@
 //! Webhook endpoints: their list, settings and secrets.
 
-use keyraft_core::{
-    admin::webhooks::Outbox,
-    realm::{
-        endpoints::{self, Endpoint as _},
-        webhooks::Webhook,
-    },
+use keyraft_management::{AdministrationExt as _, webhooks::Outbox};
+use keyraft_realm::{
+    endpoints::{self, Endpoint as _},
+    webhooks::Webhook,
 };
 
 use crate::admin::{

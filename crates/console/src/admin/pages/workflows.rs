@@ -5,18 +5,17 @@ pub(super) mod authored;
 pub(super) mod scheduled;
 mod templates;
 
-use keyraft_core::{
-    admin::{
-        workflow_runs::WorkflowHealth,
-        workflows::{self, DEFINITION, Definition},
-    },
-    identity::workflows::Lending,
-    representation::yaml,
+use keyraft_core::identity::workflows::Lending;
+use keyraft_management::{
+    AdministrationExt as _,
+    workflow_runs::WorkflowHealth,
+    workflows::{self, DEFINITION, Definition},
 };
 use keyraft_model::{
     ComponentId, EntityKind,
     workflow::{LENDS_ADMIN_ACCESS, Workflow},
 };
+use keyraft_realm::representation::yaml;
 
 use crate::admin::{
     history,

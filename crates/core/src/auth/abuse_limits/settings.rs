@@ -3,9 +3,10 @@
 use std::net::IpAddr;
 
 use keyraft_model::{DurationMs, Realm, realm_attribute, spelling::nearest};
+use keyraft_realm::representation::merge::invalid;
 
 use super::network::{self, Network};
-use crate::{Error, representation::merge::invalid};
+use crate::Error;
 
 const PREFIX: &str = realm_attribute::ABUSE_LIMITS_PREFIX;
 /// Networks that no limit applies to.
@@ -206,7 +207,7 @@ fn parse_networks(text: &str) -> Option<Vec<Network>> {
 ///
 /// # Errors
 /// [`Error::Invalid`] for a value that does not parse and for an unknown name, which would otherwise be ignored.
-pub(crate) fn check_settings(realm: &Realm) -> Result<(), Error> {
+pub fn check_settings(realm: &Realm) -> Result<(), Error> {
     for (key, value) in &realm.attributes {
         let (Some(name), value) = (key.strip_prefix(PREFIX), value.trim()) else { continue };
         let rule = if name == EXEMPT || name == SHARED {

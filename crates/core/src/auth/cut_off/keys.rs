@@ -4,11 +4,9 @@ use keyraft_crypto::keys::KeyMaterial;
 use keyraft_model::{Component, JsonObject, Realm, UnixMs, component::KEY_PROVIDER};
 use keyraft_store::{Error, Tx, realms};
 use serde_json::Value;
+use keyraft_realm::keys::{JAVA_KEYSTORE, KeyRing};
 
-use crate::{
-    RealmView,
-    realm::keys::{JAVA_KEYSTORE, KeyRing},
-};
+use crate::RealmView;
 
 /// The realm's field that maps each such key's id to its arrival, in Unix seconds.
 const FIELD: &str = "_keyCutOffs";
@@ -22,7 +20,7 @@ pub fn predates_key(realm: &Realm, kid: Option<&str>, iat: i64) -> bool {
 }
 
 /// Whether a component, as a caller sent it, brings a key instead of asking for a new one.
-pub(crate) fn brings_key(component: &Component) -> bool {
+pub fn brings_key(component: &Component) -> bool {
     component.provider_type == KEY_PROVIDER
         && (component.provider_id == JAVA_KEYSTORE
             || !matches!(KeyMaterial::from_component(|name| component.config(name)), Ok(None)))
@@ -30,20 +28,20 @@ pub(crate) fn brings_key(component: &Component) -> bool {
 
 /// The arrival of a signing key that is new to its realm.
 #[derive(Debug)]
-pub(crate) struct Arrival {
+pub struct Arrival {
     kid: String,
     at: UnixMs,
 }
 
 impl Arrival {
     /// Returns `None` if the component's key does not sign, or the realm has it already.
-    pub(crate) fn of(realm: &RealmView, component: &Component, at: UnixMs) -> Option<Self> {
+    pub fn of(realm: &RealmView, component: &Component, at: UnixMs) -> Option<Self> {
         let kid = KeyRing::new([component]).iter().find(|key| key.signing.is_some())?.kid.clone();
         (!has_key(realm, &kid)).then_some(Self { kid, at })
     }
 
     /// Stores it in the transaction that writes the key, and forgets the keys that were deleted.
-    pub(crate) async fn store(&self, tx: &Tx, realm: &RealmView) -> Result<(), Error> {
+    pub async fn store(&self, tx: &Tx, realm: &RealmView) -> Result<(), Error> {
         let Some(mut found) = realms::find(tx, &realm.id).await? else { return Ok(()) };
         let mut arrivals = match found.value.extra.shift_remove(FIELD) {
             Some(Value::Object(arrivals)) => arrivals,

@@ -87,7 +87,7 @@ impl Core {
     /// Ends all online sessions of a user, notifies their clients, and returns them.
     ///
     /// If the actor's request has no issuer, nobody is notified and the list is empty.
-    pub(crate) async fn end_user(
+    pub async fn end_user(
         &self,
         actor: &Actor,
         realm: &RealmView,
@@ -121,7 +121,7 @@ impl Core {
     /// Removes a client from all sessions of a user, who stays signed in.
     ///
     /// As in Keycloak, the client is notified only of the online sessions.
-    pub(crate) async fn end_client_at_user(
+    pub async fn end_client_at_user(
         &self,
         actor: &Actor,
         realm: &RealmView,
@@ -152,7 +152,7 @@ impl Core {
     }
 
     /// Ends one session, and notifies its clients if the actor's request has an issuer.
-    pub(crate) async fn end_for(
+    pub async fn end_for(
         &self,
         actor: &Actor,
         realm: &RealmView,

@@ -38,7 +38,7 @@ impl Issuers {
     }
 
     /// The issuer of the actor's request, or else the configured one, or else the last that was observed.
-    pub(crate) fn resolve(&self, actor: &Actor, realm: &RealmView) -> Option<String> {
+    pub fn resolve(&self, actor: &Actor, realm: &RealmView) -> Option<String> {
         actor
             .request()
             .issuer

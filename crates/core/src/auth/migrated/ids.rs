@@ -3,10 +3,10 @@
 use keyraft_cluster::handle;
 use keyraft_crypto::{digest, encoding};
 use keyraft_model::{RealmId, UserId};
+use keyraft_realm::session_ids::MARK;
 
-use crate::realm::session_ids::MARK;
-pub(super) use crate::realm::session_ids::is_internal;
-pub use crate::realm::session_ids::{SID_NOTE, public_sid};
+pub(super) use keyraft_realm::session_ids::is_internal;
+pub use keyraft_realm::session_ids::{SID_NOTE, public_sid};
 
 /// The length of a UUID, and of Keycloak's column.
 const KEYCLOAK_SID_MAX: usize = 36;

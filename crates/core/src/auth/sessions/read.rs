@@ -2,20 +2,12 @@
 
 use std::sync::Arc;
 
-use keyraft_cluster::{
-    Presented, View,
-    backing::SessionOwner,
-    command::{Command, Hash, MoveForward, Used},
-    session::{Kind, UserSession},
-};
+use keyraft_cluster::{Presented, View, backing::SessionOwner, command::{Command, Hash, MoveForward, Used}, session::{Kind, UserSession}};
 use keyraft_model::{ClientUuid, RealmId, UserId};
+use keyraft_realm::limits;
 
 use super::{Sessions, predates_epoch};
-use crate::{
-    Error, RealmView,
-    auth::migrated::{self, NamedSession},
-    realm::limits,
-};
+use crate::{Error, RealmView, auth::migrated::{self, NamedSession}};
 
 impl Sessions {
     /// Returns a view of the maps that includes every write acknowledged before this call.

@@ -2,20 +2,14 @@
 
 use std::sync::Arc;
 
-use keyraft_crypto::{
-    client_certificate::{ClientCertificate, DistinguishedName, Source},
-    digest, encoding,
-    pkix::{certificate::Certificate, name::Name},
-};
+use keyraft_crypto::{client_certificate::{ClientCertificate, DistinguishedName, Source}, digest, encoding, pkix::{certificate::Certificate, name::Name}};
 use keyraft_model::{HasSettings as _, User, setting::x509_config};
 use keyraft_store::UserQuery;
+use keyraft_realm::flows::providers::Config;
+use keyraft_authz::pattern::Extractor;
 
 use super::{Refusal, settings::SEPARATOR};
-use crate::{
-    Core, Error, RealmView, UserRecord,
-    directory::Purpose,
-    realm::{flows::providers::Config, pattern::Extractor},
-};
+use crate::{Core, Error, RealmView, UserRecord, directory::Purpose};
 
 const BY_ATTRIBUTES: &str = "custom attribute mapper";
 const SUBJECT_SOURCE: &str = "match subjectdn using regular expression";

@@ -1,20 +1,11 @@
 //! Runs the configured revocation checks. A check that cannot be run refuses, unless OCSP is set to fail open.
 
-use keyraft_crypto::{
-    client_certificate::TrustStore,
-    encoding,
-    pkix::{
-        certificate::Certificate,
-        crl,
-        crl::Crl,
-        ocsp::{Query, Status},
-    },
-    random,
-};
+use keyraft_crypto::{client_certificate::TrustStore, encoding, pkix::{certificate::Certificate, crl::{self, Crl}, ocsp::{Query, Status}}, random};
 use keyraft_model::{HasSettings as _, RealmId, setting::x509_config};
+use keyraft_realm::flows::providers::Config;
 
 use super::{crl_cache::is_http, settings::SEPARATOR};
-use crate::{Core, realm::flows::providers::Config, services::outbound::UrlSource};
+use crate::{Core, services::outbound::UrlSource};
 
 /// The maximum number of a certificate's distribution points, and of its OCSP responders, that are asked.
 const MAX_URLS: usize = 4;

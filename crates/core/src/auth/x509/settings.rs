@@ -2,8 +2,7 @@
 
 use keyraft_crypto::pkix::certificate::Certificate;
 use keyraft_model::setting::x509_config;
-
-use crate::realm::flows::providers::Config;
+use keyraft_realm::flows::providers::Config;
 
 /// The separator of a setting's values.
 pub(super) const SEPARATOR: &str = "##";

@@ -3,8 +3,7 @@
 use keyraft_model::authorization::{DecisionStrategy, EnforcementMode, Logic, TimeRule};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
-
-use crate::representation::input::{AttributesInput, Input, List, MultiAttributesInput};
+use keyraft_realm::representation::input::{AttributesInput, Input, List, MultiAttributesInput};
 
 /// Declares a representation whose absent fields are omitted from its JSON.
 macro_rules! representation {

@@ -1,13 +1,11 @@
 //! Converts the inputs of resources and scopes to their entities.
 
 use keyraft_authz::{Edit, PolicySet};
-use keyraft_model::{
-    AuthzScopeId, Conflict, ResourceId, UserId,
-    authorization::{Resource, Scope},
-};
+use keyraft_model::{AuthzScopeId, Conflict, ResourceId, UserId, authorization::{Resource, Scope}};
+use keyraft_realm::representation::input::MultiAttributesInput;
 
 use super::{Names, ResourceInput, ScopeInput, distinct, filled, invalid};
-use crate::{Error, Field, representation::input::MultiAttributesInput};
+use crate::{Error, Field};
 
 /// Adds a scope, or replaces the one with the input's id or, if it has none, with its name. Returns its id.
 ///

@@ -2,15 +2,12 @@
 
 use std::{borrow::Cow, collections::HashSet};
 
-use keyraft_model::{
-    Attributes, GroupId, Role, RoleId, ScopeId,
-    authorization::{GroupRef, Logic, Requirement, Rule, TimeRule},
-    setting::is_true,
-};
+use keyraft_model::{Attributes, GroupId, Role, RoleId, ScopeId, authorization::{GroupRef, Logic, Requirement, Rule, TimeRule}, setting::is_true};
 use serde::de::DeserializeOwned;
+use keyraft_realm::representation::input::AttributesInput;
 
 use super::{GroupInput, Names, PolicyInput, RequirementInput, distinct, filled, invalid};
-use crate::{Error, Field, RealmView, representation::input::AttributesInput};
+use crate::{Error, Field, RealmView};
 
 /// The keys of `config` that every type has.
 const COMMON_KEYS: [&str; 4] = ["applyPolicies", "resources", "scopes", "defaultResourceType"];

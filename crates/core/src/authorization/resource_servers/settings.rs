@@ -7,43 +7,25 @@ use std::borrow::Cow;
 
 use futures::future::BoxFuture;
 use keyraft_authz::{Edit, PolicySet};
-use keyraft_model::{
-    Client, ClientUuid, EntityKind, RealmId, UserId,
-    authorization::{Entity, ResourceServer},
-    script::Catalog,
-    text,
-};
-use keyraft_store::{
-    Db, Error as StoreError, Isolation, Tx, clients, realm_parts,
-    realm_parts::RealmParts,
-    resource_servers::{self as rows, FIRST_REV, Head},
-    users,
-};
+use keyraft_model::{Client, ClientUuid, EntityKind, RealmId, UserId, authorization::{Entity, ResourceServer}, script::Catalog, text};
+use keyraft_store::{Db, Error as StoreError, Isolation, Tx, clients, realm_parts::{self, RealmParts}, resource_servers::{self as rows, FIRST_REV, Head}, users};
 use serde::Deserialize as _;
 use serde_json::Value;
+use keyraft_realm::{view::ClientData, representation::{input::Input as _, merge::invalid}};
 
 use super::revision::Revision;
-use crate::{
-    Error, RealmView,
-    authorization::{
-        representation,
-        representation::{ImportMode, Mentioned, Names, ResourceServerInput, mentioned},
-    },
-    realm::view::ClientData,
-    representation::{input::Input as _, merge::invalid},
-    storage::read::is_unstorable,
-};
+use crate::{Error, RealmView, authorization::representation::{self, ImportMode, Mentioned, Names, ResourceServerInput, mentioned}, storage::read::is_unstorable};
 
 /// The field of a client's representation.
-pub(crate) const FIELD: &str = "authorizationSettings";
+pub const FIELD: &str = "authorizationSettings";
 
 /// Whether authorization services are switched on for a client.
-pub(crate) fn is_enabled(client: &Client) -> bool {
+pub fn is_enabled(client: &Client) -> bool {
     client.authorization_services_enabled == Some(true)
 }
 
 /// Returns an imported client as it is stored: without the settings, which [`install_imported`] converts.
-pub(crate) fn without_json(client: &Client) -> Cow<'_, Client> {
+pub fn without_json(client: &Client) -> Cow<'_, Client> {
     if !is_enabled(client) || !client.extra.contains_key(FIELD) {
         return Cow::Borrowed(client);
     }
@@ -134,12 +116,12 @@ impl Conversion {
 }
 
 /// Gives a client a resource server without entities, in place of any that it has.
-pub(crate) async fn install_empty(tx: &Tx, realm: &RealmId, client: &ClientUuid) -> Result<(), StoreError> {
+pub async fn install_empty(tx: &Tx, realm: &RealmId, client: &ClientUuid) -> Result<(), StoreError> {
     Conversion::empty(client).store(tx, realm).await
 }
 
 /// Gives a new client the resource server that `json` describes, or fails for anything that it cannot resolve.
-pub(crate) fn install<'a>(
+pub fn install<'a>(
     tx: &'a Tx,
     realm: &'a RealmView,
     client: &'a ClientUuid,
@@ -224,7 +206,7 @@ async fn names_in(tx: &Tx, realm: &RealmId, mut mentioned: Mentioned) -> Result<
 
 /// Gives imported clients their resource servers, after all that policies may name has been written. Returns the lines
 /// for the import report.
-pub(crate) fn install_imported<'a>(
+pub fn install_imported<'a>(
     tx: &'a Tx,
     realm: &'a RealmId,
     imported: &'a [ClientData],
@@ -256,7 +238,7 @@ pub(crate) fn install_imported<'a>(
 }
 
 /// Returns the lines of [`install_imported`] without a database. Every user that a policy names is taken to exist.
-pub(crate) fn preview_imported(realm: &RealmView, imported: &[ClientData]) -> Result<Vec<String>, Error> {
+pub fn preview_imported(realm: &RealmView, imported: &[ClientData]) -> Result<Vec<String>, Error> {
     let (mut names, mut lines) = (Names::default(), Vec::new());
     for ClientData { client, .. } in imported {
         names.add_client(&client.id, &client.client_id);
@@ -276,7 +258,7 @@ pub(crate) fn preview_imported(realm: &RealmView, imported: &[ClientData]) -> Re
 }
 
 /// Sets the field of each client to be exported. Settings that have not been converted are exported as they came.
-pub(crate) fn attach<'a>(
+pub fn attach<'a>(
     tx: &'a Tx,
     parts: &'a RealmParts,
     exported: &'a mut [ClientData],

@@ -3,8 +3,7 @@
 use keyraft_federation::identity::Claims;
 use keyraft_model::{JsonObject, claim_path};
 use serde_json::Value;
-
-use crate::realm::pattern::Pattern;
+use keyraft_authz::pattern::Pattern;
 
 /// The value that a claim must have. One element of an array is enough.
 #[derive(Debug)]

@@ -9,7 +9,7 @@ use crate::{Core, RealmView, saml::Freshness};
 
 impl Core {
     /// Runs the steps of a connection test. Only a provider with a metadata URL is called.
-    pub(crate) async fn diagnose_saml_provider(
+    pub async fn diagnose_saml_provider(
         &self,
         realm: &RealmView,
         settings: Settings<'_>,

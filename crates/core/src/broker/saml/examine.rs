@@ -1,21 +1,14 @@
 //! Explains to an administrator why a SAML provider's response would be refused.
 
 use keyraft_crypto::encoding;
-use keyraft_federation::{
-    identity::BrokeredIdentity,
-    saml::{Check, Expected, Refusal, Response, Settings, is_saml},
-};
+use keyraft_federation::{identity::BrokeredIdentity, saml::{Check, Expected, Refusal, Response, Settings, is_saml}};
 use keyraft_model::EntityKind;
 use keyraft_wire::saml::binding::Received;
 use url::form_urlencoded;
+use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 
 use super::response::mapped_identity;
-use crate::{
-    Core, Error, RealmView,
-    identity::actor::{Actor, Resource},
-    realm::admin_roles::Permission,
-    representation::merge::invalid,
-};
+use crate::{Core, Error, RealmView, identity::actor::{Actor, Resource}};
 
 /// The result of [`Core::examine_saml_response`].
 #[derive(Default)]

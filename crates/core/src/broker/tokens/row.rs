@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 const PURPOSE: &str = "broker token";
 
 /// The key of stored tokens.
-pub(crate) enum Row {
+pub enum Row {
     /// They live as long as a federated identity.
     Link(broker_tokens::Link),
     /// They live as long as a session.
@@ -32,11 +32,13 @@ impl Row {
         }
     }
 
-    pub(crate) fn seal(&self, keys: &DataKeys, tokens: Tokens) -> String {
+    /// Encrypts a provider's tokens for this row.
+    pub fn seal(&self, keys: &DataKeys, tokens: Tokens) -> String {
         keys.derive(PURPOSE, "").seal(&self.aad(), Value::Object(tokens.0).to_string().as_bytes())
     }
 
-    pub(crate) fn open(&self, keys: &DataKeys, sealed: &str) -> Option<Tokens> {
+    /// Reverses [`Self::seal`].
+    pub fn open(&self, keys: &DataKeys, sealed: &str) -> Option<Tokens> {
         let opened = keys.derive(PURPOSE, "").open(&self.aad(), sealed);
         let opened =
             opened.inspect_err(|error| tracing::warn!(%error, "failed to open stored broker tokens"));

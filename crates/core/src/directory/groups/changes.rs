@@ -7,32 +7,22 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use keyraft_federation::ldap::users::UserEntry;
 use keyraft_model::{EntityKind, Group, GroupId, MultiAttributes, Role, RoleId, User};
+use keyraft_realm::{federation::link, representation::merge::invalid};
 
-use super::{
-    hardcoded_groups,
-    mapper::{
-        GROUP_MAPPER, GroupSettings, HARDCODED_GROUP, HARDCODED_ROLE, Mapper, Mode, ROLE_MAPPER, Target,
-    },
-    origins::Origins,
-    tree::{self, DirectoryGroup},
-};
-use crate::{
-    Core, Error, Field, RealmView, RolesOf, UserRecord,
-    directory::{LdapProvider, providers::log_failure},
-    identity::{actor::Actor, memberships::may_join},
-    realm::federation::link,
-    representation::merge::invalid,
-};
+use super::{hardcoded_groups, mapper::{GROUP_MAPPER, GroupSettings, HARDCODED_GROUP, HARDCODED_ROLE, Mapper, Mode, ROLE_MAPPER, Target}, origins::Origins, tree::{self, DirectoryGroup}};
+use crate::{Core, Error, Field, RealmView, RolesOf, UserRecord, directory::{LdapProvider, providers::log_failure}, identity::{actor::Actor, memberships::may_join}};
 
 /// A change of one membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Edit {
+pub enum Edit {
+    /// The user becomes a member.
     Add,
+    /// The membership ends.
     Remove,
 }
 
 /// Whether a directory gives memberships in the realm's groups by their names.
-pub(crate) fn maps_groups(realm: &RealmView) -> bool {
+pub fn maps_groups(realm: &RealmView) -> bool {
     realm
         .components
         .iter()
@@ -40,7 +30,7 @@ pub(crate) fn maps_groups(realm: &RealmView) -> bool {
 }
 
 /// Whether a directory gives the realm's roles by their names.
-pub(crate) fn maps_roles(realm: &RealmView) -> bool {
+pub fn maps_roles(realm: &RealmView) -> bool {
     realm.components.iter().any(|mapper| matches!(mapper.provider_id.as_str(), ROLE_MAPPER | HARDCODED_ROLE))
 }
 
@@ -132,7 +122,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Invalid`] if a mapper refuses; [`Error::Denied`], [`Error::Unavailable`].
-    pub(crate) async fn change_directory_group(
+    pub async fn change_directory_group(
         &self,
         actor: &Actor,
         realm: &RealmView,
@@ -244,7 +234,7 @@ impl Core {
     ///
     /// # Errors
     /// As [`Core::change_directory_group`].
-    pub(crate) async fn change_directory_roles(
+    pub async fn change_directory_roles(
         &self,
         actor: &Actor,
         realm: &RealmView,

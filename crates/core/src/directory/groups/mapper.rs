@@ -1,29 +1,22 @@
 //! The settings of `group-ldap-mapper` and `role-ldap-mapper`, and the searches that follow from them.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
-};
+use std::sync::{Arc, atomic::{AtomicBool, Ordering}};
 
-use keyraft_federation::ldap::{
-    Directory, Dn, Entry, Filter, LdapError, Scope, Search, configured_dn, users::Users,
-};
-use keyraft_model::{
-    Component, HasSettings as _,
-    setting::{directory_config, ldap_mapper_config},
-};
+use keyraft_federation::ldap::{Directory, Dn, Entry, Filter, LdapError, Scope, Search, configured_dn, users::Users};
+use keyraft_model::{Component, HasSettings as _, setting::{directory_config, ldap_mapper_config}};
+use keyraft_realm::federation::{is_active_directory, setting, username_attribute};
 
 use super::tree::DirectoryGroup;
-use crate::{
-    directory::LdapProvider,
-    realm::federation::{is_active_directory, setting, username_attribute},
-    storage::read::is_unstorable,
-};
+use crate::{directory::LdapProvider, storage::read::is_unstorable};
 
-pub(crate) const GROUP_MAPPER: &str = "group-ldap-mapper";
-pub(crate) const ROLE_MAPPER: &str = "role-ldap-mapper";
-pub(crate) const HARDCODED_GROUP: &str = "hardcoded-ldap-group-mapper";
-pub(crate) const HARDCODED_ROLE: &str = "hardcoded-ldap-role-mapper";
+/// The mapper that reads groups from a directory.
+pub const GROUP_MAPPER: &str = "group-ldap-mapper";
+/// The mapper that reads roles from a directory.
+pub const ROLE_MAPPER: &str = "role-ldap-mapper";
+/// The mapper that puts all users of a directory into one group.
+pub const HARDCODED_GROUP: &str = "hardcoded-ldap-group-mapper";
+/// The mapper that gives all users of a directory one role.
+pub const HARDCODED_ROLE: &str = "hardcoded-ldap-role-mapper";
 
 /// The longest name of a group or role.
 const MAX_NAME: usize = 255;
@@ -72,7 +65,7 @@ pub(super) struct GroupSettings {
 
 /// A mapper of groups or roles. Each operation builds its own.
 #[derive(Clone, Debug)]
-pub(crate) struct Mapper {
+pub struct Mapper {
     pub(super) mode: Mode,
     pub(super) strategy: Strategy,
     pub(super) target: Target,
@@ -159,7 +152,7 @@ fn list(text: &str) -> Vec<String> {
 
 impl Mapper {
     /// Whether a component is a mapper of groups or roles.
-    pub(crate) fn runs(mapper: &Component) -> bool {
+    pub fn runs(mapper: &Component) -> bool {
         matches!(mapper.provider_id.as_str(), GROUP_MAPPER | ROLE_MAPPER)
     }
 
@@ -177,7 +170,7 @@ impl Mapper {
     }
 
     /// Reads the settings of a mapper, with Keycloak's defaults.
-    pub(crate) fn new(provider: &Component, mapper: &Component) -> Result<Self, LdapError> {
+    pub fn new(provider: &Component, mapper: &Component) -> Result<Self, LdapError> {
         let kind = if mapper.provider_id == GROUP_MAPPER { "group" } else { "role" };
         let own = |suffix: &str| setting(mapper, &format!("{kind}{suffix}"));
         let refuse = |suffix: &str, error: LdapError| misconfigured(&format!("{kind}{suffix}"), error);

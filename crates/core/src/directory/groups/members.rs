@@ -4,16 +4,10 @@ use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use keyraft_model::{ComponentId, GroupId, RoleId};
+use keyraft_realm::federation;
 
-use super::{
-    mapper::{Mapper, Mode, Target},
-    tree,
-};
-use crate::{
-    Core, Error, RealmView, UserRecord,
-    directory::{providers::log_failure, search::within_patience},
-    realm::federation,
-};
+use super::{mapper::{Mapper, Mode, Target}, tree};
+use crate::{Core, Error, RealmView, UserRecord, directory::{providers::log_failure, search::within_patience}};
 
 /// The most members that one list reads through one mapper.
 const MAX_MEMBERS: usize = 1_000;
@@ -24,8 +18,10 @@ const IMPORT_TIME: Duration = Duration::from_secs(10);
 
 /// A local group or role that a directory's group may stand for.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Mapped<'a> {
+pub enum Mapped<'a> {
+    /// A group.
     Group(&'a GroupId),
+    /// A role.
     Role(&'a RoleId),
 }
 
@@ -41,7 +37,7 @@ impl Mapped<'_> {
 impl Core {
     /// Stores the members that only directories know, for a page that starts at `first`. A directory that fails is left
     /// out.
-    pub(crate) fn import_members<'a>(
+    pub fn import_members<'a>(
         &'a self,
         realm: &'a RealmView,
         of: Mapped<'a>,

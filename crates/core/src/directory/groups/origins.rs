@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use keyraft_model::{GroupId, RealmId, RoleId, User};
 use keyraft_store::{Error as StoreError, RolesOf, Tx, role_lists, users};
 use serde::{Deserialize, Serialize};
+use keyraft_realm::federation::link;
 
 use super::Memberships;
-use crate::{UserRecord, realm::federation::link};
+use crate::UserRecord;
 
 /// The field of the stored user. Its underscore keeps it out of exports and imports.
 const FIELD: &str = "_directory";
@@ -85,7 +86,7 @@ impl<T: Clone + Ord> Decided<T> {
 }
 
 /// Returns a user's groups and roles as they are without the directory, which is how Keycloak exports them.
-pub(crate) fn local_memberships(
+pub fn local_memberships(
     user: &User,
     groups: &[GroupId],
     roles: &[RoleId],
@@ -99,7 +100,7 @@ pub(crate) fn local_memberships(
 
 /// Ends the memberships that a user has through the directory, and restores the hidden ones. The caller stores
 /// `record.user`.
-pub(crate) async fn release(tx: &Tx, realm: &RealmId, record: &mut UserRecord) -> Result<(), StoreError> {
+pub async fn release(tx: &Tx, realm: &RealmId, record: &mut UserRecord) -> Result<(), StoreError> {
     let Origins { groups, roles } = Origins::of(&record.user);
     record.user.extra.shift_remove(FIELD);
     let id = &record.user.id;

@@ -7,22 +7,10 @@ use std::sync::Arc;
 
 use keyraft_federation::ldap::{Directory, Filter, LdapError};
 use keyraft_model::{Component, Group, GroupId, Role};
+use keyraft_realm::{admin_roles::Permission, federation::{self, Provider}, group_index::Groups, representation::merge::invalid};
 
-use super::{
-    mapper::{GROUP_MAPPER, Mapper, ROLE_MAPPER, Target},
-    tree::{self, DirectoryGroup},
-};
-use crate::{
-    Core, Error, RealmView,
-    directory::LdapProvider,
-    identity::actor::Actor,
-    realm::{
-        admin_roles::Permission,
-        federation::{self, Provider},
-        group_index::Groups,
-    },
-    representation::merge::invalid,
-};
+use super::{mapper::{GROUP_MAPPER, Mapper, ROLE_MAPPER, Target}, tree::{self, DirectoryGroup}};
+use crate::{Core, Error, RealmView, directory::LdapProvider, identity::actor::Actor};
 
 fn refusal() -> Error {
     invalid(
@@ -76,7 +64,7 @@ fn keeps_group<'a>(
 
 impl Core {
     /// Checks that `group` may get the name and parent of `changed`.
-    pub(crate) async fn require_group_stays_mapped(
+    pub async fn require_group_stays_mapped(
         &self,
         actor: &Actor,
         realm: &RealmView,
@@ -115,7 +103,7 @@ impl Core {
     }
 
     /// Checks that a role may get another name.
-    pub(crate) async fn require_role_stays_mapped(
+    pub async fn require_role_stays_mapped(
         &self,
         actor: &Actor,
         realm: &RealmView,

@@ -4,9 +4,9 @@ use std::collections::HashMap;
 
 use keyraft_federation::ldap::{Dn, LdapError};
 use keyraft_model::{Group, GroupId};
+use keyraft_realm::group_index::Groups;
 
-use crate::realm::group_index::Groups;
-pub(super) use crate::realm::group_index::MAX_DEPTH;
+pub(super) use keyraft_realm::group_index::MAX_DEPTH;
 
 /// A group in the directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -2,13 +2,13 @@
 
 use keyraft_model::{Component, RealmId, Requirement};
 use keyraft_store::{Error, Tx, components, flows};
+use keyraft_realm::flows::providers::{Authenticator, id_of};
 
 use super::{PROVIDER, takes_tickets};
-use crate::realm::flows::providers::{Authenticator, id_of};
 
 /// Adjusts the executions to a component that `tx` has created, changed or deleted. Unlike in Keycloak, they are not
 /// disabled while another provider takes tickets.
-pub(crate) async fn follow(
+pub async fn follow(
     tx: &Tx,
     realm: &RealmId,
     before: Option<&Component>,

@@ -5,21 +5,13 @@
 
 use std::sync::Arc;
 
-use keyraft_federation::{
-    kerberos::{Principal, Service},
-    ldap::Filter,
-};
-use keyraft_model::{
-    Component, HasSettings as _, User, UserId, setting::directory_config, text, user_attribute,
-};
+use keyraft_federation::{kerberos::{Principal, Service}, ldap::Filter};
+use keyraft_model::{Component, HasSettings as _, User, UserId, setting::directory_config, text, user_attribute};
 use keyraft_store::{UserQuery, users};
+use keyraft_realm::{federation, required_actions::Action, user_profile};
 
 use super::PRINCIPAL;
-use crate::{
-    Core, Error, RealmView, UserRecord,
-    auth::new_user::Origin,
-    realm::{federation, required_actions::Action, user_profile},
-};
+use crate::{Core, Error, RealmView, UserRecord, auth::new_user::Origin};
 
 /// The maximum number of users with one principal, in any letter case and of any provider, that are compared.
 const MAX_CANDIDATES: i64 = 20;

@@ -4,19 +4,12 @@ use std::{sync::Arc, time::Duration};
 
 use keyraft_federation::ldap::{Entry, users::UserEntry};
 use keyraft_model::{ComponentId, DurationMs, HasSettings as _, RealmId, UnixMs, setting::directory_config};
-use keyraft_store::{
-    directory_syncs::{self, Lease},
-    users,
-};
+use keyraft_store::{directory_syncs::{self, Lease}, users};
 use tokio::{sync::watch, time::Instant};
+use keyraft_realm::{error::chain, representation::merge::invalid};
 
 use super::state::{State, SyncFailure, SyncKind, SyncRun};
-use crate::{
-    Core, Error, RealmView,
-    directory::{LdapProvider, groups::Mapper},
-    error::chain,
-    representation::merge::invalid,
-};
+use crate::{Core, Error, RealmView, directory::{LdapProvider, groups::Mapper}};
 
 /// The duration of the lease, which is also the pause in syncs after its holder dies.
 const LEASE: DurationMs = DurationMs::from_secs(30);

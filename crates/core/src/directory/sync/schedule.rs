@@ -5,9 +5,10 @@ use std::{sync::Arc, time::Duration};
 use keyraft_model::{Component, DurationMs, HasSettings as _, UnixMs, setting::directory_config};
 use keyraft_store::directory_syncs;
 use tokio::sync::Semaphore;
+use keyraft_realm::federation::USER_STORAGE;
 
 use super::state::{Attempt, State, SyncKind};
-use crate::{Core, Error, realm::federation::USER_STORAGE, services::jobs::Job};
+use crate::{Core, Error, services::jobs::Job};
 
 /// The most periodic syncs at a time, which bounds their memory and their database connections.
 const CONCURRENT: usize = 4;

@@ -2,23 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use keyraft_crypto::{
-    digest,
-    otp::{Otp, OtpAlgorithm, OtpKind, OtpParameters},
-    random,
-};
-use keyraft_model::{
-    Credential, Membership, UnixMs, User, UserId, credential_type::OTP, setting::is_true, text::lower,
-};
+use keyraft_crypto::{digest, otp::{Otp, OtpAlgorithm, OtpKind, OtpParameters}, random};
+use keyraft_model::{Credential, Membership, UnixMs, User, UserId, credential_type::OTP, setting::is_true, text::lower};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use keyraft_realm::{user_profile::reserved, representation::{input::List, merge::invalid}};
 
-use crate::{
-    Error, RealmView,
-    identity::names::SERVICE_ACCOUNT,
-    realm::user_profile::reserved,
-    representation::{input::List, merge::invalid},
-};
+use crate::{Error, RealmView, identity::names::SERVICE_ACCOUNT};
 
 /// The maximum number of an account's attributes, and of the entries in each of its lists.
 const MAX_ENTRIES: usize = 200;

@@ -4,18 +4,10 @@ use keyraft_crypto::Secret;
 use keyraft_model::{Component, Event, EventType, HookKind, User, setting::user_store_config::HOOK};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
+use keyraft_realm::{federation::{self, REST_STORE}, error::UserStoreFailure};
 
 use super::{account::Account, rest};
-use crate::{
-    Core, Error, RealmView,
-    realm::federation::{self, REST_STORE},
-    services::hooks::{FAILED, HookCall, HookError, payload},
-};
-
-/// The cause of an [`Error::Unavailable`] for a store without a usable answer.
-#[derive(Debug, thiserror::Error)]
-#[error("the legacy user store failed: {0}")]
-pub(in crate::directory) struct StoreFailure(HookError);
+use crate::{Core, Error, RealmView, services::hooks::{FAILED, HookCall, HookError, payload}};
 
 #[derive(Deserialize)]
 struct Found {
@@ -79,7 +71,7 @@ impl<'a> Client<'a> {
     }
 
     fn failed(self, username: &str, error: HookError) -> Error {
-        let failure = StoreFailure(error);
+        let failure = UserStoreFailure(error.to_string());
         let reason = failure.to_string();
         let details = [
             ("username", username),

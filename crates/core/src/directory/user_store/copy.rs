@@ -3,30 +3,14 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use keyraft_model::{
-    Component, CredentialSummary, EntityKind, GroupId, HasSettings as _, RoleId, User, UserId,
-    credential_type::{OTP, PASSWORD},
-    setting::user_store_config::OVERWRITES_PROFILE,
-    user_attribute::NAME_IN_STORE,
-};
+use keyraft_model::{Component, CredentialSummary, EntityKind, GroupId, HasSettings as _, RoleId, User, UserId, credential_type::{OTP, PASSWORD}, setting::user_store_config::OVERWRITES_PROFILE, user_attribute::NAME_IN_STORE};
 use keyraft_store::{UserQuery, credentials, role_lists, users};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use keyraft_realm::{federation::{self, ENTRY_MISSING, LAST_COPY}, user_profile};
 
-use super::{
-    account::{Account, unusable},
-    client::Client,
-    memberships::{Memberships, Rules},
-};
-use crate::{
-    Core, Error, RealmView, RolesOf, UserRecord,
-    auth::new_user::Origin,
-    directory::misses::Lookup,
-    realm::{
-        federation::{self, ENTRY_MISSING, LAST_COPY},
-        user_profile,
-    },
-};
+use super::{account::{Account, unusable}, client::Client, memberships::{Memberships, Rules}};
+use crate::{Core, Error, RealmView, RolesOf, UserRecord, auth::new_user::Origin, directory::misses::Lookup};
 
 /// The record of an answer, by which changes in the store are told from those that were made here.
 #[derive(Clone, Serialize, Deserialize)]
@@ -123,7 +107,7 @@ impl Core {
     }
 
     /// Updates a linked user from their store. One whom it no longer vouches for is kept, and refused until it does.
-    pub(crate) fn refresh_from_store<'a>(
+    pub fn refresh_from_store<'a>(
         &'a self,
         realm: &'a RealmView,
         record: &'a UserRecord,

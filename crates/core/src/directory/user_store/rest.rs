@@ -5,15 +5,10 @@ use keyraft_crypto::{Secret, encoding};
 use keyraft_model::{HasSettings as _, Setting, User, setting::user_store_config as config};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
+use keyraft_realm::federation;
 
 use super::{account::Account, client::Client};
-use crate::{
-    realm::federation,
-    services::{
-        hooks::{self, HookError},
-        outbound::UrlSource,
-    },
-};
+use crate::services::{hooks::{self, HookError}, outbound::UrlSource};
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 

@@ -6,16 +6,10 @@ use std::sync::{Arc, OnceLock};
 
 use keyraft_model::{ClientUuid, Role, RoleId};
 use keyraft_store::RolesOf;
+use keyraft_realm::admin_roles::{Permission, Principal};
 
 use super::{Actor, Resource, guarded::Guarded};
-use crate::{
-    Core, Error, RealmView,
-    identity::fine_grained::{
-        Check, ClientAction, Grants, GroupAction, Listing, OrganizationAction, RoleAction, UserAction,
-        Visible, schema,
-    },
-    realm::admin_roles::{Permission, Principal},
-};
+use crate::{Core, Error, RealmView, identity::fine_grained::{Check, ClientAction, Grants, GroupAction, Listing, OrganizationAction, RoleAction, UserAction, Visible, schema}};
 
 /// The fine-grained permissions that apply to an administrator.
 #[derive(Debug)]
@@ -68,7 +62,7 @@ impl Actor {
     }
 
     /// Whether fine-grained permissions, and not a role, decide which sessions the actor sees.
-    pub(crate) fn has_filtered_sessions(&self) -> bool {
+    pub fn has_filtered_sessions(&self) -> bool {
         self.has_grants() && !self.has(Permission::ViewUsers)
     }
 
@@ -96,7 +90,7 @@ impl Actor {
     }
 
     /// Like [`Self::may_map`], for the composites of a realm role or of a role of `client`.
-    pub(crate) fn may_include(&self, realm: &RealmView, client: Option<&ClientUuid>, role: &RoleId) -> bool {
+    pub fn may_include(&self, realm: &RealmView, client: Option<&ClientUuid>, role: &RoleId) -> bool {
         let manage = if client.is_some() { Permission::ManageClients } else { Permission::ManageRealm };
         self.may_use_role(realm, (!self.has(manage)).then_some(RoleAction::MapComposite), role)
     }
@@ -108,7 +102,7 @@ impl Actor {
     }
 
     /// The entities that grants make visible; none for an actor without grants.
-    pub(crate) fn visible(&self, realm: &RealmView, listing: Listing) -> Visible {
+    pub fn visible(&self, realm: &RealmView, listing: Listing) -> Visible {
         let delegation = self.delegation.as_ref().filter(|_| self.acts_in(realm));
         delegation.map(|own| own.grants.visible(realm, self.roles, listing)).unwrap_or_default()
     }

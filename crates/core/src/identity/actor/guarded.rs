@@ -10,26 +10,13 @@ mod triggers;
 use std::collections::HashSet;
 
 use keyraft_authz::PolicySet;
-use keyraft_model::{
-    ClientUuid, GroupId, PolicyId, Role, RoleId, ScopeId, User, UserId,
-    authorization::{Policy, Resource, Rule},
-    claim_path,
-};
+use keyraft_model::{ClientUuid, GroupId, PolicyId, Role, RoleId, ScopeId, User, UserId, authorization::{Policy, Resource, Rule}, claim_path};
+use keyraft_realm::{admin_roles::Permission, authz};
+
+use super::Actor;
+use crate::{Core, Error, RealmView, UserRecord, authorization::requester::{CLIENT_ATTRIBUTE, CLIENT_CLAIM, NAME_CLAIMS}, identity::{fine_grained::{Check, ClientAction, GroupAction, OrganizationAction, RoleAction, UserAction, applied_policies, schema::EntityType}, workflows::{Footprint, facts::Fact}}};
 
 pub(super) use self::{delegates::Delegates, triggers::Triggers};
-use super::Actor;
-use crate::{
-    Core, Error, RealmView, UserRecord,
-    authorization::requester::{CLIENT_ATTRIBUTE, CLIENT_CLAIM, NAME_CLAIMS},
-    identity::{
-        fine_grained::{
-            Check, ClientAction, GroupAction, OrganizationAction, RoleAction, UserAction, applied_policies,
-            schema::EntityType,
-        },
-        workflows::{Footprint, facts::Fact},
-    },
-    realm::{admin_roles::Permission, authz},
-};
 
 /// The entities that policies name.
 #[derive(Debug, Default)]
@@ -158,7 +145,7 @@ impl Actor {
     }
 
     /// Whether joining or leaving a group decides, by a policy or a workflow, on a permission that the actor lacks.
-    pub(crate) fn is_guarded_group(&self, realm: &RealmView, id: &GroupId) -> bool {
+    pub fn is_guarded_group(&self, realm: &RealmView, id: &GroupId) -> bool {
         self.guarded(realm)
             .is_some_and(|own| own.admitted.has_group(realm, id) || own.excluded.has_group(realm, id))
             || self.guarded_facts().any(|fact| fact.holds(realm, &member_of(Some(id))))
@@ -193,14 +180,14 @@ impl Actor {
     }
 
     /// The users whom the policies of a permission name that the actor lacks, and those whom a run will give one.
-    pub(crate) fn guarded_users(&self, realm: &RealmView) -> Vec<UserId> {
+    pub fn guarded_users(&self, realm: &RealmView) -> Vec<UserId> {
         let named = self.guarded(realm).into_iter().flat_map(|own| &own.admitted.users);
         named.chain(self.pending_promotions()).cloned().collect()
     }
 
     /// Whether a user can be guarded although none of their roles and groups is by itself: by their name, their address, or the
     /// condition of a workflow that has yet to promote them.
-    pub(crate) fn has_guarded_claims(&self, realm: &RealmView) -> bool {
+    pub fn has_guarded_claims(&self, realm: &RealmView) -> bool {
         let needs_more = |workflow: &Footprint| {
             !matches!(workflow.needs.as_slice(), [(Fact::Role(_) | Fact::Group(_) | Fact::GroupTree(_), _)])
         };
@@ -209,7 +196,7 @@ impl Actor {
     }
 
     /// Refuses client scopes that decide on a fine-grained permission that the actor lacks, unless every new client has them.
-    pub(crate) fn require_unguarded_scopes<'a>(
+    pub fn require_unguarded_scopes<'a>(
         &self,
         realm: &RealmView,
         scopes: impl IntoIterator<Item = &'a ScopeId>,
@@ -228,7 +215,7 @@ impl Actor {
 
     /// Whether the actor would gain access to the members of `group` if they were members of `other` instead, or of no
     /// group.
-    pub(crate) fn gains_members(&self, realm: &RealmView, group: &GroupId, other: Option<&GroupId>) -> bool {
+    pub fn gains_members(&self, realm: &RealmView, group: &GroupId, other: Option<&GroupId>) -> bool {
         let (before, after) = (member_of(Some(group)), member_of(other));
         [UserAction::View, UserAction::Manage, UserAction::Impersonate].into_iter().any(|action| {
             self.passes(realm, Check::User(action, Some(&after)))
@@ -237,7 +224,7 @@ impl Actor {
     }
 
     /// Whether a permission that the actor lacks names a group above this one. Leaving that group could lift a denial.
-    pub(crate) fn is_limited_by_ancestor(&self, realm: &RealmView, group: &GroupId) -> bool {
+    pub fn is_limited_by_ancestor(&self, realm: &RealmView, group: &GroupId) -> bool {
         let (Some(guarded), Some(own)) = (self.guarded(realm), &self.delegation) else { return false };
         let (set, line) = (own.grants.policies(), realm.tree_of(group).with_ancestors(group));
         let is_ancestor = |id: &str| id != group.as_str() && line.iter().any(|above| above.id.as_str() == id);

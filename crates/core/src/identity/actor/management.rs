@@ -4,13 +4,9 @@ use std::sync::Arc;
 
 use keyraft_model::{ClientUuid, RealmId};
 use keyraft_store::{clients, realms};
+use keyraft_realm::admin_roles::{MASTER, Management, Principal, Privileges, REALM_MANAGEMENT, RolePrivileges, privileges::Recent};
 
-use crate::{
-    Core, Error, RealmView,
-    realm::admin_roles::{
-        MASTER, Management, Principal, Privileges, REALM_MANAGEMENT, RolePrivileges, privileges::Recent,
-    },
-};
+use crate::{Core, Error, RealmView};
 
 impl Core {
     /// The privileges of `principal` over all realms, without loading any of them.
@@ -33,7 +29,7 @@ impl Core {
     }
 
     /// Refuses a change to a client that holds admin roles, or to its roles.
-    pub(crate) async fn require_changeable(
+    pub async fn require_changeable(
         &self,
         realm: &RealmView,
         client: &ClientUuid,

@@ -6,17 +6,10 @@
 use std::sync::Arc;
 
 use keyraft_model::{GroupId, OrganizationId, ScimToken, UnixMs, User, user_attribute};
+use keyraft_realm::{admin_roles::{AdminRole, Permission}, organization_index::of_group, representation::merge::invalid};
 
 use super::{Actor, Kind, Resource, guarded::Delegates};
-use crate::{
-    Core, Error, RealmView, UserRecord,
-    identity::{memberships::may_join, names::SERVICE_ACCOUNT},
-    realm::{
-        admin_roles::{AdminRole, Permission},
-        organization_index::of_group,
-    },
-    representation::merge::invalid,
-};
+use crate::{Core, Error, RealmView, UserRecord, identity::{memberships::may_join, names::SERVICE_ACCOUNT}};
 
 /// The most top-level groups up to which an organization's token creates more.
 const MAX_GROUPS: usize = 5_000;
@@ -33,7 +26,7 @@ pub(super) struct Provisioner {
 
 impl Core {
     /// The actor for a verified token of `realm`.
-    pub(crate) async fn provisioner(
+    pub async fn provisioner(
         &self,
         realm: &RealmView,
         token: ScimToken,
@@ -82,7 +75,7 @@ impl Actor {
     }
 
     /// Prevents memory exhaustion by one organization: every node holds all groups of a realm.
-    pub(crate) fn require_room_for_group(&self, realm: &RealmView) -> Result<(), Error> {
+    pub fn require_room_for_group(&self, realm: &RealmView) -> Result<(), Error> {
         if self
             .group_root()
             .is_some_and(|root| realm.organization_groups.children(Some(&root)).len() >= MAX_GROUPS)

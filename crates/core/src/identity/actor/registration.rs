@@ -1,7 +1,7 @@
 //! The actors of dynamic client registration.
 //!
 //! A registrant has no admin role, so [`Actor::require`] denies it every administrative operation. It can only use the
-//! operations of [`crate::admin::client_registration`], which check its token.
+//! operations of [`keyraft_management::client_registration`], which check its token.
 
 use keyraft_model::RealmId;
 
@@ -10,13 +10,21 @@ use crate::{Error, RealmView};
 
 /// The authentication of a caller of the client registration endpoint.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum RegistrationCaller<'a> {
+pub enum RegistrationCaller<'a> {
     /// No token.
     Anonymous,
     /// An initial access token.
-    Initial { id: &'a str, web_origins: &'a [String] },
+    Initial {
+/// The token's id.
+id: &'a str,
+/// The origins from which it may be used.
+web_origins: &'a [String] },
     /// A registration access token, which is valid only for the client that stores its id.
-    Own { id: &'a str, introduced: RegistrationAuth },
+    Own {
+/// The token's id.
+id: &'a str,
+/// The way in which the client's registration was authenticated.
+introduced: RegistrationAuth },
     /// An access token. The actor's admin roles decide.
     Bearer,
 }
@@ -27,13 +35,13 @@ impl Actor {
         Self::new(Kind::Registrant(None), realm.clone())
     }
 
-    /// A caller of the client registration endpoint with a token from [`crate::admin::Administration::read_registration_token`].
+    /// A caller of the client registration endpoint with a token from [`keyraft_management::Administration::read_registration_token`].
     pub fn registrant_with(realm: &RealmId, token: RegistrationToken) -> Self {
         Self::new(Kind::Registrant(Some(token)), realm.clone())
     }
 
     /// Checks that the actor may call the client registration endpoint of `realm`.
-    pub(crate) fn registration_caller(&self, realm: &RealmView) -> Result<RegistrationCaller<'_>, Error> {
+    pub fn registration_caller(&self, realm: &RealmView) -> Result<RegistrationCaller<'_>, Error> {
         match &self.kind {
             _ if !self.acts_in(realm) => Err(Error::Denied("the caller belongs to another realm")),
             Kind::Registrant(None) => Ok(RegistrationCaller::Anonymous),

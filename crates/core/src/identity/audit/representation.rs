@@ -1,12 +1,8 @@
 //! Prepares the `representation` of an admin event: fields in class order, defaults added, secrets masked.
 
-use keyraft_model::{
-    Client, Component,
-    secrets::{MASKED, vault_key},
-};
+use keyraft_model::{Client, Component, secrets::{MASKED, vault_key}};
 use serde_json::{Map, Value, json};
-
-use crate::representation::json::ordered;
+use keyraft_realm::representation::json::ordered;
 
 /// Returns a value of that class as an admin event records it.
 pub(super) fn sanitize(body: &Value, class: &str) -> Value {

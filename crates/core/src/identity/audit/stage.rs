@@ -18,7 +18,7 @@ pub const MAX_TEXT: usize = 500;
 const MAX_EVENTS: usize = 200;
 
 /// Statements that join the next audited transaction of an actor, and can refuse it.
-pub(crate) trait Companion: std::fmt::Debug + Send + Sync {
+pub trait Companion: std::fmt::Debug + Send + Sync {
     /// An entry for the `details` of the admin event.
     fn detail(&self) -> (&'static str, &str);
 
@@ -31,10 +31,11 @@ pub(crate) trait Companion: std::fmt::Debug + Send + Sync {
 
 /// The revision of an actor's request. The actor's clones and audits share it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Stage(Arc<Mutex<Staged>>);
+pub struct Stage(Arc<Mutex<Staged>>);
 
 impl Stage {
-    pub(crate) fn lock(&self) -> MutexGuard<'_, Staged> {
+    /// Locks the staged writes.
+    pub fn lock(&self) -> MutexGuard<'_, Staged> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -61,16 +62,17 @@ impl Stage {
     }
 }
 
+/// The writes that join an actor's next transaction, and their results.
 #[derive(Debug, Default)]
-pub(crate) struct Staged {
+pub struct Staged {
     /// The revision, until a transaction takes it.
     pending: Option<Revision>,
     /// The revision as a transaction committed it.
-    pub(crate) written: Option<Revision>,
+    pub written: Option<Revision>,
     /// The ids of the admin events that were committed since it was staged.
-    pub(crate) events: Vec<String>,
+    pub events: Vec<String>,
     /// The companion, until a transaction has committed with it.
-    pub(crate) companion: Option<Arc<dyn Companion>>,
+    pub companion: Option<Arc<dyn Companion>>,
 }
 
 fn ids(events: &[AdminEvent]) -> impl Iterator<Item = String> {
@@ -78,7 +80,7 @@ fn ids(events: &[AdminEvent]) -> impl Iterator<Item = String> {
 }
 
 /// Cuts a revision to its limits. A change that does not fit loses its texts first, and then its lines.
-pub(crate) fn within_limits(mut revision: Revision) -> Revision {
+pub fn within_limits(mut revision: Revision) -> Revision {
     for text in [&mut revision.sentence, &mut revision.result, &mut revision.reason] {
         *text = text.chars().take(MAX_TEXT).collect();
     }

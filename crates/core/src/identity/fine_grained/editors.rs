@@ -1,13 +1,10 @@
 //! Decides who may read and change the policies that grant admin permissions.
 
 use keyraft_model::ClientUuid;
+use keyraft_realm::admin_roles::Permission;
 
 use super::schema::{is_admin_permissions_client, is_reserved};
-use crate::{
-    Core, Error, RealmView,
-    identity::actor::{Actor, Resource},
-    realm::admin_roles::Permission,
-};
+use crate::{Core, Error, RealmView, identity::actor::{Actor, Resource}};
 
 /// Everything that a permission of version 1 can grant, token exchange included.
 const GRANTABLE: [Permission; 4] = [

@@ -6,17 +6,10 @@
 use std::sync::Arc;
 
 use keyraft_authz::{PolicySet, evaluation::Context};
+use keyraft_realm::{features::AdminPermissions, admin_roles::{Permission, Principal}};
 
-use super::{
-    Check, UserAction,
-    v1::{self, Subject, TOKEN_EXCHANGE},
-};
-use crate::{
-    ClientView, Core, Error, RealmView, UserRecord,
-    authorization::requester,
-    features::AdminPermissions,
-    realm::admin_roles::{Permission, Principal},
-};
+use super::{Check, UserAction, v1::{self, Subject, TOKEN_EXCHANGE}};
+use crate::{ClientView, Core, Error, RealmView, UserRecord, authorization::requester};
 
 impl Core {
     /// Whether `client` has the `token-exchange` permission of `target`: Keycloak's `ClientPermissions.canExchangeTo`.

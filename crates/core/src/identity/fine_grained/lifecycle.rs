@@ -12,25 +12,25 @@ use crate::{Core, Error, RealmView, identity::audit::Audit};
 
 /// The entities that are deleted together.
 #[derive(Debug, Default)]
-pub(crate) struct Deleted {
+pub struct Deleted {
     entities: Vec<(EntityType, String)>,
     provider: Option<String>,
 }
 
 impl Deleted {
     /// These entities alone. [`Self::groups`] and [`Self::client`] include those that are deleted with them.
-    pub(crate) fn of(kind: EntityType, ids: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+    pub fn of(kind: EntityType, ids: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         Self::default().and(kind, ids)
     }
 
     /// Adds entities.
-    pub(crate) fn and(mut self, kind: EntityType, ids: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+    pub fn and(mut self, kind: EntityType, ids: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         self.entities.extend(ids.into_iter().map(|id| (kind, id.as_ref().to_owned())));
         self
     }
 
     /// A group with its subgroups, or the groups of the organization with that id.
-    pub(crate) fn groups(realm: &RealmView, root: &str) -> Self {
+    pub fn groups(realm: &RealmView, root: &str) -> Self {
         let trees = [&realm.groups, &realm.organization_groups].into_iter();
         let root = GroupId::from(root);
         let below = trees.flat_map(|tree| tree.find(&root).into_iter().chain(tree.below(&root)));
@@ -38,13 +38,13 @@ impl Deleted {
     }
 
     /// A client with its roles.
-    pub(crate) fn client(realm: &RealmView, id: &ClientUuid) -> Self {
+    pub fn client(realm: &RealmView, id: &ClientUuid) -> Self {
         Self::of(EntityType::Clients, [id])
             .and(EntityType::Roles, realm.roles.of(Some(id)).map(|role| &role.id))
     }
 
     /// The identity provider with that internal id.
-    pub(crate) fn provider(id: Option<String>) -> Self {
+    pub fn provider(id: Option<String>) -> Self {
         Self { provider: id, ..Self::default() }
     }
 
@@ -77,7 +77,7 @@ impl Deleted {
 impl Core {
     /// Removes the permissions of deleted entities in both versions, so that none applies to a later entity with the
     /// same id.
-    pub(crate) async fn remove_admin_permissions(
+    pub async fn remove_admin_permissions(
         &self,
         realm: &RealmView,
         deleted: &Deleted,

@@ -4,23 +4,22 @@
 //! it. One more resource for each type, named after the type, stands for all entities of that type.
 
 use keyraft_authz::{Edit, PolicySet};
-use keyraft_model::{
-    AuthzScopeId, Client, ClientUuid, JsonObject, Realm, ResourceId,
-    authorization::{DecisionStrategy, Policy, Resource, Rule},
-};
+use keyraft_model::{AuthzScopeId, Client, ClientUuid, JsonObject, Realm, ResourceId, authorization::{DecisionStrategy, Policy, Resource, Rule}};
 use serde_json::{Value, json};
+use keyraft_realm::representation::merge::invalid;
+
+use crate::{Core, Error, Field, RealmView};
 
 pub use super::trial::Trial;
-use crate::{Core, Error, Field, RealmView, representation::merge::invalid};
 
 /// The client whose resource server holds the permissions.
 pub const CLIENT_ID: &str = "admin-permissions";
 
 /// The field of a realm that names that client.
-pub(crate) const CLIENT_FIELD: &str = "adminPermissionsClient";
+pub const CLIENT_FIELD: &str = "adminPermissionsClient";
 
 /// The field of a realm that switches the permissions on.
-pub(crate) const SWITCH_FIELD: &str = "adminPermissionsEnabled";
+pub const SWITCH_FIELD: &str = "adminPermissionsEnabled";
 
 /// The most entities that one permission may name. Each user and client among them is a read.
 const MAX_TARGETS: usize = 1000;
@@ -100,13 +99,13 @@ pub fn is_admin_permissions_client(realm: &Realm, client: &ClientUuid) -> bool {
 
 /// Whether a client with the reserved client ID may become the realm's `admin-permissions` client. Only an import can
 /// have named it. Prevents privilege escalation: any other was made, with its policies, by a holder of `manage-clients`.
-pub(crate) fn is_imported(realm: &Realm) -> bool {
+pub fn is_imported(realm: &Realm) -> bool {
     realm.extra.get(CLIENT_FIELD).is_some_and(|named| named["clientId"] == CLIENT_ID)
 }
 
 /// Whether a client is the `admin-permissions` client, or becomes it when the permissions are switched on. An import
 /// may have named a client that it lacked, or named it without its id.
-pub(crate) fn is_reserved(realm: &Realm, client: &Client) -> bool {
+pub fn is_reserved(realm: &Realm, client: &Client) -> bool {
     is_admin_permissions_client(realm, &client.id) || (client.client_id == CLIENT_ID && is_imported(realm))
 }
 
@@ -144,7 +143,7 @@ pub struct Targets {
 }
 
 /// Returns the id of the resource with that name, which is added if it is missing.
-pub(crate) fn ensure_resource(edit: &mut Edit, kind: EntityType, name: &str) -> Result<ResourceId, Error> {
+pub fn ensure_resource(edit: &mut Edit, kind: EntityType, name: &str) -> Result<ResourceId, Error> {
     let scopes = kind.scopes().iter().map(|scope| edit.ensure_scope(scope));
     let scopes: Vec<AuthzScopeId> = scopes.collect::<Result<_, _>>()?;
     let mut resource = edit.resource_by_name(None, name).cloned().unwrap_or_else(|| Resource {

@@ -1,16 +1,11 @@
 //! The trial evaluation of version 2: what an administrator may do with one entity, and why.
 
-use keyraft_authz::{
-    PolicySet, Requester,
-    evaluation::{self, Access, Context, Explanation},
-};
+use keyraft_authz::{PolicySet, Requester, evaluation::{self, Access, Context, Explanation}};
 use keyraft_model::authorization::Scope;
+use keyraft_realm::representation::merge::invalid;
 
-use super::{
-    schema::EntityType,
-    v2::{self, Target, Votes},
-};
-use crate::{Core, Error, Field, RealmView, representation::merge::invalid};
+use super::{schema::EntityType, v2::{self, Target, Votes}};
+use crate::{Core, Error, Field, RealmView};
 
 /// The result of a trial evaluation.
 #[derive(Clone, Debug)]
@@ -29,10 +24,6 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Invalid`] for an unknown type, entity or scope; [`Error::Unavailable`].
-    #[expect(
-        clippy::too_many_arguments,
-        reason = "the result borrows from the first three, and the rest is the request"
-    )]
     pub async fn explain_admin_permission<'a>(
         &self,
         realm: &'a RealmView,

@@ -1,8 +1,9 @@
 //! The facts about a user that a workflow reads.
 
 use keyraft_model::{GroupId, RoleId, User};
+use keyraft_realm::user_profile;
 
-use crate::{RealmView, UserRecord, realm::user_profile};
+use crate::{RealmView, UserRecord};
 
 /// Something that is true or false of a user.
 #[derive(Clone, Debug, PartialEq, Eq)]

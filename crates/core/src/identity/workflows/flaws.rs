@@ -11,7 +11,7 @@ const PROVIDER: &str = "identity provider";
 
 impl Resolved<'_> {
     /// Returns everything in the workflow that does not do what it seems to.
-    pub(crate) fn flaws(&self) -> Vec<Flaw> {
+    pub fn flaws(&self) -> Vec<Flaw> {
         let workflow = self.workflow;
         let mut all = workflow.unknown_fields.clone();
         all.extend(

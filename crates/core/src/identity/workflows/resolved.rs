@@ -17,16 +17,19 @@ const MAX_SLASHES: usize = 25;
 type Clients<'a> = HashMap<&'a str, ClientUuid>;
 
 /// A workflow in one version of its realm.
-pub(crate) struct Resolved<'a> {
-    pub(crate) realm: &'a RealmView,
-    pub(crate) workflow: &'a Workflow,
+pub struct Resolved<'a> {
+    /// The realm in which the names were looked up.
+    pub realm: &'a RealmView,
+    /// The workflow.
+    pub workflow: &'a Workflow,
     /// The id for each of [`Workflow::names`] that exists.
-    pub(crate) ids: Vec<Option<String>>,
+    pub ids: Vec<Option<String>>,
     defect: OnceLock<Option<String>>,
 }
 
 impl<'a> Resolved<'a> {
-    pub(crate) async fn of(core: &Core, realm: &'a RealmView, workflow: &'a Workflow) -> Result<Self, Error> {
+    /// Looks up the entities that a workflow names.
+    pub async fn of(core: &Core, realm: &'a RealmView, workflow: &'a Workflow) -> Result<Self, Error> {
         let mut clients = Clients::new();
         for name in client_names(workflow) {
             if let Some(view) = core.client(realm, name).await? {
@@ -37,7 +40,7 @@ impl<'a> Resolved<'a> {
     }
 
     /// Like [`Self::of`], for a realm that the transaction is writing.
-    pub(crate) async fn within(tx: &Tx, realm: &'a RealmView, workflow: &'a Workflow) -> Result<Self, Error> {
+    pub async fn within(tx: &Tx, realm: &'a RealmView, workflow: &'a Workflow) -> Result<Self, Error> {
         let mut clients = Clients::new();
         for name in client_names(workflow) {
             if let Some(found) = find_by_client_id(tx, &realm.id, name).await? {
@@ -68,24 +71,24 @@ impl<'a> Resolved<'a> {
     }
 
     /// Returns a role that the workflow names, or the message that it is missing.
-    pub(crate) fn role(&self, name: &str) -> Result<&'a Role, String> {
+    pub fn role(&self, name: &str) -> Result<&'a Role, String> {
         let role = self.id_of(NameKind::Role, name).and_then(|id| self.realm.roles.find(&id.into()));
         role.ok_or_else(|| format!("The role '{name}' does not exist."))
     }
 
     /// Returns a group, or the message that it is missing.
-    pub(crate) fn group(&self, path: &str) -> Result<&'a Group, String> {
+    pub fn group(&self, path: &str) -> Result<&'a Group, String> {
         self.realm.groups.find_by_path(path).ok_or_else(|| format!("The group '{path}' does not exist."))
     }
 
     /// The reason why it cannot tell whom to act on, or when.
-    pub(crate) fn defect(&self) -> Option<&str> {
+    pub fn defect(&self) -> Option<&str> {
         let find = || self.flaws().into_iter().find(|flaw| flaw.impact == Impact::Stops);
         self.defect.get_or_init(|| find().map(|flaw| flaw.message)).as_deref()
     }
 
     /// Whether the condition holds, and the workflow has no defect. `record` is `None` for a client or a deleted user.
-    pub(crate) fn admits(&self, record: Option<&UserRecord>) -> bool {
+    pub fn admits(&self, record: Option<&UserRecord>) -> bool {
         let is_met = |condition: &Expression<ConditionKind>| {
             record.is_some_and(|record| {
                 condition
@@ -96,7 +99,7 @@ impl<'a> Resolved<'a> {
     }
 
     /// Like [`Self::admits`], for the id of a user or client.
-    pub(crate) async fn admits_stored(&self, on: &impl Source, id: &str) -> Result<bool, Error> {
+    pub async fn admits_stored(&self, on: &impl Source, id: &str) -> Result<bool, Error> {
         let found = users::load(on, &self.realm.id, &id.into()).await?;
         Ok(self.admits(found.as_ref().map(|found| &found.value)))
     }
@@ -123,7 +126,7 @@ impl<'a> Resolved<'a> {
     }
 
     /// Whether the parameter of an event in an expression names the subject of `event`.
-    pub(crate) fn names_subject(&self, parameter: &str, event: &Event) -> bool {
+    pub fn names_subject(&self, parameter: &str, event: &Event) -> bool {
         let subject = event.subject.as_str();
         match (event.kind, event.kind.parameter()) {
             (EventKind::UserCreated | EventKind::ClientCreated | EventKind::ClientAuthenticated, _) => true,

@@ -45,7 +45,7 @@ pub(crate) fn is_failure(kind: EventType) -> bool {
 }
 
 /// Whether the realm names the listener.
-pub(crate) fn is_on(realm: &Realm) -> bool {
+pub fn is_on(realm: &Realm) -> bool {
     realm.events_listeners.iter().any(|id| id == LISTENER)
 }
 

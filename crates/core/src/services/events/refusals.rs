@@ -53,21 +53,23 @@ const POLLS: [&str; 2] = ["authorization_pending", "slow_down"];
 
 /// A search for refusals. It is sent to other nodes as JSON.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Query {
+pub struct Query {
     /// The realm; `None` for all.
-    pub(crate) realm: Option<RealmId>,
+    pub realm: Option<RealmId>,
     /// The time of the search.
-    pub(crate) now: UnixMs,
+    pub now: UnixMs,
     /// The client ID that must match.
-    pub(crate) client_id: Option<String>,
+    pub client_id: Option<String>,
     /// The terms of which one must match, unless there are none.
-    pub(crate) terms: Vec<Term>,
+    pub terms: Vec<Term>,
 }
 
 /// A value by which a refusal is found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Term {
+pub enum Term {
+    /// The id that an error page showed.
     ErrorId(String),
+    /// The id of the refused user.
     UserId(String),
     /// A username or an email address as it was entered, in lower case.
     Name(String),
@@ -75,7 +77,7 @@ pub(crate) enum Term {
 
 impl Query {
     /// Whether an event has the client and one of the terms.
-    pub(crate) fn matches(&self, event: &Event) -> bool {
+    pub fn matches(&self, event: &Event) -> bool {
         let has = |term: &Term| match term {
             Term::ErrorId(id) => event.error_id.as_ref() == Some(id),
             Term::UserId(id) => event.user_id.as_ref() == Some(id),
@@ -112,7 +114,7 @@ impl Traffic {
 
 /// The recent refusals of one node.
 #[derive(Debug, Default)]
-pub(crate) struct Memory(Mutex<State>);
+pub struct Memory(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
@@ -157,7 +159,7 @@ impl Memory {
     }
 
     /// Returns the newest matches, newest first.
-    pub(crate) fn find(&self, query: &Query) -> Vec<Event> {
+    pub fn find(&self, query: &Query) -> Vec<Event> {
         let state = self.state();
         let is_wanted = |realm: &RealmId| query.realm.as_ref().is_none_or(|wanted| wanted == realm);
         let queues = state.queues.iter().filter(|((realm, _), _)| is_wanted(realm));
@@ -197,7 +199,7 @@ fn is_recent(refusal: &Event, now: UnixMs) -> bool {
 }
 
 /// Reduces an event to what explains it, within the size limits; `None` if it is no refusal.
-pub(crate) fn reduce(event: &Event) -> Option<Event> {
+pub fn reduce(event: &Event) -> Option<Event> {
     let error = event.error.as_deref().filter(|error| !POLLS.contains(error))?;
     let mut left = MAX_BYTES;
     let mut keep = |value: &str| {

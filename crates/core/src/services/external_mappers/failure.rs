@@ -59,15 +59,15 @@ impl From<MapperFailure> for Error {
     }
 }
 
-impl Error {
-    /// Returns the cause, if it is a script mapper or a hook mapper.
-    pub fn mapper_failure(&self) -> Option<&MapperFailure> {
-        if let Self::Unavailable(cause) = self { cause.downcast_ref() } else { None }
+impl MapperFailure {
+    /// Returns an error's cause, if it is a script mapper or a hook mapper.
+    pub fn of(error: &Error) -> Option<&Self> {
+        if let Error::Unavailable(cause) = error { cause.downcast_ref() } else { None }
     }
 
     /// Names the mapper and its script's line or its hook in an error event, if a mapper is the cause.
-    pub fn with_mapper_failure(&self, mut event: Event) -> Event {
-        let Some(failure) = self.mapper_failure() else { return event };
+    pub fn annotate(error: &Error, mut event: Event) -> Event {
+        let Some(failure) = Self::of(error) else { return event };
         let mut detail = |key: &str, value: String| event.details.insert(key.to_owned(), value);
         detail("mapper", failure.mapper.clone());
         let error = match &failure.cause {

@@ -2,11 +2,9 @@
 
 use keyraft_model::Client;
 use serde_json::{Value, json};
+use keyraft_realm::{authz::held_roles, user_values::group_names};
 
-use crate::{
-    RealmView, UserRecord,
-    realm::{authz::held_roles, user_values::group_names},
-};
+use crate::{RealmView, UserRecord};
 
 /// The maximum length of a user agent, in characters. Unauthenticated callers choose it.
 const MAX_USER_AGENT: usize = 500;

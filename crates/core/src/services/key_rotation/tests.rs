@@ -4,39 +4,37 @@ use keyraft_cluster::Cluster;
 use keyraft_crypto::{keys::Algorithm, password::Hasher, seal::MasterKeys};
 use keyraft_model::RealmId;
 use keyraft_store::Settings;
-use serde_json::json;
 
 use super::*;
 use crate::{services::outbound::Outbound, storage::seal};
 
 const DAY: DurationMs = DurationMs(24 * 3_600_000);
 
-/// Creates a realm with a three-day rotation period, the default keys, an elliptic curve key and an imported key.
+/// Creates a realm with a three-day rotation period, two generated key pairs, a secret and an imported key.
 async fn realm(core: &Core) -> Realm {
-    let representation = json!({ "realm": "shop", "attributes": { DAYS: "3" } });
-    let now = core.cluster.view().await.expect("views").now();
-    let representation = representation.as_object().expect("an object").clone();
-    let (id, _) = crate::transfer::import::create_realm(&core.store, &core.hasher, representation, now)
-        .await
-        .expect("is made");
-    let mut curved = Component {
-        id: "curved".into(),
-        parent_id: id.to_string(),
-        provider_id: "ecdsa-generated".to_owned(),
+    let mut realm = Realm { id: "shop".into(), name: "shop".to_owned(), ..Realm::default() };
+    realm.attributes.insert(DAYS.to_owned(), "3".to_owned());
+    let mut keys = ["rsa-generated", "ecdsa-generated", "hmac-generated"].map(|provider| Component {
+        id: provider.into(),
+        parent_id: realm.id.to_string(),
+        provider_id: provider.to_owned(),
         provider_type: KEY_PROVIDER.to_owned(),
+        config: [("priority".to_owned(), vec!["100".to_owned()])].into_iter().collect(),
         ..Component::default()
-    };
-    key_providers::fill(std::slice::from_mut(&mut curved), "shop", now).await.expect("is made");
-    let rsa = listed(core, &id).await.into_iter().find(|key| key.value.provider_id == "rsa-generated");
-    let mut brought = rsa.expect("a fresh realm has one").value;
-    (brought.id, brought.provider_id) = ("brought".into(), "rsa".to_owned());
-    brought.config.insert("priority".to_owned(), vec!["50".to_owned()]);
+    });
+    let now = core.cluster.view().await.expect("views").now();
+    key_providers::fill(&mut keys, "shop", now).await.expect("is made");
+    let mut imported = Component { id: "imported".into(), provider_id: "rsa".to_owned(), ..keys[0].clone() };
+    imported.config.insert("priority".to_owned(), vec!["50".to_owned()]);
     let insert = core.store.write(async |tx| {
-        components::insert(&tx, &id, &curved).await?;
-        components::insert(&tx, &id, &brought).await
+        keyraft_store::realms::insert(&tx, &realm).await?;
+        for key in &keys {
+            components::insert(&tx, &realm.id, key).await?;
+        }
+        components::insert(&tx, &realm.id, &imported).await
     });
     insert.await.expect("they are stored");
-    core.realm("shop").await.expect("reads").expect("is there").settings.as_ref().clone()
+    realm
 }
 
 async fn listed(core: &Core, realm: &RealmId) -> Vec<Versioned<Component>> {

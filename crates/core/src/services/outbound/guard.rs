@@ -70,7 +70,7 @@ impl Guard {
     }
 
     /// Checks a host that a proxy will connect to.
-    pub(crate) async fn check_for_proxy(&self, host: &str, source: UrlSource) -> Result<(), OutboundError> {
+    pub async fn check_for_proxy(&self, host: &str, source: UrlSource) -> Result<(), OutboundError> {
         let addresses = match parse_host(host).ok_or(OutboundError::Refused)? {
             Host::Ipv4(ip) => vec![SocketAddr::from((ip, 0))],
             Host::Ipv6(ip) => vec![SocketAddr::from((ip, 0))],

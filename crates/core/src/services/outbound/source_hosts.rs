@@ -16,7 +16,7 @@ const MAX_NAMES: usize = 8;
 ///
 /// # Errors
 /// [`Error::Unavailable`] if there is a domain and the reverse lookup fails.
-pub(crate) async fn matching(entries: Vec<&String>, ip: IpAddr) -> Result<Vec<String>, Error> {
+pub async fn matching(entries: Vec<&String>, ip: IpAddr) -> Result<Vec<String>, Error> {
     let ip = ip.to_canonical();
     let has_domain = entries.iter().any(|entry| entry.starts_with("*."));
     let names = if has_domain { Box::pin(confirmed_names(ip)).await? } else { Vec::new() };

@@ -3,9 +3,10 @@
 use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_model::{Client, Group, Role};
 use serde_json::{Value, json};
+use keyraft_realm::session_ids::public_sid;
 
 use super::is_credential;
-use crate::{RealmView, UserRecord, realm::session_ids::public_sid};
+use crate::{RealmView, UserRecord};
 
 /// An object of strings, in which a secret is `null`.
 fn strings<'a>(

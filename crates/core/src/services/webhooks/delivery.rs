@@ -3,32 +3,16 @@
 //! Each endpoint has a task of its own, so a slow one delays only its own messages. A message stays pending until its
 //! result is stored: if the node dies first, the next holder of the job lease sends it again.
 
-use std::{
-    collections::HashMap,
-    sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
-        atomic::{AtomicUsize, Ordering},
-    },
-    time::Duration,
-};
+use std::{collections::HashMap, sync::{Arc, Mutex, MutexGuard, PoisonError, atomic::{AtomicUsize, Ordering}}, time::Duration};
 
 use futures::future::{BoxFuture, join_all};
 use keyraft_model::{ComponentId, DurationMs, UnixMs};
-use keyraft_store::{
-    Error as StoreError, Tx, components, provisioning,
-    webhook_messages::{self, Message, Queue, State},
-};
-use tokio::{
-    sync::Semaphore,
-    task::{Id, JoinSet},
-};
+use keyraft_store::{Error as StoreError, Tx, components, provisioning, webhook_messages::{self, Message, Queue, State}};
+use tokio::{sync::Semaphore, task::{Id, JoinSet}};
+use keyraft_realm::{endpoints::Endpoint as _, event_senders::LISTENER, provisioning::Target, webhooks::Webhook};
 
 use super::request::{self, Outcome};
-use crate::{
-    Core, Error, RealmView,
-    realm::{endpoints::Endpoint as _, event_senders::LISTENER, provisioning::Target, webhooks::Webhook},
-    services::jobs::Job,
-};
+use crate::{Core, Error, RealmView, services::jobs::Job};
 
 /// The interval at which the job looks for endpoints with messages due.
 const INTERVAL: Duration = Duration::from_secs(1);

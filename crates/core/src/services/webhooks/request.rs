@@ -7,18 +7,12 @@ use jiff::fmt::rfc2822::DateTimeParser;
 use keyraft_crypto::{digest, encoding, random};
 use keyraft_model::{DurationMs, UnixMs};
 use keyraft_store::webhook_messages::{Attempt, Message, State};
+use keyraft_realm::webhooks::{Format, Webhook};
 
-use crate::{
-    Core, RealmView,
-    realm::webhooks::{Format, Webhook},
-    services::{
-        outbound::{OutboundError, UrlSource},
-        signed_requests::{Signer, describe},
-    },
-};
+use crate::{Core, RealmView, services::{outbound::{OutboundError, UrlSource}, signed_requests::{Signer, describe}}};
 
 /// The counter of webhook attempts.
-pub(crate) const ATTEMPTS: &str = "keyraft_webhook_attempts_total";
+pub const ATTEMPTS: &str = "keyraft_webhook_attempts_total";
 /// The time that an endpoint has to answer. The specification recommends 15 to 30 s.
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// The pause of an overloaded endpoint that sends no `Retry-After`, in seconds.
@@ -32,8 +26,9 @@ const LOGGED_ATTEMPTS: usize = 20;
 
 /// The result of one request.
 #[derive(Debug, Default)]
-pub(crate) struct Outcome {
-    pub(crate) attempt: Attempt,
+pub struct Outcome {
+    /// The entry for the delivery log.
+    pub attempt: Attempt,
     pub(crate) is_accepted: bool,
     /// The pause that the endpoint asked for, in seconds.
     pub(crate) retry_after: i64,
@@ -95,7 +90,7 @@ fn signed(
 }
 
 /// Posts a message through the outbound guard. The response's body is never kept.
-pub(crate) async fn send(
+pub async fn send(
     core: &Core,
     realm: &RealmView,
     webhook: &Webhook,
@@ -141,7 +136,7 @@ fn pause(failures: usize, outcome: &Outcome, jitter: u8) -> Option<DurationMs> {
 }
 
 /// Logs an attempt in its message, and sets the message's state and next attempt. `metric` counts it.
-pub(crate) fn settle(message: &mut Message, outcome: Outcome, may_retry: bool, metric: &'static str) {
+pub fn settle(message: &mut Message, outcome: Outcome, may_retry: bool, metric: &'static str) {
     let is_accepted = outcome.is_accepted;
     let [jitter] = random::bytes::<1>();
     let next = pause(message.progress.failures, &outcome, jitter).filter(|_| may_retry && !is_accepted);

@@ -3,18 +3,16 @@
 use std::{sync::Arc, time::Duration};
 
 use keyraft_model::{ComponentId, DurationMs, UnixMs};
-use keyraft_store::{
-    Tx, components, provisioning,
-    webhook_messages::{self, Queue, State},
-};
+use keyraft_store::{Tx, components, provisioning, webhook_messages::{self, Queue, State}};
+use keyraft_realm::provisioning::Target;
 
-use crate::{Core, Error, realm::provisioning::Target, services::jobs::Job};
+use crate::{Core, Error, services::jobs::Job};
 
 /// The age at which a message is deleted, whatever its state.
 const MAX_AGE: DurationMs = DurationMs::from_secs(30 * 86_400);
 
 /// The number of an endpoint's messages in a state that are kept.
-pub(crate) const fn kept(state: State) -> i64 {
+pub const fn kept(state: State) -> i64 {
     match state {
         State::Pending => 100_000,
         State::Failed => 10_000,

@@ -1,19 +1,17 @@
 //! Reports a missing `master` realm, closed realms, and the settings that protect less than they seem to.
 
-use keyraft_core::{
-    admin::{
-        access_warnings::{self, AccessWarning},
-        unusable_settings,
-    },
+use keyraft_core::storage::{
+    migration::{self, Migration, Phase},
+    seal,
+};
+use keyraft_management::{
+    access_warnings::{self, AccessWarning},
+    unusable_settings,
+};
+use keyraft_realm::{
+    admin_roles::MASTER,
     features::Features,
-    realm::{
-        admin_roles::MASTER,
-        own_settings::{Contents, UnknownSetting},
-    },
-    storage::{
-        migration::{self, Migration, Phase},
-        seal,
-    },
+    own_settings::{Contents, UnknownSetting},
 };
 use keyraft_store::{Db, realm_parts, realms};
 

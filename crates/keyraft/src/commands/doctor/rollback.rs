@@ -1,10 +1,8 @@
 //! Reports the protections that a rollback would switch off.
 
-use keyraft_core::{
-    storage::seal,
-    transfer::export::rollback::{Release, lost_protections},
-};
+use keyraft_core::storage::seal;
 use keyraft_store::{Db, realms};
+use keyraft_transfer::export::rollback::{Release, lost_protections};
 
 use super::Finding;
 use crate::{assemble, cli::RollbackTarget, config::Config};

@@ -9,8 +9,8 @@ use std::{
 };
 
 use anyhow::Context as _;
-use keyraft_core::transfer::import::files::escape_placeholders;
 use keyraft_crypto::random;
+use keyraft_transfer::import::files::escape_placeholders;
 use serde_json::Value;
 
 /// A file that is being written, indented as `serde_json` does it.

@@ -9,14 +9,13 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use keyraft_core::transfer::{
-    export,
-    export::{Options, Pages},
+use keyraft_model::Realm;
+use keyraft_store::{Tx, realm_migrations::Phase};
+use keyraft_transfer::{
+    export::{self, Options, Pages},
     import::Progress,
     realm_data::{RealmData, Representation},
 };
-use keyraft_model::Realm;
-use keyraft_store::{Tx, realm_migrations::Phase};
 use serde_json::Value;
 
 use super::output::{Output, Staged};

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use keyraft_core::transfer::import::Progress;
+use keyraft_transfer::import::Progress;
 
 /// The interval at which the line is redrawn.
 const TICK: Duration = Duration::from_millis(250);

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, ensure};
 use keyraft_console::spreadsheet::{Sheet, Target};
-use keyraft_core::realm::user_profile::UserProfile;
+use keyraft_realm::user_profile::UserProfile;
 
 use crate::cli::import_users::ImportUsers;
 

@@ -4,13 +4,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use http::StatusCode;
+use keyraft_apply::admin_client::{Server, has_status, segment};
 use keyraft_console::spreadsheet::report;
-use keyraft_core::admin::user_jobs::{JobState, RowResult, UserJob};
+use keyraft_management::user_jobs::{JobState, RowResult, UserJob};
 
-use crate::{
-    cli::print_error,
-    commands::admin_client::{Server, has_status, segment},
-};
+use crate::cli::print_error;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);

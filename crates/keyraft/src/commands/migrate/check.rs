@@ -1,16 +1,15 @@
 //! `keyraft migrate check`: sorts the report of an import into what works, what differs and what blocks a move.
 
 use anyhow::{Context as _, bail, ensure};
-use keyraft_core::{
-    Error,
-    transfer::{
-        import::{files::Source, preview::Preview},
-        migrate::{self, Progress},
-        realm_data::Representation,
-    },
-};
+use keyraft_apply::admin_client::Server;
+use keyraft_core::Error;
 use keyraft_crypto::password::Hasher;
 use keyraft_model::component::KEY_PROVIDER;
+use keyraft_transfer::{
+    import::{files::Source, preview::Preview},
+    migrate::{self, Progress},
+    realm_data::Representation,
+};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -22,7 +21,7 @@ use super::{
 };
 use crate::{
     cli::migrate::{Common, MigrateCheck},
-    commands::{admin_client::Server, import::terminal, offline, runtime},
+    commands::{import::terminal, offline, runtime},
     config::Config,
 };
 

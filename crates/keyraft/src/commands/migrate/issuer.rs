@@ -1,14 +1,12 @@
 //! Finds a realm's issuer on both servers. With another issuer, no token of Keycloak is accepted.
 
 use http::StatusCode;
+use keyraft_apply::admin_client::{Server, has_status};
 use keyraft_model::Realm;
 use keyraft_web::extract::segment;
 use url::Url;
 
-use crate::{
-    commands::admin_client::{Server, has_status},
-    config::Config,
-};
+use crate::config::Config;
 
 /// Returns a realm's issuer on Keyraft; `None` if it depends on the request.
 pub(super) fn of(config: &Config, realm: &Realm) -> Option<String> {

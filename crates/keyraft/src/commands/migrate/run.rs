@@ -1,11 +1,9 @@
 //! `keyraft migrate run`: opens the sources and Keyraft's database, and runs the migration.
 
-use keyraft_core::{
-    storage::migration::{Phase, list_closed},
-    transfer::migrate::{self, AdminApi, Migration, Progress},
-};
+use keyraft_core::storage::migration::{Phase, list_closed};
 use keyraft_crypto::password::Hasher;
 use keyraft_store::Db;
+use keyraft_transfer::migrate::{self, AdminApi, Migration, Progress};
 
 use super::{issuer, sessions::Keycloak, sources};
 use crate::{

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use keyraft_core::features::Features;
-use keyraft_oidc::server_info;
+use keyraft_management::server_info;
+use keyraft_realm::features::Features;
 use keyraft_store::keycloak::Version;
 use serde::Deserialize;
 

@@ -6,17 +6,15 @@ use futures::{
     future::BoxFuture,
     stream::{self, BoxStream},
 };
+use keyraft_apply::admin_client::{Server, segment};
 use keyraft_cluster::session::Kind;
-use keyraft_core::{
-    Error,
-    transfer::migrate::{AdminApi, Context, sessions::ListedSession},
-};
+use keyraft_core::Error;
 use keyraft_model::{JsonObject, UnixMs};
+use keyraft_transfer::migrate::{AdminApi, Context, sessions::ListedSession};
 use serde::Deserialize;
 use tokio::sync::Mutex;
 
 use super::issuer;
-use crate::commands::admin_client::{Server, segment};
 
 /// The distance between pages. It is large, because Infinispan sorts all sessions of the client for each request.
 const STEP: usize = 10_000;

@@ -2,17 +2,15 @@
 
 use std::{io::IsTerminal as _, sync::Arc};
 
-use keyraft_core::{
-    realm::{admin_roles::MASTER, vault::Vault},
-    transfer::import::files::Source,
-};
+use keyraft_apply::admin_client::{Address, Login, Server};
 use keyraft_crypto::Secret;
+use keyraft_realm::{admin_roles::MASTER, vault::Vault};
 use keyraft_store::{PostgresUrl, Settings};
+use keyraft_transfer::import::files::Source;
 use url::Url;
 
 use crate::{
     cli::{migrate::ApiOptions, print_error, print_warning},
-    commands::admin_client::{Address, Login, Server},
     config::{
         Config, Problem, Problems,
         migration::{self as variable, value},

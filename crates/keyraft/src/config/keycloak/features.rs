@@ -1,7 +1,7 @@
 //! Reads `--features`, `--features-disabled` and `--feature-<name>`.
 
-use keyraft_core::features::{AdminPermissions, Features};
 use keyraft_model::script::Catalog;
+use keyraft_realm::features::{AdminPermissions, Features};
 
 use super::{
     ignored::{Ignored, effective},

@@ -7,12 +7,12 @@ use http::StatusCode;
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_core::{
     Error, UserRecord,
-    admin::users::own_email::{self, EmailChange},
+    account::own_email::{self, EmailChange},
     auth::action_tokens::{ActionToken, Purpose},
-    realm::required_actions::{Action, resend_cooldown},
 };
 use keyraft_crypto::digest;
 use keyraft_model::{EventType, User, action_id, user_attribute::PENDING_EMAIL};
+use keyraft_realm::required_actions::{Action, resend_cooldown};
 use keyraft_web::mail::{MailedLink, RenderedEmail};
 
 use crate::{

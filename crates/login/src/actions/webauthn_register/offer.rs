@@ -1,7 +1,8 @@
 //! Offers a passkey after a password login, in realms that ask for it. The browser remembers "not now".
 
-use keyraft_core::{Error, UserRecord, realm::required_actions::Action};
+use keyraft_core::{Error, UserRecord};
 use keyraft_model::{DurationMs, HasSettings as _, credential_type::WEBAUTHN_PASSWORDLESS, realm_attribute};
+use keyraft_realm::required_actions::Action;
 use keyraft_web::{
     Fields,
     cookies::{Cookie, Lifetime, SameSite},

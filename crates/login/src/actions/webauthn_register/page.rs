@@ -1,8 +1,9 @@
 //! The page that registers a key, and the suggested label.
 
 use axum::response::{IntoResponse as _, Response};
-use keyraft_core::{UserRecord, directory::user_handle, realm::required_actions::Action};
+use keyraft_core::{UserRecord, directory::user_handle};
 use keyraft_crypto::encoding;
+use keyraft_realm::required_actions::Action;
 use keyraft_web::{Page, device, layout};
 use serde_json::json;
 

@@ -1,8 +1,9 @@
 //! `keyraft-registration-hook`: lets a hook deny a valid registration before the user is created.
 
 use axum::response::Response;
-use keyraft_core::{Error, UserRecord, realm::user_profile};
+use keyraft_core::{Error, UserRecord};
 use keyraft_model::{EventType, MultiAttributes};
+use keyraft_realm::user_profile;
 
 use super::{event_details, fault};
 use crate::{auth_context::AuthContext, custom_steps::hook::Denial, flow::Prompt, view::Notice};

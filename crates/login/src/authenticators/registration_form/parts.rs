@@ -1,16 +1,11 @@
 //! Reads the form actions of a registration form.
 
-use keyraft_core::{
-    RealmView,
-    realm::{
-        flows::{
-            providers,
-            providers::{FormAction, Kind},
-        },
-        required_actions::Action,
-    },
-};
+use keyraft_core::RealmView;
 use keyraft_model::{FlowId, HasSettings as _, setting::flow_config};
+use keyraft_realm::{
+    flows::providers::{self, FormAction, Kind},
+    required_actions::Action,
+};
 
 use super::recaptcha::Recaptcha;
 use crate::flow::Flows;

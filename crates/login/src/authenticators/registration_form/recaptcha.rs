@@ -4,10 +4,10 @@
 
 use keyraft_core::{
     Core, RealmView,
-    realm::flows::providers::Config,
     services::outbound::{Outbound, OutboundError, UrlSource},
 };
 use keyraft_model::{HasSettings as _, setting::flow_config};
+use keyraft_realm::flows::providers::Config;
 use keyraft_web::extract::query_value;
 use serde::{Deserialize, Serialize};
 

@@ -10,10 +10,10 @@ use keyraft_core::{
         mappers::propose_user,
         organizations,
     },
-    realm::user_profile,
     services::mail::Smtp,
 };
 use keyraft_model::User;
+use keyraft_realm::user_profile;
 
 use super::FirstLogin;
 use crate::{

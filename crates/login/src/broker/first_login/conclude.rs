@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_core::{Error, UserRecord, realm::required_actions::Action};
+use keyraft_core::{Error, UserRecord};
 use keyraft_federation::identity::BrokeredIdentity;
 use keyraft_model::{Conflict, EventType, IdentityProvider, User};
+use keyraft_realm::required_actions::Action;
 
 use crate::{
     auth_context::AuthContext,

@@ -1,13 +1,11 @@
 //! Validates the profile that a first login proposes.
 
-use keyraft_core::{
-    broker::users::fits_organization,
-    realm::user_profile::{Change, Editor, Fault, ROOT},
-};
+use keyraft_core::broker::users::fits_organization;
 use keyraft_model::{
     MultiAttributes,
     user_attribute::{EMAIL, USERNAME},
 };
+use keyraft_realm::user_profile::{Change, Editor, Fault, ROOT};
 
 use crate::auth_context::AuthContext;
 

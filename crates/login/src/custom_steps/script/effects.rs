@@ -1,13 +1,8 @@
 //! Applies the changes that a script authenticator has asked for.
 
-use keyraft_core::{
-    Core, Error, RealmView, RolesOf, UserRecord,
-    admin::{role_lists::RoleList, roles::RoleInput},
-    broker::mappers::is_server_note,
-    identity::actor::Actor,
-    realm::user_profile,
-};
+use keyraft_core::{Core, Error, RealmView, UserRecord, broker::mappers::is_server_note};
 use keyraft_model::{User, script::Effect};
+use keyraft_realm::user_profile;
 use serde_json::json;
 
 use super::ScriptState;
@@ -44,8 +39,10 @@ pub(super) async fn apply(
     if changed != record.user {
         core.change_user(realm, &record.user.id, |user| change_user(user, effects)).await?;
     }
-    for effect in effects {
-        Box::pin(change_membership(core, realm, record, effect)).await?;
+    for effect in effects.iter().filter(|effect| matches!(effect, Effect::Role(..) | Effect::Group(..))) {
+        let current =
+            core.user(realm, &record.user.id).await?.ok_or_else(|| invalid("the user was deleted"))?;
+        core.login_effects()?.change_membership(core, realm, &current, effect).await?;
     }
     Ok(())
 }
@@ -110,37 +107,5 @@ fn change_user(user: &mut User, effects: &[Effect]) {
             Effect::RequiredAction(alias, false) => user.required_actions.retain(|due| due != alias),
             _ => {}
         }
-    }
-}
-
-/// Changes a role or a group with the server's own permissions, because only the operator deploys scripts.
-async fn change_membership(
-    core: &Core,
-    realm: &RealmView,
-    user: &UserRecord,
-    effect: &Effect,
-) -> Result<(), Error> {
-    if !matches!(effect, Effect::Role(..) | Effect::Group(..)) {
-        return Ok(());
-    }
-    let user = core.user(realm, &user.user.id).await?.ok_or_else(|| invalid("the user was deleted"))?;
-    let (admin, actor) = (core.admin(), Actor::system());
-    match effect {
-        Effect::Role(id, is_granted) if user.roles.contains(id) != *is_granted => {
-            let client = realm.roles.find(id).and_then(|role| role.client.as_ref());
-            let list = RoleList { holder: RolesOf::User(&user.user.id), client };
-            let roles = [RoleInput { id: Some(id.to_string()), ..RoleInput::default() }];
-            if *is_granted {
-                admin.grant_roles(&actor, realm, list, &roles).await
-            } else {
-                admin.revoke_roles(&actor, realm, list, &roles).await
-            }
-        }
-        Effect::Group(id, joins) if user.groups.contains(id) != *joins => match realm.groups.find(id) {
-            Some(group) if *joins => admin.join_group(&actor, realm, &user, group).await,
-            Some(group) => admin.leave_group(&actor, realm, &user, group).await,
-            None => Ok(()),
-        },
-        _ => Ok(()),
     }
 }

@@ -1,6 +1,6 @@
 //! Checks the interpreter's guarantees on every path through every recorded tree.
 
-use keyraft_core::realm::{flows::providers, required_actions::Action};
+use keyraft_realm::{flows::providers, required_actions::Action};
 
 use super::{
     recorded::{BINDINGS, after, provider_of, read},

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fs};
 
-use keyraft_core::realm::{flows::providers::DirectStep, required_actions::Action};
+use keyraft_realm::{flows::providers::DirectStep, required_actions::Action};
 use serde::Deserialize;
 
 use super::*;

@@ -1,6 +1,6 @@
 //! Covers recovery codes, passkeys on the password form, the conditional OTP form and trusted devices.
 
-use keyraft_core::realm::required_actions::Action;
+use keyraft_realm::required_actions::Action;
 
 use super::{cases::walk, *};
 

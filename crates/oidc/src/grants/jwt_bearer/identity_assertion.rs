@@ -1,7 +1,7 @@
 //! The limits that an identity assertion grant (ID-JAG) states: its client, its scope and its resources.
 
-use keyraft_core::realm::client_policies::Effects;
 use keyraft_model::JsonObject;
+use keyraft_realm::client_policies::Effects;
 use keyraft_wire::oauth::scope;
 use serde_json::Value;
 

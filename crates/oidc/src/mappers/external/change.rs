@@ -1,11 +1,11 @@
 //! Converts the result of a script or a hook to changes of claims, and checks and writes them.
 
-use keyraft_core::admin::mappers::bounds::MAX_DEPTH;
 use keyraft_model::{
     JsonObject, ProtocolMapper,
     script::{Effect, Output},
     setting::mapper_config,
 };
+use keyraft_realm::mappers::bounds::MAX_DEPTH;
 use keyraft_wire::oidc::claims::{Claim, Object};
 use serde_json::Value;
 

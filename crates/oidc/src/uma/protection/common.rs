@@ -5,9 +5,10 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use http::{HeaderValue, StatusCode, header};
-use keyraft_core::{
-    representation::{input::Input, json, json::Fault},
-    sharing::{Caller, SharingError},
+use keyraft_core::sharing::{Caller, SharingError};
+use keyraft_realm::representation::{
+    input::Input,
+    json::{self, Fault},
 };
 use keyraft_web::Fields;
 use serde_json::Value;

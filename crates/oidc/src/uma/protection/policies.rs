@@ -5,9 +5,8 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use http::StatusCode;
-use keyraft_core::{
-    authorization::representation::PolicyQuery, representation::input::Input as _, sharing::UmaPolicyInput,
-};
+use keyraft_core::{authorization::representation::PolicyQuery, sharing::UmaPolicyInput};
+use keyraft_realm::representation::input::Input as _;
 use keyraft_web::Query;
 
 use super::{

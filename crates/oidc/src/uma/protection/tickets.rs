@@ -5,10 +5,8 @@ use axum::{
     response::Response,
 };
 use http::StatusCode;
-use keyraft_core::{
-    representation::input::Input as _,
-    sharing::{TicketFilter, TicketInput},
-};
+use keyraft_core::sharing::{TicketFilter, TicketInput};
+use keyraft_realm::representation::input::Input as _;
 use keyraft_web::{Fields, Query};
 
 use super::{

@@ -1,7 +1,8 @@
 //! The realm's flow bindings.
 
-use keyraft_core::{RealmView, admin::flows::top_level};
+use keyraft_core::RealmView;
 use keyraft_login::flow::review::Purpose;
+use keyraft_management::flows::top_level;
 use keyraft_model::{EntityKind, Flow, IdentityProvider, Realm, text};
 
 use super::{flow, flow_path, frame, review};

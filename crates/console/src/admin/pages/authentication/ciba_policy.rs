@@ -1,10 +1,10 @@
 //! The realm's CIBA policy.
 
-use keyraft_core::realm::ciba::{CibaPolicy, MAX_SECS};
 use keyraft_model::{
     Client,
     realm_attribute::{CIBA_EXPIRES_IN, CIBA_INTERVAL, CIBA_TOKEN_DELIVERY_MODE},
 };
+use keyraft_realm::ciba::{CibaPolicy, MAX_SECS};
 
 use super::frame;
 use crate::admin::prelude::*;

@@ -1,5 +1,6 @@
 //! The configuration of a step.
 
+use keyraft_management::{AdministrationExt as _, flows::masked_config};
 use keyraft_model::{
     EntityKind, Setting,
     setting::{flow_config, x509_config},
@@ -8,8 +9,8 @@ use keyraft_model::{
 
 use super::{
     editor::limitation,
-    flow_path, flows, refused, steps,
-    steps::{PlacedStep, ROUTE},
+    flow_path, flows, refused,
+    steps::{self, PlacedStep, ROUTE},
 };
 use crate::admin::{form::provider, prelude::*};
 
@@ -64,7 +65,7 @@ fn fields(placed: &PlacedStep<'_>, is_stored: bool) -> Vec<Field> {
 async fn configure(cx: Context) -> Result<Reply, Error> {
     let placed = steps::step(&cx)?;
     let execution = placed.step.execution;
-    let stored = placed.config(&cx).and_then(|config| cx.realm.masked_config(config.id.as_str()));
+    let stored = placed.config(&cx).and_then(|config| masked_config(&cx.realm, config.id.as_str()));
     let alias = Field::text("alias", "Name of the configuration").required();
     let (form, method, api) = if let Some(stored) = &stored {
         let form = Form::edit(json!(stored)).field(alias).fields(fields(&placed, true));

@@ -1,10 +1,12 @@
 //! The tree of a flow's steps, and the forms that add to it.
 
-use keyraft_core::{
-    admin::flows::walk,
-    realm::flows::{catalog, providers, providers::Kind},
-};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{EntityKind, Flow, Requirement, Support};
+use keyraft_realm::flows::{
+    catalog,
+    providers::{self, Kind},
+    walk::walk,
+};
 
 use super::{
     flow, flow_path, flows, refused,

@@ -1,10 +1,8 @@
 //! Lists, creates, copies, renames and deletes authentication flows.
 
-use keyraft_core::{
-    admin::flows::{top_level, walk},
-    realm::client_policies::selected_flows,
-};
+use keyraft_management::{AdministrationExt as _, flows::top_level};
 use keyraft_model::{Flow, IdentityProvider, JsonList, text};
+use keyraft_realm::{client_policies::selected_flows, flows::walk::walk};
 
 use super::{
     bindings::{self, BINDINGS},
@@ -41,7 +39,7 @@ struct Uses {
 impl Uses {
     async fn load(cx: &Context) -> Result<Self, Error> {
         Ok(Self {
-            clients: cx.core.admin().flows_of_clients(&cx.realm.id).await?,
+            clients: cx.core.flows_of_clients(&cx.realm.id).await?,
             identity_providers: cx.realm.identity_providers.clone(),
             policies: selected_flows(&cx.realm.settings),
         })

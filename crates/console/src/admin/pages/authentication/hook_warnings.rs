@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use keyraft_core::{RealmView, admin::flows::walk, auth::admission::login_hook};
+use keyraft_core::{RealmView, auth::admission::login_hook};
 use keyraft_login::flow::{
     Flows,
     hook_coverage::{hooks_in, is_always_asked},
@@ -12,6 +12,7 @@ use keyraft_model::{
     Requirement,
     setting::{Target, flow_config},
 };
+use keyraft_realm::flows::walk::walk;
 
 use crate::admin::ui::count;
 

@@ -1,6 +1,6 @@
 //! The realm's password policy, with one field for each part of Keycloak's policy string.
 
-use keyraft_core::realm::policies::password::{HASH_ALGORITHMS, PasswordPolicy, entries};
+use keyraft_realm::policies::password::{HASH_ALGORITHMS, PasswordPolicy, entries};
 
 use super::frame;
 use crate::admin::prelude::*;
@@ -215,7 +215,7 @@ async fn edit(cx: Context) -> Result<Reply, Error> {
 
 #[cfg(test)]
 mod tests {
-    use keyraft_core::realm::policies::password::NAMES;
+    use keyraft_realm::policies::password::NAMES;
 
     use super::*;
 

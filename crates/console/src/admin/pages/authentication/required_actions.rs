@@ -1,10 +1,8 @@
 //! The realm's required actions.
 
-use keyraft_core::{
-    admin::flows::Direction,
-    realm::{flows::catalog, settings::required_actions::ACTIONS},
-};
+use keyraft_management::{AdministrationExt as _, flows::Direction};
 use keyraft_model::{EntityKind, ProviderDescriptor, RequiredAction, Support};
+use keyraft_realm::{flows::catalog, settings::required_actions::ACTIONS};
 
 use super::{MOVES, check_move, refused};
 use crate::admin::{form::provider, history, prelude::*};

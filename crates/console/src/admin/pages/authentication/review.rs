@@ -4,15 +4,17 @@ use std::collections::BTreeSet;
 
 use keyraft_core::{
     RealmView,
-    admin::flows::walk,
     auth::{conditions::ROLE_KEYS, second_factor},
-    realm::flows::providers::{self, Authenticator},
 };
 use keyraft_login::flow::{
     FlowFailure,
     review::{PasswordOnly, Purpose, Warning, password_only, review},
 };
 use keyraft_model::{Flow, Requirement};
+use keyraft_realm::flows::{
+    providers::{self, Authenticator},
+    walk::walk,
+};
 
 use super::bindings::BINDINGS;
 use crate::admin::prelude::*;

@@ -1,11 +1,10 @@
 //! The requirement of a second factor, for the realm and for single clients.
 
-use keyraft_core::{
-    admin::{
-        clients::{ClientPatch, ClientSearch},
-        second_factor::MAX_AFFECTED,
-    },
-    auth::second_factor::{LISTS, Requirement},
+use keyraft_core::auth::second_factor::{LISTS, Requirement};
+use keyraft_management::{
+    AdministrationExt as _,
+    clients::{ClientPatch, ClientSearch},
+    second_factor::MAX_AFFECTED,
 };
 use keyraft_model::{
     Attributes, Client,

@@ -1,13 +1,12 @@
 //! Changes, moves and removes one step of a flow.
 
-use keyraft_core::{
-    admin::flows::{Direction, Step, walk},
-    realm::flows::{
-        catalog,
-        providers::{self, Kind, Provider},
-    },
-};
+use keyraft_management::{AdministrationExt as _, flows::Direction};
 use keyraft_model::{AuthenticatorConfig, EntityKind, Flow, Requirement};
+use keyraft_realm::flows::{
+    catalog,
+    providers::{self, Kind, Provider},
+    walk::{Step, walk},
+};
 
 use super::{MOVES, check_move, editor::limitation, flow, flow_path, flows, refused, review::provider_name};
 use crate::admin::{form::inline::InlineEdit, prelude::*};

@@ -3,12 +3,15 @@
 //! The form redirects to a URL that holds its values, and that page evaluates them. A result can thus be shared and paged.
 
 use keyraft_core::{
-    admin::authorization::EvaluationInput,
     authorization::representation::{ResourceInput, ScopeInput},
     identity::fine_grained::schema::EntityType,
-    representation::input::{AttributesInput, Input as _, List},
 };
-use keyraft_oidc::example::trial;
+use keyraft_management::{
+    AdministrationExt as _,
+    authorization::{EvaluationInput, TrialToken},
+};
+use keyraft_oidc::example;
+use keyraft_realm::representation::input::{AttributesInput, Input as _, List};
 
 use super::{explanation, references::Kind, server::Server, targets};
 use crate::admin::prelude::*;
@@ -105,7 +108,12 @@ async fn request(server: &Server, question: &Question) -> Result<EvaluationInput
 async fn answer(server: &Server, values: &Value) -> Result<Page, Error> {
     let (cx, question) = (&server.cx, parse_body::<Question>(values)?);
     let input = request(server, &question).await?;
-    let result = trial::evaluate(&cx.oidc, &cx.actor, &cx.realm, &server.client, &cx.origin, &input).await?;
+    let admin = cx.core.admin();
+    let subject = admin.trial_subject(&cx.actor, &cx.realm, &server.client, &input).await?;
+    let claims =
+        example::access_token(&cx.oidc, &cx.realm, &cx.origin, &subject.client, &subject.user).await?;
+    let token = TrialToken { user: &subject.user, claims, ip: cx.origin.client_ip };
+    let result = admin.evaluate_authorization(&cx.actor, &cx.realm, &server.client, &input, token).await?;
     let user = if question.user_id.is_empty() { "The service account" } else { &question.user_id };
     let granted = result.results.iter().filter(|decision| decision.is_granted).count();
     let lede = match result.results.as_slice() {

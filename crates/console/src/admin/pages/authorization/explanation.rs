@@ -1,6 +1,6 @@
 //! Shows a decision: scope by scope, then permission by permission and policy by policy.
 
-use keyraft_core::admin::authorization::{PolicyVerdict, Verdict};
+use keyraft_management::authorization::{PolicyVerdict, Verdict};
 
 use super::{policies::type_label, server::Server};
 use crate::admin::prelude::*;

@@ -5,8 +5,8 @@
 mod parts;
 mod setup;
 
-use keyraft_core::features::AdminPermissions;
 use keyraft_model::Group;
+use keyraft_realm::features::AdminPermissions;
 
 use self::{parts::HelpDesk, setup::Request};
 use crate::admin::{pages::home::Finding, prelude::*};

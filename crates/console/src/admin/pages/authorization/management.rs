@@ -1,6 +1,7 @@
 //! Admin permissions of version 1: the Permissions tab of clients, groups, roles, identity providers and all users.
 
-use keyraft_core::{features::AdminPermissions, identity::fine_grained::Protected};
+use keyraft_core::identity::fine_grained::Protected;
+use keyraft_realm::features::AdminPermissions;
 
 use super::server::tab_path;
 use crate::admin::prelude::*;

@@ -2,6 +2,7 @@
 
 use keyraft_authz::evaluation::{is_supported, is_supported_with};
 use keyraft_core::authorization::representation::PolicyInput;
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     EntityKind,
     authorization::{EntityId, Logic, Policy, Rule},

@@ -1,6 +1,7 @@
 //! The resources of a resource server.
 
 use keyraft_core::authorization::representation::ResourceInput;
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::authorization::{EntityId, Resource};
 
 use super::{

@@ -1,5 +1,6 @@
 //! The scopes of a resource server.
 
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     Conflict,
     authorization::{EntityId, Scope},

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use keyraft_authz::PolicySet;
 use keyraft_core::{ClientView, identity::fine_grained::schema};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     AuthzScopeId, EntityKind, PolicyId, ResourceId,
     authorization::{Policy, Resource, Scope},

@@ -1,9 +1,8 @@
 //! The settings of a resource server, and its import and export.
 
-use keyraft_core::{
-    authorization::representation::ResourceServerInput,
-    representation::{input::Input as _, json},
-};
+use keyraft_core::authorization::representation::ResourceServerInput;
+use keyraft_management::AdministrationExt as _;
+use keyraft_realm::representation::{input::Input as _, json};
 
 use super::server::Server;
 use crate::admin::{pages::realms::read_upload, prelude::*};

@@ -1,10 +1,8 @@
 //! What an admin permission of version 2 protects: scopes on all entities of a type, or on chosen ones.
 
-use keyraft_core::{
-    authorization::representation::PolicyInput, identity::fine_grained::schema::EntityType,
-    realm::admin_roles::AdminRole,
-};
+use keyraft_core::{authorization::representation::PolicyInput, identity::fine_grained::schema::EntityType};
 use keyraft_model::authorization::Policy;
+use keyraft_realm::admin_roles::AdminRole;
 
 use super::{
     policies::{name_fields, policies_field},

@@ -1,7 +1,8 @@
 //! Reads and replaces a realm's policies or profiles. The admin API stores each of them as one list.
 
-use keyraft_core::realm::client_policies::{global_profiles, input::ClientProfilesInput};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{ClientPolicy, ClientProfile, EntityKind, JsonObject, client_policy::PolicyList};
+use keyraft_realm::client_policies::{global_profiles, input::ClientProfilesInput};
 
 use super::BASE;
 use crate::admin::prelude::*;

@@ -2,8 +2,8 @@
 //!
 //! A part has no id. Its path has its position and its provider, so that a stale link cannot reach another provider.
 
-use keyraft_core::realm::client_policies::descriptions;
 use keyraft_model::{EntityKind, ProviderDescriptor, Setting, Support, setting::Kind};
+use keyraft_realm::client_policies::descriptions;
 
 use super::{
     entries::frame,

@@ -1,5 +1,6 @@
 //! Initial access tokens, which let an application register clients.
 
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{EntityKind, InitialAccess, UnixMs};
 
 use super::frame;

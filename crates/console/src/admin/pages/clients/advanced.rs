@@ -2,9 +2,9 @@
 
 use std::collections::HashSet;
 
-use keyraft_core::realm::settings::{Settings, client::ATTRIBUTES, saml_client};
 use keyraft_crypto::jose::jwe::{ContentEncryption, KeyManagement};
 use keyraft_model::{Client, Flow, JsonObject, Setting, Support, client_attribute as names};
+use keyraft_realm::settings::{Settings, client::ATTRIBUTES, saml_client};
 use keyraft_wire::oidc::discovery::CIBA_REQUEST_ALGORITHMS;
 
 use super::{

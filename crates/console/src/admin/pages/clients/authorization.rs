@@ -4,6 +4,7 @@ use keyraft_core::{
     ClientView,
     identity::fine_grained::{Protected, schema::is_admin_permissions_client},
 };
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Client, EntityKind};
 
 use super::{CLIENT, below, client_path, frame, is_management, settings, subpage, title};

@@ -1,6 +1,6 @@
 //! The Branding tab: the login theme and branding that replace the realm's while users sign in to a client.
 
-use keyraft_core::admin::branding_images::ImageInfo;
+use keyraft_management::{AdministrationExt as _, branding_images::ImageInfo};
 use keyraft_model::{Client, JsonObject, branding::ThemeKind, client_attribute};
 
 use super::{

@@ -1,6 +1,6 @@
 //! "Add a client": asks for the kind of application, and then only for what that kind needs.
 
-use keyraft_core::admin::clients::ClientInput;
+use keyraft_management::{AdministrationExt as _, clients::ClientInput};
 use keyraft_model::{
     Conflict,
     client_attribute::{PKCE_CODE_CHALLENGE_METHOD, POST_LOGOUT_REDIRECT_URIS},

@@ -1,9 +1,10 @@
 //! The Credentials tab: client authentication, the secret and the registration access token.
 
-use keyraft_core::realm::client_secrets;
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     Client, HasSettings as _, JsonObject, Setting, UnixMs, client_attribute as names, secrets::vault_key,
 };
+use keyraft_realm::client_secrets;
 
 use super::{
     below, client_path, frame, is_management, operation,

@@ -1,9 +1,12 @@
 //! The Keys tab: the public keys of a client, and keystores with its private key.
 
-use keyraft_core::admin::clients::ClientKeys;
 use keyraft_crypto::{Secret, digest, encoding, keystore::KeystoreError};
+use keyraft_management::{
+    AdministrationExt as _,
+    clients::ClientKeys,
+    key_files::{self, Entry, KEYSTORE_FORMATS, KeyFileError},
+};
 use keyraft_model::{Client, EntityKind, HasSettings as _, JsonObject, client_attribute as names};
-use keyraft_oidc::key_files::{self, Entry, KEYSTORE_FORMATS, KeyFileError};
 
 use super::{CLIENT, below, client_path, frame, is_management, operation, saml, settings, subpage, title};
 use crate::admin::prelude::*;

@@ -1,6 +1,7 @@
 //! Revocation of a client's tokens, and the cluster nodes of an application with a Keycloak adapter.
 
 use keyraft_core::services::admin_urls::{AdminAction, notify_clients};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Client, EntityKind, UnixMs};
 
 use super::{CLIENT, below, client_path, is_management, operation, settings, subpage, title};

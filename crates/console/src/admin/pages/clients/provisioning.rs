@@ -2,11 +2,11 @@
 
 use keyraft_core::{
     ClientView,
-    admin::webhooks::Outbox,
     provisioning::{Affected, Preview},
-    realm::provisioning::Settings,
 };
+use keyraft_management::{AdministrationExt as _, webhooks::Outbox};
 use keyraft_model::Client;
+use keyraft_realm::provisioning::Settings;
 
 use super::{below, client_path, frame, is_management, operation, title};
 use crate::admin::{

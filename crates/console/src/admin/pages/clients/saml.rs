@@ -4,8 +4,8 @@ pub(super) mod attributes;
 pub(super) mod create;
 pub(super) mod setup;
 
-use keyraft_core::realm::saml_encryption;
 use keyraft_model::{Client, HasSettings as _, Setting, saml_attribute as names};
+use keyraft_realm::saml_encryption;
 
 use super::settings::Groups;
 use crate::admin::{

@@ -1,6 +1,6 @@
 //! The tabs Client scopes and Scope, which determine the claims and roles in a client's tokens.
 
-use keyraft_core::admin::client_scopes::ScopeList;
+use keyraft_management::{AdministrationExt as _, client_scopes::ScopeList};
 use keyraft_model::{Client, ClientScope, EntityKind, JsonObject, ScopeId, text};
 
 use super::{below, client_path, frame, is_management, operation, settings, subpage, title};

@@ -4,13 +4,14 @@
 
 use keyraft_core::{
     ClientView,
-    admin::{
-        clients::{self, ClientPatch},
-        references::Names,
-    },
     auth::{client_access, forward_auth},
 };
 use keyraft_crypto::keys::Algorithm;
+use keyraft_management::{
+    AdministrationExt as _,
+    clients::{self, ClientPatch},
+    references::Names,
+};
 use keyraft_model::{Client, HasSettings as _, JsonObject, Setting, client_attribute as names};
 
 use super::{CLIENT, access, client_path, create::at_client_id, frame, saml};

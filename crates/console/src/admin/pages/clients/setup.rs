@@ -6,6 +6,7 @@ mod proxies;
 mod quote;
 
 use keyraft_core::auth::forward_auth;
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Client, EntityKind, client_attribute as names};
 use keyraft_oidc::installation::{self, FORMATS};
 

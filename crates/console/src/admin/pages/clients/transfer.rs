@@ -1,11 +1,8 @@
 //! Imports a client from a file, and exports one.
 
-use keyraft_core::{
-    admin::{clients::ClientInput, realms::MASKED},
-    representation::{input::Input as _, json::without_bom},
-};
+use keyraft_management::{AdministrationExt as _, client_descriptions, clients::ClientInput, realms::MASKED};
 use keyraft_model::{Client, JsonObject};
-use keyraft_oidc::client_descriptions;
+use keyraft_realm::representation::{input::Input as _, json::without_bom};
 
 use super::{CLIENT, below, client_path, create::at_client_id, settings, subpage, title};
 use crate::admin::prelude::*;
@@ -75,7 +72,7 @@ async fn export(cx: Context) -> Result<Reply, Error> {
     form.serve(&cx, page, async |submission| {
         let visible = cx.core.admin().view_client(&cx.actor, &cx.realm, client).await?.client;
         let mut exported = if submission.is_on("secrets") {
-            keyraft_core::admin::clients::representation(&cx.realm, &visible)
+            keyraft_management::clients::representation(&cx.realm, &visible)
         } else {
             settings::without_secrets(&cx, &visible)
         };

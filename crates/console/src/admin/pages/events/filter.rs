@@ -2,10 +2,10 @@
 
 use std::{fmt::Display, sync::Arc};
 
-use keyraft_core::{
-    RealmView,
-    admin::events::{AdminFilter, refusals::MAX_SCANNED},
-    services::events::Filter,
+use keyraft_core::{RealmView, services::events::Filter};
+use keyraft_management::{
+    AdministrationExt as _,
+    events::{AdminFilter, refusals::MAX_SCANNED},
 };
 use keyraft_model::{EventType, Operation, ResourceType};
 use keyraft_web::time;

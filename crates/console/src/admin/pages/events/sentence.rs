@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use keyraft_core::transfer::migrate;
 use keyraft_model::{AdminEvent, Event, RealmId};
+use keyraft_transfer::migrate;
 
 use crate::admin::{history, prelude::*};
 

@@ -1,8 +1,10 @@
 //! A realm's entities as search results, each kind only for callers who may view it.
 
 use keyraft_cluster::session::Kind;
-use keyraft_core::{admin::users::UserQuery, identity::actor::Resource, realm::admin_roles::MASTER};
+use keyraft_core::identity::actor::Resource;
+use keyraft_management::{AdministrationExt as _, users::UserQuery};
 use keyraft_model::{Role, User};
+use keyraft_realm::admin_roles::MASTER;
 
 use super::{Hit, Query, best};
 use crate::admin::{
@@ -49,7 +51,7 @@ pub(super) async fn clients(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>,
     let mut clients = if cx.has(Permission::ViewClients) {
         cx.core.admin().list_clients(&cx.realm, Some(query.text), 0, Some(CANDIDATES)).await?
     } else if cx.actor.has_grants() && cx.may(Permission::QueryClients, Resource::AllClients) {
-        let search = keyraft_core::admin::clients::ClientSearch::Containing(query.text);
+        let search = keyraft_management::clients::ClientSearch::Containing(query.text);
         let found = cx.core.admin().search_clients(&cx.actor, &cx.realm, search, 0, Some(CANDIDATES)).await?;
         found.into_iter().map(|visible| visible.client).collect()
     } else {
@@ -73,7 +75,7 @@ pub(super) async fn roles(cx: &Context, query: &Query<'_>) -> Result<Vec<Hit>, E
         query.rank(role.id.as_str(), &[&role.name]).filter(|_| cx.actor.may_view_role(&cx.realm, role))
     });
     let ids: Vec<_> = found.iter().filter_map(|role| role.client.clone()).collect();
-    let clients = cx.core.admin().client_ids(&cx.realm, ids).await?;
+    let clients = cx.core.client_ids(&cx.realm, ids).await?;
     let hit = |role: &Role| match role.client.as_ref().and_then(|id| clients.get(id)) {
         Some(client) => Hit::new(cx, "Client role", format!("{} ({client})", role.name), &role_path(role)),
         None => Hit::new(cx, "Realm role", &role.name, &role_path(role)),

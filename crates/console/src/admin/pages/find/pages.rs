@@ -1,6 +1,6 @@
 //! The console's pages and actions as search results. The route table decides which of them a caller may open.
 
-use keyraft_core::realm::admin_roles::MASTER;
+use keyraft_realm::admin_roles::MASTER;
 
 use super::{Hit, Query, best};
 use crate::admin::{pages::refusals, prelude::*};

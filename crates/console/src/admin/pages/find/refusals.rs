@@ -1,6 +1,6 @@
 //! Recent refusals as search results.
 
-use keyraft_core::admin::events::refusals::RefusalSearch;
+use keyraft_management::events::refusals::RefusalSearch;
 
 use super::Hit;
 use crate::admin::{

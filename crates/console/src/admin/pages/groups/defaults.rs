@@ -1,6 +1,7 @@
 //! The default groups, which every new user joins.
 
-use keyraft_core::{admin::groups::visible_defaults, identity::memberships::may_join};
+use keyraft_core::identity::memberships::may_join;
+use keyraft_management::{AdministrationExt as _, groups::visible_defaults};
 use keyraft_model::EntityKind;
 
 use super::Tree;

@@ -2,8 +2,8 @@
 
 use std::collections::{HashMap, HashSet};
 
-use keyraft_core::realm::group_index::Groups;
 use keyraft_model::{Group, GroupId};
+use keyraft_realm::group_index::Groups;
 
 use super::Tree;
 use crate::admin::{pages::organizations, prelude::*, ui::number};

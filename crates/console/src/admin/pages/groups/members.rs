@@ -2,13 +2,10 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{
-    UserRecord,
-    admin::{organizations::Members, users::UserQuery},
-    identity::memberships::may_join,
-    realm::user_profile::Editor,
-};
+use keyraft_core::{UserRecord, identity::memberships::may_join};
+use keyraft_management::{AdministrationExt as _, organizations::Members, users::UserQuery};
 use keyraft_model::{Group, User, user_attribute};
+use keyraft_realm::user_profile::Editor;
 
 use super::{Tree, more_hint};
 use crate::admin::prelude::*;

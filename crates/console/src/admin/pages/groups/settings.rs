@@ -1,11 +1,13 @@
 //! Creates, edits, moves and deletes a group.
 
-use keyraft_core::{
-    admin::{
-        groups::{GroupInput, representation, representation::GroupShape},
-        references::Names,
+use keyraft_core::identity::{actor::Resource, memberships::may_join};
+use keyraft_management::{
+    AdministrationExt as _,
+    groups::{
+        GroupInput,
+        representation::{self, GroupShape},
     },
-    identity::{actor::Resource, memberships::may_join},
+    references::Names,
 };
 use keyraft_model::Group;
 

@@ -1,7 +1,8 @@
 //! The sign-ins of the last day: figures, a chart, and the busiest clients.
 
 use askama::Template;
-use keyraft_core::admin::{
+use keyraft_management::{
+    AdministrationExt as _,
     events::activity::{Activity, HourlySignIns, MAX_COUNTED},
     session_lists::SessionCount,
 };
@@ -111,7 +112,7 @@ pub(super) async fn busiest_clients(
         stats.sort_by_key(|(_, online, _)| std::cmp::Reverse(*online));
         stats.truncate(FEW);
         let ids: Vec<_> = stats.iter().map(|(id, ..)| id.clone()).collect();
-        let mut names = cx.core.admin().client_ids(&cx.realm, ids).await?;
+        let mut names = cx.core.client_ids(&cx.realm, ids).await?;
         let clients = stats.iter().filter_map(|(id, online, _)| Some((names.remove(id)?, *online)));
         (clients.collect(), "Online sessions", "sessions")
     } else {

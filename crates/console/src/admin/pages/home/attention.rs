@@ -2,11 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use keyraft_core::{
-    admin::{access_warnings, access_warnings::AccessWarning, client_lookups::ClientRisk, users::UserQuery},
-    realm::admin_roles::MASTER,
+use keyraft_management::{
+    AdministrationExt as _,
+    access_warnings::{self, AccessWarning},
+    client_lookups::ClientRisk,
+    users::UserQuery,
 };
 use keyraft_model::{ClientUuid, UnixMs, User, action_id, setting::smtp_config, user_attribute};
+use keyraft_realm::admin_roles::MASTER;
 use keyraft_web::time;
 
 use crate::admin::{

@@ -1,11 +1,9 @@
 //! The first steps in a new installation or realm. Each is done when the realm's state shows it.
 
-use keyraft_core::{
-    admin::{clients::is_built_in, users::UserQuery},
-    realm::admin_roles::MASTER,
-    services::events::Filter,
-};
+use keyraft_core::services::events::Filter;
+use keyraft_management::{AdministrationExt as _, clients::is_built_in, users::UserQuery};
 use keyraft_model::{EventType, UserId};
+use keyraft_realm::admin_roles::MASTER;
 
 use crate::admin::prelude::*;
 

@@ -1,6 +1,6 @@
 //! Reports the stored `keyraft.*` names that have no effect.
 
-use keyraft_core::realm::own_settings::{Contents, Holder, UnknownSetting};
+use keyraft_realm::own_settings::{Contents, Holder, UnknownSetting};
 
 use super::{FEW, Finding};
 use crate::admin::prelude::*;

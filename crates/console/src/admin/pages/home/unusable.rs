@@ -1,9 +1,7 @@
 //! The findings about a missing login hook, placeholder secrets and regular expressions that cannot run.
 
-use keyraft_core::{
-    admin::unusable_settings::{self, UnusableSetting},
-    realm::pattern_settings::PatternSite,
-};
+use keyraft_management::unusable_settings::{self, UnusableSetting};
+use keyraft_realm::pattern_settings::PatternSite;
 
 use super::attention::Finding;
 use crate::admin::{pages::identity_providers::alias_path, prelude::*};

@@ -1,7 +1,10 @@
 //! Adds an identity provider, by hand or from its discovery document.
 
-use keyraft_core::admin::identity_providers::{
-    self as providers, IdentityProviderInput, Provider, connection::signs_in, discovery::propose,
+use keyraft_management::{
+    AdministrationExt as _,
+    identity_providers::{
+        self as providers, IdentityProviderInput, Provider, connection::signs_in, discovery::propose,
+    },
 };
 use keyraft_model::{EntityKind, JsonObject, setting::broker_config};
 

@@ -1,6 +1,6 @@
 //! Completes a new provider from its discovery document.
 
-use keyraft_core::admin::identity_providers::discovery::Proposal;
+use keyraft_management::{AdministrationExt as _, identity_providers::discovery::Proposal};
 
 use super::create::NewProvider;
 use crate::admin::prelude::*;

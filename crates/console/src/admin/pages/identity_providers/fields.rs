@@ -1,6 +1,6 @@
 //! The fields of an identity provider, in sections.
 
-use keyraft_core::admin::identity_providers::{self as providers, Provider, connection::signs_in};
+use keyraft_management::identity_providers::{self as providers, Provider, connection::signs_in};
 use keyraft_model::{IdentityProvider, Setting, setting::broker_config as config, settings};
 
 use super::{SAML, described, discovery, endpoint, saml, undescribed};
@@ -202,7 +202,7 @@ fn with_fields<'a>(cx: &'a Context, form: Form<'a>, groups: Groups, config: &Val
     let known: Vec<_> = groups.iter().flat_map(|(_, fields)| fields).cloned().collect();
     let other = undescribed(config, &known);
     let flows = FLOWS.map(|(key, label)| {
-        let flows = keyraft_core::admin::flows::top_level(&cx.realm.flows).into_iter();
+        let flows = keyraft_management::flows::top_level(&cx.realm.flows).into_iter();
         let flows = flows.filter(|flow| cx.has(Permission::ViewFlows) && flow.provider_id != "client-flow");
         let choices = flows.map(|flow| Choice::from(flow.alias.as_str()));
         Field::select(key, label, [Choice::new("", "Not set")].into_iter().chain(choices))

@@ -1,8 +1,9 @@
 //! The mappers of an identity provider.
 
-use keyraft_core::{
-    admin::identity_providers::{self as providers, MapperType},
-    broker::mappers::mappers_of,
+use keyraft_core::broker::mappers::mappers_of;
+use keyraft_management::{
+    AdministrationExt as _,
+    identity_providers::{self as providers, MapperType},
 };
 use keyraft_model::{Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, setting::Kind};
 

@@ -4,16 +4,18 @@ pub(super) mod fields;
 mod import;
 
 use keyraft_core::broker::saml::{Settings, is_saml};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{EntityKind, IdentityProvider};
 use keyraft_saml::broker_descriptor;
 
-pub(super) use self::import::FROM_METADATA;
-pub(in crate::admin::pages) use self::import::from_url;
 use super::{API, PATH, frame, idp, idp_path, redirect_uri};
 use crate::admin::{
     pages::{inspector::saml_message, saml::url_link},
     prelude::*,
 };
+
+pub(super) use self::import::FROM_METADATA;
+pub(in crate::admin::pages) use self::import::from_url;
 
 pub(super) fn routes() -> Vec<Route> {
     use Permission::{ManageIdentityProviders as Manage, ViewIdentityProviders as View};

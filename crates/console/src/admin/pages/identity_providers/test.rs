@@ -1,8 +1,11 @@
 //! Tests the connection to an identity provider.
 
-use keyraft_core::admin::identity_providers::{
-    IdentityProviderInput,
-    connection::{Finding, Outcome, Step},
+use keyraft_management::{
+    AdministrationExt as _,
+    identity_providers::{
+        IdentityProviderInput,
+        connection::{Finding, Outcome, Step},
+    },
 };
 
 use super::{PATH, SAML, at_field, idp, idp_path, redirect_uri};

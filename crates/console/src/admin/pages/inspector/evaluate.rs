@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use askama::Template;
 use keyraft_core::{ClientView, UserRecord};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::setting::mapper_config;
 use keyraft_oidc::{
     example::{

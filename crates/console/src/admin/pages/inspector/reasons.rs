@@ -1,11 +1,12 @@
 //! Explains what an evaluated token lacks: mappers without a claim, scopes that do not apply, and roles out of scope.
 
-use keyraft_core::{ClientView, UserRecord, realm::authz};
+use keyraft_core::{ClientView, UserRecord};
 use keyraft_model::{ClientScope, Role, ScopeId};
 use keyraft_oidc::{
     example::explain::{Effect, ExplainedMapper},
     tokens::GrantedScopes,
 };
+use keyraft_realm::authz;
 
 use super::evaluate::requested_scope;
 use crate::admin::{
@@ -115,7 +116,7 @@ pub(super) async fn roles(
     roles.sort_by_key(|role| (&role.client, &role.name));
     let (roles, pager) = Paging::of(cx).slice(cx, roles);
     let owners: Vec<_> = roles.iter().filter_map(|role| role.client.clone()).collect();
-    let owners = cx.core.admin().client_ids(&cx.realm, owners).await?;
+    let owners = cx.core.client_ids(&cx.realm, owners).await?;
     let row = |role: &Role| {
         let owner = role.client.as_ref().map_or("Realm", |id| owners.get(id).map_or("", String::as_str));
         let state = if is_granted(role) {

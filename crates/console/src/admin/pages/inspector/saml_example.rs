@@ -1,6 +1,6 @@
 //! Shows the response that a user would get at a SAML client.
 
-use keyraft_core::{ClientView, UserRecord};
+use keyraft_core::{ClientView, UserRecord, services::external_mappers::MapperFailure};
 use keyraft_model::setting::mapper_config;
 use keyraft_saml::{
     assertions::requested_scopes,
@@ -29,7 +29,7 @@ pub(super) async fn show(
     let response = match example::response(&cx.core, request).await {
         Ok(xml) => xml.ok_or_else(|| "the user has no name in the client's name ID format".to_owned()),
         Err(Error::Invalid { rule, .. }) => Err(rule),
-        Err(error) => Err(error.mapper_failure().map(ToString::to_string).ok_or(error)?),
+        Err(error) => Err(MapperFailure::of(&error).map(ToString::to_string).ok_or(error)?),
     };
     let username = &user.user.username;
     if let Some(refusal) = access::refusal(cx, &client.client, Some(user)).await? {

@@ -5,10 +5,8 @@
 
 mod pasted;
 
-use keyraft_core::{
-    admin::identity_providers as providers,
-    broker::saml::{Settings, is_saml},
-};
+use keyraft_core::broker::saml::{Settings, is_saml};
+use keyraft_management::{AdministrationExt as _, identity_providers as providers};
 use keyraft_model::IdentityProvider;
 use keyraft_saml::incoming::{self, Failure};
 use keyraft_wire::saml::binding::Received;

@@ -1,6 +1,6 @@
 //! The forms of components, which key providers and client registration policies share.
 
-use keyraft_core::admin::components;
+use keyraft_management::{AdministrationExt as _, components};
 use keyraft_model::{Component, EntityKind, ProviderDescriptor, Setting};
 
 use crate::admin::{form::provider, history, prelude::*};

@@ -1,6 +1,7 @@
 //! Replaces a generated key by a new one with the same settings, without invalidating any token.
 
-use keyraft_core::{admin::components::masked, realm::keys::RealmKey};
+use keyraft_management::{AdministrationExt as _, components::masked};
+use keyraft_realm::keys::RealmKey;
 
 use super::{PROVIDERS, components, key_of};
 use crate::admin::prelude::*;

@@ -1,7 +1,8 @@
 //! The identity providers that are linked to an organization.
 
-use keyraft_core::{admin::identity_providers, realm::organization_index::identity_providers_of};
+use keyraft_management::{AdministrationExt as _, identity_providers};
 use keyraft_model::{EntityKind, IdentityProvider, Organization, text};
+use keyraft_realm::organization_index::identity_providers_of;
 
 use super::{find, frame, page_of, question, routing};
 use crate::admin::{

@@ -1,8 +1,9 @@
 //! The invitations to an organization.
 
-use keyraft_core::{
-    admin::organizations::{InvitationInput, Invitations},
-    services::mail::MailError,
+use keyraft_core::services::mail::MailError;
+use keyraft_management::{
+    AdministrationExt as _,
+    organizations::{InvitationInput, Invitations},
 };
 use keyraft_model::{Conflict, Invitation, Organization};
 use keyraft_oidc::emails::EmailRequest;

@@ -1,7 +1,8 @@
 //! The members of an organization. A managed member's account exists only for it, and is deleted when they leave.
 
-use keyraft_core::{admin::organizations::Members, realm::organization_index::of_group};
+use keyraft_management::{AdministrationExt as _, organizations::Members};
 use keyraft_model::{EntityKind, Organization, User};
+use keyraft_realm::organization_index::of_group;
 
 use super::{find, frame, page_of, question};
 use crate::admin::{

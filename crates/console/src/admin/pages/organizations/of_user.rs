@@ -1,5 +1,6 @@
 //! The tab with a user's organizations.
 
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::Organization;
 
 use super::{

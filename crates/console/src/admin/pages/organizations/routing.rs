@@ -1,9 +1,7 @@
 //! The fields that route an organization's email domain to an identity provider.
 
-use keyraft_core::{
-    admin::organizations::Routing,
-    broker::organizations::{ANY, DOMAIN},
-};
+use keyraft_core::broker::organizations::{ANY, DOMAIN};
+use keyraft_management::organizations::Routing;
 use keyraft_model::{
     HasSettings as _, IdentityProvider, Organization,
     setting::broker_config::ORG_BROKER_REDIRECT_MODE_EMAIL_MATCHES as REDIRECT,

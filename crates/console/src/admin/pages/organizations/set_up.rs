@@ -1,6 +1,6 @@
 //! Creates an organization with its domains and its identity provider, from one form.
 
-use keyraft_core::admin::organizations::HomeProvider;
+use keyraft_management::{AdministrationExt as _, organizations::HomeProvider};
 use keyraft_model::{ListKey, setting::broker_config};
 
 use super::{

@@ -1,10 +1,11 @@
 //! Creates, edits and deletes an organization.
 
-use keyraft_core::{
-    admin::organizations::{Members, representation},
-    realm::organization_index::{groups_of, identity_providers_of},
+use keyraft_management::{
+    AdministrationExt as _,
+    organizations::{Members, representation},
 };
 use keyraft_model::Organization;
+use keyraft_realm::organization_index::{groups_of, identity_providers_of};
 
 use super::{find, frame, page_of, question};
 use crate::admin::{pages::identity_providers::at_field, prelude::*};

@@ -1,6 +1,6 @@
 //! Reads an uploaded JSON file, and explains why it cannot be read.
 
-use keyraft_core::representation::{json, json::Fault};
+use keyraft_realm::representation::json::{self, Fault};
 use serde::de::IgnoredAny;
 
 use crate::admin::prelude::*;

@@ -1,13 +1,12 @@
 //! Renames and deletes a realm, and clears its caches.
 
-use keyraft_core::{
-    admin::{
-        realms::{Cache, RealmPatch},
-        users::UserQuery,
-    },
-    realm::admin_roles::MASTER,
+use keyraft_management::{
+    AdministrationExt as _,
+    realms::{Cache, RealmPatch},
+    users::UserQuery,
 };
 use keyraft_model::Realm;
+use keyraft_realm::admin_roles::MASTER;
 
 use super::{at_name, name_field};
 use crate::admin::{layout, prelude::*};

@@ -1,6 +1,6 @@
 //! The pages on which an import ends.
 
-use keyraft_core::transfer::import::{
+use keyraft_transfer::import::{
     Report,
     partial::{Action, ImportResult},
 };

@@ -1,15 +1,14 @@
 //! Imports a realm or parts of one from a file, and exports a realm.
 
-use keyraft_core::{
-    admin::realms::RealmDocument,
-    representation::json,
-    transfer::{
-        export::PartialExport,
-        import::partial::{IfExists, PartialImport},
-        memory,
-    },
-};
+use keyraft_management::realms::RealmDocument;
 use keyraft_model::Conflict;
+use keyraft_realm::representation::json;
+use keyraft_transfer::{
+    Transfer,
+    export::PartialExport,
+    import::partial::{IfExists, PartialImport},
+    memory,
+};
 use keyraft_web::body::reserve_total;
 
 use super::{read_upload, report};
@@ -45,8 +44,10 @@ pub(super) async fn import(cx: Context) -> Result<Reply, Error> {
         let mut document = read_upload(&submission, |bytes| json::object(bytes, "RealmRepresentation"))?;
         json::strip_nulls(&mut document);
         reserve_total(memory::of_realm(&document)).await.map_err(refused_body)?;
-        let report =
-            cx.core.transfer().create_realm(&cx.actor, RealmDocument(document)).await.map_err(at_file)?;
+        let report = Transfer::new(&cx.core)
+            .create_realm(&cx.actor, RealmDocument(document))
+            .await
+            .map_err(at_file)?;
         Ok(report::of_realm(&cx, &report).into())
     })
     .await
@@ -81,7 +82,8 @@ pub(super) async fn import_partially(cx: Context) -> Result<Reply, Error> {
         let document = read_upload(&submission, PartialImport::read)?;
         reserve_total(memory::of_partial_import(&document.0)).await.map_err(refused_body)?;
         let if_exists = IfExists::from_name(submission.text("ifResourceExists")).unwrap_or(IfExists::Fail);
-        let results = cx.core.transfer().import_partially(&cx.actor, &cx.realm, &document, if_exists).await;
+        let results =
+            Transfer::new(&cx.core).import_partially(&cx.actor, &cx.realm, &document, if_exists).await;
         Ok(report::of_parts(&cx, &results.map_err(at_file)?).into())
     })
     .await
@@ -114,7 +116,8 @@ pub(super) async fn export(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Back to the settings", "settings"));
     form.serve(&cx, page, async |submission| {
         let parts = parts(&submission.body);
-        let exported = Value::from(cx.core.transfer().export_partially(&cx.actor, &cx.realm, parts).await?);
+        let exported =
+            Value::from(Transfer::new(&cx.core).export_partially(&cx.actor, &cx.realm, parts).await?);
         let name = format!("{}-realm.json", cx.realm.name);
         Ok(Reply::download(&name, "application/json", format!("{exported:#}\n")))
     })

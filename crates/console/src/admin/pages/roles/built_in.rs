@@ -1,6 +1,6 @@
 //! Describes the roles that every realm starts with.
 
-use keyraft_core::realm::admin_roles::AdminRole;
+use keyraft_realm::admin_roles::AdminRole;
 
 /// Returns the text for a message key such as `role_view-users`, or an empty one.
 pub(super) fn description(key: &str) -> &'static str {

@@ -1,6 +1,6 @@
 //! The long-lived tokens of the SCIM server.
 
-use keyraft_core::admin::scim_tokens::is_suspended;
+use keyraft_management::{AdministrationExt as _, scim_tokens::is_suspended};
 use keyraft_model::{EntityKind, Organization, ScimToken};
 
 use super::{base_url, frame, off_notice, steps};

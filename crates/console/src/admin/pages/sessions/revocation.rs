@@ -1,9 +1,7 @@
 //! The realm's not-before time, and pushing it to the admin URLs of clients.
 
-use keyraft_core::{
-    admin::realms::RealmPatch,
-    services::admin_urls::{AdminAction, notify_clients},
-};
+use keyraft_core::services::admin_urls::{AdminAction, notify_clients};
+use keyraft_management::{AdministrationExt as _, realms::RealmPatch};
 use keyraft_model::{Client, UnixMs};
 
 use crate::admin::prelude::*;

@@ -1,6 +1,6 @@
 //! The themes and branding of the realm's pages and emails.
 
-use keyraft_core::admin::branding_images::ImageInfo;
+use keyraft_management::{AdministrationExt as _, branding_images::ImageInfo};
 use keyraft_model::{Realm, branding::ThemeKind};
 
 use super::{Groups, form, frame, serve, stored};

@@ -1,6 +1,7 @@
 //! The realm's mail server, and a test of it.
 
 use keyraft_core::services::mail::{MailError, Smtp};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Attributes, HasSettings as _, JsonObject, Realm, Setting, setting::smtp_config};
 use keyraft_oidc::emails::EmailRequest;
 

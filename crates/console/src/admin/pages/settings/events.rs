@@ -2,11 +2,9 @@
 //!
 //! The retention of admin events is a realm attribute, so the permissions for the realm's settings apply to it.
 
-use keyraft_core::{
-    admin::{events::settings::EventSettingsInput, realms::RealmPatch},
-    representation::input::Input as _,
-};
+use keyraft_management::{AdministrationExt as _, events::settings::EventSettingsInput, realms::RealmPatch};
 use keyraft_model::{EventType, JsonObject, realm_attribute::ADMIN_EVENTS_EXPIRATION};
+use keyraft_realm::representation::input::Input as _;
 
 use super::{Groups, advanced, attribute, form, frame, optional_duration};
 use crate::admin::{form::duration::format as in_words, prelude::*};

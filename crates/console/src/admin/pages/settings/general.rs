@@ -1,15 +1,12 @@
 //! The general settings, the endpoints, and the links to the acts on the whole realm.
 
 use http::Uri;
-use keyraft_core::{
-    admin::realms::RealmInput,
-    features::AdminPermissions,
-    realm::{admin_roles::MASTER, settings::aliases},
-};
+use keyraft_management::{AdministrationExt as _, realms::RealmInput};
 use keyraft_model::{
     JsonObject, Realm, Setting, levels,
     realm_attribute::{self, ABUSE_LIMITS_PREFIX, ACR_LOA_MAP, ACR_URI_MAP, FRONTEND_URL},
 };
+use keyraft_realm::{admin_roles::MASTER, features::AdminPermissions, settings::aliases};
 
 use super::{Groups, advanced, form, frame, patch, stored};
 use crate::admin::{

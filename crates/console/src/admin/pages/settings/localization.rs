@@ -1,6 +1,6 @@
 //! The languages of the realm's pages and emails.
 
-use keyraft_core::admin::realms::RealmInput;
+use keyraft_management::realms::RealmInput;
 use keyraft_web::messages::{LOCALES, RealmLocales, autonym};
 
 use super::{Groups, form, frame, serve, stored, texts};

@@ -1,7 +1,8 @@
 //! The options of the sign-in pages, and the role of email addresses.
 
 use keyraft_model::{
-    HasSettings as _,    realm_attribute::{
+    HasSettings as _,
+    realm_attribute::{
         LOGIN_HOOK, OFFER_PASSKEY, SECOND_FACTOR_ENROL_BY_EMAIL, SECOND_FACTOR_KEY_IN_PASSWORD_GRANT,
         SECOND_FACTOR_ON_RESET,
     },

@@ -1,7 +1,8 @@
 //! The realm's own texts, which replace the built-in ones of its pages and emails.
 
-use keyraft_core::representation::{input::AttributesInput, json};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Conflict, EntityKind, text};
+use keyraft_realm::representation::{input::AttributesInput, json};
 use keyraft_web::messages::{Bundle, RealmLocales};
 
 use super::{frame, localization::check_tag};

@@ -6,6 +6,7 @@ use http::{HeaderMap, StatusCode};
 use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::{ClientView, UserRecord};
 use keyraft_crypto::jose;
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::EntityKind;
 use keyraft_oidc::{
     local_client::{self, Redemption},

@@ -1,14 +1,12 @@
 //! The forms of user federation providers and their mappers.
 
-use keyraft_core::{
-    admin::components::{self, AdaptedProvider, AdaptedSetting},
-    realm::federation::{HOOK_STORE, REST_STORE, USER_STORAGE},
-};
+use keyraft_management::components::{self, AdaptedProvider, AdaptedSetting};
 use keyraft_model::{
     Component, Setting,
     setting::{directory_config as directory, ldap_mapper_config as mapper, user_store_config as store},
     settings,
 };
+use keyraft_realm::federation::{HOOK_STORE, REST_STORE, USER_STORAGE};
 
 use super::settings::{kerberos, ldap, user_store};
 use crate::admin::{form::provider, pages::identity_providers::undescribed, prelude::*};

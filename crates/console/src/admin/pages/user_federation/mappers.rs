@@ -1,14 +1,15 @@
 //! The mappers of a user federation provider.
 
-use keyraft_core::{
-    admin::{components, components::ldap::mapper_types},
-    directory::SyncKind,
-    realm::{
-        federation::{LDAP_MAPPER, is_ldap},
-        settings::directories::synchronized_by,
-    },
+use keyraft_core::directory::SyncKind;
+use keyraft_management::{
+    AdministrationExt as _,
+    components::{self, ldap::mapper_types},
 };
 use keyraft_model::{Component, EntityKind};
+use keyraft_realm::{
+    federation::{LDAP_MAPPER, is_ldap},
+    settings::directories::synchronized_by,
+};
 
 use super::{PATH, edit, fields, frame, name, storage, storage_path, sync, type_name};
 use crate::admin::{history, prelude::*};

@@ -1,10 +1,8 @@
 //! The syncs of an LDAP provider and of its mappers.
 
-use keyraft_core::{
-    directory::{SyncKind, SyncRun},
-    realm::federation::is_ldap,
-};
+use keyraft_core::directory::{SyncKind, SyncRun};
 use keyraft_model::{Component, EntityKind, HasSettings as _, setting::ldap_mapper_config};
+use keyraft_realm::federation::is_ldap;
 
 use super::{PATH, frame, mappers, name, storage, storage_path};
 use crate::admin::prelude::*;

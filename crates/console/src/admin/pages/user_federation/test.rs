@@ -1,10 +1,9 @@
 //! Tests the stored or the typed settings of a user federation provider.
 
-use keyraft_core::{
-    directory::{Step, StepResult, kerberos::takes_tickets},
-    realm::federation::is_ldap,
-};
+use keyraft_core::directory::{Step, StepResult, kerberos::takes_tickets};
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{ComponentId, setting::directory_config};
+use keyraft_realm::federation::is_ldap;
 
 use super::{name, storage, storage_path, sync::ldap};
 use crate::admin::{pages::identity_providers::test::BUTTON, prelude::*};

@@ -1,10 +1,10 @@
 //! The attributes of the user profile.
 
-use keyraft_core::realm::user_profile::{Attribute, Permissions, ROOT, UserProfile};
 use keyraft_model::{
     EntityKind,
     user_attribute::{EMAIL, USERNAME},
 };
+use keyraft_realm::user_profile::{Attribute, Permissions, ROOT, UserProfile};
 use keyraft_scim::mapping::ANNOTATION;
 
 use super::{

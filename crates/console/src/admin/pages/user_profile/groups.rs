@@ -1,7 +1,7 @@
 //! The attribute groups of the user profile. Attributes refer to them by name.
 
-use keyraft_core::realm::user_profile::{Group, UserProfile};
 use keyraft_model::EntityKind;
+use keyraft_realm::user_profile::{Group, UserProfile};
 
 use super::{
     BASE, action_route, annotations_field, check_name, document, edit_route, parse_entry, serve, subpage,

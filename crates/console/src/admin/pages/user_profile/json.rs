@@ -1,7 +1,7 @@
 //! Edits the whole user profile as JSON.
 
-use keyraft_core::realm::user_profile::input::UserProfileInput;
 use keyraft_model::component::USER_PROFILE_PROVIDER;
+use keyraft_realm::user_profile::input::UserProfileInput;
 
 use super::{serve, subpage, take};
 use crate::admin::prelude::*;

@@ -1,7 +1,7 @@
 //! The validators of an attribute. Their forms are built from the descriptions in the registry.
 
-use keyraft_core::realm::{settings::validators::VALIDATORS, user_profile::Attribute};
 use keyraft_model::{EntityKind, JsonObject, ProviderDescriptor};
+use keyraft_realm::{settings::validators::VALIDATORS, user_profile::Attribute};
 
 use super::{
     BASE, action_route,

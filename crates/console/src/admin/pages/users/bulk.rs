@@ -2,10 +2,8 @@
 
 mod selection;
 
-use keyraft_core::{
-    admin::user_jobs::{JobAction, JobInput},
-    identity::actor::Resource,
-};
+use keyraft_core::identity::actor::Resource;
+use keyraft_management::user_jobs::{JobAction, JobInput};
 use keyraft_model::GroupId;
 
 use self::selection::{ALL, Selection, is_by_filter};

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use keyraft_cluster::session::Kind;
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{ClientUuid, Consent, EntityKind, User};
 
 use super::{frame, question};
@@ -49,7 +50,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
     let record = cx.user().await?;
     let grants = grants(&cx, &record.user).await?;
     let ids: Vec<_> = grants.keys().cloned().collect();
-    let names = cx.core.admin().client_ids(&cx.realm, ids).await?;
+    let names = cx.core.client_ids(&cx.realm, ids).await?;
     let mut named: Vec<_> =
         grants.iter().filter_map(|(id, grant)| Some((names.get(id)?, id, grant))).collect();
     named.sort_by_key(|(name, ..)| *name);

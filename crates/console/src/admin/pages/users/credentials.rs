@@ -1,17 +1,15 @@
 //! A user's credentials.
 
-use keyraft_core::{
-    UserRecord,
-    auth::passwords::NewPassword,
-    realm::{federation, sms::PhoneNumber},
-};
+use keyraft_core::{UserRecord, auth::passwords::NewPassword};
 use keyraft_crypto::Secret;
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     Credential, EntityKind, UnixMs, User,
     credential_type::{
         self, OTP, PASSWORD, RECOVERY_CODES, SMS, TRUSTED_DEVICE, WEBAUTHN, WEBAUTHN_PASSWORDLESS,
     },
 };
+use keyraft_realm::{federation, sms::PhoneNumber};
 
 use super::{emails, frame, lockout, question, user_path};
 use crate::admin::prelude::*;
@@ -95,7 +93,7 @@ fn details(credential: &Credential) -> Text {
 async fn list(cx: Context) -> Result<Page, Error> {
     let record = cx.user().await?;
     let user = &record.user;
-    let held = cx.core.admin().list_credentials(&cx.actor, &cx.realm, &user.id).await?;
+    let held = cx.core.list_credentials(&cx.actor, &cx.realm, &user.id).await?;
     let is_manageable = cx.actor.has_all_permissions_of_user(&cx.realm, &record);
     let is_person = user.service_account_client.is_none();
     let is_writable = federation::edit_mode(&cx.realm, user) != Some(federation::EditMode::ReadOnly);
@@ -171,7 +169,7 @@ async fn set_password(cx: Context) -> Result<Reply, Error> {
 
 /// The user's credentials, and the position of the one in the path.
 async fn find(cx: &Context, record: &UserRecord) -> Result<(Vec<Credential>, usize), Error> {
-    let held = cx.core.admin().list_credentials(&cx.actor, &cx.realm, &record.user.id).await?;
+    let held = cx.core.list_credentials(&cx.actor, &cx.realm, &record.user.id).await?;
     let index = held.iter().position(|credential| credential.id.as_str() == cx.parameter("credentialId"));
     Ok((held, index.ok_or(Error::NotFound(EntityKind::Credential))?))
 }
@@ -193,7 +191,7 @@ async fn label(cx: Context) -> Result<Reply, Error> {
         .cancel(cx.link("Cancel", &list_path(user)));
     form.serve(&cx, page, async |submission| {
         let label = submission.text(LABEL_FIELD);
-        cx.core.admin().label_credential(&cx.actor, &cx.realm, &user.id, &credential.id, label).await?;
+        cx.core.label_credential(&cx.actor, &cx.realm, &user.id, &credential.id, label).await?;
         Ok(cx.done(&list_path(user), "The label is saved."))
     })
     .await
@@ -233,7 +231,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
         .consequence(count(held.len() - 1, "other credential remains.", "other credentials remain."))
         .cancel(cx.link("Keep it", &list_path(user)));
     form.serve(&cx, question(&cx, user, "Delete credential", lede), async |_| {
-        cx.core.admin().delete_credential(&cx.actor, &cx.realm, &user.id, &credential.id).await?;
+        cx.core.delete_credential(&cx.actor, &cx.realm, &user.id, &credential.id).await?;
         Ok(cx.done(&list_path(user), "The credential is deleted."))
     })
     .await

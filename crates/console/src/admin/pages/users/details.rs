@@ -1,8 +1,9 @@
 //! Creates, edits and deletes a user.
 
 use keyraft_cluster::session::Kind;
-use keyraft_core::{admin::users::UserPatch, realm::federation};
+use keyraft_management::{AdministrationExt as _, users::UserPatch};
 use keyraft_model::credential_type;
+use keyraft_realm::federation;
 
 use super::{
     credentials, frame, groups, is_caller, overview, profile, question, required_actions, user_path,
@@ -100,7 +101,7 @@ async fn delete(cx: Context) -> Result<Reply, Error> {
     let (user, name) = (&record.user, &record.user.username);
     let kinds = [Kind::Online, Kind::Offline];
     let sessions = cx.core.admin().list_user_sessions(&cx.actor, &cx.realm, &user.id, &kinds).await?.len();
-    let held = cx.core.admin().list_credentials(&cx.actor, &cx.realm, &user.id).await?.len();
+    let held = cx.core.list_credentials(&cx.actor, &cx.realm, &user.id).await?.len();
     let mut form = Form::destructive(format!("Delete {name}"))
         .consequence(count(sessions, "session ends.", "sessions end."))
         .consequence(format!(

@@ -1,11 +1,12 @@
 //! The emails with an action link that an administrator sends to a user.
 
-use keyraft_core::{
-    admin::emails::{LinkAction, LinkOptions},
-    realm::federation,
+use keyraft_management::{
+    AdministrationExt as _,
+    emails::{LinkAction, LinkOptions},
 };
 use keyraft_model::User;
 use keyraft_oidc::emails::EmailRequest;
+use keyraft_realm::federation;
 
 use super::{credentials, question, required_actions, user_path};
 use crate::admin::prelude::*;

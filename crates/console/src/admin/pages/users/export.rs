@@ -1,13 +1,12 @@
 //! The CSV export of the list of users.
 
-use keyraft_core::{
-    auth::eligibility,
-    realm::user_profile::{self, Editor, ROOT},
-};
+use keyraft_core::auth::eligibility;
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     UnixMs, User,
     user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, LOCALE, USERNAME},
 };
+use keyraft_realm::user_profile::{self, Editor, ROOT};
 use keyraft_web::time::rfc3339;
 
 use super::list::{View, with_filters};

@@ -1,6 +1,6 @@
 //! The links between a user and their accounts at identity providers.
 
-use keyraft_core::admin::{federated_identities, identity_providers};
+use keyraft_management::{AdministrationExt as _, federated_identities, identity_providers};
 use keyraft_model::{EntityKind, FederatedIdentity, User};
 
 use super::{frame, question};

@@ -4,6 +4,7 @@ use keyraft_core::{
     UserRecord,
     identity::{actor::Resource, memberships::may_join},
 };
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{EntityKind, Group, GroupId, User, text};
 
 use super::{frame, question};

@@ -1,8 +1,9 @@
 //! The import of users from a CSV file: the upload, and the mapping of its columns, which starts a dry run.
 
-use keyraft_core::{
-    admin::user_jobs::{Existing, JobAction, JobInput, Subjects, Upload},
-    runtime::slots::{Slot, Slots},
+use keyraft_core::runtime::slots::{Slot, Slots};
+use keyraft_management::{
+    AdministrationExt as _,
+    user_jobs::{Existing, JobAction, JobInput, Subjects, Upload},
 };
 use keyraft_web::body::{BodyLimit, reserve};
 

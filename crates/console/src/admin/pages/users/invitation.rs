@@ -1,6 +1,6 @@
 //! The parts of a form that sends invitations.
 
-use keyraft_core::admin::user_jobs::Invitation;
+use keyraft_management::user_jobs::Invitation;
 use keyraft_model::setting::smtp_config;
 
 use crate::{admin::prelude::*, spreadsheet};

@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use askama::Template;
-use keyraft_core::admin::user_jobs::{JobAction, JobInput, JobState, Outcome, RowResult, Submitter, UserJob};
+use keyraft_management::{
+    AdministrationExt as _,
+    user_jobs::{JobAction, JobInput, JobState, Outcome, RowResult, Submitter, UserJob},
+};
 
 use super::bulk::Action;
 use crate::{

@@ -2,20 +2,19 @@
 //!
 //! The unfiltered list reads one page of an index and a stored counter. Matches of a filter are never counted.
 
-use keyraft_core::{
-    admin::{
-        login_failures::MAX_LOCKED_OUT,
-        users::{
-            UserQuery,
-            search::{Among, Restriction},
-        },
+use keyraft_management::{
+    AdministrationExt as _,
+    login_failures::MAX_LOCKED_OUT,
+    users::{
+        UserQuery,
+        search::{Among, Restriction},
     },
-    realm::user_profile::Editor,
 };
 use keyraft_model::{
     UnixMs, User, UserId,
     user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, USERNAME},
 };
+use keyraft_realm::user_profile::Editor;
 
 use super::{bulk, lockout::Lockout, state, user_path};
 use crate::admin::{pages::authorization::management, prelude::*};

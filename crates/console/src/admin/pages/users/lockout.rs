@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use keyraft_core::admin::login_failures::BruteForceStatus;
+use keyraft_management::{AdministrationExt as _, login_failures::BruteForceStatus};
 use keyraft_model::{UnixMs, User};
 
 use super::{question, user_path};

@@ -1,6 +1,7 @@
 //! Disables a user, and shows the administrators whom a SCIM client could not deactivate.
 
-use keyraft_core::admin::{
+use keyraft_management::{
+    AdministrationExt as _,
     user_jobs::JobAction,
     users::{Disabling, UserPatch},
 };

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use keyraft_cluster::session::Kind;
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{Credential, UnixMs, User, credential_type};
 use keyraft_web::device;
 
@@ -27,7 +28,7 @@ pub(super) async fn add_to(cx: &Context, page: Page, user: &User) -> Result<Page
 }
 
 async fn sign_in(cx: &Context, user: &User) -> Result<Section, Error> {
-    let held = cx.core.admin().list_credentials(&cx.actor, &cx.realm, &user.id).await?;
+    let held = cx.core.list_credentials(&cx.actor, &cx.realm, &user.id).await?;
     let password = match held.iter().find(|credential| credential.kind == credential_type::PASSWORD) {
         None => Text::from("None"),
         Some(password) if credentials::is_federated(password) => "Checked by the directory".into(),

@@ -2,14 +2,12 @@
 
 use std::borrow::Cow;
 
-use keyraft_core::{
-    RealmView,
-    realm::user_profile::{self, Attribute, Editor, ROOT, Unmanaged, UserProfile},
-};
+use keyraft_core::RealmView;
 use keyraft_model::{
     MultiAttributes, User,
     user_attribute::{EMAIL, LOCALE, USERNAME},
 };
+use keyraft_realm::user_profile::{self, Attribute, Editor, ROOT, Unmanaged, UserProfile};
 use keyraft_web::{Locales, Messages, messages::autonym};
 
 use crate::admin::{form::patch_attributes, prelude::*};

@@ -1,5 +1,6 @@
 //! The deleted users whom no legacy user store may create again.
 
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{EntityKind, user::RemovedUser};
 
 use crate::admin::prelude::*;

@@ -1,6 +1,7 @@
 //! The users or clients that a workflow can start for, before and after it is saved.
 
-use keyraft_core::admin::{
+use keyraft_management::{
+    AdministrationExt as _,
     workflow_runs::Preview,
     workflows::{Definition, Draft},
 };

@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
-use keyraft_core::{
-    RealmView,
-    admin::{
-        user_jobs::Submitter,
-        workflows::{self, Definition},
-    },
+use keyraft_core::RealmView;
+use keyraft_management::{
+    AdministrationExt as _,
+    user_jobs::Submitter,
+    workflows::{self, Definition},
 };
 use keyraft_model::{ComponentId, User};
 

@@ -1,6 +1,6 @@
 //! The scheduled steps of a workflow or a user, and the forms that start, cancel and move them.
 
-use keyraft_core::admin::workflow_runs::Run;
+use keyraft_management::{AdministrationExt as _, workflow_runs::Run};
 use keyraft_model::{
     ComponentId, EntityKind, User,
     workflow::{ResourceKind, Step, Workflow, key},

@@ -5,19 +5,15 @@
 use std::sync::{Arc, OnceLock};
 
 use keyraft_model::{Client, PolicyId, authorization::Policy};
+use keyraft_realm::{admin_roles::AdminRoles, authz};
 
 use super::Guarded;
-use crate::{
-    Error, RealmView, UserRecord,
-    authorization::requester::CLIENT_CLAIM,
-    identity::actor::{Actor, delegation::Delegation},
-    realm::{admin_roles::AdminRoles, authz},
-};
+use crate::{Error, RealmView, UserRecord, authorization::requester::CLIENT_CLAIM, identity::actor::{Actor, delegation::Delegation}};
 
 impl Actor {
     /// Whether tokens of a client, for the actor or for its service `account`, carry a fine-grained permission that the
     /// actor lacks.
-    pub(crate) fn is_guarded_client(
+    pub fn is_guarded_client(
         &self,
         realm: &RealmView,
         client: &Client,
@@ -33,7 +29,7 @@ impl Actor {
     }
 
     /// Refuses a new or changed client that [`Self::is_guarded_client`] would close to the actor.
-    pub(crate) fn require_unguarded_client(
+    pub fn require_unguarded_client(
         &self,
         realm: &RealmView,
         client: &Client,
@@ -47,7 +43,7 @@ impl Actor {
 
     /// Refuses to let the actor choose these claims, for themselves or for a `new` user, if some value could gain a
     /// fine-grained permission that the actor lacks.
-    pub(crate) fn require_no_gain_by_claims(
+    pub fn require_no_gain_by_claims(
         &self,
         realm: &RealmView,
         new: Option<&UserRecord>,
@@ -74,7 +70,7 @@ impl Actor {
 
     /// Refuses a new or changed user, even the actor's own, who would gain a fine-grained permission that the actor lacks.
     /// For a SCIM token, refuses any user who is or would be beyond its limits.
-    pub(crate) fn require_no_gain(
+    pub fn require_no_gain(
         &self,
         realm: &RealmView,
         before: Option<&UserRecord>,

@@ -1,22 +1,13 @@
 //! Extends the guards against privilege escalation to the roles, groups and attributes that trigger workflows.
 
-use std::{
-    collections::{BTreeSet, HashSet},
-    sync::Arc,
-};
+use std::{collections::{BTreeSet, HashSet}, sync::Arc};
 
 use keyraft_model::{ComponentId, RoleId, User, UserId, workflow::Workflow};
 use keyraft_store::workflows::{NEVER, runs};
+use keyraft_realm::{admin_roles::Permission, authz, user_profile};
 
 use super::{Guarded, delegates::makes_administrators};
-use crate::{
-    Core, Error, RealmView, UserRecord,
-    identity::{
-        actor::Actor,
-        workflows::{Footprint, StepEffect, facts::Fact, losses, privileged_steps},
-    },
-    realm::{admin_roles::Permission, authz, user_profile},
-};
+use crate::{Core, Error, RealmView, UserRecord, identity::{actor::Actor, workflows::{Footprint, StepEffect, facts::Fact, losses, privileged_steps}}};
 
 /// The most runs that are read of the workflows that give more than an actor has. From there on, every user is protected.
 const MAX_RUNS: u16 = 10_000;
@@ -148,23 +139,23 @@ impl Actor {
     }
 
     /// Whether a workflow that the actor cannot edit reacts if a user gains or loses the roles and groups of a stand-in.
-    pub(crate) fn steers_workflow(&self, realm: &RealmView, holder: &UserRecord) -> bool {
+    pub fn steers_workflow(&self, realm: &RealmView, holder: &UserRecord) -> bool {
         self.footprints().any(|workflow| workflow.reacts_to(realm, holder))
     }
 
     /// Applies [`losses::with_consequences`] to the workflows that limit the actor.
-    pub(crate) fn losses_following(&self, realm: &RealmView, lost: UserRecord) -> Option<UserRecord> {
+    pub fn losses_following(&self, realm: &RealmView, lost: UserRecord) -> Option<UserRecord> {
         let all = self.triggers.as_ref().map(|own| own.all.as_slice());
         losses::with_consequences(realm, all.unwrap_or_default(), lost)
     }
 
     /// Whether an attribute helps to start a workflow that gives a permission that the actor lacks.
-    pub(crate) fn is_guarded_attribute(&self, attribute: &str) -> bool {
+    pub fn is_guarded_attribute(&self, attribute: &str) -> bool {
         self.guarded_facts().any(|fact| matches!(fact, Fact::Attribute { name, .. } if name == attribute))
     }
 
     /// Refuses the deletion of an identity provider that a workflow's condition names, which would stop the workflow.
-    pub(crate) fn require_no_workflow_on_provider(&self, alias: &str) -> Result<(), Error> {
+    pub fn require_no_workflow_on_provider(&self, alias: &str) -> Result<(), Error> {
         let link = Fact::Link(alias.to_owned());
         if !self.has(Permission::ManageRealm)
             && self.footprints().any(|workflow| workflow.reads.contains(&link))
@@ -177,7 +168,7 @@ impl Actor {
     }
 
     /// Refuses the attributes of a new or changed user if a workflow would then do what the actor may not.
-    pub(crate) fn require_no_trigger(
+    pub fn require_no_trigger(
         &self,
         realm: &RealmView,
         before: Option<&UserRecord>,

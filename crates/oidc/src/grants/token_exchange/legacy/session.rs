@@ -12,9 +12,9 @@ use keyraft_core::{
         sessions::{Started, new_limits},
     },
     broker::mappers,
-    realm::limits,
 };
 use keyraft_model::{Client, UnixMs};
+use keyraft_realm::limits;
 use keyraft_wire::oauth::scope::OFFLINE_ACCESS;
 
 use super::subject::{Origin, Presented, Subject};

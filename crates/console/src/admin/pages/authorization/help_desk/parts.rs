@@ -3,17 +3,19 @@
 use std::sync::Arc;
 
 use keyraft_authz::PolicySet;
-pub(super) use keyraft_core::identity::fine_grained::help_desk::ACCESS;
 use keyraft_core::{
     ClientView, RealmView,
     identity::fine_grained::schema::{self, EntityType},
 };
+use keyraft_management::AdministrationExt as _;
 use keyraft_model::{
     Group, User,
     authorization::{Logic, Policy, Rule},
 };
 
 use crate::admin::prelude::*;
+
+pub(super) use keyraft_core::identity::fine_grained::help_desk::ACCESS;
 
 /// The policy that grants the group's members.
 pub(super) const MEMBERS: &str = "help-desk-members";

@@ -5,17 +5,16 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use keyraft_core::{
-    RealmView,
-    admin::{
-        groups::GroupInput,
-        realms::RealmPatch,
-        role_lists::{RoleList, RolesOf},
-        roles::RoleInput,
-    },
-    realm::admin_roles::AdminRole,
+use keyraft_core::RealmView;
+use keyraft_management::{
+    AdministrationExt as _,
+    groups::GroupInput,
+    realms::RealmPatch,
+    role_lists::{RoleList, RolesOf},
+    roles::RoleInput,
 };
 use keyraft_model::{EntityKind, Group, Role, authorization::Rule};
+use keyraft_realm::admin_roles::AdminRole;
 
 use super::parts::{self, ACCESS, HelpDesk, LONG_AGO, MAX_MEMBERS, MEMBERS, NOBODY, PROTECTION};
 use crate::admin::{pages::authorization::references::Kind, prelude::*};

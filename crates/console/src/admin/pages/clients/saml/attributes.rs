@@ -1,7 +1,11 @@
 //! The ready-made mappers that send a user's email address and name to a SAML client.
 
-use keyraft_core::admin::mappers::{MapperInput, MapperOwner, saml::attribute_name};
+use keyraft_management::{
+    AdministrationExt as _,
+    mappers::{MapperInput, MapperOwner},
+};
 use keyraft_model::{Client, EntityKind, setting::mapper_config};
+use keyraft_realm::mappers::saml::attribute_name;
 use keyraft_saml::built_in_mappers::{EMAIL_AND_NAME, UserProperty};
 
 use crate::admin::{

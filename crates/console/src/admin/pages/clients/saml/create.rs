@@ -1,7 +1,8 @@
 //! Adds a SAML client, by hand or from its metadata.
 
-use keyraft_core::{admin::clients::ClientInput, representation::input::Input as _};
+use keyraft_management::{AdministrationExt as _, clients::ClientInput};
 use keyraft_model::saml_attribute as names;
+use keyraft_realm::representation::input::Input as _;
 use keyraft_saml::client_description;
 use keyraft_wire::saml::signature::Certificate;
 

@@ -1,10 +1,11 @@
 //! Adds a SAML identity provider from its metadata. It takes one step, because certificates do not fit into a query.
 
-use keyraft_core::{
-    admin::identity_providers::{IdentityProviderInput, discovery},
-    representation::input::Input as _,
+use keyraft_management::{
+    AdministrationExt as _,
+    identity_providers::{IdentityProviderInput, discovery},
 };
 use keyraft_model::JsonObject;
+use keyraft_realm::representation::input::Input as _;
 use keyraft_wire::saml::uri::NAME_ID_TRANSIENT;
 
 use crate::admin::{

@@ -14,12 +14,12 @@ const EMITTERS: [&str; 10] = [
     "oidc/src",
     "saml/src",
     "federation/src/saml",
-    "console/src/account",
+    "account/src",
     "core/src/auth",
     "core/src/broker",
     "core/src/directory",
-    "core/src/error.rs",
-    "core/src/realm/client_policies/violation.rs",
+    "realm/src/error.rs",
+    "realm/src/client_policies/violation.rs",
 ];
 
 /// The words that make a string in snake case an error code.

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use keyraft_core::admin::{user_jobs::Subjects, users::UserQuery};
+use keyraft_management::{AdministrationExt as _, user_jobs::Subjects, users::UserQuery};
 use keyraft_model::{JsonObject, User, UserId};
 
 use crate::admin::{

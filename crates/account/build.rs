@@ -1,0 +1,5 @@
+//! Minifies the files that this crate embeds.
+
+fn main() -> std::io::Result<()> {
+    keyraft_minify::templates(&["account", "layout", "login"])
+}

@@ -1,0 +1,138 @@
+//! The page that links to a user's applications, lists their access to the account, and revokes it.
+
+use askama::Template;
+use axum::response::Response;
+use keyraft_core::{Error, auth::consent_screen};
+use keyraft_model::saml_attribute;
+use keyraft_saml::descriptor;
+use keyraft_web::{Fields, Frame, Html, Messages, Notice, Page, extract::segment};
+
+use super::{
+    authenticate::CLIENT,
+    outcome::Outcome,
+    pages::NavBar,
+    service::{
+        MANAGES_CONSENT,
+        applications::{Application, display_name, effective_url, web_host},
+    },
+    signed_in::SignedInUser,
+};
+
+#[derive(Template)]
+#[template(path = "account/applications.html")]
+struct ApplicationsPage<'a> {
+    t: &'a Messages,
+    frame: &'a Frame<'a>,
+    bar: &'a NavBar,
+    notice: Option<Notice<'a>>,
+    tiles: &'a [Tile],
+    entries: &'a [Entry],
+    /// The URL of the forms; `None` if the user may not revoke access.
+    action: Option<String>,
+    token: String,
+}
+
+/// A link that opens an application.
+struct Tile {
+    name: String,
+    href: String,
+    description: Option<String>,
+}
+
+struct Entry {
+    client_id: String,
+    name: String,
+    facts: Vec<Html>,
+    sentences: Vec<Html>,
+    /// Whether there is a consent or an offline token to revoke.
+    is_revocable: bool,
+}
+
+/// `GET /realms/{realm}/account/applications`.
+pub(crate) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error> {
+    let mut applications = signed_in.account.applications().await?;
+    applications
+        .retain(|application| application.client.client.client_id != CLIENT || is_revocable(application));
+    applications.retain(|application| application.admits || application.has_access());
+    applications.sort_by_key(|application| std::cmp::Reverse(application.last_use));
+    let (mut tiles, mut entries) = (Vec::new(), Vec::new());
+    for application in &applications {
+        let tile = tile(signed_in, application);
+        if application.has_access() || tile.is_none() && application.client.client.enabled {
+            entries.push(entry(signed_in, application));
+        }
+        tiles.extend(tile);
+    }
+    tiles.sort_by_cached_key(|tile| tile.name.to_lowercase());
+    let action = signed_in.account.may(MANAGES_CONSENT).then(|| signed_in.url("/revoke"));
+    let (t, notice, token) = (&signed_in.t, signed_in.notice(), signed_in.token());
+    Ok(signed_in.respond(|frame, bar| {
+        Page::built_in(
+            &ApplicationsPage { t, frame, bar, notice, tiles: &tiles, entries: &entries, action, token },
+            t,
+        )
+    }))
+}
+
+/// `POST /realms/{realm}/account/revoke`: revokes a client's consent and tokens.
+pub(crate) async fn revoke(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<Response, Error> {
+    signed_in.account.revoke(form.get("client").unwrap_or_default()).await?;
+    Ok(signed_in.redirect(Some(Outcome::ACCESS_REMOVED)))
+}
+
+fn is_revocable(application: &Application) -> bool {
+    application.consent.is_some() || application.offline
+}
+
+/// Returns the link to an application's home page, or else to its IdP-initiated SAML login, if the user can sign in.
+fn tile(signed_in: &SignedInUser<'_>, application: &Application) -> Option<Tile> {
+    let (t, client) = (&signed_in.t, &application.client.client);
+    let (origin, realm) = (&signed_in.account.origin, &signed_in.account.realm.settings);
+    let href = effective_url(origin, realm, client).or_else(|| {
+        let name = client.attribute(saml_attribute::IDP_INITIATED_URL_NAME)?;
+        Some(format!("{}/clients/{}", descriptor::endpoint(&origin.issuer(realm)), segment(name)))
+    })?;
+    // Prevents XSS: a base URL such as `javascript:…` must not become a link.
+    (application.admits && client.enabled && web_host(&href).is_some()).then(|| Tile {
+        name: display_name(t, client),
+        href,
+        description: client.description.as_deref().map(|text| t.resolve(text).into_owned()),
+    })
+}
+
+fn entry(signed_in: &SignedInUser<'_>, application: &Application) -> Entry {
+    let (t, account, client) = (&signed_in.t, &signed_in.account, &application.client.client);
+    let home = effective_url(&account.origin, &account.realm.settings, client);
+    let host = home.as_deref().and_then(web_host).map(Html::escaped);
+    let used = application.last_use.map(|at| t.with_time("lastUsed", at));
+    // Without consent, a client gets its default scopes and the optional ones that it has asked for.
+    let mut scopes = match &application.consent {
+        _ if !client.consent_required => client.default_client_scopes.clone(),
+        Some(consent) => consent.scopes.clone(),
+        None => Vec::new(),
+    };
+    let optional = account.realm.scopes_of(&client.optional_client_scopes);
+    let requested =
+        optional.filter(|scope| !client.consent_required && application.scopes.contains(&scope.name));
+    scopes.extend(requested.map(|scope| scope.id.clone()));
+    let items =
+        consent_screen::items(&account.realm, client, &account.user, account.realm.scopes_of(&scopes));
+    let items = items.iter().filter(|item| item.id != client.id.as_str());
+    let mut granted: Vec<_> = items.map(|item| t.resolve(item.text).into_owned()).collect();
+    if let Some(consent) = &application.consent {
+        granted.extend(consent_screen::granted_values(&account.realm, consent));
+    }
+    let granted = granted.join(", ");
+    let sentences = [
+        (!granted.is_empty()).then(|| t.html("accountHasAccess", &[&granted])),
+        application.offline.then(|| t.html("consentOffline", &[])),
+        (!client.consent_required).then(|| t.html("accountAllowedForYou", &[])),
+    ];
+    Entry {
+        client_id: client.client_id.clone(),
+        name: display_name(t, client),
+        facts: [host, used].into_iter().flatten().collect(),
+        sentences: sentences.into_iter().flatten().collect(),
+        is_revocable: is_revocable(application),
+    }
+}

@@ -1,0 +1,179 @@
+//! Authenticates the user of an account page by the identity cookie, or redirects to the login page.
+
+use std::sync::Arc;
+
+use axum::{
+    extract::{FromRequestParts, Path},
+    response::Response,
+};
+use http::{HeaderMap, StatusCode, request::Parts};
+use keyraft_core::{
+    Core, Error, RealmView,
+    auth::{
+        admission::{self, Evidence, Refusal},
+        eligibility::Ineligible,
+    },
+};
+use keyraft_crypto::random;
+use keyraft_login::identity;
+use keyraft_model::{Client, client_attribute};
+use keyraft_realm::{authz, client_policies};
+use keyraft_web::{
+    CookieJar, Fields, Query, RequestId, RequestOrigin,
+    cookies::{self, Lifetime},
+    extract::query_value,
+    failure, page,
+    pages::Cause,
+};
+use serde::Deserialize;
+
+use super::{
+    ACCOUNT, DISABLED_MESSAGE,
+    outcome::Outcome,
+    place::Place,
+    referrer::Referrer,
+    service::Account,
+    signed_in::{SignedInUser, error_page, with_frame},
+};
+
+/// The client that the account pages sign in to.
+pub(crate) const CLIENT: &str = "account-console";
+
+/// A request for an account page.
+pub(crate) struct PageRequest {
+    pub(crate) realm: String,
+    pub(crate) query: Fields,
+    pub(crate) origin: RequestOrigin,
+    pub(crate) id: RequestId,
+    pub(crate) headers: HeaderMap,
+}
+
+#[derive(Deserialize)]
+struct RealmPath {
+    realm: String,
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for PageRequest {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Response> {
+        let (Path(RealmPath { realm }), Query(query), origin, id, headers) =
+            <(Path<RealmPath>, Query, RequestOrigin, RequestId, HeaderMap)>::from_request_parts(parts, state)
+                .await?;
+        Ok(Self { realm, query, origin, id, headers })
+    }
+}
+
+/// Authenticates a request for a page, and checks the page's roles. The error is the response to send.
+pub(crate) async fn authenticate<'a>(
+    core: &Core,
+    request: &'a PageRequest,
+    place: Place,
+) -> Result<SignedInUser<'a>, Box<Response>> {
+    let failed = |error: Error| Box::new(unavailable(request, &error));
+    let absent = |message| Box::new(failure::no_page(&request.headers, Some(request.id), message));
+    let realm =
+        core.realm(&request.realm).await.map_err(failed)?.ok_or_else(|| absent("Realm does not exist"))?;
+    let client = core.client(&realm, ACCOUNT).await.map_err(failed)?.filter(|client| client.client.enabled);
+    let console = core.client(&realm, CLIENT).await.map_err(failed)?;
+    let (client, console) = client.zip(console).ok_or_else(|| absent(DISABLED_MESSAGE))?;
+    let refuse = |status, key| Box::new(error_page(&realm, request, None, status, &Cause::new(key, "")));
+
+    let issuer = request.origin.issuer(&realm.settings);
+    let mut cookies = CookieJar::read(&request.headers, &request.origin, &realm.settings);
+    if request.query.has("kc_locale") && realm.internationalization_enabled {
+        // The language stays chosen on the other pages and during a login.
+        with_frame(&realm, request, None, |frame| {
+            cookies.set(cookies::LOCALE, frame.t.lang(), Lifetime::Browser);
+        });
+    }
+    let referrer = Referrer::read(core, &realm, request).await.map_err(failed)?;
+    let came_back = request.query.has("code") || request.query.has("error");
+    let sign_in = || match (came_back, request.query.has("error")) {
+        (false, _) => {
+            let query = referrer.as_ref().map_or("", |referrer| referrer.query.as_str());
+            let mut response = page::redirect(StatusCode::FOUND, &sign_in_url(&issuer, place, query));
+            cookies.apply(response.headers_mut());
+            Box::new(response)
+        }
+        (true, true) => refuse(StatusCode::FORBIDDEN, "accessDenied"),
+        (true, false) => refuse(StatusCode::BAD_REQUEST, "cookieNotFoundMessage"),
+    };
+    let identity =
+        identity::find(core, &realm, &issuer, &cookies).await.map_err(failed)?.ok_or_else(sign_in)?;
+    // The cookie may come from a login to any client, so the user is admitted to this one.
+    let evidence = Evidence::of_session(&identity.session.notes, identity.session.started);
+    let admitted =
+        core.admit(admission::Path::AccountPages, &realm, Some(&console), &identity.session.user, evidence);
+    let user = match admitted.await.map_err(failed)? {
+        Ok(user) => Arc::clone(&user),
+        Err(Refusal::SecondFactor) => return Err(sign_in()),
+        Err(refusal) => {
+            let user_id = Some(identity.session.user.to_string());
+            let cause = Cause { user_id, ..Cause::new(message_of(refusal), &refusal.to_string()) };
+            return Err(Box::new(error_page(&realm, request, None, StatusCode::FORBIDDEN, &cause)));
+        }
+    };
+    // Prevents evading the client's level or flow with a login to a weaker client.
+    if has_own_login(&realm, &console.client) && !identity.session.clients.contains_key(&console.client.id) {
+        return Err(sign_in());
+    }
+    Box::pin(identity::replace_migrated(core, &realm, &issuer, &identity, &mut cookies))
+        .await
+        .map_err(failed)?;
+    let account = Account::new(core, realm.clone(), user.clone(), &request.origin)
+        .with_roles(&client.client, authz::held_roles(&realm, &user));
+    let t = with_frame(&realm, request, Some(&user), |frame| frame.t.clone());
+    let outcome = Outcome::take(&mut cookies);
+    let signed_in =
+        SignedInUser { request, place, account, identity, console, t, referrer, cookies, outcome };
+    if came_back {
+        // Removes the authorization code from the URL; it is never redeemed and expires.
+        return Err(Box::new(signed_in.redirect(Outcome::of_response(&request.query))));
+    }
+    if !signed_in.account.may(place.roles()) {
+        let about = format!("needs the account role {}", place.roles().join(" or "));
+        return Err(Box::new(signed_in.error_page(StatusCode::FORBIDDEN, "accessDenied", &about)));
+    }
+    Ok(signed_in)
+}
+
+/// Whether a login to this client may ask for more than one to any other.
+fn has_own_login(realm: &RealmView, client: &Client) -> bool {
+    let is_set = |value: Option<&str>| value.is_some_and(|value| !value.is_empty());
+    is_set(client.attribute(client_attribute::MINIMUM_ACR_VALUE))
+        || is_set(client.authentication_flow_binding_overrides.get("browser").map(String::as_str))
+        || !client_policies::selected_flows(&realm.settings).is_empty()
+}
+
+/// Logs a failure and returns the page for it.
+pub(crate) fn unavailable(request: &PageRequest, error: &Error) -> Response {
+    tracing::error!(%error, "failed to serve an account page");
+    failure::internal(&request.headers, Some(request.id))
+}
+
+/// Returns the URL that changes the password and then leads to the security page.
+pub(crate) fn change_password_url(issuer: &str) -> String {
+    sign_in_url(issuer, Place::Security, "") + "&kc_action=UPDATE_PASSWORD"
+}
+
+/// Returns the URL of a login that ends at a page. The PKCE challenge is random and has no verifier, so the code cannot
+/// be redeemed.
+pub(crate) fn sign_in_url(issuer: &str, place: Place, query: &str) -> String {
+    let path = if place.path().is_empty() { "/" } else { place.path() };
+    format!(
+        "{issuer}/protocol/openid-connect/auth?client_id={CLIENT}&redirect_uri={}&response_type=code&scope=openid\
+         &state={}&code_challenge={}&code_challenge_method=S256",
+        query_value(&format!("{issuer}/account{path}{query}")),
+        random::base64url(12),
+        random::base64url(32),
+    )
+}
+
+fn message_of(refusal: Refusal) -> &'static str {
+    match refusal {
+        Refusal::Ineligible(Ineligible::RealmDisabled) => "realmNotEnabledMessage",
+        Refusal::Ineligible(Ineligible::ClientDisabled) => "clientDisabledMessage",
+        _ => "accountDisabledMessage",
+    }
+}

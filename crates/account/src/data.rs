@@ -1,0 +1,163 @@
+//! The page where users download their data and delete their account.
+
+use askama::Template;
+use axum::response::{IntoResponse as _, Response};
+use http::{HeaderValue, StatusCode, header};
+use keyraft_cluster::session::Kind;
+use keyraft_core::Error;
+use keyraft_model::{DurationMs, UnixMs};
+use keyraft_oidc::local_client;
+use keyraft_realm::required_actions::Action;
+use keyraft_web::{Frame, Messages, Notice, Page, device, page, time};
+use serde_json::{Map, Value, json};
+
+use super::{
+    pages::NavBar,
+    service::{ALL_KINDS, Account, DELETES_ACCOUNT, READS_CONSENT, READS_GROUPS},
+    signed_in::SignedInUser,
+};
+
+/// The maximum number of entries in each list of the download.
+const MAX_ENTRIES: usize = 1000;
+
+#[derive(Template)]
+#[template(path = "account/data.html")]
+struct DataPage<'a> {
+    t: &'a Messages,
+    frame: &'a Frame<'a>,
+    bar: &'a NavBar,
+    notice: Option<Notice<'a>>,
+    may_download: bool,
+    /// The URL of the login that has to precede the download.
+    sign_in: Option<String>,
+    /// The URL that deletes the account.
+    delete: Option<String>,
+    token: String,
+}
+
+/// The state of the user's last authentication.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Authentication {
+    Recent,
+    Old,
+    Impersonated,
+}
+
+/// `GET /realms/{realm}/account/data`.
+pub(crate) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error> {
+    let (account, authentication) = (&signed_in.account, authentication(signed_in).await?);
+    let may_download = authentication == Authentication::Recent;
+    let sign_in = (authentication == Authentication::Old).then(|| signed_in.login_url("prompt", "login"));
+    let may_delete = account.may(DELETES_ACCOUNT) && account.is_enabled(Action::DeleteAccount);
+    let delete = may_delete.then(|| signed_in.login_url("kc_action", Action::DeleteAccount.alias()));
+    let (t, notice, token) = (&signed_in.t, signed_in.notice(), signed_in.token());
+    Ok(signed_in.respond(|frame, bar| {
+        Page::built_in(&DataPage { t, frame, bar, notice, may_download, sign_in, delete, token }, t)
+    }))
+}
+
+/// `POST /realms/{realm}/account/data`: sends the user's data as one JSON file.
+pub(crate) async fn download(signed_in: &SignedInUser<'_>) -> Result<Response, Error> {
+    match authentication(signed_in).await? {
+        Authentication::Recent => {}
+        Authentication::Old => {
+            return Ok(page::redirect(StatusCode::SEE_OTHER, &signed_in.login_url("prompt", "login")));
+        }
+        Authentication::Impersonated => return Err(Error::Denied("the session is impersonated")),
+    }
+    let headers = [
+        (header::CONTENT_TYPE, HeaderValue::from_static("application/json")),
+        (header::CONTENT_DISPOSITION, HeaderValue::from_static("attachment; filename=\"account.json\"")),
+        (header::CACHE_CONTROL, page::NO_STORE),
+    ];
+    Ok((headers, format!("{:#}\n", collect(&signed_in.account).await?)).into_response())
+}
+
+/// Compares the last authentication with the realm's time for an action, which protects an unattended browser.
+async fn authentication(signed_in: &SignedInUser<'_>) -> Result<Authentication, Error> {
+    let account = &signed_in.account;
+    let now = account.core.sessions.view().await?.now();
+
+    let max_age = DurationMs::from_secs(account.realm.access_code_lifespan_user_action.max(1));
+    Ok(match local_client::authenticated(&signed_in.identity.session) {
+        Some(at) if now.since(at) <= max_age => Authentication::Recent,
+        Some(_) => Authentication::Old,
+        None => Authentication::Impersonated,
+    })
+}
+
+/// Collects the parts of the account that the user's roles let them read. It names no secret and no session id.
+async fn collect(account: &Account) -> Result<Value, Error> {
+    let credentials = account.credentials().await?.into_iter().map(|held| {
+        let created = (held.created_date > 0).then(|| time::rfc3339(UnixMs(held.created_date)));
+        json!({ "type": held.kind, "label": held.user_label, "created": created })
+    });
+    let events = account.activity(0, MAX_ENTRIES + 1).await?.into_iter().map(|event| {
+        json!({
+            "time": time::rfc3339(event.time), "type": event.kind, "clientId": event.client_id,
+            "ipAddress": event.ip_address,
+        })
+    });
+    let mut lists: Vec<(&str, Vec<Value>)> = vec![
+        ("credentials", credentials.collect()),
+        ("sessions", sessions(account).await?),
+        ("organizations", account.organizations()?),
+        ("events", events.collect()),
+    ];
+    let links: Vec<_> = account.user.user.federated_identities().collect();
+    if !links.is_empty() {
+        let links = links.iter().map(|link| {
+            json!({ "provider": link.identity_provider, "id": link.user_id, "username": link.user_name })
+        });
+        lists.push(("linkedAccounts", links.collect()));
+    }
+    if account.may(READS_CONSENT) {
+        lists.push(("consents", consents(account).await?));
+    }
+    if account.may(READS_GROUPS) {
+        let paths = account.groups()?.into_iter().map(|group| json!(account.realm.groups.path(&group.id)));
+        lists.push(("groups", paths.collect()));
+    }
+    let mut output = Map::new();
+    output.insert("issuer".into(), account.origin.issuer(&account.realm.settings).into());
+    output.insert("exported".into(), time::rfc3339(account.origin.at).into());
+    output.insert("profile".into(), account.profile()?.into());
+    let truncated =
+        lists.iter().filter(|(_, list)| list.len() > MAX_ENTRIES).map(|(name, _)| *name).collect();
+    output.extend(
+        lists.into_iter().map(|(name, list)| (name.to_owned(), list.into_iter().take(MAX_ENTRIES).collect())),
+    );
+    output.insert("truncated".into(), truncated);
+    Ok(output.into())
+}
+
+async fn sessions(account: &Account) -> Result<Vec<Value>, Error> {
+    let mut sessions = account.sessions(ALL_KINDS).await?;
+    sessions.sort_by_key(|session| std::cmp::Reverse(session.last_use));
+    sessions.truncate(MAX_ENTRIES + 1);
+    let ids: Vec<_> = sessions.iter().flat_map(|session| session.clients.keys().cloned()).collect();
+    let names = account.core.client_ids(&account.realm, ids).await?;
+    let represented = sessions.iter().map(|session| {
+        let clients: Vec<_> = session.clients.keys().filter_map(|id| names.get(id)).collect();
+        json!({
+            "device": session.notes.get(device::NOTE), "ipAddress": session.ip_address,
+            "started": time::rfc3339(session.started), "lastAccess": time::rfc3339(session.last_use),
+            "offline": session.kind == Kind::Offline, "clients": clients,
+        })
+    });
+    Ok(represented.collect())
+}
+
+async fn consents(account: &Account) -> Result<Vec<Value>, Error> {
+    let consents = account.consents().await?;
+    let ids: Vec<_> = consents.iter().map(|consent| consent.client.clone()).collect();
+    let names = account.core.client_ids(&account.realm, ids).await?;
+    let represented = consents.iter().map(|consent| {
+        let scopes: Vec<_> = account.realm.scopes_of(&consent.scopes).map(|scope| &scope.name).collect();
+        json!({
+            "clientId": names.get(&consent.client), "scopes": scopes,
+            "created": time::rfc3339(consent.created), "updated": time::rfc3339(consent.updated),
+        })
+    });
+    Ok(represented.collect())
+}

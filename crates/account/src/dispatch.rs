@@ -1,0 +1,71 @@
+//! Authenticates a request for an account page, checks a form's CSRF token and calls the page's handler.
+
+use axum::{extract::State, response::Response};
+use http::StatusCode;
+use keyraft_core::Error;
+use keyraft_oidc::Oidc;
+use keyraft_web::{Fields, csrf};
+
+use super::{
+    activity, applications,
+    authenticate::{PageRequest, authenticate, unavailable},
+    data, devices, links,
+    outcome::Outcome,
+    place::Place,
+    profile, resources, security,
+    signed_in::SignedInUser,
+};
+
+/// Shows a page, or handles its form.
+pub(crate) async fn serve(
+    State(oidc): State<Oidc>,
+    request: PageRequest,
+    place: Place,
+    form: Option<Fields>,
+) -> Response {
+    let signed_in = match Box::pin(authenticate(&oidc.core, &request, place)).await {
+        Ok(signed_in) => signed_in,
+        Err(response) => return *response,
+    };
+    let result = match &form {
+        None => Box::pin(show(&signed_in)).await,
+        Some(form) => Box::pin(submit(&signed_in, form)).await,
+    };
+    result.unwrap_or_else(|error| match error {
+        Error::Denied(reason) => signed_in.error_page(StatusCode::FORBIDDEN, "accessDenied", reason),
+        // The form names a credential or client that has been deleted since.
+        Error::NotFound(_) if form.is_some() => signed_in.redirect(Some(Outcome::OUT_OF_DATE)),
+        error => unavailable(&request, &error),
+    })
+}
+
+async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error> {
+    match signed_in.place {
+        Place::Security => security::show(signed_in).await,
+        Place::Devices => devices::show(signed_in).await,
+        Place::Applications => applications::show(signed_in).await,
+        Place::Resources => resources::show(signed_in).await,
+        Place::Profile => Ok(profile::show(signed_in)),
+        Place::Activity => activity::show(signed_in).await,
+        Place::Data => data::show(signed_in).await,
+    }
+}
+
+async fn submit(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<Response, Error> {
+    // CSRF protection: ignores a form from another site or from an earlier login.
+    if !csrf::matches(&signed_in.identity.state_checker, form.get(csrf::FIELD)) {
+        return Ok(signed_in.redirect(Some(Outcome::OUT_OF_DATE)));
+    }
+    match signed_in.place {
+        Place::Security => match form.get("unlink") {
+            Some(alias) => links::remove(signed_in, alias).await,
+            None => security::rename(signed_in, form).await,
+        },
+        Place::Devices => devices::sign_out(signed_in, form).await,
+        Place::Applications => applications::revoke(signed_in, form).await,
+        Place::Resources => resources::sharing::submit(signed_in, form).await,
+        Place::Profile => profile::save(signed_in, form).await,
+        Place::Activity => Ok(signed_in.redirect(None)),
+        Place::Data => data::download(signed_in).await,
+    }
+}

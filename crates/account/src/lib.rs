@@ -1,0 +1,128 @@
+//! The account pages, where users manage their own account.
+//!
+//! A user who is not signed in is redirected to sign in to the `account-console` client and then returns. The
+//! authorization code is never redeemed: the identity cookie authenticates the user, and no token ever reaches the
+//! page. Forms carry a CSRF token derived from that cookie. Credentials are added and removed by the login's required
+//! actions (`kc_action`). The pages and the REST API both act through `service`.
+
+mod activity;
+mod applications;
+mod authenticate;
+mod data;
+mod devices;
+mod dispatch;
+mod links;
+mod outcome;
+mod pages;
+mod place;
+mod profile;
+mod referrer;
+mod resources;
+mod rest;
+mod security;
+mod service;
+mod signed_in;
+pub mod welcome;
+
+use authenticate::PageRequest;
+pub(crate) use authenticate::change_password_url;
+use axum::{
+    Router,
+    body::Bytes,
+    extract::{Path, Request, State},
+    response::Response,
+    routing::{MethodRouter, any, get, post},
+};
+use http::{Method, StatusCode, Uri, header};
+use keyraft_oidc::Oidc;
+use keyraft_web::{Form, accept, handler::boxed, page};
+pub use pages::{Device, DevicesPage, NavBar, NavTab, WelcomePage};
+use place::Place;
+
+/// The client whose roles define a user's permissions on their own account.
+const ACCOUNT: &str = "account";
+
+/// The error message while that client is disabled.
+const DISABLED_MESSAGE: &str = "account management not enabled";
+
+/// Returns the routes below `/realms/{realm}/account`: pages for browsers, and the REST API for JSON requests.
+pub fn router(oidc: Oidc) -> Router {
+    let show =
+        |place| get(boxed(move |oidc: State<Oidc>, request| dispatch::serve(oidc, request, place, None)));
+    let submit = |place| -> MethodRouter<Oidc> {
+        post(boxed(move |oidc: State<Oidc>, request, Form(form): Form| {
+            dispatch::serve(oidc, request, place, Some(form))
+        }))
+    };
+    let both = |place| submit(place).merge(show(place));
+    Router::new()
+        .route("/realms/{realm}/account", any(boxed(serve_root)))
+        .route("/realms/{realm}/account/", any(boxed(serve_root)))
+        .route("/realms/{realm}/account/profile", both(Place::Profile))
+        .route("/realms/{realm}/account/security", both(Place::Security))
+        .route("/realms/{realm}/account/devices", both(Place::Devices))
+        .route("/realms/{realm}/account/revoke", submit(Place::Applications))
+        .route("/realms/{realm}/account/share", submit(Place::Resources))
+        .route("/realms/{realm}/account/activity", show(Place::Activity))
+        .route("/realms/{realm}/account/data", both(Place::Data))
+        .route("/realms/{realm}/account/{*rest}", any(boxed(serve_below)))
+        .with_state(oidc)
+}
+
+/// Serves the profile page, or the root of the account API.
+async fn serve_root(
+    oidc: State<Oidc>,
+    request: PageRequest,
+    method: Method,
+    uri: Uri,
+    body: Request,
+) -> Response {
+    if matches!(method, Method::GET | Method::HEAD) && !accept::prefers_json(&request.headers) {
+        return dispatch::serve(oidc, request, Place::Profile, None).await;
+    }
+    serve_api(&oidc, request, String::new(), method, uri, body).await
+}
+
+/// Serves a sub-resource of the account API, or a browser that follows a link to Keycloak's account console.
+async fn serve_below(
+    oidc: State<Oidc>,
+    Path((_, rest)): Path<(String, String)>,
+    request: PageRequest,
+    method: Method,
+    uri: Uri,
+    body: Request,
+) -> Response {
+    let headers = &request.headers;
+    let is_link =
+        method == Method::GET && accept::names_html(headers) && !headers.contains_key(header::AUTHORIZATION);
+    if is_link && rest == "applications" {
+        return dispatch::serve(oidc, request, Place::Applications, None).await;
+    }
+    if is_link && let Ok(Some(realm)) = oidc.core.realm(&request.realm).await {
+        let place = match Place::closest_to(&rest) {
+            Place::Resources if !oidc.core.allows_sharing(&realm) => Place::Profile,
+            Place::Resources if rest == "resources" => {
+                return dispatch::serve(oidc, request, Place::Resources, None).await;
+            }
+            place => place,
+        };
+        let (realm, path) = (request.origin.realm_path(&realm.settings), place.path());
+        let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+        let path = if path.is_empty() { "/" } else { path };
+        return page::redirect(StatusCode::FOUND, &format!("{realm}/account{path}{query}"));
+    }
+    serve_api(&oidc, request, rest, method, uri, body).await
+}
+
+async fn serve_api(
+    oidc: &Oidc,
+    request: PageRequest,
+    rest: String,
+    method: Method,
+    uri: Uri,
+    body: Request,
+) -> Response {
+    let PageRequest { realm, query, origin, headers, .. } = request;
+    let request = rest::ApiRequest { realm, rest, method, uri, query, origin, headers, body: Bytes::new() };
+    Box::pin(rest::serve(oidc, request, body)).await
+}

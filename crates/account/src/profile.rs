@@ -1,0 +1,201 @@
+//! The page that shows and edits a user's profile.
+
+use askama::Template;
+use axum::response::Response;
+use http::StatusCode;
+use keyraft_core::{Error, services::mail::Smtp};
+use keyraft_login::{
+    pages::{Control, FieldOption, ProfileField},
+    profile_form::{self, ProfileForm},
+};
+use keyraft_model::{
+    MultiAttributes,
+    user_attribute::{EMAIL, LOCALE, USERNAME},
+};
+use keyraft_realm::{
+    required_actions::Action,
+    user_profile::{self, Fault},
+};
+use keyraft_web::{
+    Fields, Frame, Html, Messages, Notice, Page, Tone,
+    cookies::{self, Lifetime},
+    messages::{RealmLocales, autonym},
+};
+
+use super::{
+    outcome::Outcome,
+    pages::{Button, NavBar, Row, Status},
+    place::Place,
+    service::{MANAGES, profile::fault},
+    signed_in::SignedInUser,
+};
+
+#[derive(Template)]
+#[template(path = "account/profile.html")]
+pub(crate) struct ProfilePage<'a> {
+    pub(crate) t: &'a Messages,
+    pub(crate) frame: &'a Frame<'a>,
+    pub(crate) bar: &'a NavBar,
+    pub(crate) notice: Option<Notice<'a>>,
+    pub(crate) fields: &'a [ProfileField],
+    /// The email address, if it is changed by `UPDATE_EMAIL` or can be confirmed.
+    pub(crate) email: Option<Row>,
+    /// The URL of the form; `None` if the profile can only be read.
+    pub(crate) action: Option<String>,
+    pub(crate) token: String,
+}
+
+impl ProfilePage<'_> {
+    /// Returns a field's values as text, options by their labels.
+    fn text_of(field: &ProfileField) -> String {
+        let values =
+            std::iter::once(&field.value).chain(&field.more_values).filter(|value| !value.is_empty());
+        let labels = values.map(|value| {
+            let option = field.options.iter().find(|option| option.value == *value);
+            option.map_or(value, |option| &option.label).as_str()
+        });
+        labels.collect::<Vec<_>>().join(", ")
+    }
+}
+
+/// `GET /realms/{realm}/account`.
+pub(crate) fn show(signed_in: &SignedInUser<'_>) -> Response {
+    render(signed_in, &user_profile::values_of(&signed_in.account.user.user), &[])
+}
+
+/// `POST /realms/{realm}/account/profile`.
+pub(crate) async fn save(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<Response, Error> {
+    let account = &signed_in.account;
+    account.require(MANAGES)?;
+    let profile = account.realm.profile();
+    let locale = form.get(LOCALE).filter(|_| profile.internationalized);
+    let merge = |stored: &MultiAttributes| {
+        let mut merged = profile_form::read(profile, stored, form);
+        if let Some(locale) = locale.filter(|_| profile.attribute(LOCALE).is_none()) {
+            merged.insert(LOCALE.to_owned(), vec![locale.to_owned()]);
+        }
+        merged
+    };
+    let submitted = merge(&user_profile::values_of(&account.user.user));
+    let new_locale =
+        locale.filter(|locale| *locale != account.user.user.attribute(LOCALE).unwrap_or_default());
+    let supported = RealmLocales::of(&account.realm.settings).supported;
+    if new_locale.is_some_and(|locale| !locale.is_empty() && !supported.contains(&locale)) {
+        return Ok(render(signed_in, &submitted, &[fault(LOCALE, "error-invalid-value")]));
+    }
+    let session = Some(&*signed_in.identity.session);
+    if let Err(rejection) = account.update_profile(session, &scopes(signed_in), merge).await? {
+        return Ok(render(signed_in, &submitted, &rejection.faults));
+    }
+    let mut response = signed_in.redirect(Some(Outcome::UPDATED));
+    if let Some(locale) = new_locale {
+        // The cookie takes precedence over the profile, so an earlier choice in this browser would hide the new one.
+        let request = signed_in.request;
+        let mut jar = cookies::CookieJar::read(&request.headers, &request.origin, &account.realm.settings);
+        if locale.is_empty() {
+            jar.clear(cookies::LOCALE);
+        } else {
+            jar.set(cookies::LOCALE, locale, Lifetime::Browser);
+        }
+        jar.apply(response.headers_mut());
+    }
+    Ok(response)
+}
+
+/// Returns a row with the email address, and the buttons that confirm and change it.
+pub(crate) fn email_row(signed_in: &SignedInUser<'_>, name_key: &str) -> Row {
+    let (t, account) = (&signed_in.t, &signed_in.account);
+    let href = if account.has_email_action() {
+        signed_in.action_url(Action::UpdateEmail)
+    } else {
+        let is_in_form = is_editable(signed_in) && !account.realm.profile().guards_email;
+        (is_in_form && signed_in.place != Place::Profile).then(|| signed_in.url(""))
+    };
+    let change = href.map(|href| Button::new(t, "accountChangeEmail", href));
+    Row {
+        name: t.get(name_key).into_owned(),
+        facts: vec![account.email().map_or_else(|| t.html("notSet", &[]), Html::escaped)],
+        status: email_status(signed_in),
+        buttons: confirm_button(signed_in).into_iter().chain(change).collect(),
+        ..Row::default()
+    }
+}
+
+/// Returns the button that starts `VERIFY_EMAIL`, if the address needs it and the realm can send email.
+fn confirm_button(signed_in: &SignedInUser<'_>) -> Option<Button> {
+    let account = &signed_in.account;
+    let is_due = account.email().is_some() && !account.user.user.email_verified;
+    let href = signed_in.action_url(Action::VerifyEmail)?;
+    (is_due && Smtp::of(&account.realm.smtp_server).is_ok())
+        .then(|| Button::new(&signed_in.t, "mailVerifyLink", href))
+}
+
+fn email_status(signed_in: &SignedInUser<'_>) -> Option<Status> {
+    let good = signed_in.account.user.user.email_verified;
+    let key = if good { "emailConfirmed" } else { "emailNotConfirmed" };
+    signed_in.account.email().map(|_| Status { text: signed_in.t.get(key).into_owned(), good })
+}
+
+fn is_editable(signed_in: &SignedInUser<'_>) -> bool {
+    signed_in.account.may(MANAGES) && !signed_in.account.is_read_only()
+}
+
+/// The scopes that a token of the pages' client would have, for attributes that depend on scopes.
+fn scopes(signed_in: &SignedInUser<'_>) -> Vec<String> {
+    let scopes = signed_in.account.realm.scopes_of(&signed_in.console.client.default_client_scopes);
+    scopes.map(|scope| scope.name.clone()).collect()
+}
+
+fn render(signed_in: &SignedInUser<'_>, values: &MultiAttributes, faults: &[Fault]) -> Response {
+    let (t, account) = (&signed_in.t, &signed_in.account);
+    let mut fields = fields(signed_in, values, faults);
+    let has_row = account.has_email_action() || confirm_button(signed_in).is_some();
+    let email = (has_row && account.may_view(EMAIL)).then(|| email_row(signed_in, "email"));
+    fields.retain(|field| field.name != EMAIL || email.is_none() || !account.has_email_action());
+    let (notice, status) = if faults.is_empty() {
+        (signed_in.notice(), StatusCode::OK)
+    } else {
+        let mut notice = Notice::new(Tone::Error, t.get("accountNotSaved"));
+        let unplaced = faults.iter().find(|fault| fields.iter().all(|field| field.name != fault.field));
+        notice.help = unplaced.map(|fault| {
+            Html::escaped(&format!("{}: {}", t.get(&fault.field), profile_form::error_text(t, fault)))
+        });
+        (Some(notice), StatusCode::BAD_REQUEST)
+    };
+    let (action, token) = (is_editable(signed_in).then(|| signed_in.url("/profile")), signed_in.token());
+    signed_in.respond(|frame, bar| {
+        Page::built_in(&ProfilePage { t, frame, bar, notice, fields: &fields, email, action, token }, t)
+            .status(status)
+    })
+}
+
+fn fields(signed_in: &SignedInUser<'_>, values: &MultiAttributes, faults: &[Fault]) -> Vec<ProfileField> {
+    let (t, realm) = (&signed_in.t, &signed_in.account.realm);
+    let (profile, scopes) = (realm.profile(), scopes(signed_in));
+    let has_username = !realm.registration_email_as_username;
+    let mut fields =
+        profile_form::fields(profile, t, &ProfileForm { values, faults, scopes: &scopes, has_username });
+    let languages = RealmLocales::of(&realm.settings).supported;
+    if !languages.is_empty() && profile.attribute(LOCALE).is_none() {
+        let value = values.get(LOCALE).and_then(|values| values.first()).map_or("", String::as_str);
+        let fault = faults.iter().find(|fault| fault.field == LOCALE);
+        let error = fault.map(|fault| profile_form::error_text(t, fault));
+        fields.push(ProfileField { error, ..ProfileField::text(LOCALE, &t.get(LOCALE), value) });
+    }
+    for field in &mut fields {
+        match field.name.as_str() {
+            USERNAME => field.read_only |= !realm.edit_username_allowed,
+            EMAIL => {
+                field.read_only |= profile.guards_email;
+                field.hint = field.hint.take().or_else(|| Some(email_status(signed_in)?.text));
+            }
+            LOCALE if !languages.is_empty() && !field.read_only && field.control == Control::Input => {
+                let option =
+                    |tag: &&str| FieldOption { value: (*tag).to_owned(), label: autonym(tag).to_owned() };
+                (field.control, field.options) = (Control::Select, languages.iter().map(option).collect());
+            }
+            _ => {}
+        }
+    }
+    fields
+}

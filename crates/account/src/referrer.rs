@@ -1,0 +1,51 @@
+//! The link back to the application that sent the user here (Keycloak's `referrer` and `referrer_uri`).
+
+use std::sync::Arc;
+
+use keyraft_core::{ClientView, Core, Error, RealmView};
+use keyraft_oidc::authorize::checks::is_redirect_uri;
+use keyraft_web::extract::query_value;
+
+use super::{
+    authenticate::PageRequest,
+    service::applications::{effective_url, web_host},
+};
+
+/// The maximum length of both parameters, encoded. They become part of a login's `redirect_uri`.
+const MAX_QUERY: usize = 1024;
+
+/// A verified referrer.
+pub(crate) struct Referrer {
+    pub(crate) client: Arc<ClientView>,
+    pub(crate) url: String,
+    /// The query that passes it on to the next page, with its `?`.
+    pub(crate) query: String,
+}
+
+impl Referrer {
+    /// Reads the parameters. The URI must be a redirect URI of the client; without one, its base URL is used.
+    pub(crate) async fn read(
+        core: &Core,
+        realm: &RealmView,
+        request: &PageRequest,
+    ) -> Result<Option<Self>, Error> {
+        let Some(client_id) = request.query.filled("referrer") else { return Ok(None) };
+        let uri = request.query.filled("referrer_uri");
+        let more = uri.map(|uri| format!("&referrer_uri={}", query_value(uri))).unwrap_or_default();
+        let query = format!("?referrer={}{more}", query_value(client_id));
+        if query.len() > MAX_QUERY {
+            return Ok(None);
+        }
+        let Some(client) = core.client(realm, client_id).await?.filter(|found| found.client.enabled) else {
+            return Ok(None);
+        };
+        let url = if let Some(uri) = uri {
+            let base = request.origin.client_base(&realm.settings, &client.client);
+            is_redirect_uri(&client.client, base, uri).then(|| uri.to_owned())
+        } else {
+            effective_url(&request.origin, &realm.settings, &client.client)
+                .filter(|url| web_host(url).is_some())
+        };
+        Ok(url.map(|url| Self { client, url, query }))
+    }
+}

@@ -1,0 +1,119 @@
+//! The user's applications and consents.
+
+use http::StatusCode;
+use keyraft_core::Error;
+use keyraft_model::{Consent, EntityKind, ScopeId, client_attribute, scope_attribute};
+use serde_json::{Map, Value, json};
+
+use super::{ApiContext, ApiError, Reply};
+use crate::service::{
+    MANAGES_CONSENT,
+    applications::{Application, effective_url},
+};
+
+/// `GET /applications`.
+pub(super) async fn list(cx: &ApiContext) -> Result<Reply, ApiError> {
+    let mut applications = cx.account.applications().await?;
+    if let Some(wanted) = cx.request.query.filled("name").map(str::to_lowercase) {
+        // A client without a name matches no search.
+        let is_match = |name: &String| name.to_lowercase().contains(&wanted);
+        applications.retain(|application| application.client.client.name.as_ref().is_some_and(is_match));
+    }
+    Ok(Reply::Json(applications.iter().map(|application| represent_application(cx, application)).collect()))
+}
+
+fn represent_application(cx: &ApiContext, application: &Application) -> Value {
+    let client = &application.client.client;
+    let text = |text: &Option<String>| text.clone().filter(|text| !text.is_empty());
+    let mut output = Map::new();
+    output.insert("clientId".into(), client.client_id.clone().into());
+    let optional = |output: &mut Map<String, Value>, name: &str, value: Option<String>| {
+        output.extend(value.map(|value| (name.to_owned(), Value::from(value))));
+    };
+    optional(&mut output, "clientName", text(&client.name).map(|name| cx.t.resolve(&name).into_owned()));
+    optional(
+        &mut output,
+        "description",
+        text(&client.description).map(|text| cx.t.resolve(&text).into_owned()),
+    );
+    output.insert("userConsentRequired".into(), client.consent_required.into());
+    output.insert("inUse".into(), application.in_use.into());
+    output.insert("offlineAccess".into(), application.offline.into());
+    optional(&mut output, "rootUrl", text(&client.root_url));
+    optional(&mut output, "baseUrl", text(&client.base_url));
+    optional(
+        &mut output,
+        "effectiveUrl",
+        effective_url(&cx.request.origin, &cx.bearer.realm.settings, client),
+    );
+    if let Some(consent) = &application.consent {
+        output.insert("consent".into(), represent(cx, consent, true));
+    }
+    for name in [client_attribute::LOGO_URI, client_attribute::POLICY_URI.key, client_attribute::TOS_URI.key]
+    {
+        optional(&mut output, name, client.attribute(name).map(str::to_owned));
+    }
+    output.into()
+}
+
+fn represent(cx: &ApiContext, consent: &Consent, is_brief: bool) -> Value {
+    let scopes = cx.bearer.realm.scopes_of(&consent.scopes).map(|scope| {
+        let text = scope.attribute(scope_attribute::CONSENT_SCREEN_TEXT).unwrap_or(&scope.name);
+        let words = cx.t.resolve(text);
+        let mut output =
+            json!({ "id": scope.id.as_str(), "name": text, "displayText": words, "displayTest": words });
+        if !is_brief {
+            if let Some(description) = &scope.description {
+                output["description"] = json!(description);
+            }
+            output["protocol"] = json!(scope.protocol);
+        }
+        output
+    });
+    json!({
+        "grantedScopes": scopes.collect::<Vec<_>>(),
+        "createdDate": consent.created.0,
+        "lastUpdatedDate": consent.updated.0,
+    })
+}
+
+/// `GET /applications/{clientId}/consent`.
+pub(super) async fn consent(cx: &ApiContext, client_id: &str) -> Result<Reply, ApiError> {
+    let is_brief = cx.request.query.get("briefRepresentation") != Some("false");
+    Ok(match cx.account.consent(client_id).await.map_err(|error| refusal(error, client_id))? {
+        Some(consent) => Reply::UncachedJson(represent(cx, &consent, is_brief)),
+        None => Reply::UncachedNothing,
+    })
+}
+
+/// `PUT` and `POST /applications/{clientId}/consent`: replaces the granted scopes.
+pub(super) async fn grant(cx: &ApiContext, client_id: &str) -> Result<Reply, ApiError> {
+    cx.account.require(MANAGES_CONSENT)?;
+    let broken = || {
+        let body = json!({ "error": "invalid_request", "error_description": "Cannot parse the JSON" });
+        ApiError::Body(StatusCode::BAD_REQUEST, body)
+    };
+    let representation: Value = serde_json::from_slice(&cx.request.body).map_err(|_| broken())?;
+    let listed = representation.get("grantedScopes").and_then(Value::as_array).ok_or_else(broken)?;
+    let id_of = |scope: &Value| ScopeId::from(scope.get("id").and_then(Value::as_str).unwrap_or_default());
+    let scopes: Vec<_> = listed.iter().map(id_of).collect();
+    let consent = cx.account.grant(client_id, &scopes).await.map_err(|error| refusal(error, client_id))?;
+    Ok(Reply::UncachedJson(represent(cx, &consent, true)))
+}
+
+/// `DELETE /applications/{clientId}/consent`: revokes the consent and the client's tokens.
+pub(super) async fn revoke(cx: &ApiContext, client_id: &str) -> Result<Reply, ApiError> {
+    cx.account.revoke(client_id).await.map_err(|error| refusal(error, client_id))?;
+    Ok(Reply::UncachedNothing)
+}
+
+fn refusal(error: Error, client_id: &str) -> ApiError {
+    let (status, message) = match error {
+        Error::NotFound(EntityKind::Client) => {
+            (StatusCode::NOT_FOUND, format!("No client with clientId: {client_id} found."))
+        }
+        Error::Invalid { field: keyraft_core::Field::GrantedScopes, rule } => (StatusCode::BAD_REQUEST, rule),
+        error => return error.into(),
+    };
+    ApiError::Body(status, json!({ "errorMessage": message }))
+}

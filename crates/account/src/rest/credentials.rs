@@ -1,0 +1,118 @@
+//! The user's credentials.
+
+use http::StatusCode;
+use keyraft_core::Error;
+use keyraft_model::{Credential, credential_type};
+use serde_json::{Map, Value, json};
+
+use super::{ApiContext, ApiError, Reply};
+use crate::service::{
+    Account, MANAGES,
+    credentials::{Container, Details, Removal},
+};
+
+/// `GET /credentials`.
+pub(super) async fn list(cx: &ApiContext) -> Result<Reply, ApiError> {
+    let wanted = cx.request.query.filled("type");
+    let with_own = cx.request.query.get("user-credentials") != Some("false");
+    let mut containers = cx.account.containers().await?;
+    containers.retain(|container| {
+        wanted.is_none_or(|wanted| wanted == container.kind.name) && !(with_own && container.is_unusable())
+    });
+    let output = containers.iter().map(|container| represent_container(&cx.account, container, with_own));
+    Ok(Reply::Json(output.collect()))
+}
+
+fn represent_container(account: &Account, container: &Container, with_own: bool) -> Value {
+    let kind = container.kind;
+    let mut output = Map::new();
+    output.insert("type".into(), kind.name.into());
+    output.insert("category".into(), kind.category.into());
+    output.insert("displayName".into(), format!("{}-display-name", kind.name).into());
+    output.insert("helptext".into(), format!("{}-help-text", kind.name).into());
+    output.insert("iconCssClass".into(), kind.icon.into());
+    for (member, action) in [("createAction", container.create), ("updateAction", container.update)] {
+        output.extend(action.map(|action| (member.to_owned(), action.alias().into())));
+    }
+    output.insert("removeable".into(), container.removable.into());
+    if with_own {
+        let own = container.held.iter().map(|credential| metadata(account, credential));
+        output.insert("userCredentialMetadatas".into(), own.collect());
+    }
+    output.into()
+}
+
+/// Returns a credential with Keycloak's messages about it.
+fn metadata(account: &Account, credential: &Credential) -> Value {
+    let message = |key: &str, parameter: String| json!({ "key": key, "parameters": [parameter] });
+    let (details, mut output) = (Details::of(credential), json!({}));
+    if credential.kind == credential_type::RECOVERY_CODES {
+        let (left, total) = (details.remaining_codes, details.total_codes);
+        let used = format!("{}/{total}", total.saturating_sub(left));
+        output["infoMessage"] = message("recovery-codes-number-used", used);
+        if account.are_codes_low(&details) {
+            output["warningMessageTitle"] = message("recovery-codes-number-remaining", left.to_string());
+            output["warningMessageDescription"] = json!({ "key": "recovery-codes-generate-new-codes" });
+        }
+    }
+    if let Some(transports) = details.transports.filter(|transports| !transports.is_empty()) {
+        output["infoProperties"] = json!([message("webauthn-transports", transports.join(", "))]);
+    }
+    output["credential"] = represent(credential);
+    output
+}
+
+/// Returns a credential's metadata, never its secret.
+fn represent(credential: &Credential) -> Value {
+    let mut output = Map::new();
+    output.insert("id".into(), credential.id.as_str().into());
+    output.insert("type".into(), credential.kind.clone().into());
+    if let Some(label) = credential.user_label.as_deref().filter(|label| !label.is_empty()) {
+        output.insert("userLabel".into(), label.into());
+    }
+    output.insert("createdDate".into(), credential.created_date.into());
+    output.insert("credentialData".into(), credential.credential_data.clone().into());
+    output.into()
+}
+
+/// `PUT /credentials/{id}/label`: the body is the label, as JSON.
+pub(super) async fn label(cx: &ApiContext, id: &str) -> Result<Reply, ApiError> {
+    cx.account.require(MANAGES)?;
+    let refusal = |status, message: &str| ApiError::Body(status, json!({ "errorMessage": message }));
+    let label: String = serde_json::from_slice(&cx.request.body)
+        .map_err(|_| refusal(StatusCode::BAD_REQUEST, "invalidRequestMessage"))?;
+    match cx.account.label_credential(id, &label).await {
+        Ok(()) => Ok(Reply::NoContent),
+        Err(Error::NotFound(_)) => Err(missing()),
+        Err(Error::Invalid { rule, .. }) => Err(refusal(StatusCode::BAD_REQUEST, &rule)),
+        Err(Error::Conflict { .. }) => {
+            let description = "Device already exists with the same name";
+            Err(ApiError::Body(
+                StatusCode::CONFLICT,
+                json!({ "error": "conflict", "error_description": description }),
+            ))
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// `DELETE /credentials/{id}`.
+pub(super) async fn remove(cx: &ApiContext, id: &str) -> Result<Reply, ApiError> {
+    match cx.account.remove_credential(id, &cx.bearer.client.client, cx.bearer.session.as_deref()).await {
+        Ok(Removal::Removed) => Ok(Reply::NoContent),
+        Ok(Removal::NotRemovable) => {
+            Err(ApiError::Plain(StatusCode::BAD_REQUEST, "Credential type cannot be removed".to_owned()))
+        }
+        Ok(Removal::NeedsStepUp(kind)) => {
+            let message =
+                format!("Insufficient level of authentication for removing credential of type '{kind}'.");
+            Err(ApiError::Plain(StatusCode::FORBIDDEN, message))
+        }
+        Err(Error::NotFound(_)) => Err(missing()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn missing() -> ApiError {
+    ApiError::Plain(StatusCode::NOT_FOUND, "Credential not found".to_owned())
+}

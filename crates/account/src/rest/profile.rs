@@ -1,0 +1,195 @@
+//! Reads and updates the user's profile.
+
+use std::collections::BTreeMap;
+
+use http::StatusCode;
+use keyraft_model::{Group, MultiAttributes, Role, user_attribute};
+use keyraft_realm::user_profile::{Editor, Fault, ROOT, UserProfile};
+use serde_json::{Map, Value, json};
+
+use super::{ApiContext, ApiError, Reply};
+use crate::service::{MANAGES, profile::fault};
+
+/// The fields of Keycloak's `UserRepresentation` in this API.
+const FIELDS: [&str; 9] = [
+    "id",
+    "username",
+    "firstName",
+    "lastName",
+    "email",
+    "emailVerified",
+    "attributes",
+    "userProfileMetadata",
+    "enabled",
+];
+
+/// `GET /`.
+pub(super) fn read(cx: &ApiContext) -> Result<Reply, ApiError> {
+    let mut output = cx.account.profile()?;
+    if cx.request.query.get("userProfileMetadata") != Some("false") {
+        output.insert("userProfileMetadata".into(), metadata(cx, cx.bearer.realm.profile()));
+    }
+    Ok(Reply::Json(output.into()))
+}
+
+fn metadata(cx: &ApiContext, profile: &UserProfile) -> Value {
+    let realm = &cx.bearer.realm.settings;
+    let mut metadata = profile.metadata(Editor::User, realm.edit_username_allowed);
+    let Some(attributes) = metadata.get_mut("attributes").and_then(Value::as_array_mut) else {
+        return metadata;
+    };
+    let is_read_only = cx.account.is_read_only();
+    for attribute in attributes.iter_mut().filter_map(Value::as_object_mut) {
+        let is_email = attribute.get("name").is_some_and(|name| name == user_attribute::EMAIL);
+        if is_read_only || (profile.guards_email && is_email) {
+            attribute.insert("readOnly".into(), true.into());
+        }
+        // Keycloak sends empty annotations only for the email address.
+        if is_email {
+            let annotations = attribute.entry("annotations").or_insert_with(|| json!({}));
+            if cx.account.has_email_action() {
+                annotations["kc.required.action.supported"] = true.into();
+            }
+        }
+    }
+    metadata
+}
+
+/// `POST /`: expects the full profile.
+pub(super) async fn update(cx: &ApiContext) -> Result<Reply, ApiError> {
+    cx.account.require(MANAGES)?;
+    let bad = |error: &str, description: &str| {
+        ApiError::Body(StatusCode::BAD_REQUEST, json!({ "error": error, "error_description": description }))
+    };
+    let representation: Value = serde_json::from_slice(&cx.request.body)
+        .map_err(|_| bad("invalid_request", "Cannot parse the JSON"))?;
+    let representation =
+        representation.as_object().ok_or_else(|| bad("unknown_error", "Cannot parse the JSON"))?;
+    if let Some(unknown) = representation.keys().find(|name| !FIELDS.contains(&name.as_str())) {
+        let message =
+            format!("Invalid json representation for UserRepresentation. Unrecognized field \"{unknown}\".");
+        return Err(ApiError::Plain(StatusCode::BAD_REQUEST, message));
+    }
+    let merge = |stored: &MultiAttributes| merge_attributes(representation, stored);
+    let session = cx.bearer.session.as_deref();
+    let Err(rejection) = cx.account.update_profile(session, &cx.bearer.scopes, merge).await? else {
+        return Ok(Reply::NoContent);
+    };
+    let status = if rejection.is_conflict { StatusCode::CONFLICT } else { StatusCode::BAD_REQUEST };
+    let faults = with_keycloak_duplicates(rejection.faults);
+    Err(ApiError::Body(status, errors_body(cx.bearer.realm.profile(), &faults)))
+}
+
+/// Merges a representation into the stored attributes, keeping those that it does not mention.
+fn merge_attributes(representation: &Map<String, Value>, stored: &MultiAttributes) -> MultiAttributes {
+    let texts = |value: &Value| -> Vec<String> {
+        match value {
+            Value::String(text) => vec![text.clone()],
+            Value::Array(list) => list.iter().filter_map(|text| text.as_str().map(str::to_owned)).collect(),
+            _ => Vec::new(),
+        }
+    };
+    let mut merged: MultiAttributes = match representation.get("attributes").and_then(Value::as_object) {
+        Some(attributes) => attributes.iter().map(|(name, value)| (name.clone(), texts(value))).collect(),
+        None => stored
+            .iter()
+            .filter(|(name, _)| !ROOT.contains(&name.as_str()))
+            .map(|(name, values)| (name.clone(), values.clone()))
+            .collect(),
+    };
+    for name in ROOT {
+        match representation.get(name) {
+            Some(value) => {
+                merged.insert(name.to_owned(), texts(value));
+            }
+            // An omitted username is kept.
+            None if name == user_attribute::USERNAME => {
+                merged.extend(stored.get(name).map(|values| (name.to_owned(), values.clone())));
+            }
+            None => {}
+        }
+    }
+    merged
+}
+
+/// Duplicates the errors that Keycloak reports twice: a missing email address and a read-only username.
+fn with_keycloak_duplicates(faults: Vec<Fault>) -> Vec<Fault> {
+    let mut reported = Vec::with_capacity(faults.len());
+    for found in faults {
+        match (found.field.as_str(), found.message.as_str()) {
+            (user_attribute::EMAIL, Fault::REQUIRED) => {
+                reported.extend([fault(user_attribute::EMAIL, "missingEmailMessage"), found]);
+            }
+            (user_attribute::USERNAME, "error-user-attribute-read-only") => {
+                reported.extend([found, fault(user_attribute::USERNAME, "readOnlyUsernameMessage")]);
+            }
+            _ => reported.push(found),
+        }
+    }
+    reported
+}
+
+fn errors_body(profile: &UserProfile, faults: &[Fault]) -> Value {
+    let one = |fault: &Fault| {
+        let attribute = profile.attribute(&fault.field);
+        let name = attribute.and_then(|attribute| attribute.display_name.clone());
+        let name = Value::from(name.unwrap_or_else(|| fault.field.clone()));
+        let params: Vec<Value> = std::iter::once(name).chain(fault.params.iter().cloned()).collect();
+        json!({ "field": fault.field, "errorMessage": fault.message, "params": params })
+    };
+    let all: Vec<Value> = faults.iter().map(one).collect();
+    match all.as_slice() {
+        [Value::Object(alone)] => {
+            let mut alone = alone.clone();
+            alone.insert("errors".into(), all.clone().into());
+            alone.into()
+        }
+        _ => json!({ "errors": all }),
+    }
+}
+
+/// `GET /groups`.
+pub(super) async fn groups(cx: &ApiContext) -> Result<Reply, ApiError> {
+    let (realm, held) = (&cx.bearer.realm, cx.account.groups()?);
+    let full = cx.request.query.get("briefRepresentation") == Some("false");
+    let roles = |group: &Group| -> Vec<&Role> {
+        group.roles.iter().filter(|_| full).filter_map(|id| realm.roles.find(id)).collect()
+    };
+    let clients = held.iter().flat_map(|group| roles(group)).filter_map(|role| role.client.clone());
+    let names = cx.account.core.client_ids(realm, clients).await?;
+    let output = held.iter().map(|group| {
+        let mut output = json!({
+            "id": group.id.as_str(), "name": group.name, "path": realm.groups.path(&group.id), "subGroups": [],
+        });
+        if full {
+            let (mut of_realm, mut of_clients) = (Vec::new(), BTreeMap::<&str, Vec<&str>>::new());
+            for role in roles(group) {
+                match role.client.as_ref().map(|client| names.get(client)) {
+                    None => of_realm.push(role.name.as_str()),
+                    Some(client) => of_clients.entry(client.map_or("", String::as_str)).or_default().push(&role.name),
+                }
+            }
+            output["attributes"] = json!(group.attributes);
+            output["realmRoles"] = json!(of_realm);
+            output["clientRoles"] = json!(of_clients);
+        }
+        output
+    });
+    Ok(Reply::Json(output.collect()))
+}
+
+/// `GET /organizations`.
+pub(super) fn organizations(cx: &ApiContext) -> Result<Reply, ApiError> {
+    if !cx.bearer.realm.organizations_enabled() {
+        return Err(ApiError::not_found());
+    }
+    Ok(Reply::UncachedJson(cx.account.organizations()?.into()))
+}
+
+/// `GET /supportedLocales`: for any authenticated caller, even if internationalization is disabled.
+pub(super) fn locales(cx: &ApiContext) -> Reply {
+    let supported = &cx.bearer.realm.supported_locales;
+    let mut tags: Vec<&str> = supported.iter().flatten().map(String::as_str).collect();
+    tags.sort_unstable();
+    Reply::UncachedJson(json!(tags))
+}

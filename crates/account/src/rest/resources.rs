@@ -1,0 +1,185 @@
+//! `/account/resources`: the resources that the user owns, shares or has access to.
+
+use http::StatusCode;
+use keyraft_core::sharing::{Grant, Selection, SharingError, Unlisted, UserResource};
+use keyraft_model::{User, authorization::Scope};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::{ApiContext, ApiError, Reply};
+use crate::service::MANAGES;
+
+/// The maximum number of users whose access one request changes.
+const MAX_GRANTS: usize = 100;
+
+/// The offset and size of a whole list.
+const ALL: (usize, usize) = (0, usize::MAX);
+
+/// An element of the body of `PUT …/permissions`.
+#[derive(Deserialize)]
+struct GrantInput {
+    username: String,
+    scopes: Vec<String>,
+}
+
+impl From<SharingError> for ApiError {
+    fn from(error: SharingError) -> Self {
+        let (status, text) = match error {
+            SharingError::Failure(error) => return error.into(),
+            SharingError::ResourceNotFound => (StatusCode::NOT_FOUND, "resource_not_found"),
+            SharingError::NotResourceOwner | SharingError::NotOwnerManaged => {
+                (StatusCode::BAD_REQUEST, "invalid_resource")
+            }
+            SharingError::UnknownScope(_) => (StatusCode::BAD_REQUEST, "invalid_scope"),
+            error => return Self::Plain(StatusCode::BAD_REQUEST, error.to_string()),
+        };
+        Self::Plain(status, text.to_owned())
+    }
+}
+
+/// Handles a request for `path` below `resources`.
+pub(super) async fn route(cx: &ApiContext, path: &[&str]) -> Result<Reply, ApiError> {
+    if !cx.account.has_sharing() {
+        let message = json!({ "errorMessage": "User-managed access not enabled" });
+        return Err(ApiError::Body(StatusCode::FORBIDDEN, message));
+    }
+    cx.account.require_sharing()?;
+    let (id, below) = match (cx.request.method.as_str(), path) {
+        ("GET" | "HEAD", []) => return list(cx, Selection::Owned, "").await,
+        ("GET" | "HEAD", ["shared-with-me"]) => {
+            return list(cx, Selection::SharedWithMe, "/shared-with-me").await;
+        }
+        ("GET" | "HEAD", ["shared-with-others"]) => {
+            return list(cx, Selection::SharedWithOthers, "/shared-with-others").await;
+        }
+        ("GET" | "HEAD", ["pending-requests"]) => return pending(cx).await,
+        (_, []) => return Err(ApiError::status(StatusCode::METHOD_NOT_ALLOWED)),
+        (_, [id, below @ ..]) => (id, below),
+    };
+    let owned = cx.account.resource(id).await?;
+    match (cx.request.method.as_str(), below) {
+        ("GET" | "HEAD", []) => Ok(Reply::UncachedJson(representation(&owned, owned.scopes()))),
+        ("GET" | "HEAD", ["permissions"]) => Ok(Reply::UncachedJson(permissions(cx, &owned, true).await?)),
+        ("GET" | "HEAD", ["permissions", "requests"]) => {
+            Ok(Reply::UncachedJson(permissions(cx, &owned, false).await?))
+        }
+        ("GET" | "HEAD", ["user"]) => user(cx, &owned).await,
+        ("PUT", ["permissions"]) => share(cx, &owned).await,
+        (_, [] | ["permissions" | "user"] | ["permissions", "requests"]) => {
+            Err(ApiError::status(StatusCode::METHOD_NOT_ALLOWED))
+        }
+        _ => Err(ApiError::not_found()),
+    }
+}
+
+/// Lists resources. As in Keycloak, `first` and `max` apply only together, and the links to other pages keep only them.
+async fn list(cx: &ApiContext, selection: Selection, path: &str) -> Result<Reply, ApiError> {
+    let (account, query) = (&cx.account, &cx.request.query);
+    let number =
+        |name| query.filled(name).map(str::parse::<i32>).transpose().map_err(|_| ApiError::not_found());
+    let page = number("first")?.zip(number("max")?);
+    let page =
+        page.and_then(|(first, max)| Some((usize::try_from(first).unwrap_or(0), usize::try_from(max).ok()?)));
+    let (first, max) = page.unwrap_or(ALL);
+    let name = query.get("name").filter(|_| selection != Selection::SharedWithOthers);
+    let found = account.resources(selection, name, (first, max.saturating_add(1))).await?;
+    let mut body = Vec::new();
+    for entry in found.iter().take(max) {
+        body.push(match selection {
+            Selection::SharedWithMe => {
+                let granted = entry.access(true).remove(account.id()).unwrap_or_default();
+                representation(entry, granted.into_iter().flatten().collect())
+            }
+            Selection::SharedWithOthers => {
+                let mut output = representation(entry, Vec::new());
+                output["permissions"] = permissions(cx, entry, true).await?;
+                output
+            }
+            Selection::Owned | Selection::Requested => representation(entry, entry.scopes()),
+        });
+    }
+    let url = format!("{}/account/resources{path}", account.origin.issuer(&account.realm.settings));
+    let link = |first: usize, rel: &str| format!("<{url}?first={first}&max={max}>; rel=\"{rel}\"");
+    let next = (found.len() > max).then(|| link(first + max, "next"));
+    let previous = (first > 0 && !found.is_empty()).then(|| link(first.saturating_sub(max), "prev"));
+    Ok(Reply::Page(body.into(), next.into_iter().chain(previous).collect()))
+}
+
+/// Lists the user's own requests: a resource once for each requested scope.
+async fn pending(cx: &ApiContext) -> Result<Reply, ApiError> {
+    let mut body = Vec::new();
+    for entry in cx.account.resources(Selection::Requested, None, ALL).await? {
+        let requested = entry.access(false).remove(cx.account.id()).unwrap_or_default();
+        body.extend(requested.into_iter().map(|scope| representation(&entry, scope.into_iter().collect())));
+    }
+    Ok(Reply::UncachedJson(body.into()))
+}
+
+async fn permissions(cx: &ApiContext, owned: &UserResource, granted: bool) -> Result<Value, ApiError> {
+    let shares = cx.account.shares(owned, granted).await?;
+    let entries = shares.iter().map(|share| {
+        let mut output = person(&share.user.user);
+        output["scopes"] = share.scopes.iter().flatten().map(|scope| scope.name.as_str()).collect();
+        output
+    });
+    Ok(entries.collect())
+}
+
+/// Looks up a user. To protect personal data, only the owner and users with a ticket for the resource are shown.
+async fn user(cx: &ApiContext, owned: &UserResource) -> Result<Reply, ApiError> {
+    let (account, name) = (&cx.account, cx.request.query.get("value").unwrap_or_default());
+    let Some(found) = account.core.find_recipient(&account.realm, name).await? else {
+        return Ok(Reply::UncachedNothing);
+    };
+    let id = &found.user.id;
+    if id != account.id() && ![true, false].into_iter().any(|granted| owned.access(granted).contains_key(id))
+    {
+        return Err(ApiError::Empty(StatusCode::FORBIDDEN));
+    }
+    let mut output = person(&found.user);
+    output["id"] = json!(id);
+    Ok(Reply::UncachedJson(output))
+}
+
+/// Sets the scopes of each listed user. Their other tickets are deleted, pending ones included.
+async fn share(cx: &ApiContext, owned: &UserResource) -> Result<Reply, ApiError> {
+    let account = &cx.account;
+    account.require(MANAGES)?;
+    let inputs = serde_json::from_slice::<Vec<GrantInput>>(&cx.request.body).ok();
+    let inputs = inputs.filter(|inputs| (1..=MAX_GRANTS).contains(&inputs.len()));
+    let inputs =
+        inputs.ok_or_else(|| ApiError::Plain(StatusCode::BAD_REQUEST, "invalid_permissions".into()))?;
+    let mut grants = Vec::new();
+    for GrantInput { username, scopes } in inputs {
+        let found = account.core.find_recipient(&account.realm, &username).await?;
+        let found = found.ok_or(ApiError::Plain(StatusCode::NOT_FOUND, username))?;
+        grants.push(Grant { user: found.user.id.clone(), scopes: scopes.into_iter().map(Some).collect() });
+    }
+    account.share(owned, &grants, Unlisted::Delete).await?;
+    Ok(Reply::UncachedNothing)
+}
+
+fn representation(entry: &UserResource, scopes: Vec<&Scope>) -> Value {
+    let (resource, client) = (&entry.resource, &entry.client.client);
+    let scope = |scope: &Scope| json!({ "name": scope.name, "iconUri": scope.icon_uri, "displayName": scope.display_name });
+    let scopes: Vec<_> = scopes.into_iter().map(scope).collect();
+    without_nulls(json!({
+        "name": resource.name, "displayName": resource.display_name,
+        "client": { "clientId": client.client_id, "name": client.name, "baseUrl": client.base_url },
+        "_id": resource.id, "uris": resource.uris, "icon_uri": resource.icon_uri,
+        "scopes": (!scopes.is_empty()).then_some(scopes),
+    }))
+}
+
+fn person(user: &User) -> Value {
+    without_nulls(json!({
+        "username": user.username, "firstName": user.first_name, "lastName": user.last_name, "email": user.email,
+    }))
+}
+
+fn without_nulls(mut value: Value) -> Value {
+    if let Value::Object(fields) = &mut value {
+        keyraft_realm::representation::json::strip_nulls(fields);
+    }
+    value
+}

@@ -1,0 +1,246 @@
+//! The page that lists a user's credentials, renames them, and links to the actions that add and remove them.
+
+use askama::Template;
+use axum::response::Response;
+use http::StatusCode;
+use keyraft_core::Error;
+use keyraft_model::{Credential, UnixMs, credential_type};
+use keyraft_realm::{required_actions::Action, sms::PhoneNumber};
+use keyraft_web::{Fields, Frame, Messages, Notice, Page, Tone};
+
+use super::{
+    links::{self, LinkRow},
+    outcome::Outcome,
+    pages::{Button, NavBar, Renaming, Row, Status},
+    profile,
+    service::{
+        MANAGES,
+        credentials::{Container, Details},
+    },
+    signed_in::SignedInUser,
+};
+
+/// The maximum length of a label, in characters.
+const MAX_LABEL: usize = 255;
+
+#[derive(Template)]
+#[template(path = "account/security.html")]
+struct SecurityPage<'a> {
+    t: &'a Messages,
+    frame: &'a Frame<'a>,
+    bar: &'a NavBar,
+    notice: Option<Notice<'a>>,
+    sections: &'a [Section],
+    links: &'a [LinkRow],
+}
+
+struct Section {
+    /// The message key of the heading, which is also its element id.
+    title: &'static str,
+    add: Option<Button>,
+    rows: Vec<Row>,
+}
+
+/// The credential whose label is being edited.
+#[derive(Clone, Copy)]
+struct Edit<'a> {
+    id: &'a str,
+    /// The submitted label, and the message key of its error.
+    rejected: Option<(&'a str, &'static str)>,
+}
+
+/// `GET /realms/{realm}/account/security`. With `rename=ID`, that credential's row is a form.
+pub(crate) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error> {
+    let edit = signed_in.request.query.filled("rename").map(|id| Edit { id, rejected: None });
+    render(signed_in, edit).await
+}
+
+/// `POST /realms/{realm}/account/security`: sets a credential's label.
+pub(crate) async fn rename(signed_in: &SignedInUser<'_>, form: &Fields) -> Result<Response, Error> {
+    signed_in.account.require(MANAGES)?;
+    let (id, label) =
+        (form.get("credential").unwrap_or_default(), form.get("label").unwrap_or_default().trim());
+    let error = if label.is_empty() {
+        "error-empty"
+    } else {
+        match signed_in.account.label_credential(id, label).await {
+            Ok(()) => return Ok(signed_in.redirect(Some(Outcome::UPDATED))),
+            Err(Error::Conflict { .. }) => "accountNameTaken",
+            Err(Error::Invalid { .. }) if label.chars().count() > MAX_LABEL => "error-invalid-length",
+            Err(Error::Invalid { .. }) => "error-invalid-value",
+            Err(error) => return Err(error),
+        }
+    };
+    render(signed_in, Some(Edit { id, rejected: Some((label, error)) })).await
+}
+
+async fn render(signed_in: &SignedInUser<'_>, edit: Option<Edit<'_>>) -> Result<Response, Error> {
+    let (t, containers) = (&signed_in.t, signed_in.account.containers().await?);
+    let sections = Builder { signed_in, containers: &containers, edit }.sections();
+    let links = &links::rows(signed_in).await?;
+    let (notice, status) = if edit.is_some_and(|edit| edit.rejected.is_some()) {
+        (Some(Notice::new(Tone::Error, t.get("accountNotSaved"))), StatusCode::BAD_REQUEST)
+    } else {
+        (signed_in.notice(), StatusCode::OK)
+    };
+    Ok(signed_in.respond(|frame, bar| {
+        Page::built_in(&SecurityPage { t, frame, bar, notice, sections: &sections, links }, t).status(status)
+    }))
+}
+
+struct Builder<'a> {
+    signed_in: &'a SignedInUser<'a>,
+    containers: &'a [Container],
+    edit: Option<Edit<'a>>,
+}
+
+impl Builder<'_> {
+    fn sections(&self) -> Vec<Section> {
+        let listed =
+            |title, kind, add_key| Section { title, add: self.add(kind, add_key), rows: self.rows(kind) };
+        let mut codes = self.rows(credential_type::OTP);
+        let add_key = if codes.is_empty() { "accountSetUp" } else { "accountAddAnother" };
+        if let Some(add) = self.add(credential_type::OTP, add_key) {
+            codes.push(self.offer("otp-display-name", add, codes.is_empty()));
+        }
+        let secrets = self.password().into_iter().chain(codes).chain(self.phone_number()).collect();
+        let recovery = self.recovery_codes().into_iter().chain(self.recovery_email()).collect();
+        let mut sections = vec![
+            listed("accountPasskeys", credential_type::WEBAUTHN_PASSWORDLESS, "accountAddPasskey"),
+            Section { title: "accountPasswordAndCodes", add: None, rows: secrets },
+            listed("accountSecurityKeys", credential_type::WEBAUTHN, "accountAddSecurityKey"),
+            Section { title: "accountRecovery", add: None, rows: recovery },
+            Section {
+                title: "accountTrustedDevices",
+                add: None,
+                rows: self.rows(credential_type::TRUSTED_DEVICE),
+            },
+        ];
+        sections.retain(|section| section.add.is_some() || !section.rows.is_empty());
+        sections
+    }
+
+    fn container(&self, kind: &str) -> Option<&Container> {
+        self.containers.iter().find(|container| container.kind.name == kind)
+    }
+
+    /// Returns the button that adds or replaces a credential of a type.
+    fn add(&self, kind: &str, key: &str) -> Option<Button> {
+        let container = self.container(kind)?;
+        let href = self.signed_in.action_url(container.create.or(container.update)?)?;
+        Some(Button::new(&self.signed_in.t, key, href))
+    }
+
+    /// Returns a row that only offers to add a credential.
+    fn offer(&self, name_key: &str, mut add: Button, is_first: bool) -> Row {
+        let t = &self.signed_in.t;
+        let name = t.get(name_key).into_owned();
+        add.label = Some(format!("{}: {name}", add.text));
+        let facts = is_first.then(|| t.html("accountNotSetUp", &[])).into_iter().collect();
+        Row { name, facts, buttons: vec![add], ..Row::default() }
+    }
+
+    fn password(&self) -> Option<Row> {
+        let (t, kind) = (&self.signed_in.t, credential_type::PASSWORD);
+        let Some(held) = self.container(kind)?.held.first() else {
+            return Some(self.offer("password", self.add(kind, "accountSetUp")?, true));
+        };
+        Some(Row {
+            name: t.get("password").into_owned(),
+            facts: dated(t, "accountChangedAt", held.created_date).into_iter().collect(),
+            buttons: self.add(kind, "accountChangePassword").into_iter().collect(),
+            ..Row::default()
+        })
+    }
+
+    fn phone_number(&self) -> Option<Row> {
+        let (t, kind, name_key) = (&self.signed_in.t, credential_type::SMS, "keyraft-sms-display-name");
+        let container = self.container(kind)?;
+        let Some(held) = container.held.first() else {
+            return Some(self.offer(name_key, self.add(kind, "accountSetUp")?, true));
+        };
+        let name = t.get(name_key).into_owned();
+        let number = PhoneNumber::of(held).map(|number| keyraft_web::Html::escaped(&number.masked()));
+        let facts = number.into_iter().chain(dated(t, "accountAddedAt", held.created_date)).collect();
+        let buttons = self
+            .remove(container, held, &name)
+            .into_iter()
+            .chain(self.add(kind, "smsChangeNumber"))
+            .collect();
+        Some(Row { name, facts, buttons, ..Row::default() })
+    }
+
+    fn recovery_codes(&self) -> Option<Row> {
+        let (t, kind) = (&self.signed_in.t, credential_type::RECOVERY_CODES);
+        let container = self.container(kind)?;
+        let Some(held) = container.held.first() else {
+            return Some(self.offer("accountRecoveryCodes", self.add(kind, "accountSetUp")?, true));
+        };
+        let (name, details) = (t.get("accountRecoveryCodes").into_owned(), Details::of(held));
+        let (left, total) = (details.remaining_codes.to_string(), details.total_codes.to_string());
+        let status = Status {
+            text: t.with("accountCodesLeft", &[&left, &total]).into_owned(),
+            good: !self.signed_in.account.are_codes_low(&details),
+        };
+        let buttons = self
+            .remove(container, held, &name)
+            .into_iter()
+            .chain(self.add(kind, "accountNewCodes"))
+            .collect();
+        Some(Row { name, status: Some(status), buttons, ..Row::default() })
+    }
+
+    /// Returns the address to which a password reset is sent, if the realm allows one.
+    fn recovery_email(&self) -> Option<Row> {
+        let account = &self.signed_in.account;
+        let is_used = account.realm.reset_password_allowed && account.email().is_some();
+        is_used.then(|| profile::email_row(self.signed_in, "accountRecoveryEmail"))
+    }
+
+    fn rows(&self, kind: &str) -> Vec<Row> {
+        let Some(container) = self.container(kind) else { return Vec::new() };
+        container.held.iter().map(|held| self.row(container, held)).collect()
+    }
+
+    fn row(&self, container: &Container, held: &Credential) -> Row {
+        let (signed_in, t, id) = (self.signed_in, &self.signed_in.t, held.id.as_str());
+        let label = held.user_label.as_deref().filter(|label| !label.trim().is_empty());
+        let type_key = match held.kind.as_str() {
+            credential_type::OTP => "otp-display-name",
+            credential_type::TRUSTED_DEVICE => "unknownDevice",
+            _ => "accountUnnamed",
+        };
+        let name = label.map_or_else(|| t.get(type_key).into_owned(), str::to_owned);
+        // The section's heading does not say what a labelled OTP credential is.
+        let kind = (held.kind == credential_type::OTP && label.is_some()).then(|| t.html(type_key, &[]));
+        let expiry = Details::of(held).expires.and_then(|expires| dated(t, "accountTrustedUntil", expires));
+        let facts =
+            [kind, dated(t, "accountAddedAt", held.created_date), expiry].into_iter().flatten().collect();
+        if !signed_in.account.may(MANAGES) {
+            return Row { name, facts, ..Row::default() };
+        }
+        let renaming = self.edit.filter(|edit| edit.id == id).map(|edit| Renaming {
+            id: id.to_owned(),
+            label: edit.rejected.map(|(typed, _)| typed).or(label).unwrap_or_default().to_owned(),
+            error: edit.rejected.map(|(_, key)| t.with(key, &["", "1", &MAX_LABEL.to_string()]).into_owned()),
+            page: signed_in.url(signed_in.place.path()),
+            token: signed_in.token(),
+        });
+        let rename = Button::quiet(t, "accountRename", &name, signed_in.url_with("rename", id));
+        let buttons = std::iter::once(rename).chain(self.remove(container, held, &name)).collect();
+        Row { name, facts, buttons, renaming, ..Row::default() }
+    }
+
+    fn remove(&self, container: &Container, held: &Credential, name: &str) -> Option<Button> {
+        let signed_in = self.signed_in;
+        (container.removable && signed_in.account.may(MANAGES)).then(|| {
+            let action = format!("{}:{}", Action::DeleteCredential.alias(), held.id);
+            Button::quiet(&signed_in.t, "accountRemove", name, signed_in.login_url("kc_action", &action))
+        })
+    }
+}
+
+/// Returns a text with a time. An imported credential may have none.
+fn dated(t: &Messages, key: &str, at: i64) -> Option<keyraft_web::Html> {
+    (at > 0).then(|| t.with_time(key, UnixMs(at)))
+}

@@ -1,0 +1,138 @@
+//! The operations on a user's own account, shared by the pages and the REST API.
+//!
+//! Each operation checks the roles of the `account` client and emits Keycloak's events, so that both interfaces
+//! enforce and record the same.
+
+pub(crate) mod activity;
+pub(crate) mod applications;
+pub(crate) mod credentials;
+mod links;
+pub(crate) mod profile;
+mod resources;
+
+use std::sync::Arc;
+
+use keyraft_cluster::session::{Kind, UserSession};
+use keyraft_core::{
+    Core, Error, RealmView, UserRecord,
+    auth::migrated::public_sid,
+    identity::actor::{Actor, RequestInfo},
+};
+use keyraft_management::AdministrationExt as _;
+use keyraft_model::{Client, Event, EventType, Role, UserId};
+use keyraft_realm::required_actions::Action;
+use keyraft_web::RequestOrigin;
+
+use super::ACCOUNT;
+
+/// The roles of the `account` client that allow an operation; any one is sufficient.
+pub(crate) type Roles = &'static [&'static str];
+
+pub(crate) const READS_PROFILE: Roles = &["manage-account", "view-profile"];
+pub(crate) const MANAGES: Roles = &["manage-account"];
+pub(crate) const READS_APPLICATIONS: Roles = &["manage-account", "view-applications"];
+pub(crate) const READS_CONSENT: Roles = &["manage-account", "manage-consent", "view-consent"];
+pub(crate) const MANAGES_CONSENT: Roles = &["manage-account", "manage-consent"];
+pub(crate) const READS_GROUPS: Roles = &["manage-account", "view-groups"];
+pub(crate) const DELETES_ACCOUNT: Roles = &["delete-account"];
+
+/// The session kinds that count as signed in. Offline sessions are included, and last the longest.
+pub(crate) const ALL_KINDS: &[Kind] = &[Kind::Online, Kind::Offline];
+
+/// An authenticated user's access to their own account.
+pub(crate) struct Account {
+    pub(crate) core: Core,
+    pub(crate) realm: Arc<RealmView>,
+    pub(crate) user: Arc<UserRecord>,
+    pub(crate) origin: RequestOrigin,
+    actor: Actor,
+    roles: Vec<String>,
+}
+
+impl Account {
+    /// Creates the access of a user, without any role.
+    pub(crate) fn new(
+        core: &Core,
+        realm: Arc<RealmView>,
+        user: Arc<UserRecord>,
+        origin: &RequestOrigin,
+    ) -> Self {
+        let (ip, issuer) = (origin.client_ip.to_string(), Some(origin.issuer(&realm.settings)));
+        let request = RequestInfo { ip, issuer, ..RequestInfo::default() };
+        let actor = Actor::user(&realm.id, &user.user.id).with_request(request);
+        Self { core: core.clone(), realm, user, origin: origin.clone(), actor, roles: Vec::new() }
+    }
+
+    /// Grants those of the caller's roles that belong to `client`, the realm's `account` client.
+    pub(crate) fn with_roles<'a>(
+        mut self,
+        client: &Client,
+        held: impl IntoIterator<Item = &'a Role>,
+    ) -> Self {
+        let own = held.into_iter().filter(|role| role.client.as_ref() == Some(&client.id));
+        self.roles = own.map(|role| role.name.clone()).collect();
+        self
+    }
+
+    pub(crate) fn id(&self) -> &UserId {
+        &self.user.user.id
+    }
+
+    pub(crate) fn has_any_role(&self) -> bool {
+        !self.roles.is_empty()
+    }
+
+    /// Whether the caller has one of these roles.
+    pub(crate) fn may(&self, one_of: Roles) -> bool {
+        self.roles.iter().any(|role| one_of.contains(&role.as_str()))
+    }
+
+    /// Rejects a caller who has none of these roles.
+    pub(crate) fn require(&self, one_of: Roles) -> Result<(), Error> {
+        if self.may(one_of) { Ok(()) } else { Err(Error::Denied("a role of the account client is missing")) }
+    }
+
+    /// Whether a required action is enabled in the realm.
+    pub(crate) fn is_enabled(&self, action: Action) -> bool {
+        self.realm.required_actions.iter().any(|known| known.enabled && known.alias == action.alias())
+    }
+
+    /// Lists the user's sessions.
+    pub(crate) async fn sessions(&self, kinds: &[Kind]) -> Result<Vec<Arc<UserSession>>, Error> {
+        self.require(READS_PROFILE)?;
+        self.core.admin().list_user_sessions(&self.actor, &self.realm, self.id(), kinds).await
+    }
+
+    /// Ends the chosen sessions, notifies their clients and returns their number.
+    pub(crate) async fn end_sessions(
+        &self,
+        is_chosen: impl Fn(&UserSession) -> bool,
+    ) -> Result<usize, Error> {
+        self.require(MANAGES)?;
+        let ended =
+            Box::pin(self.core.admin().end_own_sessions(&self.actor, &self.realm, self.id(), is_chosen))
+                .await?;
+        for session in &ended {
+            let session_id = Some(public_sid(session).to_owned());
+            self.core.events.emit(&Event { session_id, ..self.event(EventType::Logout, &[]) });
+        }
+        Ok(ended.len())
+    }
+
+    fn emit(&self, kind: EventType, details: &[(&str, &str)]) {
+        self.core.events.emit(&self.event(kind, details));
+    }
+
+    /// Builds an event for the user's action. Its client is `account`, as in Keycloak.
+    fn event(&self, kind: EventType, details: &[(&str, &str)]) -> Event {
+        Event {
+            kind: kind.to_string(),
+            realm_id: self.realm.id.clone(),
+            client_id: Some(ACCOUNT.to_owned()),
+            user_id: Some(self.id().to_string()),
+            ip_address: Some(self.origin.client_ip.to_string()),
+            details: details.iter().map(|&(name, text)| (name.to_owned(), text.to_owned())).collect(),
+            ..Event::default()
+        }
+    }
+}

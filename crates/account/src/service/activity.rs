@@ -1,0 +1,61 @@
+//! The stored events that a user may see of their own account.
+
+use keyraft_core::{Error, services::events::Filter};
+use keyraft_management::AdministrationExt as _;
+use keyraft_model::{Event, EventType};
+
+use super::{Account, READS_PROFILE};
+
+/// The types that are shown, with the message key of each. Protocol traffic and lockouts are not among them.
+const SHOWN: [(EventType, &str); 16] = [
+    (EventType::Login, "activitySignedIn"),
+    (EventType::LoginError, "activitySignInFailed"),
+    (EventType::Logout, "activitySignedOut"),
+    (EventType::Register, "activityRegistered"),
+    (EventType::UpdateCredential, "activityCredentialSet"),
+    (EventType::RemoveCredential, "activityCredentialRemoved"),
+    (EventType::FederatedIdentityLink, "activityCredentialSet"),
+    (EventType::RemoveFederatedIdentity, "activityCredentialRemoved"),
+    (EventType::UpdateProfile, "activityProfileChanged"),
+    (EventType::UpdateEmail, "activityEmailChanged"),
+    (EventType::VerifyEmail, "activityEmailConfirmed"),
+    (EventType::SendResetPassword, "activityResetSent"),
+    (EventType::GrantConsent, "activityAccessGranted"),
+    (EventType::UpdateConsent, "activityAccessGranted"),
+    (EventType::RevokeGrant, "activityAccessRemoved"),
+    (EventType::Impersonate, "activityImpersonated"),
+];
+
+/// Keycloak's deprecated types, each with the type that is emitted along with it.
+const DEPRECATED: [(EventType, EventType); 3] = [
+    (EventType::UpdatePassword, EventType::UpdateCredential),
+    (EventType::UpdateTotp, EventType::UpdateCredential),
+    (EventType::RemoveTotp, EventType::RemoveCredential),
+];
+
+/// Returns the message key of the sentence for an event.
+pub(crate) fn sentence_key(event: &Event) -> Option<&'static str> {
+    let kind = EventType::from_name(&event.kind)?;
+    let kind = DEPRECATED.iter().find(|(old, _)| *old == kind).map_or(kind, |(_, new)| *new);
+    SHOWN.iter().find(|(shown, _)| *shown == kind).map(|(_, key)| *key)
+}
+
+impl Account {
+    /// Returns up to `max` of the user's events after the newest `first`. An administrator's IP address is removed.
+    pub(crate) async fn activity(&self, first: usize, max: usize) -> Result<Vec<Event>, Error> {
+        self.require(READS_PROFILE)?;
+        let stored = self.realm.settings.event_settings().enabled_event_types;
+        // A deprecated type would repeat its successor, so it counts only where the realm does not store that.
+        let deprecated =
+            DEPRECATED.iter().filter(|(_, new)| !stored.contains(&new.as_str())).map(|(old, _)| *old);
+        let kinds: Vec<_> = SHOWN.iter().map(|(kind, _)| *kind).chain(deprecated).collect();
+        let filter = Filter { user_id: self.id().to_string(), ..Filter::default() };
+        let found =
+            self.core.admin().list_events(&self.actor, &self.realm, filter, &kinds, (first, max)).await?;
+        let mut events: Vec<Event> = found.into_iter().map(|stored| stored.event).collect();
+        for event in events.iter_mut().filter(|event| event.kind == EventType::Impersonate.as_str()) {
+            event.ip_address = None;
+        }
+        Ok(events)
+    }
+}

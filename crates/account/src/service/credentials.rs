@@ -1,0 +1,271 @@
+//! The user's credentials, grouped by the types that the realm offers.
+
+use keyraft_cluster::session::UserSession;
+use keyraft_core::{Error, RealmView, account::credentials::is_removable_by_owner, auth::recovery_codes};
+use keyraft_login::{
+    flow::{Flows, levels},
+    second_factor,
+};
+use keyraft_model::{
+    Client, Conflict, Credential, EntityKind, EventType, Flow, Requirement, UnixMs, WebAuthnPolicyKind,
+    credential_type,
+};
+use keyraft_realm::{
+    federation,
+    flows::providers::{self, Authenticator, Provider},
+    required_actions::Action,
+};
+use serde::Deserialize;
+
+use super::{Account, MANAGES, READS_PROFILE};
+
+/// A credential type, as Keycloak's `CredentialTypeMetadata` describes it.
+pub(crate) struct Kind {
+    pub(crate) name: &'static str,
+    pub(crate) category: &'static str,
+    pub(crate) icon: &'static str,
+    /// The required action that creates a credential of this type.
+    action: Option<Action>,
+}
+
+/// The types in Keycloak's order: by category, then by name.
+static KINDS: [Kind; 7] = [
+    Kind {
+        name: credential_type::PASSWORD,
+        category: "basic-authentication",
+        icon: "kcAuthenticatorPasswordClass",
+        action: Some(Action::UpdatePassword),
+    },
+    Kind {
+        name: credential_type::SMS,
+        category: "two-factor",
+        icon: "kcAuthenticatorDefaultClass",
+        action: Some(Action::ConfigureSms),
+    },
+    Kind {
+        name: credential_type::TRUSTED_DEVICE,
+        category: "two-factor",
+        icon: "kcAuthenticatorDefaultClass",
+        action: None,
+    },
+    Kind {
+        name: credential_type::OTP,
+        category: "two-factor",
+        icon: "kcAuthenticatorOTPClass",
+        action: Some(Action::ConfigureTotp),
+    },
+    Kind {
+        name: credential_type::RECOVERY_CODES,
+        category: "two-factor",
+        icon: "kcAuthenticatorRecoveryAuthnCodesClass",
+        action: Some(Action::ConfigureRecoveryCodes),
+    },
+    Kind {
+        name: credential_type::WEBAUTHN,
+        category: "two-factor",
+        icon: "kcAuthenticatorWebAuthnClass",
+        action: Some(Action::WebAuthnRegister),
+    },
+    Kind {
+        name: credential_type::WEBAUTHN_PASSWORDLESS,
+        category: "passwordless",
+        icon: "kcAuthenticatorWebAuthnPasswordlessClass",
+        action: Some(Action::WebAuthnRegisterPasswordless),
+    },
+];
+
+/// A type that the realm offers, with the user's credentials of that type.
+pub(crate) struct Container {
+    pub(crate) kind: &'static Kind,
+    /// The enabled action that adds a credential.
+    pub(crate) create: Option<Action>,
+    /// The enabled action that replaces the password or phone number.
+    pub(crate) update: Option<Action>,
+    pub(crate) removable: bool,
+    pub(crate) held: Vec<Credential>,
+}
+
+impl Container {
+    /// Whether there is nothing to show and nothing to add.
+    pub(crate) fn is_unusable(&self) -> bool {
+        self.held.is_empty() && self.create.is_none() && self.update.is_none()
+    }
+}
+
+/// The parts of `credentialData` that users are shown. Each type has only some of them.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Details {
+    #[serde(alias = "remaining")]
+    pub(crate) remaining_codes: i64,
+    #[serde(alias = "total")]
+    pub(crate) total_codes: i64,
+    pub(crate) transports: Option<Vec<String>>,
+    /// The end of a device's trust, in Unix milliseconds.
+    pub(crate) expires: Option<i64>,
+}
+
+impl Details {
+    pub(crate) fn of(credential: &Credential) -> Self {
+        serde_json::from_str(&credential.credential_data).unwrap_or_default()
+    }
+}
+
+/// The result of a request to remove a credential.
+pub(crate) enum Removal {
+    Removed,
+    NotRemovable,
+    /// The session's level of authentication is too low for a credential of this type.
+    NeedsStepUp(String),
+}
+
+impl Account {
+    /// Lists all of the user's credentials, without their secrets.
+    pub(crate) async fn credentials(&self) -> Result<Vec<Credential>, Error> {
+        self.require(READS_PROFILE)?;
+        self.core.list_credentials(&self.actor, &self.realm, self.id()).await
+    }
+
+    /// Lists the types that an enabled step of any flow checks. Devices whose trust has expired are left out.
+    pub(crate) async fn containers(&self) -> Result<Vec<Container>, Error> {
+        let (mut all, now) = (self.credentials().await?, self.core.sessions.view().await?.now());
+        all.retain(|held| {
+            held.kind != credential_type::TRUSTED_DEVICE
+                || Details::of(held).expires.is_some_and(|expires| now < UnixMs(expires))
+        });
+        let mut offered = offered_types(&self.realm);
+        // A required second factor uses a phone number without any step.
+        offered
+            .extend(all.iter().any(|held| held.kind == credential_type::SMS).then_some(credential_type::SMS));
+        let container = |kind: &'static Kind| {
+            let held: Vec<_> = all.iter().filter(|held| held.kind == kind.name).cloned().collect();
+            let action = kind.action.filter(|action| self.is_enabled(*action));
+            let is_of_directory =
+                held.iter().any(|held| held.extra.contains_key(federation::CREDENTIAL_LINK));
+            let action = action.filter(|_| !(is_of_directory && self.is_read_only()));
+            let replaces =
+                [credential_type::PASSWORD, credential_type::SMS].contains(&kind.name) && !held.is_empty();
+            let (create, update) = if replaces { (None, action) } else { (action, None) };
+            Container { kind, create, update, removable: self.is_removable(kind.name), held }
+        };
+        Ok(KINDS.iter().filter(|kind| offered.contains(&kind.name)).map(container).collect())
+    }
+
+    /// Whether so few recovery codes are left that the user is warned.
+    pub(crate) fn are_codes_low(&self, details: &Details) -> bool {
+        usize::try_from(details.remaining_codes).unwrap_or(0) < recovery_codes::warning_threshold(&self.realm)
+    }
+
+    /// Sets a credential's label. [`Error::Conflict`] means that another credential of its type has that label.
+    pub(crate) async fn label_credential(&self, id: &str, label: &str) -> Result<(), Error> {
+        self.require(MANAGES)?;
+        let all = self.credentials().await?;
+        let found =
+            all.iter().find(|held| held.id.as_str() == id).ok_or(Error::NotFound(EntityKind::Credential))?;
+        let wanted = label.trim().to_lowercase();
+        let is_taken = all
+            .iter()
+            .filter(|held| held.kind == found.kind && held.id != found.id)
+            .any(|other| other.user_label.as_ref().is_some_and(|label| label.to_lowercase() == wanted));
+        if is_taken && !wanted.is_empty() {
+            return Err(Error::Conflict { what: Conflict::UserLabel, name: label.to_owned() });
+        }
+        self.core.label_credential(&self.actor, &self.realm, self.id(), &found.id, label).await
+    }
+
+    /// Removes a credential for a caller who signed in to `client`. A password can only be replaced.
+    pub(crate) async fn remove_credential(
+        &self,
+        id: &str,
+        client: &Client,
+        session: Option<&UserSession>,
+    ) -> Result<Removal, Error> {
+        self.require(MANAGES)?;
+        let held = self.credentials().await?;
+        let found = held
+            .into_iter()
+            .find(|held| held.id.as_str() == id)
+            .ok_or(Error::NotFound(EntityKind::Credential))?;
+        if !self.is_removable(&found.kind) {
+            return Ok(Removal::NotRemovable);
+        }
+        if !self.is_level_enough(&found.kind, client, session).await? {
+            return Ok(Removal::NeedsStepUp(found.kind));
+        }
+        self.core.delete_credential(&self.actor, &self.realm, self.id(), &found.id).await?;
+        let mut details = vec![("credential_type", found.kind.as_str()), ("selected_credential_id", id)];
+        details.extend(found.user_label.as_deref().map(|label| ("credential_user_label", label)));
+        if found.kind == credential_type::OTP {
+            self.emit(EventType::RemoveTotp, &details);
+        }
+        self.emit(EventType::RemoveCredential, &details);
+        Ok(Removal::Removed)
+    }
+
+    /// Whether users may remove credentials of a type. As in Keycloak, disabling `delete_credential` forbids it.
+    fn is_removable(&self, kind: &str) -> bool {
+        is_removable_by_owner(kind) && self.is_enabled(Action::DeleteCredential)
+    }
+
+    /// Whether the session's level of authentication allows removing the credential, according to the realm's and
+    /// clients' flows.
+    ///
+    /// The level comes from the session, because a mapper can write any `acr`.
+    async fn is_level_enough(
+        &self,
+        kind: &str,
+        client: &Client,
+        session: Option<&UserSession>,
+    ) -> Result<bool, Error> {
+        let (realm, now) = (&self.realm, self.core.sessions.view().await?.now());
+        if second_factor::needs_step_up(&self.core, realm, &self.user, session, kind, now).await? {
+            return Ok(false);
+        }
+        let (flows, ages) = (Flows::of(realm), levels::ages(session, now));
+        let own = client.authentication_flow_binding_overrides.get("browser");
+        let own = own.and_then(|id| flows.find(&id.as_str().into()));
+        let mut bound = flows.find_by_alias(&realm.browser_flow).into_iter().chain(own);
+        let time_to_act = realm.access_code_lifespan_user_action;
+        Ok(bound.all(|flow| levels::may_remove(flows, &flow.alias, kind, &ages, time_to_act)))
+    }
+}
+
+/// Returns the types that enabled steps refer to. As in Keycloak, flows that are not bound count too.
+fn offered_types(realm: &RealmView) -> Vec<&'static str> {
+    let has_passkeys =
+        realm.settings.webauthn_policy(WebAuthnPolicyKind::Passwordless).passkeys_enabled == Some(true);
+    let flows = realm.flows.iter().filter(|flow| !is_disabled(&realm.flows, flow));
+    let steps =
+        flows.flat_map(|flow| &flow.executions).filter(|step| step.requirement != Requirement::Disabled);
+    let steps = steps.filter_map(|step| providers::find(step.authenticator.as_deref()?));
+    steps.flat_map(|provider| types_of(provider, has_passkeys)).flatten().collect()
+}
+
+/// Returns the type that a step refers to, and passkeys if its form offers them.
+fn types_of(provider: &Provider, has_passkeys: bool) -> [Option<&'static str>; 2] {
+    let providers::Kind::Authenticator(authenticator) = provider.kind else { return [None, None] };
+    let passkeys = has_passkeys.then_some(credential_type::WEBAUTHN_PASSWORDLESS);
+    match authenticator {
+        Authenticator::UsernameForm | Authenticator::UsernamePasswordForm => {
+            [Some(credential_type::PASSWORD), passkeys]
+        }
+        Authenticator::Organization => [None, passkeys],
+        Authenticator::TrustDevice => [Some(credential_type::TRUSTED_DEVICE), None],
+        _ => [provider.verifies, None],
+    }
+}
+
+/// Whether a sub-flow, or one that contains it, is disabled.
+fn is_disabled<'a>(flows: &'a [Flow], mut flow: &'a Flow) -> bool {
+    // The bound ends the walk in a flow that contains itself.
+    for _ in 0..flows.len() {
+        let mut executions =
+            flows.iter().flat_map(|parent| parent.executions.iter().map(move |one| (parent, one)));
+        match executions.find(|(_, execution)| execution.flow.as_ref() == Some(&flow.id)) {
+            Some((_, execution)) if execution.requirement == Requirement::Disabled => return true,
+            Some((parent, _)) => flow = parent,
+            None => break,
+        }
+    }
+    false
+}

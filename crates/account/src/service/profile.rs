@@ -1,0 +1,168 @@
+//! The user's profile and memberships.
+
+use keyraft_cluster::session::UserSession;
+use keyraft_core::{Error, account::own_email};
+use keyraft_login::second_factor;
+use keyraft_model::{Conflict, EventType, Group, MultiAttributes, user_attribute};
+use keyraft_realm::{
+    federation,
+    flows::providers::EMAIL_FACTOR,
+    user_profile::{self, Change, Editor, Fault},
+};
+use serde_json::{Map, Value, json};
+
+use super::{Account, MANAGES, READS_GROUPS, READS_PROFILE};
+
+/// The reasons why a profile was not saved.
+pub(crate) struct Rejection {
+    pub(crate) faults: Vec<Fault>,
+    /// Whether another user has the username or email address.
+    pub(crate) is_conflict: bool,
+}
+
+impl Account {
+    /// Returns the profile as Keycloak's `UserRepresentation`, with the attributes that the user may view.
+    pub(crate) fn profile(&self) -> Result<Map<String, Value>, Error> {
+        self.require(READS_PROFILE)?;
+        let user = &self.user.user;
+        let mut output = Map::new();
+        output.insert("id".into(), user.id.as_str().into());
+        output.insert("username".into(), user.username.clone().into());
+        for (name, value) in
+            [("firstName", &user.first_name), ("lastName", &user.last_name), ("email", &user.email)]
+        {
+            let value = value.clone().filter(|_| self.may_view(name));
+            output.extend(value.map(|value| (name.to_owned(), Value::from(value))));
+        }
+        output.insert("emailVerified".into(), user.email_verified.into());
+        let attributes = self.realm.profile_of(user).visible(user, Editor::User);
+        if !attributes.is_empty() {
+            output.insert("attributes".into(), json!(attributes));
+        }
+        Ok(output)
+    }
+
+    /// Whether the realm's user profile lets users see this attribute of their own.
+    pub(crate) fn may_view(&self, attribute: &str) -> bool {
+        self.realm.profile().may_view(attribute, Editor::User)
+    }
+
+    /// Returns the email address, if there is one and the user may see it.
+    pub(crate) fn email(&self) -> Option<&str> {
+        self.user
+            .user
+            .email
+            .as_deref()
+            .filter(|email| !email.is_empty() && self.may_view(user_attribute::EMAIL))
+    }
+
+    /// Whether the user's directory forbids changes to the profile.
+    pub(crate) fn is_read_only(&self) -> bool {
+        federation::is_read_only(&self.realm, &self.user.user)
+    }
+
+    /// Whether `UPDATE_EMAIL` is offered. As in Keycloak, it is not for an address that is also a fixed username.
+    pub(crate) fn has_email_action(&self) -> bool {
+        let realm = &self.realm;
+        let is_fixed_username = realm.registration_email_as_username && !realm.edit_username_allowed;
+        !is_fixed_username && own_email::may_change(realm, &self.user.user)
+    }
+
+    /// Validates and saves the attributes that `merge` makes of the stored ones, for a caller with this session.
+    pub(crate) async fn update_profile(
+        &self,
+        session: Option<&UserSession>,
+        scopes: &[String],
+        merge: impl Fn(&MultiAttributes) -> MultiAttributes + Send + Sync,
+    ) -> Result<Result<(), Rejection>, Error> {
+        self.require(MANAGES)?;
+        let (realm, profile) = (&self.realm, self.realm.profile_of(&self.user.user));
+        let stored = user_profile::values_of(&self.user.user);
+        let wanted = merge(&stored);
+        let checked = profile.check(&Change {
+            editor: Editor::User,
+            stored: Some(&stored),
+            submitted: &wanted,
+            username_editable: realm.edit_username_allowed,
+            email_as_username: realm.registration_email_as_username,
+            scopes,
+        });
+        let mut faults = checked.as_ref().err().cloned().unwrap_or_default();
+        // A login may prompt for a first email address, but it cannot be set here.
+        if !profile.is_email_fixed(&stored) && profile.is_email_fixed(&wanted) {
+            faults.push(fault(user_attribute::EMAIL, "error-user-attribute-read-only"));
+        }
+        let address =
+            stored.get(user_attribute::EMAIL).filter(|values| values.iter().any(|one| !one.is_empty()));
+        let changes_address =
+            checked.as_ref().is_ok_and(|values| values.get(user_attribute::EMAIL) != address);
+        if changes_address && Box::pin(self.address_needs_step_up(session)).await? {
+            faults.push(fault(user_attribute::EMAIL, "acrNotFulfilled"));
+        }
+        let conflict = match self.core.is_free(realm, &wanted, Some(self.id())).await {
+            Ok(()) => None,
+            Err(Error::Conflict { what, .. }) => Some(taken(what)),
+            Err(error) => return Err(error),
+        };
+        let is_conflict = conflict.is_some();
+        faults.extend(conflict);
+        if !faults.is_empty() {
+            return Ok(Err(Rejection { faults, is_conflict }));
+        }
+        // Merges again into the latest stored attributes, so that concurrent changes to other attributes are kept.
+        match self.core.update_own_profile(&self.actor, realm, self.id(), scopes, merge).await {
+            Ok(()) => {}
+            Err(Error::Profile(faults)) => return Ok(Err(Rejection { faults, is_conflict: false })),
+            Err(Error::Conflict { what, .. }) => {
+                return Ok(Err(Rejection { faults: vec![taken(what)], is_conflict: true }));
+            }
+            Err(error) => return Err(error),
+        }
+        let changes = user_profile::changes(&stored, &checked.unwrap_or_default());
+        let changes = changes.iter().map(|(name, text)| (name.as_str(), text.as_str()));
+        self.emit(EventType::UpdateProfile, &changes.chain([("context", "ACCOUNT")]).collect::<Vec<_>>());
+        Ok(Ok(()))
+    }
+
+    /// Whether the session is too weak to change the email address.
+    async fn address_needs_step_up(&self, session: Option<&UserSession>) -> Result<bool, Error> {
+        let now = self.core.sessions.view().await?.now();
+        second_factor::needs_step_up(&self.core, &self.realm, &self.user, session, EMAIL_FACTOR, now).await
+    }
+
+    /// Lists the groups of which the user is a direct member.
+    pub(crate) fn groups(&self) -> Result<Vec<&Group>, Error> {
+        self.require(READS_GROUPS)?;
+        Ok(self.user.groups.iter().filter_map(|id| self.realm.groups.find(id)).collect())
+    }
+
+    /// Lists the user's organizations, as Keycloak's account API represents them.
+    pub(crate) fn organizations(&self) -> Result<Vec<Value>, Error> {
+        self.require(READS_PROFILE)?;
+        let memberships = self.user.user.organizations.iter();
+        let held = memberships.filter_map(|membership| self.realm.organizations.find(&membership.id));
+        let represented = held.map(|held| {
+            let mut output =
+                json!({ "id": held.id, "name": held.name, "alias": held.alias, "enabled": held.enabled });
+            if let Some(description) = &held.description {
+                output["description"] = json!(description);
+            }
+            output["domains"] = held.domains.iter().map(|domain| domain.name.as_str()).collect();
+            output
+        });
+        Ok(represented.collect())
+    }
+}
+
+/// Creates a fault without parameters.
+pub(crate) fn fault(field: &str, message: &str) -> Fault {
+    Fault { field: field.to_owned(), message: message.to_owned(), params: Vec::new() }
+}
+
+fn taken(what: Conflict) -> Fault {
+    if what == Conflict::Username {
+        fault(user_attribute::USERNAME, "usernameExistsMessage")
+    } else {
+        fault(user_attribute::EMAIL, "emailExistsMessage")
+    }
+}

@@ -1,0 +1,178 @@
+//! The context of an account page: its user, layout, links and responses.
+
+use std::sync::Arc;
+
+use axum::response::{IntoResponse as _, Response};
+use http::{HeaderMap, StatusCode};
+use keyraft_core::{ClientView, RealmView, UserRecord};
+use keyraft_login::identity::Identity;
+use keyraft_model::user_attribute;
+use keyraft_realm::required_actions::Action;
+use keyraft_web::{
+    CookieJar, Frame, Locales, Messages, Notice, Page, csrf,
+    extract::query_value,
+    headers::ContentPolicy,
+    page,
+    pages::{Cause, ErrorPage},
+};
+
+use super::{
+    authenticate::{CLIENT, PageRequest, sign_in_url},
+    outcome::Outcome,
+    pages::{NavBar, NavTab},
+    place::Place,
+    referrer::Referrer,
+    service::{Account, MANAGES, applications::display_name},
+};
+
+/// Calls `render` with the layout and the messages of the account pages. No other function constructs them.
+pub(crate) fn with_frame<R>(
+    realm: &RealmView,
+    request: &PageRequest,
+    user: Option<&UserRecord>,
+    render: impl FnOnce(&Frame<'_>) -> R,
+) -> R {
+    let mut locales = Locales::read(&request.headers, &request.query);
+    locales.user = user.and_then(|user| user.user.attribute(user_attribute::LOCALE)).map(str::to_owned);
+    let t = Messages::for_account(&realm.settings, &locales);
+    render(&Frame::new(&t, realm.title(), &request.origin.root))
+}
+
+/// Returns an error page with the message of `cause`.
+pub(crate) fn error_page(
+    realm: &RealmView,
+    request: &PageRequest,
+    user: Option<&UserRecord>,
+    status: StatusCode,
+    cause: &Cause,
+) -> Response {
+    let home = format!("{}/account", request.origin.realm_path(&realm.settings));
+    with_frame(realm, request, user, |frame| {
+        let (t, key) = (frame.t, cause.key.as_str());
+        let (sentence, advice) = (t.get(key), keyraft_web::pages::advice(t, key, ""));
+        let page = ErrorPage {
+            t,
+            frame,
+            sentence: &sentence,
+            advice: advice.as_deref(),
+            cause: Cause { client_id: Some(CLIENT.to_owned()), ..cause.clone() },
+            id: request.id,
+            at: request.origin.at,
+            back: None,
+            restart: Some(&home),
+        };
+        page.respond(&HeaderMap::new(), status)
+    })
+}
+
+/// The signed-in user of an account page.
+pub(crate) struct SignedInUser<'a> {
+    pub(crate) request: &'a PageRequest,
+    pub(crate) place: Place,
+    pub(crate) account: Account,
+    pub(crate) identity: Identity,
+    /// The client that the pages sign in to.
+    pub(crate) console: Arc<ClientView>,
+    pub(crate) t: Messages,
+    pub(crate) referrer: Option<Referrer>,
+    /// The cookies, with the changes that every response applies.
+    pub(crate) cookies: CookieJar,
+    /// The result of the previous request.
+    pub(crate) outcome: Option<Outcome>,
+}
+
+impl SignedInUser<'_> {
+    /// Responds with the page that `render` makes from the layout and the navigation bar.
+    pub(crate) fn respond(&self, render: impl FnOnce(&Frame<'_>, &NavBar) -> Page) -> Response {
+        let (realm, user) = (&self.account.realm, &self.account.user);
+        let page = with_frame(realm, self.request, Some(user), |frame| render(frame, &self.bar()));
+        let mut response = page.policy(ContentPolicy::SameOriginForms).into_response();
+        self.cookies.apply(response.headers_mut());
+        response
+    }
+
+    pub(crate) fn error_page(&self, status: StatusCode, key: &str, about: &str) -> Response {
+        let cause = Cause { user_id: Some(self.account.user.user.id.to_string()), ..Cause::new(key, about) };
+        error_page(&self.account.realm, self.request, Some(&self.account.user), status, &cause)
+    }
+
+    /// Redirects to this page, which then reports `outcome`.
+    pub(crate) fn redirect(&self, outcome: Option<Outcome>) -> Response {
+        self.redirect_to(&self.url(self.place.path()), outcome)
+    }
+
+    /// Redirects to an account page, which then reports `outcome`.
+    pub(crate) fn redirect_to(&self, url: &str, outcome: Option<Outcome>) -> Response {
+        let mut cookies = self.cookies.clone();
+        if let Some(outcome) = outcome {
+            outcome.store(&mut cookies);
+        }
+        let mut response = page::redirect(StatusCode::SEE_OTHER, url);
+        cookies.apply(response.headers_mut());
+        response
+    }
+
+    /// Returns the notice of the previous request's result.
+    pub(crate) fn notice(&self) -> Option<Notice<'_>> {
+        self.outcome.map(|outcome| outcome.notice(&self.t))
+    }
+
+    /// Returns the CSRF token for this session's forms.
+    pub(crate) fn token(&self) -> String {
+        csrf::token(&self.identity.state_checker)
+    }
+
+    /// Returns the URL of a path below the account, which keeps the referrer.
+    pub(crate) fn url(&self, path: &str) -> String {
+        format!("{}/account{path}{}", self.realm_path(), self.query())
+    }
+
+    /// Returns the URL of this page with one more parameter.
+    pub(crate) fn url_with(&self, name: &str, value: &str) -> String {
+        let separator = if self.referrer.is_some() { '&' } else { '?' };
+        format!("{}{separator}{name}={}", self.url(self.place.path()), query_value(value))
+    }
+
+    /// Returns the URL of a login with one more parameter, which ends at this page.
+    pub(crate) fn login_url(&self, name: &str, value: &str) -> String {
+        let issuer = self.request.origin.issuer(&self.account.realm.settings);
+        format!("{}&{name}={}", sign_in_url(&issuer, self.place, self.query()), query_value(value))
+    }
+
+    /// Returns the URL that runs an action, if it is enabled and the user may manage their account.
+    pub(crate) fn action_url(&self, action: Action) -> Option<String> {
+        let is_offered = self.account.may(MANAGES) && self.account.is_enabled(action);
+        is_offered.then(|| self.login_url("kc_action", action.alias()))
+    }
+
+    fn query(&self) -> &str {
+        self.referrer.as_ref().map_or("", |referrer| &referrer.query)
+    }
+
+    fn realm_path(&self) -> String {
+        self.request.origin.realm_path(&self.account.realm.settings)
+    }
+
+    fn bar(&self) -> NavBar {
+        let (t, account) = (&self.t, &self.account);
+        let tab = |place: Place| NavTab {
+            text: t.get(place.title()).into_owned(),
+            href: self.url(place.path()),
+            current: place == self.place,
+        };
+        let back = self.referrer.as_ref().map(|referrer| NavTab {
+            text: t.with("backTo", &[&display_name(t, &referrer.client.client)]).into_owned(),
+            href: referrer.url.clone(),
+            current: false,
+        });
+        let is_shown = |place: &Place| {
+            account.may(place.roles()) && (*place != Place::Resources || account.has_sharing())
+        };
+        NavBar {
+            person: account.email().unwrap_or(&account.user.user.username).to_owned(),
+            sign_out: format!("{}/protocol/openid-connect/logout?client_id={CLIENT}", self.realm_path()),
+            back,
+            tabs: Place::ALL.into_iter().filter(is_shown).map(tab).collect(),
+        }
+    }
+}

@@ -1,0 +1,367 @@
+//! Calls the admin API of a running server as an administrator.
+
+use std::{
+    collections::HashMap,
+    net::ToSocketAddrs as _,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context as _, bail, ensure};
+use http::{Method, StatusCode};
+use keyraft_crypto::Secret;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use reqwest::redirect::Policy;
+use rustls::pki_types::CertificateDer;
+use serde::{Deserialize, de::DeserializeOwned};
+use serde_json::Value;
+
+/// The age at which a token is replaced. Admin tokens are valid for a minute by default.
+const TOKEN_AGE: Duration = Duration::from_secs(20);
+/// The time limit of a request. Creating a realm includes hashing its users' passwords.
+const TIMEOUT: Duration = Duration::from_mins(10);
+/// The page size of lists.
+const PAGE: usize = 200;
+/// The maximum size of a response in MiB.
+const MAX_RESPONSE_MIB: usize = 512;
+const KEPT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+
+/// Percent-encodes a path segment or query value.
+pub fn segment(text: &str) -> String {
+    utf8_percent_encode(text, KEPT).to_string()
+}
+
+/// The location of a server.
+pub struct Address<'a> {
+    /// The base URL.
+    pub url: &'a str,
+    /// The option that sets it, for messages.
+    pub option: &'static str,
+    /// The host to connect to instead of the URL's.
+    pub connect_to: Option<&'a str>,
+    /// CAs to trust in addition to the system's.
+    pub roots: &'a [CertificateDer<'static>],
+}
+
+/// The administrator's credentials.
+pub struct Login {
+    /// The realm to sign in to.
+    pub realm: String,
+    /// The username or client ID.
+    pub name: String,
+    /// The password or client secret.
+    pub secret: Secret,
+    /// Whether `name` is a client ID instead of a username.
+    pub is_client: bool,
+}
+
+impl Login {
+    /// Returns the parameters that identify the client.
+    fn client(&self) -> Vec<(&str, &str)> {
+        if self.is_client {
+            vec![("client_id", self.name.as_str()), ("client_secret", self.secret.expose())]
+        } else {
+            vec![("client_id", "admin-cli")]
+        }
+    }
+}
+
+/// The body of a token response or of an error response.
+#[derive(Default, Deserialize)]
+struct Reply {
+    access_token: Option<String>,
+    refresh_token: Option<String>,
+    session_state: Option<String>,
+    error: Option<String>,
+    error_description: Option<String>,
+    #[serde(rename = "errorMessage")]
+    error_message: Option<String>,
+}
+
+/// An error response.
+#[derive(Debug, thiserror::Error)]
+#[error("{request}: {status}, {reason}")]
+struct Rejected {
+    request: String,
+    status: StatusCode,
+    reason: String,
+}
+
+/// Whether a request failed because the server answered with that status.
+pub fn has_status<T>(result: &anyhow::Result<T>, status: StatusCode) -> bool {
+    let rejected = result.as_ref().err().and_then(|error| error.downcast_ref::<Rejected>());
+    rejected.is_some_and(|rejected| rejected.status == status)
+}
+
+/// A server and the realm that relative paths refer to.
+pub struct Server {
+    base: String,
+    option: &'static str,
+    realm: String,
+    http: reqwest::Client,
+    login: Login,
+    token: Option<(String, Instant)>,
+    /// The sessions that signing in has created, by id, each with its refresh token until it is ended.
+    sessions: HashMap<String, Option<String>>,
+}
+
+impl Server {
+    /// Creates a client that signs in with its first request.
+    ///
+    /// # Errors
+    /// Fails if the host to connect to is unknown or the HTTP client cannot be created.
+    pub fn new(address: &Address<'_>, login: Login) -> anyhow::Result<Self> {
+        let Address { url: base, option, connect_to, roots } = *address;
+        #[expect(clippy::disallowed_methods, reason = "the URL comes from the operator's command line")]
+        let mut http = reqwest::Client::builder().connect_timeout(Duration::from_mins(1)).timeout(TIMEOUT);
+        if let Some(host) = connect_to {
+            let url = reqwest::Url::parse(base).context("--server is not a URL")?;
+            let name = url.domain().context("--connect-to needs a host name in --server")?;
+            let found = (host, 0).to_socket_addrs().with_context(|| format!("failed to resolve {host}"))?;
+            http = http.no_proxy().resolve_to_addrs(name, &found.collect::<Vec<_>>());
+        }
+        let roots: Result<Vec<_>, _> =
+            roots.iter().map(|root| reqwest::Certificate::from_der(root)).collect();
+        let http = http.redirect(same_origin_redirects()).tls_certs_merge(roots?).build()?;
+        let base = base.trim_end_matches('/').to_owned();
+        Ok(Self { base, option, realm: String::new(), http, login, token: None, sessions: HashMap::new() })
+    }
+
+    /// Returns the base URL without a trailing slash.
+    pub fn url(&self) -> &str {
+        &self.base
+    }
+
+    /// Whether this client's own sign-in created a session.
+    pub fn owns_session(&self, id: &str) -> bool {
+        self.sessions.contains_key(id)
+    }
+
+    /// Ends this client's own sessions. A later request signs in again.
+    pub async fn sign_out(&mut self) {
+        self.token = None;
+        let url = self.endpoint("logout");
+        for token in self.sessions.values_mut().filter_map(Option::take) {
+            let mut form = self.login.client();
+            form.push(("refresh_token", &token));
+            // A session that stays behind expires, and nobody has its tokens.
+            if self.http.post(&url).timeout(TOKEN_AGE).form(&form).send().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    fn endpoint(&self, name: &str) -> String {
+        format!("{}/realms/{}/protocol/openid-connect/{name}", self.base, segment(&self.login.realm))
+    }
+
+    /// Selects the realm for the following requests.
+    pub fn select(&mut self, realm: &str) {
+        realm.clone_into(&mut self.realm);
+    }
+
+    /// Discards the token, so that the next one has the roles that the administrator has gained.
+    pub fn renew_token(&mut self) {
+        self.token = None;
+    }
+
+    async fn token(&mut self) -> anyhow::Result<String> {
+        if let Some((token, since)) = &self.token
+            && since.elapsed() < TOKEN_AGE
+        {
+            return Ok(token.clone());
+        }
+        let Login { realm, name, secret, is_client } = &self.login;
+        let mut form = self.login.client();
+        if *is_client {
+            form.push(("grant_type", "client_credentials"));
+        } else {
+            form.extend([
+                ("grant_type", "password"),
+                ("username", name.as_str()),
+                ("password", secret.expose()),
+            ]);
+        }
+        let response = self.http.post(self.endpoint("token")).form(&form).send().await;
+        let response =
+            response.with_context(|| format!("no response from {}; check {}", self.base, self.option))?;
+        let status = response.status();
+        let reply: Reply = json(response).await.unwrap_or_default();
+        let Some(token) = reply.access_token else {
+            let why = reply.error_description.or(reply.error).unwrap_or_else(|| "no reason".to_owned());
+            bail!("{name} cannot sign in at the realm {realm}: {status}, {why}");
+        };
+        self.sessions.extend(reply.session_state.map(|id| (id, reply.refresh_token)));
+        self.token = Some((token.clone(), Instant::now()));
+        Ok(token)
+    }
+
+    /// Sends a request. `path` is relative to the realm unless it begins with `/`.
+    async fn send(
+        &mut self,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> anyhow::Result<reqwest::Response> {
+        let token = self.token().await?;
+        let at = match path.strip_prefix('/') {
+            Some(path) => format!("{}/{path}", self.base),
+            None => format!("{}/admin/realms/{}/{path}", self.base, segment(&self.realm)),
+        };
+        let at = at.trim_end_matches('/');
+        // Without this preference, workflows come as YAML.
+        let accept = "application/json, */*;q=0.5";
+        let mut request = self.http.request(method.clone(), at).bearer_auth(token).header("accept", accept);
+        if let Some(body) = body {
+            request = request.json(body);
+        }
+        request.send().await.with_context(|| format!("no response to {method} {at}"))
+    }
+
+    /// Reads a resource; `None` for 404, and for the 204 of a search without a result.
+    ///
+    /// # Errors
+    /// Fails if the server rejects the request or does not respond.
+    pub async fn read(&mut self, path: &str) -> anyhow::Result<Option<Value>> {
+        let response = self.send(Method::GET, path, None).await?;
+        if matches!(response.status(), StatusCode::NOT_FOUND | StatusCode::NO_CONTENT) {
+            return Ok(None);
+        }
+        let response = accepted(response, "GET", path).await?;
+        Ok(Some(json(response).await.with_context(|| format!("GET {path}"))?))
+    }
+
+    /// Reads a resource that must exist.
+    ///
+    /// # Errors
+    /// As [`Self::read`], and for a response of another shape.
+    pub async fn get<T: DeserializeOwned>(&mut self, path: &str) -> anyhow::Result<T> {
+        let response = self.send(Method::GET, path, None).await?;
+        json(accepted(response, "GET", path).await?).await.with_context(|| format!("GET {path}"))
+    }
+
+    /// Reads all pages of a list. A missing list is empty.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub async fn list(&mut self, path: &str) -> anyhow::Result<Vec<Value>> {
+        let mut all: Vec<Value> = Vec::new();
+        let mark = if path.contains('?') { '&' } else { '?' };
+        loop {
+            let first = all.len();
+            let page = self.read(&format!("{path}{mark}first={first}&max={PAGE}")).await?;
+            let Some(Value::Array(page)) = page else { return Ok(all) };
+            // An endpoint without paging returns the whole list each time.
+            if page.len() != PAGE || page.first() == all.first() {
+                let is_new = page.first() != all.first();
+                all.extend(page.into_iter().filter(|_| is_new));
+                return Ok(all);
+            }
+            all.extend(page);
+        }
+    }
+
+    /// Sends a change. Returns the last segment of `Location`, which is the ID of a created object.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub async fn write(&mut self, method: Method, path: &str, body: &Value) -> anyhow::Result<String> {
+        let body = Some(body).filter(|body| !body.is_null());
+        let response = self.send(method.clone(), path, body).await?;
+        let response = accepted(response, method.as_str(), path).await?;
+        let location = response.headers().get("location").and_then(|location| location.to_str().ok());
+        Ok(location.and_then(|location| location.rsplit('/').next()).unwrap_or_default().to_owned())
+    }
+
+    /// Sends a `POST`, and returns the body of its response.
+    ///
+    /// # Errors
+    /// As [`Self::get`].
+    pub async fn post<T: DeserializeOwned>(&mut self, path: &str, body: Option<&Value>) -> anyhow::Result<T> {
+        let response = self.send(Method::POST, path, body).await?;
+        json(accepted(response, "POST", path).await?).await
+    }
+
+    /// Reads the selected realm's settings and flows in export format, and what `query` adds. This POST changes nothing.
+    pub async fn export<T: DeserializeOwned>(&mut self, query: &str) -> anyhow::Result<T> {
+        let response = self.send(Method::POST, &format!("partial-export{query}"), None).await?;
+        json(accepted(response, "POST", "partial-export").await?).await
+    }
+
+    /// Whether the administrator signs in to the selected realm as that client or user.
+    pub fn signs_in_as(&self, name: &str, is_client: bool) -> bool {
+        let login = &self.login;
+        login.realm == self.realm && login.is_client == is_client && login.name.eq_ignore_ascii_case(name)
+    }
+}
+
+/// Refuses a redirect to another origin, to which status 307 or 308 would send the passwords in a request's body.
+fn same_origin_redirects() -> Policy {
+    Policy::custom(|attempt| {
+        let target = attempt.url().origin();
+        if attempt.previous().first().is_some_and(|first| first.origin() == target) {
+            Policy::default().redirect(attempt)
+        } else {
+            attempt.error(format!("refused a redirect to another server, {}", target.ascii_serialization()))
+        }
+    })
+}
+
+async fn accepted(
+    response: reqwest::Response,
+    method: &str,
+    path: &str,
+) -> anyhow::Result<reqwest::Response> {
+    let status = response.status();
+    if status.is_success() {
+        return Ok(response);
+    }
+    let reply: Reply = json(response).await.unwrap_or_default();
+    let reason = reply.error_message.or(reply.error_description).or(reply.error);
+    let reason = reason.unwrap_or_else(|| "no reason given".to_owned());
+    Err(Rejected { request: format!("{method} {path}"), status, reason }.into())
+}
+
+async fn json<T: DeserializeOwned>(mut response: reqwest::Response) -> anyhow::Result<T> {
+    let mut body = Vec::new();
+    while let Some(chunk) = response.chunk().await? {
+        ensure!(
+            body.len() + chunk.len() <= MAX_RESPONSE_MIB << 20,
+            "the response exceeds {MAX_RESPONSE_MIB} MiB"
+        );
+        body.extend_from_slice(&chunk);
+    }
+    serde_json::from_slice(&body).context("no JSON of the expected shape")
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::{Router, response::Redirect};
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    async fn serve(router: Router) -> String {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("binds");
+        let url = format!("http://{}", listener.local_addr().expect("is bound"));
+        tokio::spawn(async move { axum::serve(listener, router).await });
+        url
+    }
+
+    #[tokio::test]
+    async fn password_does_not_follow_a_redirect_to_another_server() {
+        let other = serve(Router::new().fallback(|| async { r#"{"access_token": "token"}"# })).await;
+        let url =
+            serve(Router::new().fallback(move || std::future::ready(Redirect::temporary(&other)))).await;
+        let address = Address { url: &url, option: "--server", connect_to: None, roots: &[] };
+        let login = Login {
+            realm: "master".into(),
+            name: "admin".into(),
+            secret: Secret::new("secret"),
+            is_client: false,
+        };
+
+        let error = Server::new(&address, login).expect("is created").token().await.expect_err("is refused");
+
+        assert!(format!("{error:#}").contains("refused a redirect"), "{error:#}");
+    }
+}

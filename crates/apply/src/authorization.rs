@@ -1,0 +1,229 @@
+//! The `authorizationSettings` of clients. This stage follows all that policies can name.
+
+use std::collections::{HashMap, HashSet};
+
+use http::{Method, StatusCode};
+use keyraft_core::identity::fine_grained;
+use keyraft_management::authorization::policy_providers;
+use keyraft_model::{authorization::Rule, script::Catalog};
+use keyraft_realm::admin_roles::REALM_MANAGEMENT;
+use serde_json::{Value, json};
+
+use super::{
+    desired::{fields, only, strings, without},
+    diff,
+    objects::{Client, Entity, List, ResourceServer},
+    pass::Pass,
+};
+use crate::admin_client::{has_status, segment};
+
+/// The field of a client.
+pub(crate) const FIELD: &str = "authorizationSettings";
+
+/// The settings of a resource server, other than its entities.
+const SETTINGS: [&str; 3] = ["allowRemoteResourceManagement", "policyEnforcementMode", "decisionStrategy"];
+
+/// One of the lists of a resource server.
+struct Kind {
+    list: fn(&ResourceServer) -> &List<Entity>,
+    field: &'static str,
+    endpoint: &'static str,
+    /// The key under which policies refer to its entities.
+    reference: &'static str,
+}
+
+/// The lists, in the order in which they are pruned.
+const KINDS: [Kind; 3] = [
+    Kind { list: |all| &all.policies, field: "policies", endpoint: "policy", reference: "applyPolicies" },
+    Kind { list: |all| &all.resources, field: "resources", endpoint: "resource", reference: "resources" },
+    Kind { list: |all| &all.scopes, field: "scopes", endpoint: "scope", reference: "scopes" },
+];
+
+/// Whether a client's settings are the realm's admin permissions, which the import endpoint does not take.
+fn holds_admin_permissions(client_id: &str) -> bool {
+    matches!(client_id, fine_grained::schema::CLIENT_ID | REALM_MANAGEMENT)
+}
+
+/// Leaves the settings of a client that is about to be created to [`reconcile`]. Until then they grant nothing.
+///
+/// Scripts and policies of extensions stay, because only the import of a client stores them.
+pub(crate) fn defer(client: &Client, body: &mut Value) {
+    if let Some(settings) = &client.authorization_settings
+        && !holds_admin_permissions(&client.client_id)
+    {
+        let built_in = policy_providers(Catalog::default());
+        let is_built_in =
+            |kind: &str| built_in.iter().any(|one| one.kind == kind) || kind == Rule::Uma.type_name();
+        let kept = settings.policies.iter().filter(|policy| !is_built_in(&policy.kind));
+        body[FIELD] = json!({ "policies": kept.map(|policy| &policy.json).collect::<Vec<_>>() });
+    }
+}
+
+/// Applies the settings of each client that has them in the file.
+pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    for client in pass.realm.objects(|realm| &realm.clients) {
+        let (name, settings) = (&client.full.client_id, client.full.authorization_settings.as_ref());
+        let Some(settings) = settings.filter(|_| client.file.authorization_settings.is_some()) else {
+            continue;
+        };
+        let title = format!("authorization of client {name}");
+        if pass.is_management(name) || holds_admin_permissions(name) {
+            pass.skip(&title, "admin permissions are set only when the realm is created");
+        } else if let Some(path) = pass.client_path(name).await? {
+            reconcile_one(pass, &title, &format!("{path}/authz/resource-server"), settings).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn reconcile_one(
+    pass: &mut Pass<'_>,
+    title: &str,
+    path: &str,
+    wanted: &ResourceServer,
+) -> anyhow::Result<()> {
+    let has: ResourceServer = pass.read(&format!("{path}/settings")).await?;
+    let exists = !has.json.is_null();
+    if !exists && pass.writes() {
+        pass.skip(title, "the client has no resource server");
+        return Ok(());
+    }
+    let (wanted_settings, has_settings) = (only(&wanted.json, &SETTINGS), only(&has.json, &SETTINGS));
+    let changed = if exists { pass.changed(title, &wanted_settings, &has_settings) } else { None };
+    let mut is_changed = changed.is_some();
+    // An import resets the settings that it omits.
+    let mut body = changed.unwrap_or(has_settings);
+    for Kind { list, field, endpoint, .. } in KINDS {
+        let stored: HashMap<_, _> = list(&has).iter().map(|entity| (key(endpoint, entity), entity)).collect();
+        let mut differing = Vec::new();
+        for entity in list(wanted).iter() {
+            let title = format!("{title}: {endpoint} {}", entity.name);
+            match stored.get(&key(endpoint, entity)) {
+                None => pass.announce(&title),
+                Some(stored) if pass.changed(&title, &comparable(entity), &comparable(stored)).is_none() => {
+                    continue;
+                }
+                Some(_) => {}
+            }
+            differing.push(without(&entity.json, &["id", "_id"]));
+        }
+        is_changed |= !differing.is_empty();
+        body[field] = differing.into();
+    }
+    if is_changed {
+        let result = pass.write(Method::POST, &format!("{path}/import"), &body).await;
+        let is_tolerated = pass.is_new() && has_status(&result, StatusCode::BAD_REQUEST);
+        match result {
+            // The realm's import has stored these entities in a form that denies.
+            // Pruning would delete the policy that makes them deny.
+            Err(error) if is_tolerated => {
+                pass.plan.warn(format!("{title} is incomplete: {error:#}"));
+                return Ok(());
+            }
+            other => drop(other?),
+        }
+    }
+    if pass.prunes {
+        prune(pass, title, path, wanted, &has).await?;
+    }
+    Ok(())
+}
+
+/// Deletes the entities that a list of the file lacks, unless a user owns them or the file refers to them.
+async fn prune(
+    pass: &mut Pass<'_>,
+    title: &str,
+    path: &str,
+    wanted: &ResourceServer,
+    has: &ResourceServer,
+) -> anyhow::Result<()> {
+    let policies = if wanted.policies.is_present() { &wanted.policies } else { &has.policies };
+    let configs: Vec<Value> = policies.iter().map(|policy| comparable(policy)["config"].take()).collect();
+    let staying = has.resources.iter().filter(|has| !wanted.resources.is_present() || !has.owner.is_null());
+    let resources: Vec<Value> = staying.chain(wanted.resources.iter()).map(comparable).collect();
+    for Kind { list, endpoint, reference, .. } in KINDS {
+        let mut kept: HashSet<&str> = list(wanted).iter().map(|entity| entity.name.as_str()).collect();
+        kept.extend(configs.iter().chain(&resources).flat_map(|referrer| strings(&referrer[reference])));
+        let is_surplus = |has: &&Entity| {
+            list(wanted).is_present() && has.owner.is_null() && !kept.contains(has.name.as_str())
+        };
+        // Permissions are listed last, and go first: without one of its policies, a permission may grant more.
+        for Entity { name, .. } in list(has).iter().rev().filter(is_surplus) {
+            pass.plan.delete(&format!("{title}: {endpoint} {name}"));
+            if !pass.writes() {
+                continue;
+            }
+            // An earlier deletion may have taken it along.
+            let found: Entity =
+                pass.read(&format!("{path}/{endpoint}/search?name={}", segment(name))).await?;
+            if let Some(id) = found.id.or(found.resource_id) {
+                pass.write(Method::DELETE, &format!("{path}/{endpoint}/{}", segment(&id)), &Value::Null)
+                    .await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Returns what identifies an entity: its name and, for a resource, its owner.
+fn key<'a>(endpoint: &str, entity: &'a Entity) -> (&'a str, String) {
+    let owner = entity.owner.as_str().or(entity.owner["name"].as_str()).filter(|_| endpoint == "resource");
+    (&entity.name, owner.unwrap_or_default().to_lowercase())
+}
+
+/// Returns an entity in one of the several spellings that files use, with the lists in its `config` parsed.
+fn comparable(entity: &Entity) -> Value {
+    let mut plain =
+        without(&entity.json, &["id", "_id", "owner", "uri", "config", "policies", "resources", "scopes"]);
+    if entity.uri.is_some() && diff::is_unset(&entity.uris) {
+        plain["uris"] = json!([entity.uri]);
+    }
+    for (name, value) in fields(&entity.config) {
+        let parsed = value.as_str().and_then(|text| serde_json::from_str(text).ok()).filter(Value::is_array);
+        plain["config"][name] = parsed.unwrap_or_else(|| value.clone());
+    }
+    for Kind { field, reference, .. } in KINDS {
+        let Some(entries) = entity.json[field].as_array() else { continue };
+        if entries.iter().all(Value::is_string) && !entries.is_empty() {
+            plain["config"][reference] = json!(entries);
+        } else {
+            plain[field] = entries.iter().map(|scope| scope["name"].clone()).collect();
+        }
+    }
+    if let Some(users) = plain.pointer_mut("/config/users") {
+        *users = strings(users).iter().map(|name| name.to_lowercase()).collect();
+    }
+    plain
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn spellings_of_one_entity_compare_equal() {
+        for (file, export, is_equal) in [
+            (
+                json!({"uri": "/*", "scopes": [{"id": "1", "name": "view"}]}),
+                json!({"uris": ["/*"], "scopes": [{"name": "view"}]}),
+                true,
+            ),
+            (
+                json!({"config": {"roles": r#"[{"id": "a"}]"#}}),
+                json!({"config": {"roles": r#"[{"id":"a","required":false}]"#}}),
+                true,
+            ),
+            (json!({"policies": ["b", "a"]}), json!({"config": {"applyPolicies": r#"["a","b"]"#}}), true),
+            (json!({"config": {"users": r#"["Ada"]"#}}), json!({"config": {"users": r#"["ada"]"#}}), true),
+            (
+                json!({"config": {"users": r#"["ada"]"#}}),
+                json!({"config": {"users": r#"["ada","bea"]"#}}),
+                false,
+            ),
+        ] {
+            let [file, export] =
+                [file, export].map(|json| comparable(&serde_json::from_value(json).unwrap()));
+            assert_eq!(diff::satisfies(&file, &export), is_equal, "{file}");
+        }
+    }
+}

@@ -1,0 +1,278 @@
+//! Clients with their mappers, scopes and flow overrides.
+
+use anyhow::Context as _;
+use http::{Method, StatusCode};
+use keyraft_core::identity::fine_grained;
+use keyraft_model::{client_attribute, saml_attribute};
+use serde_json::{Value, from_value, json};
+
+use super::{
+    authorization,
+    catalog::path_of,
+    desired::{Node, fields, retain, text, without},
+    diff,
+    flows::FLOWS,
+    mappers,
+    objects::{Client, FlowDefinition, List, find},
+    pass::{Mode, PLANNED, Pass},
+    roles, schema,
+    scopes::{self, Assignment},
+};
+use crate::admin_client::{has_status, segment};
+
+/// The field with a client's own flow bindings.
+pub(crate) const OVERRIDES: &str = "authenticationFlowBindingOverrides";
+
+/// Fields that have endpoints of their own, or that the server derives.
+const SEPARATE: [&str; 10] = [
+    "access",
+    "authorizationSettings",
+    "defaultClientScopes",
+    "defaultRoles",
+    "id",
+    "optionalClientScopes",
+    "origin",
+    "protocolMappers",
+    "registeredNodes",
+    "registrationAccessToken",
+];
+
+/// Fields that are not compared: obsolete ones, and the overrides, which hold IDs.
+const NOT_COMPARED: [&str; 6] = [
+    OVERRIDES,
+    "clientTemplate",
+    "directGrantsOnly",
+    "useTemplateConfig",
+    "useTemplateMappers",
+    "useTemplateScope",
+];
+
+/// Attributes that the server maintains.
+const SERVER_ATTRIBUTES: [&str; 4] = [
+    client_attribute::SECRET_CREATION_TIME.key,
+    client_attribute::SECRET_EXPIRATION_TIME.key,
+    client_attribute::REALM_CLIENT.key,
+    saml_attribute::ARTIFACT_BINDING_IDENTIFIER,
+];
+
+type ScopeList = fn(&Client) -> &List<String>;
+const SCOPE_LISTS: [(&str, ScopeList); 2] = [
+    ("default", |client| &client.default_client_scopes),
+    ("optional", |client| &client.optional_client_scopes),
+];
+
+/// Whether the server creates a client with every realm.
+pub(crate) fn is_built_in(pass: &Pass<'_>, client_id: &str) -> bool {
+    find(&pass.realm.stock.clients, client_id).is_some() || pass.is_management(client_id)
+}
+
+/// Applies the clients that exist, and marks those to prune.
+pub(crate) async fn update(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    let realm = pass.realm;
+    for client in realm.objects(|realm| &realm.clients) {
+        if let Some(has) = pass.lookup("clients", &client.full.client_id).await? {
+            update_one(pass, &client, has).await?;
+        }
+    }
+    if pass.prunes && realm.file.clients.is_present() {
+        for Client { id, client_id, .. } in pass.cached_list("clients").await? {
+            let is_kept = find(&realm.full.clients, &client_id).is_some()
+                || is_built_in(pass, &client_id)
+                || client_id == fine_grained::schema::CLIENT_ID
+                || pass.server.signs_in_as(&client_id, true);
+            if !is_kept {
+                pass.delete_last(format!("client {client_id}"), path_of("clients", &id));
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn update_one(pass: &mut Pass<'_>, client: &Node<'_, Client>, has: Client) -> anyhow::Result<()> {
+    let (file, full) = (client.file, client.full);
+    let (title, path) = (format!("client {}", full.client_id), path_of("clients", &has.id));
+    let mut wanted = comparable(client, &has)?;
+    let mut lines = diff::lines(&wanted, &has.json);
+    if pass.is_management(&full.client_id) {
+        if !lines.is_empty() {
+            pass.skip(&title, "the admin API does not change a client that holds admin roles");
+        }
+        return Ok(());
+    }
+    wanted[OVERRIDES] = overrides(pass, client, &has.overrides, &mut lines).await?;
+    if !lines.is_empty() {
+        pass.plan.change(&title, &lines);
+        put(pass, &has, &wanted).await?;
+    }
+    let mappers = mappers::of(&full.protocol_mappers, full.protocol.as_deref());
+    mappers::reconcile(pass, &title, &path, &mappers, &file.protocol_mappers, &has.protocol_mappers).await?;
+    // The server assigns the scope `service_account` together with the account.
+    let current = if lines.is_empty() || !pass.writes() { has } else { pass.read(&path).await? };
+    // An update rotates an expired secret, and a new secret ends the rotated one. The file has the last word.
+    if !lines.is_empty() && pass.writes() && secrets_differ(&wanted, &current.json) {
+        put(pass, &current, &wanted).await?;
+    }
+    let [default, optional] = SCOPE_LISTS.map(|(kind, list)| {
+        let (mut wanted, has) = (list(full).to_vec(), list(&current).to_vec());
+        if current.service_accounts_enabled == Some(true) {
+            wanted.extend(has.iter().find(|scope| *scope == "service_account").cloned());
+        }
+        let (title, path) = (format!("{title}: {kind} scope"), format!("{path}/{kind}-client-scopes"));
+        Assignment { title, path, wanted: list(file).is_present().then_some(wanted), has }
+    });
+    scopes::assign(pass, &default, &optional, Some(current.protocol.as_deref().unwrap_or(mappers::OIDC)))
+        .await
+}
+
+fn secrets_differ(wanted: &Value, has: &Value) -> bool {
+    let rotated = client_attribute::SECRET_ROTATED;
+    [(&wanted["secret"], &has["secret"]), (&wanted["attributes"][rotated], &has["attributes"][rotated])]
+        .into_iter()
+        .any(|(wanted, has)| wanted.is_string() && !diff::satisfies(wanted, has))
+}
+
+/// Returns the file's fields that the server returns as they were written.
+fn comparable(client: &Node<'_, Client>, has: &Client) -> anyhow::Result<Value> {
+    let mut wanted = without(&client.wanted(&SEPARATE), &NOT_COMPARED);
+    retain(wanted.get_mut("attributes"), |name| !SERVER_ATTRIBUTES.contains(&name));
+    let after: Client = from_value(diff::merged(&has.json, &wanted))?;
+    retain(wanted.get_mut("attributes"), |name| {
+        !after.public_client || !name.starts_with(client_attribute::SECRET_ROTATED)
+    });
+    let hides_secret = after.public_client || after.bearer_only && has.secret.is_none();
+    // Authorization settings imply a service account.
+    let is_resource_server = client.full.authorization_settings.is_some();
+    retain(Some(&mut wanted), |name| match name {
+        "secret" => !hides_secret && after.secret.as_deref() != Some(""),
+        "serviceAccountsEnabled" => !is_resource_server || after.service_accounts_enabled == Some(true),
+        "authorizationServicesEnabled" => {
+            !is_resource_server || after.authorization_services_enabled == Some(true)
+        }
+        _ => true,
+    });
+    if is_resource_server && !after.public_client && !after.bearer_only {
+        wanted["authorizationServicesEnabled"] = true.into();
+    }
+    Ok(wanted)
+}
+
+/// Changes some fields of a client. The request repeats the others, because Keycloak resets some that it omits.
+pub(crate) async fn put(pass: &mut Pass<'_>, has: &Client, changes: &Value) -> anyhow::Result<()> {
+    let mut body = diff::merged(&without(&has.json, &SEPARATE), changes);
+    schema::remove_masks(&mut body);
+    check(pass, &has.client_id, &body)?;
+    pass.put(&path_of("clients", &has.id), "ClientRepresentation", body).await
+}
+
+fn check(pass: &Pass<'_>, name: &str, client: &Value) -> anyhow::Result<()> {
+    let Some(body) = client.as_object().filter(|_| pass.validates()) else { return Ok(()) };
+    pass.preview.check_client(body).with_context(|| format!("client {name}"))
+}
+
+/// Returns the flow overrides that must change, with the server's IDs. A file names flows by its own IDs or by alias.
+async fn overrides(
+    pass: &mut Pass<'_>,
+    client: &Node<'_, Client>,
+    has: &Value,
+    lines: &mut Vec<String>,
+) -> anyhow::Result<Value> {
+    fn with_id<'a>(flows: &'a [FlowDefinition], id: &str) -> Option<&'a FlowDefinition> {
+        flows.iter().find(|flow| !id.is_empty() && flow.id == id)
+    }
+    let (wanted, prunes) = (&client.full.overrides, pass.prunes && !client.file.overrides.is_null());
+    let removed = fields(has).filter(|(binding, _)| prunes && wanted.get(binding).is_none());
+    let mut changes = json!({});
+    for (binding, _) in fields(wanted).chain(removed) {
+        let (reference, current) = (text(wanted, binding), text(has, binding));
+        if reference == current || reference.is_empty() && !pass.prunes {
+            continue;
+        }
+        let in_file = with_id(&pass.realm.full.authentication_flows, reference);
+        let alias = in_file.map_or(reference, |flow| &flow.alias);
+        let flows: Vec<FlowDefinition> = pass.cached_list(FLOWS).await?;
+        let flow = find(&flows, alias).or_else(|| with_id(&flows, alias));
+        if flow.is_none() && !reference.is_empty() {
+            // Fails closed: a client that is meant to have a stricter flow must not get the realm's.
+            let title = format!("client {}", client.full.client_id);
+            pass.missing(&title, &format!("its {binding} flow {reference}"))?;
+        }
+        let id = flow.map_or(reference, |flow| &flow.id);
+        if id != current {
+            let [old, new] =
+                [with_id(&flows, current), flow].map(|flow| flow.map_or("the realm's", |flow| &flow.alias));
+            lines.push(format!("{binding} flow: {old} -> {new}"));
+            changes[binding] = id.into();
+        }
+    }
+    Ok(changes)
+}
+
+/// Creates the missing clients, each complete with its flow overrides, mappers, scopes and roles.
+pub(crate) async fn create(pass: &mut Pass<'_>, has_policies: bool) -> anyhow::Result<()> {
+    for client in pass.realm.objects(|realm| &realm.clients) {
+        let (full, name) = (client.full, &client.full.client_id);
+        if pass.is_management(name) || pass.client_path(name).await?.is_some() {
+            continue;
+        }
+        let title = format!("client {name}");
+        let mut body =
+            without(&full.json, &["id", "access", "origin", "defaultRoles", "registrationAccessToken"]);
+        let mut lines = Vec::new();
+        body[OVERRIDES] = overrides(pass, &client, &Value::Null, &mut lines).await?;
+        body["protocolMappers"] = mappers::request(&full.protocol_mappers, full.protocol.as_deref());
+        authorization::defer(full, &mut body);
+        for (kind, list) in SCOPE_LISTS {
+            for scope in list(full).iter() {
+                scopes::resolve(pass, &format!("{title}: {kind} scope"), scope).await?;
+            }
+        }
+        check(pass, name, &with_import_defaults(&body))?;
+        pass.announce(&title);
+        mappers::announce(pass, &title, &full.protocol_mappers);
+        if !lines.is_empty() && !matches!(pass.mode, Mode::Complete { .. }) {
+            pass.plan.change(&title, &lines);
+        }
+        let mut created = json!({ "id": PLANNED, "clientId": name });
+        if pass.writes() {
+            post(pass, name, body, has_policies).await?;
+            let found: Value = pass.read(&format!("clients?clientId={}", segment(name))).await?;
+            created = found[0].clone();
+        }
+        pass.remember("clients", created);
+    }
+    Ok(())
+}
+
+/// Creates a client by a partial import, which has the defaults of an import and is atomic with the client's roles.
+///
+/// A partial import bypasses client policies and needs `manage-realm`, so the clients endpoint is the fallback.
+async fn post(pass: &mut Pass<'_>, name: &str, client: Value, has_policies: bool) -> anyhow::Result<()> {
+    if !has_policies {
+        let roles = pass.realm.full.roles.of(Some(name));
+        let bodies: Value = roles.iter().map(|role| without(&role.json, &roles::DERIVED)).collect();
+        let mut body = json!({ "ifResourceExists": "FAIL", "clients": [client], "roles": { "client": { name: bodies } } });
+        let mut users = pass.realm.users.iter();
+        if let Some(account) = users.find(|user| user.service_account_client_id.as_deref() == Some(name)) {
+            body["users"] =
+                json!([without(&account.json, &["realmRoles", "clientRoles", "groups", "clientConsents"])]);
+        }
+        let result = super::creation::post(pass.server, "partialImport", body).await;
+        if !has_status(&result, StatusCode::FORBIDDEN) {
+            for role in roles.iter() {
+                pass.announce(&format!("role {} of client {name}", role.name));
+            }
+            return result;
+        }
+    }
+    let mut client = with_import_defaults(&client);
+    // This endpoint refuses scripts.
+    if let Some(settings) = client.get_mut(authorization::FIELD) {
+        *settings = json!({});
+    }
+    pass.write(Method::POST, "clients", &client).await.map(drop)
+}
+
+/// Spells out the defaults of an import. The clients endpoint would make a public client that allows the password grant.
+fn with_import_defaults(client: &Value) -> Value {
+    diff::merged(&json!({ "publicClient": false, "directAccessGrantsEnabled": false }), client)
+}

@@ -1,0 +1,197 @@
+//! Compares the fields that a file mentions with those of the server.
+
+use std::collections::BTreeSet;
+
+use keyraft_management::realms::MASKED;
+use keyraft_model::{client_attribute, secrets::vault_key};
+use serde_json::{Map, Value};
+
+/// Fields that hold no secret despite their names.
+const HARMLESS: [&str; 5] = [
+    "passwordPolicy",
+    "resetPasswordAllowed",
+    "resetCredentialsFlow",
+    client_attribute::SECRET_CREATION_TIME.key,
+    "credentialType",
+];
+
+/// Parts of the names of fields that hold a secret, in lower case.
+const SECRET_WORDS: [&str; 10] = [
+    "secret",
+    "password",
+    "credential",
+    "privatekey",
+    "private.key",
+    "signingkey",
+    "api.key",
+    "keytab",
+    "registrationaccesstoken",
+    "salt",
+];
+
+/// Whether the server's value satisfies the file's. Fields that the file omits and the order of lists do not count, and
+/// a masked secret is assumed to be right.
+pub(crate) fn satisfies(wanted: &Value, has: &Value) -> bool {
+    match (wanted, has) {
+        (wanted, has) if is_unset(wanted) && is_unset(has) => true,
+        // Servers omit some fields while they have their zero value.
+        (Value::Null, _) | (Value::Bool(false), Value::Null) => true,
+        (Value::Number(number), Value::Null) => number.as_i64() == Some(0),
+        (_, Value::String(text)) if text == MASKED => may_be_masked(wanted),
+        (Value::Array(_), Value::Array(has)) if has == &[MASKED] => may_be_masked(wanted),
+        (Value::Object(wanted), Value::Object(_) | Value::Null) => {
+            wanted.iter().all(|(name, wanted)| satisfies(wanted, &has[name]))
+        }
+        (Value::Array(wanted), Value::Array(has)) if wanted.iter().chain(has).all(Value::is_string) => {
+            set(wanted) == set(has)
+        }
+        (Value::Array(wanted), Value::Array(has)) => {
+            let mut unmatched: Vec<&Value> = has.iter().collect();
+            let mut take = |one: &Value| {
+                let found = unmatched.iter().position(|other| satisfies(one, other));
+                found.map(|index| unmatched.remove(index)).is_some()
+            };
+            wanted.len() == has.len() && wanted.iter().all(&mut take)
+        }
+        (Value::String(text), other @ (Value::Bool(_) | Value::Number(_)))
+        | (other @ (Value::Bool(_) | Value::Number(_)), Value::String(text)) => {
+            let other = other.to_string();
+            *text == other
+        }
+        (wanted, has) => wanted == has,
+    }
+}
+
+/// Whether a mask can stand for a value. Servers show a vault expression as it is.
+fn may_be_masked(wanted: &Value) -> bool {
+    !is_unset(wanted) && wanted.get(0).unwrap_or(wanted).as_str().and_then(vault_key).is_none()
+}
+
+fn set(strings: &[Value]) -> BTreeSet<&str> {
+    strings.iter().filter_map(Value::as_str).filter(|text| !text.is_empty()).collect()
+}
+
+/// Whether a value is one of the spellings of "not set".
+pub(crate) fn is_unset(value: &Value) -> bool {
+    match value {
+        Value::Null => true,
+        Value::String(text) => text.is_empty(),
+        Value::Array(all) => all.iter().all(|one| one == ""),
+        Value::Object(all) => all.values().all(is_unset),
+        Value::Bool(_) | Value::Number(_) => false,
+    }
+}
+
+/// Returns one line for each field that would change.
+pub(crate) fn lines(wanted: &Value, has: &Value) -> Vec<String> {
+    let mut lines = Vec::new();
+    walk("", wanted, has, &mut lines);
+    lines
+}
+
+fn walk(above: &str, wanted: &Value, has: &Value, lines: &mut Vec<String>) {
+    for (name, wanted) in wanted.as_object().into_iter().flatten() {
+        let here = &has[name];
+        if satisfies(wanted, here) {
+            continue;
+        }
+        let path = if above.is_empty() { name.clone() } else { format!("{above}.{name}") };
+        if wanted.is_object() && here.is_object() {
+            walk(&path, wanted, here, lines);
+        } else {
+            lines.push(format!("{path}: {} -> {}", shown(&path, here), shown(&path, wanted)));
+        }
+    }
+}
+
+/// Formats a value with its secrets hidden.
+fn shown(path: &str, value: &Value) -> String {
+    match value {
+        Value::Null => "nothing".to_owned(),
+        _ if is_secret(path) => "(secret)".to_owned(),
+        Value::Object(members) => {
+            let members = members.iter().map(|(name, value)| format!("{name}: {}", shown(name, value)));
+            format!("{{{}}}", members.collect::<Vec<_>>().join(", "))
+        }
+        Value::Array(all) => {
+            format!("[{}]", all.iter().map(|one| shown(path, one)).collect::<Vec<_>>().join(", "))
+        }
+        other => other.to_string(),
+    }
+}
+
+/// Whether a field holds a secret.
+fn is_secret(path: &str) -> bool {
+    if HARMLESS.iter().any(|name| path.ends_with(name)) {
+        return false;
+    }
+    let path = path.to_ascii_lowercase().replace("passwordless", "");
+    SECRET_WORDS.iter().any(|word| path.contains(word))
+}
+
+/// Returns the server's object with the file's fields merged into it.
+pub(crate) fn merged(has: &Value, wanted: &Value) -> Value {
+    let mut all: Map<String, Value> = has.as_object().cloned().unwrap_or_default();
+    for (name, wanted) in wanted.as_object().into_iter().flatten() {
+        let value = if wanted.is_object() { merged(&has[name], wanted) } else { wanted.clone() };
+        all.insert(name.clone(), value);
+    }
+    all.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn vault_expression_replaces_a_masked_secret() {
+        assert!(!satisfies(&json!("${vault.a}"), &json!(MASKED)));
+        assert!(!satisfies(&json!(["${vault.a}"]), &json!([MASKED])));
+        assert!(satisfies(&json!(["${vault.a}"]), &json!(["${vault.a}"])));
+    }
+
+    #[test]
+    fn only_mentioned_fields_are_compared() {
+        let has = json!({
+            "a": 1, "b": "true", "c": ["x", "y"], "d": { "e": "1" }, "secret": MASKED, "keys": [MASKED],
+            "rules": [{ "n": 1 }, { "n": 2 }],
+        });
+
+        for wanted in [
+            json!({ "a": 1 }),
+            json!({ "b": true }),
+            json!({ "c": ["y", "x", "y", ""] }),
+            json!({ "d": { "e": 1 } }),
+            json!({ "a": null, "y": [], "x": {}, "off": false, "zero": 0, "blank": [""] }),
+            json!({ "secret": "s", "keys": ["k"] }),
+            json!({ "rules": [{ "n": 2 }, { "n": 1 }] }),
+        ] {
+            assert!(satisfies(&wanted, &has), "{wanted}");
+        }
+        for wanted in [
+            json!({ "a": 2 }),
+            json!({ "c": ["x"] }),
+            json!({ "c": ["x", "x"] }),
+            json!({ "d": { "f": "false" } }),
+            json!({ "secret": "" }),
+            json!({ "rules": [{ "n": 1 }, { "n": 1 }] }),
+        ] {
+            assert!(!satisfies(&wanted, &has), "{wanted}");
+        }
+    }
+
+    #[test]
+    fn secrets_are_never_shown() {
+        let wanted = json!({
+            "secret": "s3", "smtpServer": { "password": "s3", "host": "h" }, "c": [{ "clientSecret": "s3" }],
+            "config": { "signingKey": "s3", "api.key": "s3", "keyTab": "s3", "registrationAccessToken": "s3" },
+        });
+
+        let text = lines(&wanted, &Value::Null).join("\n");
+
+        assert!(!text.contains("s3"), "{text}");
+        assert!(text.contains("host: \"h\""), "{text}");
+    }
+}

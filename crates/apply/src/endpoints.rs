@@ -1,0 +1,87 @@
+//! Webhooks and hooks, which a file has as realm attributes.
+
+use anyhow::Context as _;
+use keyraft_model::{Attributes, HookKind, realm_attribute::LOGIN_HOOK, secrets::is_placeholder};
+use keyraft_realm::{
+    endpoints::{Endpoint, attributes},
+    hooks::Hook,
+    webhooks::Webhook,
+};
+use serde_json::Value;
+
+use super::{
+    catalog::path_of,
+    desired::{fields, without},
+    objects::{Entry, List},
+    pass::Pass,
+};
+
+pub(crate) async fn webhooks(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    reconcile::<Webhook>(pass, "webhooks", "WebhookRepresentation", |stored| &stored.id).await
+}
+
+pub(crate) async fn hooks(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    reconcile::<Hook>(pass, "hooks", "HookRepresentation", |stored| &stored.name).await
+}
+
+/// Fails for a login hook that neither the file nor the realm has. A server without hooks ignores the name.
+pub(crate) async fn ensure_login_hook_exists(pass: &mut Pass<'_>, name: &str) -> anyhow::Result<()> {
+    if name.is_empty() || pass.preview.realm().hook(name, HookKind::Login).is_some() {
+        return Ok(());
+    }
+    let stored: List<Entry> = pass.read("hooks").await?;
+    let is_named = |hook: &Entry| hook.name == name && hook.json["kind"] == HookKind::Login.as_str();
+    if !stored.is_present() || stored.iter().any(is_named) {
+        return Ok(());
+    }
+    pass.missing(LOGIN_HOOK.key, &format!("the login hook {name}"))
+}
+
+/// The file's realm attributes, as strings.
+pub(crate) fn attributes_in_file(pass: &Pass<'_>) -> Attributes {
+    let as_text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    fields(&pass.realm.file.attributes)
+        .filter(|(_, value)| !value.is_null())
+        .map(|(name, value)| (name.clone(), as_text(value)))
+        .collect()
+}
+
+async fn reconcile<E: Endpoint>(
+    pass: &mut Pass<'_>,
+    path: &'static str,
+    class: &'static str,
+    id_of: fn(&Entry) -> &str,
+) -> anyhow::Result<()> {
+    let endpoints = attributes::take::<E>(&mut attributes_in_file(pass)).context(path)?;
+    // A new realm gets them with its creation.
+    if endpoints.is_empty() || pass.is_new() {
+        return Ok(());
+    }
+    let stored: List<Entry> = pass.read(path).await?;
+    if !stored.is_present() {
+        pass.skip(path, "the server has none");
+        return Ok(());
+    }
+    for endpoint in &endpoints {
+        let title = format!("{} {}", E::ENTITY, endpoint.name());
+        let mut wanted = without(&endpoint.representation(), &["previousSecretExpires"]);
+        let Some(has) = stored.iter().find(|has| id_of(has) == endpoint.id()) else {
+            wanted["secret"] = endpoint.secrets().current.as_str().into();
+            pass.create(&title, path, &wanted).await?;
+            continue;
+        };
+        // Only a vault expression replaces the secret, so a rotation on the server is not undone.
+        if wanted["secret"].as_str().is_some_and(is_placeholder) {
+            wanted = without(&wanted, &["secret"]);
+        }
+        if let Some(body) = pass.changed(&title, &wanted, &has.json) {
+            pass.put(&path_of(path, endpoint.id()), class, body).await?;
+        }
+    }
+    for has in stored.iter() {
+        if pass.prunes && endpoints.iter().all(|endpoint| id_of(has) != endpoint.id()) {
+            pass.delete_last(format!("{} {}", E::ENTITY, has.name), path_of(path, id_of(has)));
+        }
+    }
+    Ok(())
+}

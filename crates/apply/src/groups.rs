@@ -1,0 +1,130 @@
+//! Group trees of the realm and of organizations, and memberships.
+
+use std::collections::HashMap;
+
+use http::Method;
+use serde_json::json;
+
+use super::{
+    catalog::path_of,
+    desired::without,
+    objects::{Group, find},
+    pass::Pass,
+    roles::{self, Grants},
+};
+use crate::admin_client::segment;
+
+/// Fields that follow from the tree or have endpoints of their own.
+const SEPARATE: [&str; 8] =
+    ["access", "clientRoles", "id", "parentId", "path", "realmRoles", "subGroupCount", "subGroups"];
+
+/// A tree that is being applied.
+pub(crate) struct Tree<'a> {
+    /// The API path of its top-level groups, below which each group is found by ID.
+    pub(crate) base: &'a str,
+    /// The suffix of its groups' titles.
+    pub(crate) suffix: &'a str,
+    /// The server's IDs by group path and by the file's IDs.
+    pub(crate) ids: HashMap<String, String>,
+}
+
+/// Returns a group path with a leading slash, and without the escaping of slashes in names.
+pub(crate) fn normalized(path: &str) -> String {
+    format!("/{}", path.strip_prefix('/').unwrap_or(path).replace("~/", "/"))
+}
+
+/// Applies the realm's groups and its default groups.
+pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    let realm = pass.realm;
+    if realm.file.groups.is_present() {
+        let mut tree = Tree { base: "groups", suffix: "", ids: HashMap::new() };
+        tree.level(pass, "", "groups", &realm.full.groups).await?;
+        pass.catalog.groups = tree.ids;
+    }
+    if realm.file.default_groups.is_present() {
+        memberships(pass, "default group", "default-groups", &realm.full.default_groups).await?;
+    }
+    Ok(())
+}
+
+impl Tree<'_> {
+    /// Applies the children of the group at the path `parent`, which the API lists at `children`.
+    pub(crate) async fn level(
+        &mut self,
+        pass: &mut Pass<'_>,
+        parent: &str,
+        children: &str,
+        wanted: &[Group],
+    ) -> anyhow::Result<()> {
+        let has: Vec<Group> = pass.list(&format!("{children}?briefRepresentation=false")).await?;
+        let within =
+            if parent.is_empty() { self.suffix.to_owned() } else { format!(" in {parent}{}", self.suffix) };
+        for group in wanted {
+            let name = &group.name;
+            let (title, changes) = (format!("group {name}{within}"), without(&group.json, &SEPARATE));
+            let id = if let Some(has) = find(&has, name) {
+                if let Some(body) = pass.changed(&title, &changes, &has.json) {
+                    let body = without(&body, &SEPARATE);
+                    pass.put(&path_of(self.base, &has.id), "GroupRepresentation", body).await?;
+                }
+                has.id.clone()
+            } else {
+                pass.create(&title, children, &changes).await?
+            };
+            let (path, at) = (format!("{parent}/{name}"), path_of(self.base, &id));
+            self.ids.insert(path.clone(), id.clone());
+            self.ids.extend((!group.id.is_empty()).then(|| (group.id.clone(), id)));
+            let title = format!("group {path}{}", self.suffix);
+            let grants = Grants::of(&group.realm_roles, group.client_roles.iter());
+            roles::map(pass, &title, &format!("{at}/role-mappings"), &grants).await?;
+            // A group that was copied from the API's list has an empty `subGroups` even if it has children.
+            let is_truncated = group.sub_groups.is_empty() && group.sub_group_count > 0;
+            if group.sub_groups.is_present() && !is_truncated {
+                Box::pin(self.level(pass, &path, &format!("{at}/children"), &group.sub_groups)).await?;
+            }
+        }
+        if pass.prunes {
+            for other in has.iter().filter(|has| find(wanted, &has.name).is_none()) {
+                pass.delete_last(format!("group {}{within}", other.name), path_of(self.base, &other.id));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the ID of a realm group that the file refers to.
+pub(crate) async fn resolve(pass: &mut Pass<'_>, title: &str, path: &str) -> anyhow::Result<Option<String>> {
+    let key = normalized(path);
+    if !pass.catalog.groups.contains_key(&key) {
+        let segments: Vec<String> = path.split('/').filter(|name| !name.is_empty()).map(segment).collect();
+        match pass.read(&format!("group-by-path/{}", segments.join("/"))).await? {
+            Some(Group { id, .. }) => drop(pass.catalog.groups.insert(key.clone(), id)),
+            None => pass.missing(title, &format!("the group {path}"))?,
+        }
+    }
+    Ok(pass.catalog.groups.get(&key).cloned())
+}
+
+/// Applies a list of group paths: the groups of a user, or the default groups.
+pub(crate) async fn memberships(
+    pass: &mut Pass<'_>,
+    title: &str,
+    path: &str,
+    wanted: &[String],
+) -> anyhow::Result<()> {
+    let has: Vec<Group> = pass.list(path).await?;
+    let mut kept = Vec::new();
+    for group in wanted {
+        let Some(id) = resolve(pass, title, group).await? else { continue };
+        if has.iter().all(|has| has.id != id) {
+            pass.announce(&format!("{title} {group}"));
+            pass.write(Method::PUT, &path_of(path, &id), &json!({})).await?;
+        }
+        kept.push(id);
+    }
+    let prunes = pass.prunes;
+    for other in has.iter().filter(|has| prunes && !kept.contains(&has.id)) {
+        pass.delete(&format!("{title} {}", other.path), &path_of(path, &other.id)).await?;
+    }
+    Ok(())
+}

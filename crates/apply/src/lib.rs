@@ -1,0 +1,192 @@
+//! `keyraft apply`: makes the realms of a running server match a file, through the admin API of Keyraft or Keycloak.
+//!
+//! A file is first validated as an import would validate it, and then compared with the server in a pass that writes
+//! nothing. Only if both succeed for every realm does a second pass write. A missing realm is created in one request.
+
+mod actions;
+pub mod admin_client;
+mod authorization;
+mod catalog;
+mod clients;
+mod components;
+mod creation;
+mod desired;
+mod diff;
+mod endpoints;
+mod flows;
+mod groups;
+mod localization;
+mod mappers;
+mod objects;
+mod organizations;
+pub mod output;
+mod pass;
+mod plan;
+mod policies;
+mod providers;
+mod provisioning;
+mod roles;
+mod schema;
+mod scopes;
+mod scripts;
+mod settings;
+mod users;
+mod validation;
+mod workflows;
+
+use std::path::Path;
+
+use anyhow::{Context as _, ensure};
+use keyraft_crypto::password::Hasher;
+use keyraft_model::UnixMs;
+use keyraft_realm::admin_roles::MASTER;
+use keyraft_transfer::{
+    import::files::{self, Placeholders},
+    realm_data::Representation,
+};
+
+use self::{
+    desired::Desired,
+    objects::{Object as _, Realm},
+    output::{print_error, print_line},
+    pass::{Job, Mode, Pass},
+    plan::Plan,
+};
+use crate::admin_client::Server;
+
+/// The options of one run.
+#[derive(Clone, Copy, Debug)]
+pub struct ApplyOptions {
+    /// Whether to print the changes without making them.
+    pub dry_run: bool,
+    /// Whether to delete the objects that are missing from the sections that a realm's file contains.
+    pub prune: bool,
+    /// The time against which the files are validated.
+    pub now: UnixMs,
+}
+
+/// A realm that has passed validation.
+struct Checked {
+    job: Job,
+    exists: bool,
+    /// The changes that applying it would make.
+    plan: Plan,
+}
+
+/// Reads the realms of a file or an export directory, in the order in which they must be applied.
+pub fn read_realms(path: &Path, placeholders: Option<&Placeholders>) -> anyhow::Result<Vec<Representation>> {
+    let mut realms = files::read(path, placeholders)?;
+    ensure!(
+        !realms.is_empty() && realms.iter().all(|realm| !name_of(realm).is_empty()),
+        "{} names no realm: it needs a field \"realm\"",
+        path.display()
+    );
+    // The roles of `master` refer to a client that is created with each other realm.
+    realms.sort_by_key(|realm| name_of(realm) == MASTER);
+    Ok(realms)
+}
+
+fn name_of(realm: &Representation) -> &str {
+    realm.get(Realm::KEY).and_then(|name| name.as_str()).unwrap_or_default()
+}
+
+/// Applies the realms and prints the changes.
+pub async fn apply_all(
+    server: &mut Server,
+    realms: Vec<Representation>,
+    options: ApplyOptions,
+) -> anyhow::Result<()> {
+    let hasher = Hasher::start()?;
+    let mut all = Vec::new();
+    for realm in realms {
+        let name = name_of(&realm).to_owned();
+        let checked = check(server, &hasher, realm, options).await;
+        all.push(
+            checked
+                .with_context(|| format!("nothing was changed, because realm {name} cannot be applied"))?,
+        );
+    }
+    let mut done = Plan::printing();
+    let mut result = Ok(());
+    for checked in &all {
+        if all.len() > 1 && !checked.plan.is_empty() {
+            print_line(&format!("realm {}:", checked.job.desired.name()));
+        }
+        if options.dry_run {
+            done.include(&checked.plan);
+        } else {
+            result = apply(server, checked, &mut done).await;
+        }
+        warn(checked);
+        if result.is_err() {
+            break;
+        }
+    }
+    print_line(&done.summary(options.dry_run));
+    result
+}
+
+/// Validates a realm and compares it with the server, without writing.
+async fn check(
+    server: &mut Server,
+    hasher: &Hasher,
+    file: Representation,
+    options: ApplyOptions,
+) -> anyhow::Result<Checked> {
+    server.select(name_of(&file));
+    let current = server.read("").await?;
+    let scripts = scripts::deployed(server, &file).await;
+    let preview = validation::preview(hasher, &file, current.as_ref(), scripts, options.now).await?;
+    let job = Job { desired: Desired::of(file)?, preview, prunes: options.prune };
+    let (exists, mut plan) = (current.is_some(), Plan::default());
+    let mode = if exists { Mode::Compare } else { Mode::Describe };
+    Pass::new(server, &job, mode, &mut plan).run().await?;
+    Ok(Checked { job, exists, plan })
+}
+
+async fn apply(server: &mut Server, checked: &Checked, done: &mut Plan) -> anyhow::Result<()> {
+    if checked.plan.is_empty() {
+        return Ok(());
+    }
+    let job = &checked.job;
+    server.select(job.desired.name());
+    if !checked.exists {
+        let has_all_users = creation::create(server, &job.desired).await?;
+        done.include(&checked.plan);
+        return Pass::new(server, job, Mode::Complete { has_all_users }, done).run().await;
+    }
+    Pass::new(server, job, Mode::Write, done).run().await?;
+    let mut remaining = Plan::default();
+    Pass::new(server, job, Mode::Compare, &mut remaining).run().await?;
+    if !remaining.is_empty() {
+        print_error(&format!(
+            "warning: the server did not keep these values:\n{}",
+            remaining.lines().join("\n")
+        ));
+    }
+    Ok(())
+}
+
+fn warn(checked: &Checked) {
+    for warning in checked.job.desired.warnings.iter().chain(checked.plan.warnings()) {
+        print_error(&format!("warning: {warning}"));
+    }
+    let report = &checked.job.preview.report;
+    for setting in &report.unknown_settings {
+        print_error(&format!("warning: {setting}"));
+    }
+    for placeholder in &report.literals {
+        print_error(&format!("warning: {placeholder} was not substituted"));
+    }
+    if !checked.plan.is_empty() {
+        for (title, lines) in [
+            ("migrated", &report.migrated),
+            ("not supported by Keyraft", &report.unbuilt),
+            ("without effect on Keyraft", &report.ignored),
+        ] {
+            for line in lines {
+                print_error(&format!("{title}: {line}"));
+            }
+        }
+    }
+}

@@ -1,0 +1,34 @@
+//! The realm's localization texts.
+
+use http::Method;
+use serde_json::Value;
+
+use super::{catalog::path_of, desired::fields, diff, objects::List, pass::Pass};
+
+pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    let texts = &pass.realm.full.localization_texts;
+    for (locale, wanted) in fields(texts) {
+        let (title, path) = (format!("texts of locale {locale}"), path_of("localization", locale));
+        let has: Value = pass.read(&path).await?;
+        let lines = diff::lines(wanted, &has);
+        if !lines.is_empty() {
+            if diff::is_unset(&has) {
+                pass.announce(&title);
+            } else {
+                pass.plan.change(&title, &lines);
+            }
+            pass.write(Method::POST, &path, wanted).await?;
+        }
+        let prunes = pass.prunes;
+        for (key, _) in fields(&has).filter(|(key, _)| prunes && wanted.get(key).is_none()) {
+            pass.delete(&format!("text {key} of locale {locale}"), &path_of(&path, key)).await?;
+        }
+    }
+    if pass.prunes && !pass.realm.file.localization_texts.is_null() {
+        let locales: List<String> = pass.read("localization").await?;
+        for locale in locales.iter().filter(|locale| texts.get(locale).is_none()) {
+            pass.delete(&format!("texts of locale {locale}"), &path_of("localization", locale)).await?;
+        }
+    }
+    Ok(())
+}

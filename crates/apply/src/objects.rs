@@ -1,0 +1,253 @@
+//! Typed views of the objects in a file and on a server.
+//!
+//! Each type declares the fields that `apply` reads, and keeps the whole object in `json` for comparisons and requests.
+//! The inputs of `core` describe single requests, so they lack most of the nested lists of a realm file.
+
+#![expect(clippy::struct_field_names, reason = "the fields have Keycloak's names")]
+
+use keyraft_management::users::CredentialInput;
+use keyraft_model::JsonObject;
+use keyraft_realm::representation::input;
+use serde::{
+    Deserialize, Deserializer, Serialize,
+    de::{DeserializeOwned, Error as _, IgnoredAny, value::MapDeserializer},
+};
+use serde_json::Value;
+
+/// A type that [`objects!`] declares.
+pub(crate) trait Object: DeserializeOwned {
+    /// The field that identifies an object in its list.
+    const KEY: &str = "name";
+
+    fn json(&self) -> &Value;
+
+    /// Returns the value of [`Self::KEY`], or an empty string.
+    fn key(&self) -> &str {
+        self.json()[Self::KEY].as_str().unwrap_or_default()
+    }
+}
+
+/// Finds the first object that has the given key.
+pub(crate) fn find<'a, T: Object>(objects: &'a [T], key: &str) -> Option<&'a T> {
+    objects.iter().find(|object| object.json()[T::KEY] == key)
+}
+
+/// Declares objects, each with its [`Object::KEY`] after `by`. A missing or `null` field has its default value, and
+/// a field of the wrong type is an error.
+macro_rules! objects {
+    ($($(#[$doc:meta])* $name:ident $(by $key:literal)? { $($(#[$meta:meta])* $field:ident: $kind:ty,)* })*) => {$(
+        $(#[$doc])*
+        #[derive(Clone, Default, Deserialize)]
+        #[serde(remote = "Self", rename_all = "camelCase", default)]
+        pub(crate) struct $name {
+            #[serde(skip)]
+            pub(crate) json: Value,
+            $($(#[$meta])* pub(crate) $field: $kind,)*
+        }
+
+        impl<'de> Deserialize<'de> for $name {
+            fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+                let object = Option::<JsonObject>::deserialize(deserializer)?;
+                let set = object.iter().flatten().filter(|(_, value)| !value.is_null());
+                let set = MapDeserializer::new(set.map(|(name, value)| (name.as_str(), value)));
+                // This is the derived function, which `remote` makes an inherent one.
+                let mut typed = Self::deserialize(set).map_err(D::Error::custom)?;
+                typed.json = object.into();
+                Ok(typed)
+            }
+        }
+
+        impl Object for $name {
+            $(const KEY: &str = $key;)?
+
+            fn json(&self) -> &Value {
+                &self.json
+            }
+        }
+    )*};
+}
+
+objects! {
+    /// A realm. `users` only tells whether a file has that list, whose elements are in `Desired::users`.
+    Realm by "realm" {
+        id: Option<String>, enabled: bool, attributes: Value, localization_texts: Value,
+        organizations_enabled: bool, registration_email_as_username: bool, duplicate_emails_allowed: bool,
+        password_policy: Option<String>, required_actions: List<Action>, components: Lists<Component>,
+        roles: Roles<Role>, default_role: Option<Role>, default_roles: List<String>,
+        clients: List<Client>, client_scopes: List<Scope>,
+        default_default_client_scopes: List<String>, default_optional_client_scopes: List<String>,
+        scope_mappings: List<ScopeMapping>, client_scope_mappings: Lists<ScopeMapping>,
+        users: Option<IgnoredAny>, groups: List<Group>, default_groups: List<String>,
+        organizations: List<Organization>,
+        identity_providers: List<IdentityProvider>, identity_provider_mappers: List<ProviderMapper>,
+        authentication_flows: List<FlowDefinition>, authenticator_config: List<Config>,
+    }
+    Action by "alias" {
+        alias: String, name: Option<String>, provider_id: Option<String>, enabled: bool, default_action: bool,
+    }
+    Component {
+        id: String, name: Option<String>, provider_id: String, sub_type: Option<String>, config: Value,
+        sub_components: Lists<Component>,
+    }
+    Role { id: String, name: String, composites: Option<Roles<String>>, }
+    Client by "clientId" {
+        id: String, client_id: String, secret: Option<String>, public_client: bool, bearer_only: bool,
+        protocol: Option<String>, protocol_mappers: List<Mapper>, default_roles: List<String>,
+        default_client_scopes: List<String>, optional_client_scopes: List<String>,
+        service_accounts_enabled: Option<bool>, authorization_services_enabled: Option<bool>,
+        authorization_settings: Option<ResourceServer>,
+        #[serde(rename = "authenticationFlowBindingOverrides")] overrides: Value,
+    }
+    /// A client scope.
+    Scope { id: String, name: String, protocol: Option<String>, protocol_mappers: List<Mapper>, }
+    Mapper { id: String, name: Option<String>, protocol: Option<String>, protocol_mapper: String, config: Value, }
+    ScopeMapping { client: Option<String>, client_scope: Option<String>, roles: List<String>, }
+    ResourceServer { policies: List<Entity>, resources: List<Entity>, scopes: List<Entity>, }
+    /// A policy, resource or scope of a resource server. `owner` is a name, or an object with one.
+    Entity {
+        id: Option<String>, name: String, owner: Value, uri: Option<String>, uris: Value, config: Value,
+        #[serde(rename = "_id")] resource_id: Option<String>,
+        #[serde(rename = "type")] kind: String,
+    }
+    /// A user, or a member of an organization.
+    User by "username" {
+        id: String, username: String, email: String, enabled: bool, attributes: Value, membership_type: String,
+        federation_link: Option<String>, service_account_client_id: Option<String>,
+        credentials: List<CredentialInput>, required_actions: List<String>, groups: List<String>,
+        realm_roles: List<String>, client_roles: Lists<String>, application_roles: Lists<String>,
+        client_consents: List<Consent>, federated_identities: List<FederatedIdentity>,
+    }
+    Consent { client_id: String, }
+    /// A link to an identity provider. Earlier releases stored a `userId` of any type.
+    FederatedIdentity by "identityProvider" { identity_provider: String, user_id: Value, }
+    Group {
+        id: String, name: String, path: String, sub_groups: List<Group>, sub_group_count: i64,
+        realm_roles: List<String>, client_roles: Lists<String>,
+    }
+    Organization {
+        id: String, name: Option<String>, alias: Option<String>, enabled: Option<bool>,
+        members: List<User>, groups: List<Group>, identity_providers: List<IdentityProvider>,
+    }
+    IdentityProvider by "alias" { alias: String, provider_id: String, }
+    ProviderMapper { id: Option<String>, name: Option<String>, identity_provider_alias: String, }
+    /// A flow in export format.
+    FlowDefinition by "alias" {
+        id: String, alias: String, description: Option<String>, provider_id: Option<String>,
+        top_level: bool, built_in: Option<bool>, authentication_executions: List<Execution>,
+    }
+    Execution {
+        authenticator: Option<String>, authenticator_config: Option<String>, flow_alias: Option<String>,
+        requirement: Option<String>, priority: i64,
+    }
+    /// An entry in the server's flat list of a flow's steps.
+    ExecutionInfo {
+        id: String, provider_id: String, authentication_config: Option<String>, flow_id: Option<String>,
+        requirement: String, priority: i64, level: u64,
+    }
+    ServerInfo { component_types: Option<Lists<Entry>>, protocol_mapper_types: Option<Lists<Entry>>, }
+    /// A provider, an endpoint or a branding image.
+    Entry by "id" { id: String, name: String, }
+}
+
+/// An authenticator's configuration.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Config {
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) id: String,
+    pub(crate) alias: String,
+    #[serde(rename = "config", skip_serializing_if = "Value::is_null")]
+    pub(crate) values: Value,
+}
+
+/// A list that may be missing. A missing list reads as an empty one, but is no reason to prune.
+#[derive(Clone, Default, Deserialize)]
+pub(crate) struct List<T>(Option<input::List<T>>);
+
+impl<T> List<T> {
+    pub(crate) fn is_present(&self) -> bool {
+        self.0.is_some()
+    }
+
+    pub(crate) fn as_option(&self) -> Option<&[T]> {
+        self.0.as_deref()
+    }
+}
+
+impl<T> std::ops::Deref for List<T> {
+    type Target = [T];
+
+    fn deref(&self) -> &[T] {
+        self.0.as_deref().unwrap_or_default()
+    }
+}
+
+/// Lists by client ID or by provider type, in the order of the JSON.
+#[derive(Clone, Default)]
+pub(crate) struct Lists<T>(Vec<(String, List<T>)>);
+
+impl<T> Lists<T> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &List<T>)> {
+        self.0.iter().map(|(name, list)| (name.as_str(), list))
+    }
+
+    pub(crate) fn get(&self, name: &str) -> &List<T> {
+        self.iter().find(|(own, _)| *own == name).map_or(const { &List(None) }, |(_, list)| list)
+    }
+}
+
+impl<'de, T: DeserializeOwned> Deserialize<'de> for Lists<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let lists = Option::<JsonObject>::deserialize(deserializer)?.into_iter().flatten();
+        let lists = lists.map(|(name, list)| Ok((name, List::deserialize(list).map_err(D::Error::custom)?)));
+        lists.collect::<Result<_, _>>().map(Self)
+    }
+}
+
+/// Roles or their names, of the realm and of each client. Where a client ID is optional, `None` is the realm.
+#[derive(Clone, Default, Deserialize)]
+#[serde(default, bound = "T: Default + DeserializeOwned")]
+pub(crate) struct Roles<T> {
+    realm: List<T>,
+    client: Lists<T>,
+}
+
+impl<T> Roles<T> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (Option<&str>, &List<T>)> {
+        let clients = self.client.iter().map(|(client, roles)| (Some(client), roles));
+        std::iter::once((None, &self.realm)).chain(clients)
+    }
+
+    pub(crate) fn of(&self, client: Option<&str>) -> &List<T> {
+        client.map_or(&self.realm, |client| self.client.get(client))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn null_is_a_missing_field_and_stays_in_the_json() {
+        let json = json!({ "username": null, "groups": null, "realmRoles": [], "new": 1 });
+
+        let user: User = from_value(json.clone()).unwrap();
+
+        assert!(user.username.is_empty() && !user.groups.is_present() && user.realm_roles.is_present());
+        assert_eq!(user.json, json);
+    }
+
+    #[test]
+    fn a_value_of_the_wrong_type_is_an_error_instead_of_an_empty_list() {
+        for realm in [
+            json!({ "clients": {} }),
+            json!({ "clients": ["app"] }),
+            json!({ "roles": { "client": { "app": "role" } } }),
+            json!({ "groups": [{ "clientRoles": [] }] }),
+        ] {
+            assert!(from_value::<Realm>(realm.clone()).is_err(), "{realm}");
+        }
+    }
+}

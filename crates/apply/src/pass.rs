@@ -1,0 +1,228 @@
+//! One pass over a realm: the order of its stages, and the reads and writes that they share.
+
+use std::collections::VecDeque;
+
+use anyhow::Context as _;
+use http::{Method, StatusCode};
+use keyraft_transfer::import::preview::Preview;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::{
+    actions, authorization, catalog::Catalog, clients, components, desired::Desired, diff, endpoints, flows,
+    groups, localization, organizations, plan::Plan, policies, providers, provisioning, roles, schema,
+    scopes, settings, users, workflows,
+};
+use crate::admin_client::{Server, has_status, segment};
+
+/// The ID of an object that a dry pass would have created. Reading below it finds nothing.
+pub(crate) const PLANNED: &str = "\0";
+
+/// The purpose of a pass.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mode {
+    /// Lists the contents of a realm that does not exist. It sends no request.
+    Describe,
+    /// Finds the differences and everything that would prevent fixing them.
+    Compare,
+    /// Fixes the differences.
+    Write,
+    /// Fixes the differences in a realm that was just created, whose contents are already listed.
+    Complete { has_all_users: bool },
+}
+
+/// The input of all passes over one realm.
+pub(crate) struct Job {
+    pub(crate) desired: Desired,
+    pub(crate) preview: Preview,
+    pub(crate) prunes: bool,
+}
+
+/// The state of a pass.
+pub(crate) struct Pass<'a> {
+    pub(crate) server: &'a mut Server,
+    pub(crate) realm: &'a Desired,
+    pub(crate) preview: &'a Preview,
+    pub(crate) mode: Mode,
+    pub(crate) prunes: bool,
+    pub(crate) plan: &'a mut Plan,
+    pub(crate) catalog: Catalog,
+    /// The titles and paths of the objects to delete at the end.
+    deletions: Vec<(String, String)>,
+}
+
+impl<'a> Pass<'a> {
+    pub(crate) fn new(server: &'a mut Server, job: &'a Job, mode: Mode, plan: &'a mut Plan) -> Self {
+        let (realm, preview, catalog) = (&job.desired, &job.preview, Catalog::default());
+        Self { server, realm, preview, mode, prunes: job.prunes, plan, catalog, deletions: Vec::new() }
+    }
+
+    /// Runs the stages.
+    ///
+    /// Objects come before their references, and policies before the settings, clients and users that they restrict.
+    /// Deletions come last. A pass that stops early therefore leaves nothing less protected than the file intends.
+    pub(crate) async fn run(&mut self) -> anyhow::Result<()> {
+        if self.mode == Mode::Describe {
+            self.plan.create(&format!("realm {}", self.realm.name()));
+        }
+        Box::pin(self.policy_stages()).await?;
+        Box::pin(self.content_stages()).await?;
+        self.delete_marked().await?;
+        roles::prune(self).await?;
+        Box::pin(flows::prune(self)).await?;
+        settings::enable(self).await
+    }
+
+    /// Deletes the objects of [`Self::delete_last`]. The server refuses one while the rule of another names it, so refused
+    /// ones are tried again as long as any deletion succeeds.
+    async fn delete_marked(&mut self) -> anyhow::Result<()> {
+        let mut marked = std::mem::take(&mut self.deletions);
+        // Clients come first, because their rules usually name the groups.
+        marked.sort_by_key(|(title, _)| !title.starts_with("group "));
+        let mut pending: VecDeque<_> = marked.into_iter().rev().collect();
+        let mut refusals = 0;
+        while let Some((title, path)) = pending.pop_front() {
+            let result = self.write(Method::DELETE, &path, &Value::Null).await;
+            if has_status(&result, StatusCode::BAD_REQUEST) && refusals < pending.len() {
+                refusals += 1;
+                pending.push_back((title, path));
+                continue;
+            }
+            self.plan.delete(&title);
+            result?;
+            refusals = 0;
+        }
+        Ok(())
+    }
+
+    async fn policy_stages(&mut self) -> anyhow::Result<()> {
+        roles::realm_roles(self).await?;
+        Box::pin(endpoints::hooks(self)).await?;
+        scopes::definitions(self).await?;
+        Box::pin(flows::reconcile(self)).await?;
+        actions::reconcile(self).await?;
+        components::reconcile(self).await?;
+        settings::reconcile(self).await?;
+        Box::pin(endpoints::webhooks(self)).await?;
+        localization::reconcile(self).await
+    }
+
+    async fn content_stages(&mut self) -> anyhow::Result<()> {
+        // A realm's first policies apply to its clients as an import's do: not to the file's own changes.
+        let has_policies = policies::are_enforced(self).await?;
+        if has_policies {
+            policies::reconcile(self).await?;
+        }
+        Box::pin(clients::update(self)).await?;
+        if !has_policies {
+            policies::reconcile(self).await?;
+        }
+        Box::pin(clients::create(self, has_policies)).await?;
+        roles::client_roles(self).await?;
+        roles::composites(self).await?;
+        scopes::mappings(self).await?;
+        groups::reconcile(self).await?;
+        Box::pin(components::federation(self)).await?;
+        providers::reconcile(self).await?;
+        Box::pin(users::reconcile(self)).await?;
+        Box::pin(provisioning::reconcile(self)).await?;
+        Box::pin(organizations::reconcile(self)).await?;
+        Box::pin(authorization::reconcile(self)).await?;
+        // Last, so that the roles and groups that they name exist.
+        Box::pin(workflows::reconcile(self)).await
+    }
+
+    pub(crate) fn writes(&self) -> bool {
+        matches!(self.mode, Mode::Write | Mode::Complete { .. })
+    }
+
+    fn can_read(&self, path: &str) -> bool {
+        self.mode != Mode::Describe && !path.contains(&segment(PLANNED))
+    }
+
+    /// Reads a resource. One that does not exist is read as `null`.
+    pub(crate) async fn read<T: DeserializeOwned>(&mut self, path: &str) -> anyhow::Result<T> {
+        let json = if self.can_read(path) { Box::pin(self.server.read(path)).await? } else { None };
+        serde_json::from_value(json.unwrap_or_default()).with_context(|| format!("GET {path}"))
+    }
+
+    pub(crate) async fn list<T: DeserializeOwned>(&mut self, path: &str) -> anyhow::Result<Vec<T>> {
+        let all = if self.can_read(path) { Box::pin(self.server.list(path)).await? } else { Vec::new() };
+        serde_json::from_value(all.into()).with_context(|| format!("GET {path}"))
+    }
+
+    /// Sends a change unless the pass is dry. Returns the ID of a created object.
+    pub(crate) async fn write(&mut self, method: Method, path: &str, body: &Value) -> anyhow::Result<String> {
+        if self.writes() {
+            Box::pin(self.server.write(method, path, body)).await
+        } else {
+            Ok(PLANNED.to_owned())
+        }
+    }
+
+    /// Replaces an object. Fields that an import has stored and the admin API refuses are left out of the request.
+    pub(crate) async fn put(
+        &mut self,
+        path: &str,
+        class: &'static str,
+        mut body: Value,
+    ) -> anyhow::Result<()> {
+        schema::conform(&mut body, class);
+        self.write(Method::PUT, path, &body).await.map(drop)
+    }
+
+    /// Records the creation of an object or a link.
+    pub(crate) fn announce(&mut self, title: &str) {
+        if !matches!(self.mode, Mode::Complete { .. }) {
+            self.plan.create(title);
+        }
+    }
+
+    pub(crate) async fn create(&mut self, title: &str, path: &str, body: &Value) -> anyhow::Result<String> {
+        self.announce(title);
+        self.write(Method::POST, path, body).await
+    }
+
+    /// Records the differences between an object and the file. Returns the merged object if there are any.
+    pub(crate) fn changed(&mut self, title: &str, wanted: &Value, has: &Value) -> Option<Value> {
+        let lines = diff::lines(wanted, has);
+        if lines.is_empty() {
+            return None;
+        }
+        self.plan.change(title, &lines);
+        Some(diff::merged(has, wanted))
+    }
+
+    pub(crate) async fn delete(&mut self, title: &str, path: &str) -> anyhow::Result<()> {
+        self.plan.delete(title);
+        self.write(Method::DELETE, path, &Value::Null).await.map(drop)
+    }
+
+    /// Deletes an object after the other stages, in reverse order of the calls.
+    pub(crate) fn delete_last(&mut self, title: String, path: String) {
+        self.deletions.push((title, path));
+    }
+
+    /// Fails for a reference to a missing object. A new realm is exempt: it was validated as an import.
+    pub(crate) fn missing(&self, title: &str, object: &str) -> anyhow::Result<()> {
+        anyhow::ensure!(self.is_new(), "{title}: {object} is neither in the file nor in the realm");
+        Ok(())
+    }
+
+    /// Whether the realm did not exist before this command.
+    pub(crate) fn is_new(&self) -> bool {
+        matches!(self.mode, Mode::Describe | Mode::Complete { .. })
+    }
+
+    /// Records that a part of the file is not applied. A new realm gets every part with its creation.
+    pub(crate) fn skip(&mut self, title: &str, reason: &str) {
+        if !self.is_new() {
+            self.plan.warn(format!("{title} is skipped: {reason}"));
+        }
+    }
+
+    /// Whether the pass compares with an existing realm, so that it must find the requests that the server would refuse.
+    pub(crate) fn validates(&self) -> bool {
+        self.mode == Mode::Compare
+    }
+}

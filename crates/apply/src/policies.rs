@@ -1,0 +1,97 @@
+//! Client profiles and client policies. Both change in one request, so no policy is ever without its executors.
+//!
+//! They stay JSON, because a realm may have stored policies of any shape, which a file must be able to replace.
+
+use anyhow::ensure;
+use keyraft_model::{client_policy::PolicyList, realm_attribute};
+use serde_json::{Value, json};
+
+use super::{
+    desired::{list, strings, text},
+    diff,
+    pass::{Mode, Pass},
+    settings,
+};
+
+/// Each list with the attribute that is another way to set it.
+const SECTIONS: [(PolicyList, &str); 2] = [
+    (PolicyList::Profiles, realm_attribute::CLIENT_PROFILES),
+    (PolicyList::Policies, realm_attribute::CLIENT_POLICIES),
+];
+
+fn entries(realm: &Value, section: PolicyList) -> &[Value] {
+    list(&realm[section.field()][section.name()])
+}
+
+fn find<'a>(entries: &'a [Value], name: &str) -> Option<&'a Value> {
+    entries.iter().find(|entry| entry["name"] == name)
+}
+
+/// Whether the realm has an enabled client policy.
+pub(crate) async fn are_enforced(pass: &mut Pass<'_>) -> anyhow::Result<bool> {
+    let realm = pass.read("").await?;
+    Ok(entries(&realm, PolicyList::Policies).iter().any(|policy| policy["enabled"] == true))
+}
+
+pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    let realm = pass.read("").await?;
+    let (mut changes, mut is_changed) = (json!({}), false);
+    for (section, attribute) in SECTIONS {
+        let (file, name) = (&pass.realm.file, section.name());
+        let is_mentioned = !file.json[section.field()].is_null() || !file.attributes[attribute].is_null();
+        let wanted = if is_mentioned { entries(&pass.realm.full.json, section) } else { &[] };
+        let (all, lines) = merge(wanted, entries(&realm, section), pass.prunes && is_mentioned);
+        if !lines.is_empty() {
+            is_changed = true;
+            pass.plan.change(name, &lines);
+        }
+        changes[section.field()] = json!({ name: all });
+    }
+    if !is_changed || pass.mode == Mode::Describe {
+        return Ok(());
+    }
+    if pass.validates() {
+        check_profiles(&changes, &realm)?;
+    }
+    settings::update(pass, &changes, &realm).await
+}
+
+/// Returns the resulting list, and a line for each difference.
+fn merge(wanted: &[Value], has: &[Value], prunes: bool) -> (Vec<Value>, Vec<String>) {
+    let (mut all, mut lines) = (Vec::new(), Vec::new());
+    for one in wanted {
+        let name = text(one, "name");
+        let current = find(has, name).unwrap_or(&Value::Null);
+        let differences = diff::lines(one, current);
+        lines.extend(differences.iter().map(|line| format!("{name}: {line}")));
+        all.push(if differences.is_empty() { current.clone() } else { diff::merged(current, one) });
+    }
+    for other in has.iter().filter(|other| find(wanted, text(other, "name")).is_none()) {
+        if prunes {
+            lines.push(format!("{}: deleted", text(other, "name")));
+        } else {
+            all.push(other.clone());
+        }
+    }
+    (all, lines)
+}
+
+/// Refuses to delete a profile that a policy still uses.
+fn check_profiles(after: &Value, before: &Value) -> anyhow::Result<()> {
+    let has = |realm: &Value, name: &str| find(entries(realm, PolicyList::Profiles), name).is_some();
+    for policy in entries(after, PolicyList::Policies) {
+        for profile in strings(&policy["profiles"]) {
+            ensure!(
+                has(after, profile) || !has(before, profile) && is_global(profile),
+                "client policy {}: the profile {profile} would not exist",
+                text(policy, "name")
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Whether a name is in one of the families of profiles that come with the server, whose version may differ.
+fn is_global(profile: &str) -> bool {
+    ["fapi-", "oauth-2-1-", "saml-"].iter().any(|prefix| profile.starts_with(prefix))
+}

@@ -1,0 +1,133 @@
+//! Identity providers and their mappers.
+
+use anyhow::Context as _;
+use http::StatusCode;
+use keyraft_management::identity_providers;
+use serde_json::Value;
+
+use super::{
+    catalog::path_of,
+    desired::{text, without},
+    diff, flows,
+    objects::{IdentityProvider, Object as _, ProviderMapper, find},
+    pass::{PLANNED, Pass},
+};
+use crate::admin_client::has_status;
+
+/// The path of the identity providers.
+pub(crate) const PROVIDERS: &str = "identity-provider/instances";
+/// The fields that name flows.
+pub(crate) const FLOW_FIELDS: [&str; 2] = ["firstBrokerLoginFlowAlias", "postBrokerLoginFlowAlias"];
+/// Fields that are the server's own or obsolete.
+const IGNORED: [&str; 4] = ["internalId", "organizationId", "types", "updateProfileFirstLoginMode"];
+
+pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    let realm = pass.realm;
+    let (wanted, mappers) = (&realm.full.identity_providers, &realm.full.identity_provider_mappers);
+    let prunes = pass.prunes && realm.file.identity_providers.is_present();
+    if wanted.is_empty() && mappers.is_empty() && !prunes {
+        return Ok(());
+    }
+    let has: Vec<IdentityProvider> = pass.list(PROVIDERS).await?;
+    for provider in realm.objects(|realm| &realm.identity_providers) {
+        let alias = provider.full.alias.as_str();
+        let title = format!("identity provider {alias}");
+        let path = if let Some(has) = find(&has, alias) {
+            if let Some(body) = pass.changed(&title, &provider.wanted(&IGNORED), &has.json) {
+                check(pass, &title, &body, &has.json).await?;
+                put(pass, alias, body).await?;
+            }
+            path_of(PROVIDERS, alias)
+        } else if is_available(pass, &provider.full.provider_id).await? {
+            let body = without(&provider.full.json, &IGNORED);
+            check(pass, &title, &body, &Value::Null).await?;
+            let id = pass.create(&title, PROVIDERS, &body).await?;
+            path_of(PROVIDERS, if id == PLANNED { PLANNED } else { alias })
+        } else {
+            pass.skip(&title, "the server has no such provider");
+            continue;
+        };
+        self::mappers(pass, alias, &path).await?;
+    }
+    for IdentityProvider { alias, .. } in has.iter().filter(|has| find(wanted, &has.alias).is_none()) {
+        if prunes {
+            pass.delete_last(format!("identity provider {alias}"), path_of(PROVIDERS, alias));
+        } else if mappers.iter().any(|mapper| mapper.identity_provider_alias == *alias) {
+            self::mappers(pass, alias, &path_of(PROVIDERS, alias)).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Replaces an identity provider. The server keeps the secrets that the request has masked.
+pub(crate) async fn put(pass: &mut Pass<'_>, alias: &str, body: Value) -> anyhow::Result<()> {
+    pass.put(&path_of(PROVIDERS, alias), "IdentityProviderRepresentation", body).await
+}
+
+/// Creates the link of a user or organization to an identity provider, if that provider exists after the pass.
+pub(crate) async fn link(
+    pass: &mut Pass<'_>,
+    title: &str,
+    alias: &str,
+    path: &str,
+    body: &Value,
+) -> anyhow::Result<()> {
+    let is_in_file = find(&pass.realm.full.identity_providers, alias).is_some();
+    if is_in_file || pass.lookup::<IdentityProvider>(PROVIDERS, alias).await?.is_some() {
+        pass.create(title, path, body).await?;
+    } else {
+        pass.skip(title, "the identity provider is neither in the file nor in the realm");
+    }
+    Ok(())
+}
+
+async fn is_available(pass: &mut Pass<'_>, kind: &str) -> anyhow::Result<bool> {
+    let result = pass.read::<Value>(&path_of("identity-provider/providers", kind)).await;
+    if has_status(&result, StatusCode::BAD_REQUEST) { Ok(false) } else { result.map(|_| true) }
+}
+
+async fn check(pass: &mut Pass<'_>, title: &str, body: &Value, has: &Value) -> anyhow::Result<()> {
+    for field in FLOW_FIELDS {
+        let alias = text(body, field);
+        if !alias.is_empty() && alias != text(has, field) {
+            flows::ensure_exists(pass, title, alias).await?;
+        }
+    }
+    // Keyraft has no validation rules for a provider that only Keycloak has.
+    let IdentityProvider { provider_id, .. } = serde_json::from_value(body.clone())?;
+    let is_known = identity_providers::provider(&provider_id).is_some();
+    let Some(body) = body.as_object().filter(|_| is_known && pass.validates()) else { return Ok(()) };
+    pass.preview.check_identity_provider(body).context(title.to_owned())
+}
+
+async fn mappers(pass: &mut Pass<'_>, alias: &str, provider_path: &str) -> anyhow::Result<()> {
+    let (realm, path) = (pass.realm, format!("{provider_path}/mappers"));
+    let title = |mapper: &ProviderMapper| format!("mapper {} of identity provider {alias}", mapper.key());
+    let mut unmatched: Vec<ProviderMapper> = pass.list(&path).await?;
+    // Earlier releases imported mappers without giving them an ID.
+    let addressable = |has: &ProviderMapper| {
+        let path = has.id.as_ref().map(|id| path_of(&path, id));
+        path.with_context(|| format!("{} has no ID; `keyraft repair` gives it one", title(has)))
+    };
+    for mapper in
+        realm.full.identity_provider_mappers.iter().filter(|one| one.identity_provider_alias == alias)
+    {
+        let wanted = without(&mapper.json, &["id"]);
+        let identical = unmatched.iter().position(|has| diff::satisfies(&wanted, &has.json));
+        match identical.or_else(|| unmatched.iter().position(|has| has.name == mapper.name)) {
+            Some(index) => {
+                let has = unmatched.remove(index);
+                if let Some(body) = pass.changed(&title(mapper), &wanted, &has.json) {
+                    pass.put(&addressable(&has)?, "IdentityProviderMapperRepresentation", body).await?;
+                }
+            }
+            None => drop(pass.create(&title(mapper), &path, &wanted).await?),
+        }
+    }
+    if pass.prunes && realm.file.identity_provider_mappers.is_present() {
+        for other in &unmatched {
+            pass.delete(&title(other), &addressable(other)?).await?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,321 @@
+//! Roles, their composites, and role mappings.
+
+use std::collections::BTreeMap;
+
+use http::Method;
+use keyraft_realm::admin_roles::MASTER;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::{
+    catalog::path_of,
+    desired::{Desired, without},
+    objects::{List, Realm, Role, find},
+    pass::{Mode, PLANNED, Pass},
+};
+use crate::admin_client::segment;
+
+/// Fields of a role that the server derives, or that [`composites`] handles.
+pub(crate) const DERIVED: [&str; 6] =
+    ["id", "containerId", "composite", "composites", "clientRole", "scopeParamRequired"];
+
+/// The prefix of the name that a server gives to a realm's default role.
+const DEFAULT_ROLES: &str = "default-roles-";
+
+/// A role in a request that grants or revokes it.
+#[derive(Serialize)]
+pub(crate) struct Reference {
+    id: String,
+    pub(crate) name: String,
+}
+
+/// The desired roles of a user, group, scope or composite role, keyed by client, or by `None` for realm roles.
+#[derive(Default)]
+pub(crate) struct Grants<'a>(BTreeMap<Option<&'a str>, Granted<'a>>);
+
+#[derive(Default)]
+struct Granted<'a> {
+    names: Vec<&'a str>,
+    /// Whether `--prune` removes the other roles of that client or of the realm.
+    is_complete: bool,
+}
+
+impl<'a> Grants<'a> {
+    /// Reads the `realmRoles` and `clientRoles` of a user or group.
+    pub(crate) fn of(
+        realm: &'a List<String>,
+        clients: impl Iterator<Item = (&'a str, &'a List<String>)>,
+    ) -> Self {
+        let mut grants = Self::default();
+        if realm.is_present() {
+            grants.list(None, realm, true);
+        }
+        clients.for_each(|(client, names)| grants.list(Some(client), names, true));
+        grants
+    }
+
+    pub(crate) fn list(&mut self, client: Option<&'a str>, names: &'a [String], is_complete: bool) {
+        self.0.entry(client).or_default().is_complete |= is_complete;
+        for name in names {
+            self.add(client, name);
+        }
+    }
+
+    fn add(&mut self, client: Option<&'a str>, name: &'a str) {
+        let names = &mut self.0.entry(client).or_default().names;
+        if !names.contains(&name) {
+            names.push(name);
+        }
+    }
+
+    /// Returns each role as its client and name.
+    pub(crate) fn roles(&self) -> impl Iterator<Item = (Option<&'a str>, &'a str)> {
+        self.0.iter().flat_map(|(client, granted)| granted.names.iter().map(|name| (*client, *name)))
+    }
+}
+
+fn title(client: Option<&str>, name: &str) -> String {
+    client.map_or_else(|| format!("role {name}"), |client| format!("role {name} of client {client}"))
+}
+
+/// Returns the path of the roles of a client or of the realm; `None` if the client is skipped.
+async fn container(pass: &mut Pass<'_>, client: Option<&str>) -> anyhow::Result<Option<String>> {
+    let Some(client) = client else { return Ok(Some("roles".to_owned())) };
+    let path = pass.client_path(client).await?;
+    if pass.mode == Mode::Describe {
+        return Ok(Some(format!("clients/{}/roles", segment(client))));
+    } else if path.is_none() && pass.is_management(client) {
+        pass.skip(&format!("client {client}"), "its realm does not exist");
+    } else if path.is_none() {
+        pass.missing("roles", &format!("the client {client}"))?;
+    }
+    // Planned clients share one ID, so their names distinguish their lists.
+    Ok(path.map(|path| {
+        if path.contains(&segment(PLANNED)) { format!("{path}{client}/roles") } else { path + "/roles" }
+    }))
+}
+
+/// Returns the server's name of a role. A file of a renamed realm has another name for the default role, which cannot
+/// be replaced.
+async fn server_name(pass: &mut Pass<'_>, client: Option<&str>, name: &str) -> anyhow::Result<String> {
+    if client.is_none()
+        && name.starts_with(DEFAULT_ROLES)
+        && pass.realm.full.default_role.as_ref().is_some_and(|role| role.name == name)
+        && pass.lookup::<Role>("roles", name).await?.is_none()
+        && let Some(default) = pass.read::<Realm>("").await?.default_role
+    {
+        return Ok(default.name);
+    }
+    Ok(name.to_owned())
+}
+
+pub(crate) async fn realm_roles(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    definitions(pass, None).await
+}
+
+pub(crate) async fn client_roles(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    for client in pass.realm.full.roles.iter().filter_map(|(client, _)| client) {
+        definitions(pass, Some(client)).await?;
+    }
+    Ok(())
+}
+
+async fn definitions(pass: &mut Pass<'_>, client: Option<&str>) -> anyhow::Result<()> {
+    let wanted = pass.realm.objects(|realm| realm.roles.of(client));
+    if wanted.is_empty() {
+        return Ok(());
+    }
+    let Some(path) = container(pass, client).await? else { return Ok(()) };
+    for role in wanted {
+        let name = server_name(pass, client, &role.full.name).await?;
+        let Some(has) = pass.lookup::<Role>(&path, &name).await? else {
+            create(pass, &path, client, &role.full.name, &role.full.json).await?;
+            continue;
+        };
+        let changes = without(&role.wanted(&DERIVED), &["name"]);
+        if has.id != PLANNED
+            && let Some(body) = pass.changed(&title(client, &name), &changes, &has.json)
+        {
+            pass.put(&path_of("roles-by-id", &has.id), "RoleRepresentation", without(&body, &DERIVED))
+                .await?;
+        }
+    }
+    Ok(())
+}
+
+/// Creates a role and returns its ID.
+async fn create(
+    pass: &mut Pass<'_>,
+    path: &str,
+    client: Option<&str>,
+    name: &str,
+    role: &Value,
+) -> anyhow::Result<String> {
+    pass.create(&title(client, name), path, &without(role, &DERIVED)).await?;
+    let mut found: Vec<Role> = Vec::new();
+    if pass.writes() {
+        // `Location` has the name, and mappings need the ID.
+        found = pass.list(&format!("{path}?search={}", segment(name))).await?;
+    }
+    let created = find(&found, name);
+    pass.remember(
+        path,
+        created.map_or_else(|| json!({ "id": PLANNED, "name": name }), |role| role.json.clone()),
+    );
+    Ok(created.map_or(PLANNED, |role| &role.id).to_owned())
+}
+
+/// Finds a role that the file refers to. As in an import, a missing one is created, unless `must_be_defined`.
+pub(crate) async fn resolve(
+    pass: &mut Pass<'_>,
+    client: Option<&str>,
+    name: &str,
+    must_be_defined: bool,
+) -> anyhow::Result<Option<Reference>> {
+    let Some(path) = container(pass, client).await? else { return Ok(None) };
+    let name = server_name(pass, client, name).await?;
+    pass.catalog.used_roles.insert((client.map(str::to_owned), name.clone()));
+    let id = match (pass.lookup(&path, &name).await?, find(pass.realm.full.roles.of(client), &name)) {
+        (Some(Role { id, .. }), _) => id,
+        (None, Some(_)) if pass.mode == Mode::Describe => PLANNED.to_owned(),
+        (None, Some(defined)) => create(pass, &path, client, &name, &defined.json).await?,
+        (None, None) => {
+            if must_be_defined {
+                pass.missing("composites", &format!("the {}", title(client, &name)))?;
+            }
+            create(pass, &path, client, &name, &json!({ "name": name })).await?
+        }
+    };
+    Ok(Some(Reference { id, name }))
+}
+
+/// Applies the composites of all roles, including those of the default role.
+pub(crate) async fn composites(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    let realm = pass.realm;
+    for (client, roles) in realm.full.roles.iter() {
+        for role @ Role { name, .. } in roles.iter() {
+            let mut grants = wanted_composites(realm, client, role);
+            // Removing roles from the built-in admin roles would lock administrators out.
+            let is_admin_role =
+                client.map_or(realm.name() == MASTER && name == "admin", |client| pass.is_management(client));
+            for granted in grants.0.values_mut() {
+                granted.is_complete &= !is_admin_role;
+            }
+            if grants.0.is_empty() {
+                continue;
+            }
+            let Some(role) = resolve(pass, client, name, true).await? else { continue };
+            let path = format!("{}/composites", path_of("roles-by-id", &role.id));
+            link(pass, &format!("role {name}"), &path, &grants, true).await?;
+        }
+    }
+    own_default_role(pass).await
+}
+
+/// Returns the composites that a file specifies for a role of `owner`. Built-in ones count only if it lists them.
+fn wanted_composites<'a>(realm: &Desired, owner: Option<&str>, role: &'a Role) -> Grants<'a> {
+    let mut grants = Grants::default();
+    let Some(composites) = &role.composites else { return grants };
+    let [in_file, stock] =
+        [&realm.file, &realm.stock].map(|form| find(form.roles.of(owner), &role.name)?.composites.as_ref());
+    for (client, names) in composites.iter() {
+        if in_file.is_some_and(|all| all.of(client).is_present()) {
+            grants.list(client, names, true);
+            continue;
+        }
+        let legacy = client.map_or(Some(&realm.file.default_roles), |id| {
+            find(&realm.file.clients, id).map(|client| &client.default_roles)
+        });
+        for name in names.iter() {
+            let is_built_in = stock.is_some_and(|all| all.of(client).contains(name));
+            if !is_built_in || legacy.is_some_and(|legacy| legacy.contains(name)) {
+                grants.add(client, name);
+            }
+        }
+    }
+    grants
+}
+
+/// Gives new users the file's default role. The admin API cannot replace the realm's, so that one includes it.
+async fn own_default_role(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    let wanted = pass.realm.file.default_role.as_ref().filter(|role| !role.name.is_empty());
+    let Some(Role { name, .. }) = wanted else { return Ok(()) };
+    let Some(current) = pass.read::<Realm>("").await?.default_role else { return Ok(()) };
+    if current.name == server_name(pass, None, name).await? {
+        return Ok(());
+    }
+    let mut grants = Grants::default();
+    grants.add(None, name);
+    let path = format!("{}/composites", path_of("roles-by-id", &current.id));
+    link(pass, &title(None, &current.name), &path, &grants, true).await
+}
+
+/// Applies the role mappings or scope mappings at `path`.
+pub(crate) async fn map(
+    pass: &mut Pass<'_>,
+    title: &str,
+    path: &str,
+    grants: &Grants<'_>,
+) -> anyhow::Result<()> {
+    link(pass, title, path, grants, false).await
+}
+
+async fn link(
+    pass: &mut Pass<'_>,
+    title: &str,
+    base: &str,
+    grants: &Grants<'_>,
+    is_composite: bool,
+) -> anyhow::Result<()> {
+    for (client, granted) in &grants.0 {
+        let Some(roles) = container(pass, *client).await? else { continue };
+        let path = format!("{base}/{}", roles.strip_suffix("/roles").unwrap_or("realm"));
+        let has: List<Role> = pass.read(&path).await?;
+        let target = if is_composite { base } else { &path };
+        let (mut added, mut kept) = (Vec::new(), Vec::new());
+        for name in &granted.names {
+            let Some(role) = resolve(pass, *client, name, is_composite).await? else { continue };
+            kept.push(role.name.clone());
+            if find(&has, &role.name).is_none() {
+                pass.announce(&format!("{title}: role {name}"));
+                added.push(role);
+            }
+        }
+        if !added.is_empty() {
+            pass.write(Method::POST, target, &json!(added)).await?;
+        }
+        let prunes = pass.prunes && granted.is_complete;
+        for Role { id, name, .. } in has.iter() {
+            if prunes && !kept.contains(name) && !name.starts_with(DEFAULT_ROLES) {
+                pass.plan.delete(&format!("{title}: role {name}"));
+                pass.write(Method::DELETE, target, &json!([{ "id": id, "name": name }])).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Deletes the roles that the file neither defines nor refers to, except built-in ones.
+pub(crate) async fn prune(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    if !pass.prunes {
+        return Ok(());
+    }
+    let (realm, default) = (pass.realm, pass.read::<Realm>("").await?.default_role);
+    for (client, wanted) in realm.full.roles.iter() {
+        let is_built_in = client.is_some_and(|client| super::clients::is_built_in(pass, client));
+        if !realm.file.roles.of(client).is_present() || is_built_in {
+            continue;
+        }
+        let Some(path) = container(pass, client).await? else { continue };
+        for Role { id, name, .. } in pass.cached_list(&path).await? {
+            let is_kept = find(wanted, &name).or(find(realm.stock.roles.of(client), &name)).is_some()
+                || pass.catalog.used_roles.contains(&(client.map(str::to_owned), name.clone()))
+                || default.as_ref().is_some_and(|default| default.id == id)
+                || client.is_some() && name == "uma_protection";
+            if !is_kept {
+                pass.delete(&title(client, &name), &path_of("roles-by-id", &id)).await?;
+            }
+        }
+    }
+    Ok(())
+}

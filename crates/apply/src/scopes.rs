@@ -1,0 +1,217 @@
+//! Client scopes, their assignment to the realm and to clients, and scope mappings.
+
+use std::collections::BTreeMap;
+
+use anyhow::ensure;
+use http::Method;
+use serde_json::json;
+
+use super::{
+    catalog::path_of,
+    desired::without,
+    mappers,
+    objects::{List, Realm, Scope, ScopeMapping, find},
+    pass::{Mode, PLANNED, Pass},
+    roles::{self, Grants},
+};
+
+const SCOPES: &str = "client-scopes";
+
+type RealmList = fn(&Realm) -> &List<String>;
+/// The realm's default lists, each with its title and path.
+const REALM_LISTS: [(&str, &str, RealmList); 2] = [
+    ("defaultDefaultClientScopes", "default-default-client-scopes", |all| &all.default_default_client_scopes),
+    ("defaultOptionalClientScopes", "default-optional-client-scopes", |all| {
+        &all.default_optional_client_scopes
+    }),
+];
+
+/// One of the two scope lists of a realm or client.
+pub(crate) struct Assignment {
+    pub(crate) title: String,
+    pub(crate) path: String,
+    /// The scopes that the file lists; `None` if it has no such list.
+    pub(crate) wanted: Option<Vec<String>>,
+    pub(crate) has: Vec<String>,
+}
+
+/// Applies the client scopes and the realm's default lists.
+pub(crate) async fn definitions(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    for scope in pass.realm.objects(|realm| &realm.client_scopes) {
+        let (file, full) = (scope.file, scope.full);
+        let Some(has) = pass.lookup::<Scope>(SCOPES, &full.name).await? else {
+            create(pass, full).await?;
+            continue;
+        };
+        let (title, path) = (format!("client scope {}", full.name), path_of(SCOPES, &has.id));
+        if let Some(body) = pass.changed(&title, &scope.wanted(&["id", "protocolMappers"]), &has.json) {
+            pass.put(&path, "ClientScopeRepresentation", without(&body, &["protocolMappers"])).await?;
+        }
+        let mappers = mappers::of(&full.protocol_mappers, full.protocol.as_deref());
+        mappers::reconcile(pass, &title, &path, &mappers, &file.protocol_mappers, &has.protocol_mappers)
+            .await?;
+    }
+    realm_defaults(pass).await?;
+    if pass.prunes && pass.realm.file.client_scopes.is_present() {
+        prune(pass).await?;
+    }
+    Ok(())
+}
+
+async fn create(pass: &mut Pass<'_>, scope: &Scope) -> anyhow::Result<Scope> {
+    let (name, protocol) = (&scope.name, scope.protocol.as_deref());
+    let title = format!("client scope {name}");
+    ensure!(
+        !pass.validates() || name.chars().all(|c| c.is_ascii_graphic() && c != '"' && c != '\\'),
+        "{title}: the admin API accepts only names that can be part of a scope parameter"
+    );
+    let mut body = without(&scope.json, &["id"]);
+    body["protocol"] = protocol.unwrap_or(mappers::OIDC).into();
+    body["protocolMappers"] = mappers::request(&scope.protocol_mappers, protocol);
+    body["id"] = pass.create(&title, SCOPES, &body).await?.into();
+    mappers::announce(pass, &title, &scope.protocol_mappers);
+    pass.remember(SCOPES, body.clone());
+    Ok(serde_json::from_value(body)?)
+}
+
+/// Finds a scope that the file refers to, and creates it if it is a built-in one that the realm lacks.
+pub(crate) async fn resolve(pass: &mut Pass<'_>, title: &str, name: &str) -> anyhow::Result<Option<Scope>> {
+    if let Some(scope) = pass.lookup(SCOPES, name).await? {
+        return Ok(Some(scope));
+    }
+    let Some(full) = find(&pass.realm.full.client_scopes, name) else {
+        pass.skip(&format!("{title} {name}"), "the scope is neither in the file nor in the realm");
+        return Ok(None);
+    };
+    if pass.mode == Mode::Describe {
+        return Ok(Some(Scope { id: PLANNED.to_owned(), ..full.clone() }));
+    }
+    create(pass, full).await.map(Some)
+}
+
+async fn prune(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    let (realm, file) = (pass.realm, &pass.realm.file);
+    let assigned =
+        file.clients.iter().flat_map(|one| [&one.default_client_scopes, &one.optional_client_scopes]);
+    let used: Vec<_> = assigned.chain(REALM_LISTS.map(|(.., list)| list(file))).collect();
+    for Scope { id, name, .. } in pass.cached_list(SCOPES).await? {
+        let is_in = |form: &Realm| find(&form.client_scopes, &name).is_some();
+        if !is_in(&realm.full) && !is_in(&realm.stock) && !used.iter().any(|list| list.contains(&name)) {
+            pass.delete_last(format!("client scope {name}"), path_of(SCOPES, &id));
+        }
+    }
+    Ok(())
+}
+
+async fn realm_defaults(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    let file = &pass.realm.file;
+    if REALM_LISTS.iter().all(|(.., list)| !list(file).is_present()) {
+        return Ok(());
+    }
+    // Without `clientScopes`, completion adds every built-in scope to the lists.
+    let source = if file.client_scopes.is_present() { &pass.realm.full } else { file };
+    let mut lists = Vec::new();
+    for (title, path, list) in REALM_LISTS {
+        let has = pass.list(path).await?.into_iter().map(|scope: Scope| scope.name).collect();
+        let wanted = list(file).is_present().then(|| list(source).to_vec());
+        lists.push(Assignment { title: title.to_owned(), path: path.to_owned(), wanted, has });
+    }
+    assign(pass, &lists[0], &lists[1], None).await
+}
+
+/// Applies the default and the optional list. A scope can be on only one of them, and must have a client's `protocol`.
+pub(crate) async fn assign(
+    pass: &mut Pass<'_>,
+    default: &Assignment,
+    optional: &Assignment,
+    protocol: Option<&str>,
+) -> anyhow::Result<()> {
+    let wants = |list: &Assignment, name: &str| list.wanted.iter().flatten().any(|one| one == name);
+    let has = |list: &Assignment, name: &str| list.has.iter().any(|has| has == name);
+    for (this, other, is_default) in [(default, optional, true), (optional, default, false)] {
+        let Some(wanted) = &this.wanted else { continue };
+        for (index, name) in wanted.iter().enumerate() {
+            let is_on_both = wants(other, name) && (has(other, name) || !is_default);
+            if has(this, name) || is_on_both || wanted[..index].contains(name) {
+                continue;
+            }
+            let Some(scope) = resolve(pass, &this.title, name).await? else { continue };
+            let title = format!("{} {name}", this.title);
+            if protocol.zip(scope.protocol.as_deref()).is_some_and(|(wanted, own)| wanted != own) {
+                continue;
+            }
+            if has(other, name) {
+                pass.delete(&format!("{} {name}", other.title), &path_of(&other.path, &scope.id)).await?;
+            }
+            pass.announce(&title);
+            pass.write(Method::PUT, &path_of(&this.path, &scope.id), &json!({})).await?;
+        }
+        let prunes = pass.prunes;
+        for name in this.has.iter().filter(|name| prunes && !wants(this, name) && !wants(other, name)) {
+            if let Some(scope) = pass.lookup::<Scope>(SCOPES, name).await? {
+                pass.delete(&format!("{} {name}", this.title), &path_of(&this.path, &scope.id)).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The client or client scope of a scope mapping.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Holder<'a> {
+    Client(&'a str),
+    Scope(&'a str),
+}
+
+fn holders_of(entry: &ScopeMapping) -> impl Iterator<Item = Holder<'_>> {
+    let client = entry.client.as_deref().map(Holder::Client);
+    client.into_iter().chain(entry.client_scope.as_deref().map(Holder::Scope))
+}
+
+/// Applies `scopeMappings` and `clientScopeMappings`: the roles that tokens of a client or scope may carry.
+pub(crate) async fn mappings(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    let realm = pass.realm;
+    let clients =
+        realm.objects(|realm| &realm.clients).into_iter().map(|one| Holder::Client(&one.full.client_id));
+    let scopes =
+        realm.objects(|realm| &realm.client_scopes).into_iter().map(|one| Holder::Scope(&one.full.name));
+    let mentioned: Vec<_> = clients.chain(scopes).collect();
+    let mut holders: BTreeMap<Holder<'_>, Grants<'_>> = BTreeMap::new();
+    let containers = realm.full.client_scope_mappings.iter().map(|(client, _)| Some(client));
+    for container in std::iter::once(None).chain(containers) {
+        let [file, full, stock] = [&realm.file, &realm.full, &realm.stock]
+            .map(|form| container.map_or(&form.scope_mappings, |id| form.client_scope_mappings.get(id)));
+        for holder in mentioned.iter().filter(|_| pass.prunes && file.is_present()) {
+            holders.entry(*holder).or_default().list(container, &[], true);
+        }
+        for entry in full.iter() {
+            for holder in holders_of(entry) {
+                let is_in = |form: &[ScopeMapping]| form.iter().flat_map(holders_of).any(|one| one == holder);
+                if is_in(file) || !is_in(stock) || holders.contains_key(&holder) && pass.prunes {
+                    holders.entry(holder).or_default().list(container, &entry.roles, file.is_present());
+                }
+            }
+        }
+    }
+    for (holder, grants) in holders {
+        let (title, path) = match holder {
+            Holder::Client(name) if pass.is_management(name) => continue,
+            Holder::Client(name) => {
+                let path = pass.client_path(name).await?;
+                if path.is_none() {
+                    pass.missing("scope mappings", &format!("the client {name}"))?;
+                }
+                (format!("scope mappings of client {name}"), path)
+            }
+            Holder::Scope(name) => {
+                let title = "scope mappings of client scope";
+                let scope = resolve(pass, title, name).await?;
+                (format!("{title} {name}"), scope.map(|scope| path_of(SCOPES, &scope.id)))
+            }
+        };
+        if let Some(path) = path {
+            roles::map(pass, &title, &format!("{path}/scope-mappings"), &grants).await?;
+        }
+    }
+    Ok(())
+}

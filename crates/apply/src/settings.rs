@@ -1,0 +1,225 @@
+//! Realm settings and flow bindings, which change together in one request.
+
+use anyhow::Context as _;
+use keyraft_management::realms::is_smtp_credential;
+use keyraft_model::{WebAuthnPolicy, branding::IMAGE_DATA_PREFIX, realm_attribute, setting::smtp_config};
+use keyraft_realm::{
+    endpoints::Endpoint as _, hooks::Hook, policies::password::PasswordPolicy, provisioning,
+    webhooks::Webhook,
+};
+use serde_json::{Value, json};
+
+use super::{
+    desired::{Desired, fields, retain, text, without},
+    diff, endpoints, flows,
+    objects::{Entry, List, Realm, find},
+    pass::{Mode, Pass},
+    schema::{self, REALM},
+};
+
+const SMTP: &str = "smtpServer";
+
+/// The settings that name flows.
+pub(crate) const BINDINGS: [&str; 7] = [
+    "browserFlow",
+    "registrationFlow",
+    "directGrantFlow",
+    "resetCredentialsFlow",
+    "clientAuthenticationFlow",
+    "dockerAuthenticationFlow",
+    "firstBrokerLoginFlow",
+];
+
+/// Fields of a realm that other stages handle, that the server derives, or that are obsolete.
+const NOT_SETTINGS: [&str; 48] = [
+    "adminPermissionsClient",
+    "applicationScopeMappings",
+    "applications",
+    "authenticationFlows",
+    "authenticatorConfig",
+    "certificate",
+    "clientPolicies",
+    "clientProfiles",
+    "clientScopeMappings",
+    "clientScopes",
+    "clientTemplates",
+    "clients",
+    "codeSecret",
+    "components",
+    "defaultDefaultClientScopes",
+    "defaultGroups",
+    "defaultOptionalClientScopes",
+    "defaultRole",
+    "defaultRoles",
+    "federatedUsers",
+    "groups",
+    "id",
+    "identityProviderMappers",
+    "identityProviders",
+    "keycloakVersion",
+    "localizationTexts",
+    "notBefore",
+    "oauthClients",
+    "organizations",
+    "otpSupportedApplications",
+    "passwordCredentialGrantAllowed",
+    "privateKey",
+    "protocolMappers",
+    "publicKey",
+    "realmCacheEnabled",
+    "requiredActions",
+    "requiredCredentials",
+    "roles",
+    "scopeMappings",
+    "social",
+    "socialProviders",
+    "updateProfileOnInitialSocialLogin",
+    "userCacheEnabled",
+    "userFederationMappers",
+    "userFederationProviders",
+    "users",
+    "oAuth2DeviceCodeLifespan",
+    "oAuth2DevicePollingInterval",
+];
+
+/// Settings that servers store as attributes once a request has them, even if they are zero.
+const CLIENT_TIMEOUTS: [&str; 4] = [
+    realm_attribute::CLIENT_SESSION_IDLE_TIMEOUT,
+    realm_attribute::CLIENT_SESSION_MAX_LIFESPAN,
+    realm_attribute::CLIENT_OFFLINE_SESSION_IDLE_TIMEOUT,
+    realm_attribute::CLIENT_OFFLINE_SESSION_MAX_LIFESPAN,
+];
+
+/// Applies all settings, except that a disabled realm stays disabled until [`enable`].
+pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    if pass.mode == Mode::Describe {
+        return Ok(());
+    }
+    for section in ["federatedUsers", "protocolMappers"] {
+        if !diff::is_unset(&pass.realm.file.json[section]) {
+            pass.skip(section, "the admin API takes it only with a new realm");
+        }
+    }
+    Box::pin(add_images(pass)).await?;
+    let has: Value = pass.read("").await?;
+    let mut wanted = wanted(pass.realm, &has);
+    retain(Some(&mut wanted), |name| !(pass.realm.full.enabled && name == "enabled"));
+    for binding in BINDINGS {
+        if let Some(alias) = wanted[binding].as_str().filter(|alias| has[binding] != *alias) {
+            flows::ensure_exists(pass, binding, alias).await?;
+        }
+    }
+    let key = realm_attribute::LOGIN_HOOK.key;
+    if let Some(name) = wanted["attributes"][key].as_str().filter(|name| has["attributes"][key] != *name) {
+        endpoints::ensure_login_hook_exists(pass, name).await?;
+    }
+    if pass.changed("realm settings", &wanted, &has).is_some() {
+        update(pass, &wanted, &has).await?;
+    }
+    Ok(())
+}
+
+/// Sends the branding images that the file carries and the server lacks, one in each request.
+///
+/// Keyraft moves such an attribute into its table of images, and Keycloak keeps it.
+async fn add_images(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    for (name, url) in fields(&pass.realm.file.attributes) {
+        let Some(id) = name.strip_prefix(IMAGE_DATA_PREFIX) else { continue };
+        let (has, stored): (Realm, List<Entry>) = (pass.read("").await?, pass.read("branding/images").await?);
+        if find(&stored, id).is_none() && has.attributes.get(name).is_none() {
+            pass.announce(&format!("branding image {id}"));
+            update(pass, &json!({"attributes": {name: url}}), &has.json).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Enables the realm, which is the last step of a pass.
+pub(crate) async fn enable(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    if pass.mode != Mode::Describe && pass.realm.file.enabled {
+        let (wanted, has) = (json!({ "enabled": true }), pass.read("").await?);
+        if pass.changed("realm settings", &wanted, &has).is_some() {
+            update(pass, &wanted, &has).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Changes some settings. The request repeats the others, because servers reset several settings that it omits.
+pub(crate) async fn update(pass: &mut Pass<'_>, changes: &Value, has: &Value) -> anyhow::Result<()> {
+    let mut body = diff::merged(&without(has, &NOT_SETTINGS), changes);
+    let is_unchanged = |name: &str| diff::satisfies(&changes[name], &has[name]);
+    retain(Some(&mut body), |name| {
+        let is_optional = matches!(name, SMTP | realm_attribute::SCIM_API_ENABLED)
+            || CLIENT_TIMEOUTS.contains(&name) && has[name] == 0;
+        !(is_optional && is_unchanged(name))
+    });
+    if let Some(checked) = diff::merged(has, &body).as_object().filter(|_| pass.validates()) {
+        keyraft_transfer::new_realm::check_update(pass.preview, checked).context("realm settings")?;
+        // The server checks only a changed port, and the preview has the new one already.
+        let port = body[SMTP][smtp_config::PORT.key].as_str();
+        if port != has[SMTP][smtp_config::PORT.key].as_str() {
+            smtp_config::PORT
+                .check(port)
+                .map_err(|wrong| anyhow::anyhow!("realm settings: the SMTP {wrong}"))?;
+        }
+    }
+    pass.put("", REALM, body).await
+}
+
+/// Returns the settings that the realm has after the pass.
+pub(crate) async fn effective(pass: &mut Pass<'_>) -> anyhow::Result<Realm> {
+    let has = pass.read("").await?;
+    Ok(serde_json::from_value(diff::merged(&has, &wanted(pass.realm, &has)))?)
+}
+
+/// Returns the file's settings, spelled as the server returns them.
+fn wanted(realm: &Desired, has: &Value) -> Value {
+    let mut wanted = realm.realm().wanted(&NOT_SETTINGS);
+    // An attribute can be another way to set a field.
+    for (attribute, value) in fields(&realm.file.attributes).filter(|(_, value)| *value != "") {
+        let field =
+            if attribute == realm_attribute::REUSABLE_OTP_CODE { "otpPolicyCodeReusable" } else { attribute };
+        if field.starts_with("oauth2Device") && schema::has_field(REALM, field) {
+            wanted[field] = value.clone();
+        } else if let Some(value) = realm.full.json.get(field).filter(|_| !NOT_SETTINGS.contains(&field))
+            && value != &realm.stock.json[field]
+        {
+            wanted[field] = value.clone();
+        }
+    }
+    retain(wanted.get_mut("attributes"), |name| {
+        let prefixes = [
+            realm_attribute::BROWSER_HEADER_PREFIX,
+            IMAGE_DATA_PREFIX,
+            keyraft_model::ScimToken::ATTRIBUTE_PREFIX,
+            keyraft_model::user::RemovedUser::ATTRIBUTE_PREFIX,
+            Webhook::PREFIX,
+            Hook::PREFIX,
+            provisioning::PREFIX,
+            "client-policies.",
+            WebAuthnPolicy::FIELD_PREFIX,
+            realm_attribute::REUSABLE_OTP_CODE,
+        ];
+        !schema::has_field(REALM, name) && !prefixes.iter().any(|prefix| name.starts_with(prefix))
+    });
+    if let Some(Value::String(level)) = wanted.get_mut("sslRequired") {
+        level.make_ascii_lowercase();
+    }
+    let smtp = diff::merged(&has[SMTP], &wanted[SMTP]);
+    if !smtp_config::AUTH.parse(smtp[smtp_config::AUTH.key].as_str()) {
+        retain(wanted.get_mut(SMTP), |name| !is_smtp_credential(name));
+    }
+    let policy = |realm: &Value| PasswordPolicy::canonical(text(realm, "passwordPolicy"));
+    let is_same_policy = policy(&wanted) == policy(has);
+    if let Value::Object(settings) = &mut wanted {
+        settings.retain(|name, value| {
+            // Servers replace an empty value of these by its default.
+            let has_default =
+                name.starts_with(WebAuthnPolicy::FIELD_PREFIX) && !diff::is_unset(&realm.stock.json[name]);
+            !(has_default && diff::is_unset(value) || name == "passwordPolicy" && is_same_policy)
+        });
+    }
+    schema::conform(&mut wanted, REALM);
+    wanted
+}

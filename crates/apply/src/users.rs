@@ -1,0 +1,309 @@
+//! Users and service accounts. Credentials and consents are set only when a user is created.
+
+use std::collections::{BTreeMap, HashSet};
+
+use anyhow::{Context as _, ensure};
+use http::{Method, StatusCode};
+use keyraft_model::{action_id, user_attribute};
+use keyraft_realm::user_profile::{ROOT, Unmanaged, input::UserProfileInput};
+use keyraft_transfer::import::preview::check_passwords;
+use serde_json::{Value, json};
+
+use super::{
+    actions::ACTIONS,
+    catalog::path_of,
+    creation,
+    desired::{retain, text, without},
+    diff, groups,
+    objects::{Action, Client, FederatedIdentity, List, User, find},
+    pass::{Mode, PLANNED, Pass},
+    providers,
+    roles::{self, Grants},
+    settings,
+};
+use crate::admin_client::{has_status, segment};
+
+/// The number of users that one request creates.
+const BATCH: usize = 100;
+/// The user profile's attributes that are fields of a user.
+const NAMES: [&str; 3] = [user_attribute::EMAIL, user_attribute::FIRST_NAME, user_attribute::LAST_NAME];
+
+pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    let users = &pass.realm.users;
+    if pass.realm.file.users.is_none() {
+        return Ok(());
+    }
+    if pass.mode == (Mode::Complete { has_all_users: true }) {
+        // Pruning must still keep the roles that only users refer to.
+        for user in users.iter() {
+            let grants = grants(user);
+            let used = grants.roles().map(|(client, name)| (client.map(str::to_owned), name.to_owned()));
+            pass.catalog.used_roles.extend(used);
+        }
+        return Ok(());
+    }
+    let email_is_username = settings::effective(pass).await?.registration_email_as_username;
+    let (mut existing, mut new) = (Vec::new(), Vec::new());
+    for user in users.iter() {
+        match current(pass, user, email_is_username).await? {
+            Some(has) => existing.push((user, has)),
+            None if user.service_account_client_id.is_some() => {
+                pass.skip(&title(user), "its client has no service account");
+            }
+            None => new.push(user),
+        }
+    }
+    let kept: HashSet<&str> = existing.iter().map(|(_, has)| has.id.as_str()).collect();
+    // Pruning and updates come first, because they may free an email address.
+    // A partial export lists only service accounts, which says nothing about the other users.
+    let is_partial_export =
+        !users.is_empty() && users.iter().all(|user| user.service_account_client_id.is_some());
+    if pass.prunes && !is_partial_export {
+        prune(pass, &kept).await?;
+    }
+    for (user, has) in &existing {
+        pass.catalog.users.insert(user.username.to_lowercase(), has.id.clone());
+        update(pass, user, has).await?;
+    }
+    if !pass.writes() {
+        check_new(pass, &new, &kept).await?;
+    }
+    for batch in new.chunks(BATCH) {
+        create(pass, batch).await?;
+    }
+    Ok(())
+}
+
+fn title(user: &User) -> String {
+    format!("user {}", user.username)
+}
+
+fn grants(user: &User) -> Grants<'_> {
+    Grants::of(&user.realm_roles, user.client_roles.iter().chain(user.application_roles.iter()))
+}
+
+/// Finds the user whose `username` or `email` has the given value.
+pub(crate) async fn search(pass: &mut Pass<'_>, field: &str, value: &str) -> anyhow::Result<Option<User>> {
+    if value.is_empty() {
+        return Ok(None);
+    }
+    let value = value.to_lowercase();
+    let found: List<User> = pass.read(&format!("users?exact=true&{field}={}", segment(&value))).await?;
+    Ok(found.iter().find(|user| text(&user.json, field).to_lowercase() == value).or(found.first()).cloned())
+}
+
+async fn current(pass: &mut Pass<'_>, user: &User, email_is_username: bool) -> anyhow::Result<Option<User>> {
+    let Some(client) = &user.service_account_client_id else {
+        return match search(pass, "username", &user.username).await? {
+            // With that setting, an update renames the user.
+            None if email_is_username => search(pass, "username", &user.email).await,
+            found => Ok(found),
+        };
+    };
+    let Some(has) = pass.lookup::<Client>("clients", client).await? else {
+        pass.missing(&title(user), &format!("the client {client}"))?;
+        return Ok(None);
+    };
+    let in_file = find(&pass.realm.full.clients, client);
+    let is_enabled =
+        in_file.and_then(|client| client.service_accounts_enabled).or(has.service_accounts_enabled);
+    if is_enabled != Some(true) && in_file.is_none_or(|client| client.authorization_settings.is_none()) {
+        return Ok(None);
+    }
+    if !pass.writes() && has.service_accounts_enabled != Some(true) {
+        return Ok(Some(User { id: PLANNED.to_owned(), ..User::default() }));
+    }
+    pass.read(&format!("{}/service-account-user", path_of("clients", &has.id))).await
+}
+
+/// Whether a user belongs to no federation provider.
+fn is_local(user: &User) -> bool {
+    user.federation_link.as_deref().is_none_or(str::is_empty)
+}
+
+async fn prune(pass: &mut Pass<'_>, kept: &HashSet<&str>) -> anyhow::Result<()> {
+    for user in pass.list::<User>("users?briefRepresentation=true").await? {
+        let name = &user.username;
+        // The list includes a directory's users, and deleting one deletes their entry in a `WRITABLE` directory.
+        let is_spared =
+            !is_local(&user) || name.starts_with("service-account-") || pass.server.signs_in_as(name, false);
+        if !is_spared && !kept.contains(user.id.as_str()) {
+            pass.delete(&title(&user), &path_of("users", &user.id)).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn update(pass: &mut Pass<'_>, user: &User, has: &User) -> anyhow::Result<()> {
+    let (title, path) = (title(user), path_of("users", &has.id));
+    if has.id != PLANNED {
+        let wanted = comparable(pass, user, has).await?;
+        if let Some(body) = pass.changed(&title, &wanted, &has.json) {
+            let mut body = without(&body, &["access", "userProfileMetadata"]);
+            retain(Some(&mut body), |name| {
+                name != "enabled" || !diff::satisfies(&wanted[name], &has.json[name])
+            });
+            pass.put(&path, "UserRepresentation", body).await?;
+        }
+    }
+    roles::map(pass, &title, &format!("{path}/role-mappings"), &grants(user)).await?;
+    if user.groups.is_present() {
+        groups::memberships(pass, &format!("{title}: group"), &format!("{path}/groups"), &user.groups)
+            .await?;
+    }
+    identities(pass, user, &format!("{path}/federated-identity")).await
+}
+
+/// Returns the file's fields that an administrator can change.
+async fn comparable(pass: &mut Pass<'_>, user: &User, has: &User) -> anyhow::Result<Value> {
+    let mut wanted = user.json.clone();
+    // A user of a disabled federation provider or organization is shown as disabled.
+    let is_shown_disabled = user.enabled && (has.federation_link.is_some() || is_blocked_member(pass, user));
+    retain(Some(&mut wanted), |name| {
+        NAMES.contains(&name)
+            || matches!(name, "attributes" | "emailVerified" | "requiredActions")
+            || name == "enabled" && !is_shown_disabled
+    });
+    if let Some(Value::String(email)) = wanted.get_mut("email") {
+        *email = email.to_lowercase();
+    }
+    if !diff::satisfies(&json!(user.required_actions.as_option()), &json!(*has.required_actions)) {
+        let (registered, current) = (pass.cached_list::<Action>(ACTIONS).await?, &has.required_actions);
+        let mut actions = user.required_actions.to_vec();
+        actions.retain(|alias| current.contains(alias) || find(&registered, alias).is_some());
+        // The action that a temporary password implies stays until the user has changed the password.
+        if user.credentials.iter().any(|credential| credential.temporary == Some(true)) {
+            actions.extend(current.iter().filter(|alias| *alias == action_id::UPDATE_PASSWORD).cloned());
+        }
+        wanted["requiredActions"] = actions.into();
+    }
+    if !diff::satisfies(&wanted, &has.json) {
+        let profile = pass.read::<Option<_>>("users/profile").await?.unwrap_or_default();
+        let mut hidden = Vec::new();
+        let mut keep = |name: &str| {
+            let is_kept = is_editable(&profile, name)
+                || name == user_attribute::LOCALE && has.attributes.get(name).is_some();
+            hidden.extend((!is_kept).then(|| name.to_owned()));
+            is_kept
+        };
+        retain(wanted.get_mut("attributes"), |name| !ROOT.contains(&name) && keep(name));
+        retain(Some(&mut wanted), |name| !NAMES.contains(&name) || keep(name));
+        for name in hidden {
+            let title = format!("attribute {name} of existing users");
+            pass.skip(&title, "the user profile does not let administrators edit it");
+        }
+    }
+    Ok(wanted)
+}
+
+/// Whether administrators may edit an attribute.
+fn is_editable(profile: &UserProfileInput, name: &str) -> bool {
+    let mut attributes = profile.attributes.iter().flatten().flatten();
+    let Some(attribute) = attributes.find(|attribute| attribute.name.as_deref() == Some(name)) else {
+        return matches!(profile.unmanaged_attribute_policy, Some(Unmanaged::Enabled | Unmanaged::AdminEdit));
+    };
+    let editors = attribute.permissions.as_ref().and_then(|permissions| permissions.edit.as_ref());
+    editors.is_some_and(|editors| editors.iter().flatten().any(|editor| editor == "admin"))
+}
+
+fn is_blocked_member(pass: &Pass<'_>, user: &User) -> bool {
+    let realm = &pass.realm.full;
+    let disabled =
+        realm.organizations.iter().filter(|one| one.enabled == Some(false) || !realm.organizations_enabled);
+    let mut members = disabled.flat_map(|organization| organization.members.iter());
+    members.any(|member| member.membership_type == "MANAGED" && member.username == user.username)
+}
+
+async fn identities(pass: &mut Pass<'_>, user: &User, path: &str) -> anyhow::Result<()> {
+    let Some(wanted) = user.federated_identities.as_option() else { return Ok(()) };
+    let has: Vec<FederatedIdentity> = pass.list(path).await?;
+    let title = |alias: &str| format!("{}: link to {alias}", title(user));
+    for FederatedIdentity { identity_provider: alias, user_id, .. } in &has {
+        if find(wanted, alias).map_or(pass.prunes, |in_file| in_file.user_id != *user_id) {
+            pass.delete(&title(alias), &path_of(path, alias)).await?;
+        }
+    }
+    for FederatedIdentity { identity_provider: alias, user_id, json } in wanted {
+        if find(&has, alias).is_none_or(|has| has.user_id != *user_id) {
+            providers::link(pass, &title(alias), alias, &path_of(path, alias), json).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Finds new users that the server would reject. `kept` has the IDs of the users that the file describes.
+async fn check_new(pass: &mut Pass<'_>, new: &[&User], kept: &HashSet<&str>) -> anyhow::Result<()> {
+    let settings = settings::effective(pass).await?;
+    let needs_unique_email = pass.validates() && !settings.duplicate_emails_allowed;
+    let mut emails = HashSet::new();
+    for user in new {
+        if let (Some(policy), Some(fields)) = (&settings.password_policy, user.json.as_object()) {
+            check_passwords(policy, fields).await.with_context(|| title(user))?;
+        }
+        let email = user.email.to_lowercase();
+        if needs_unique_email && !email.is_empty() {
+            let owner = search(pass, "email", &email).await?;
+            let is_free =
+                owner.is_none_or(|owner| pass.prunes && is_local(&owner) || kept.contains(&*owner.id));
+            ensure!(
+                is_free && emails.insert(email),
+                "{}: another user has the same email address",
+                title(user)
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Creates users by a partial import, which keeps their IDs, hashes and attributes and includes their roles and groups.
+async fn create(pass: &mut Pass<'_>, users: &[&User]) -> anyhow::Result<()> {
+    let (mut bodies, mut mappings) = (Vec::new(), Vec::new());
+    for user in users {
+        let title = title(user);
+        pass.announce(&title);
+        let mut granted: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (client, name) in grants(user).roles() {
+            let Some(role) = roles::resolve(pass, client, name, false).await? else { continue };
+            pass.announce(&format!("{title}: role {name}"));
+            granted.entry(client).or_default().push(role);
+        }
+        let mut body = without(&user.json, &["realmRoles", "clientRoles", "applicationRoles"]);
+        for (client, roles) in &granted {
+            let names = roles.iter().map(|role| role.name.as_str()).collect();
+            match client {
+                Some(client) => body["clientRoles"][client] = names,
+                None => body["realmRoles"] = names,
+            }
+        }
+        for group in user.groups.iter() {
+            groups::resolve(pass, &title, group).await?;
+            pass.announce(&format!("{title}: group {group}"));
+        }
+        if !pass.writes() {
+            pass.catalog.users.insert(user.username.to_lowercase(), PLANNED.to_owned());
+        }
+        bodies.push(body);
+        mappings.push(granted);
+    }
+    if !pass.writes() {
+        return Ok(());
+    }
+    let request = json!({ "ifResourceExists": "FAIL", "users": bodies });
+    let result = creation::post(pass.server, "partialImport", request).await;
+    if !has_status(&result, StatusCode::FORBIDDEN) {
+        return result;
+    }
+    // A partial import needs `manage-realm`.
+    for (body, granted) in bodies.iter().zip(mappings) {
+        let id = pass.write(Method::POST, "users", &without(body, &["id"])).await?;
+        let path = format!("users/{}/role-mappings", segment(&id));
+        for (client, roles) in granted {
+            let container = match client {
+                Some(client) => pass.client_path(client).await?.unwrap_or_default(),
+                None => "realm".to_owned(),
+            };
+            pass.write(Method::POST, &format!("{path}/{container}"), &json!(roles)).await?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,148 @@
+//! Runs the checks of an import on a file.
+//!
+//! A file for an existing realm may refer to objects that only the realm has. The checks get stand-ins for those, and
+//! the comparison with the server then verifies that they exist.
+
+use std::collections::BTreeSet;
+
+use keyraft_crypto::password::Hasher;
+use keyraft_model::{UnixMs, script::Catalog};
+use keyraft_realm::admin_roles::MASTER;
+use keyraft_transfer::{import::preview::Preview, realm_data::Representation};
+use serde_json::{Value, json};
+
+use super::{
+    desired::{Desired, fields, only},
+    diff,
+    objects::{Group, Object, Realm, Roles, find},
+    settings::BINDINGS,
+};
+
+/// Builds the realm of a file in memory. `current` has the settings of the realm, if it exists.
+///
+/// # Errors
+/// Fails if an import would reject the file.
+pub(crate) async fn preview(
+    hasher: &Hasher,
+    file: &Representation,
+    current: Option<&Value>,
+    scripts: Catalog,
+    now: UnixMs,
+) -> anyhow::Result<Preview> {
+    let mut file = file.clone();
+    if let Some(current) = current {
+        let desired = Desired::of(file.clone())?;
+        let mut amended = Value::Object(file);
+        References::of(&desired).add_stand_ins(&mut amended, &desired.full);
+        // The rules for identity providers and mail settings depend on these.
+        let inherited = only(current, &["sslRequired", "smtpServer"]);
+        file = diff::merged(&inherited, &amended).as_object().cloned().unwrap_or_default();
+        file.retain(|_, value| !value.is_null());
+    }
+    Ok(Preview::of(hasher, file, scripts, now).await?)
+}
+
+/// The names that a realm refers to.
+#[derive(Default)]
+struct References<'a> {
+    clients: BTreeSet<&'a str>,
+    /// Each role as its client (`None` for the realm) and name.
+    roles: BTreeSet<(Option<&'a str>, &'a str)>,
+    groups: BTreeSet<&'a str>,
+    flows: BTreeSet<&'a str>,
+}
+
+impl<'a> References<'a> {
+    fn of(desired: &'a Desired) -> Self {
+        let (mut all, realm) = (Self::default(), &desired.full);
+        for (client, roles) in realm.roles.iter() {
+            all.clients.extend(client);
+            for (client, names) in
+                roles.iter().filter_map(|role| role.composites.as_ref()).flat_map(Roles::iter)
+            {
+                all.clients.extend(client);
+                all.roles.extend(names.iter().map(|name| (client, name.as_str())));
+            }
+        }
+        for user in desired.users.iter() {
+            all.clients.extend(user.client_roles.iter().map(|(client, _)| client));
+            all.clients.extend(user.service_account_client_id.as_deref());
+            all.clients.extend(user.client_consents.iter().map(|consent| consent.client_id.as_str()));
+            all.groups.extend(user.groups.iter().map(String::as_str));
+        }
+        let mut groups: Vec<&Group> = realm.organizations.iter().flat_map(|one| one.groups.iter()).collect();
+        groups.extend(realm.groups.iter());
+        while let Some(group) = groups.pop() {
+            all.clients.extend(group.client_roles.iter().map(|(client, _)| client));
+            groups.extend(group.sub_groups.iter());
+        }
+        all.groups.extend(realm.default_groups.iter().map(String::as_str));
+        all.clients.extend(realm.client_scope_mappings.iter().map(|(client, _)| client));
+        let client_mappings = realm.client_scope_mappings.iter().flat_map(|(_, entries)| entries.iter());
+        let mappings = realm.scope_mappings.iter().chain(client_mappings);
+        all.clients.extend(mappings.filter_map(|entry| entry.client.as_deref()));
+        all.flows.extend(BINDINGS.iter().filter_map(|binding| realm.json[binding].as_str()));
+        let steps = realm.authentication_flows.iter().flat_map(|flow| flow.authentication_executions.iter());
+        all.flows.extend(steps.filter_map(|step| step.flow_alias.as_deref()));
+        let overrides = realm.clients.iter().flat_map(|client| fields(&client.overrides));
+        all.flows.extend(overrides.filter_map(|(_, flow)| flow.as_str()));
+        all
+    }
+
+    /// Adds to `file` the objects that are referred to and that its completed form lacks.
+    fn add_stand_ins(&self, file: &mut Value, full: &Realm) {
+        fn lacks(objects: &[impl Object], key: &str) -> bool {
+            !key.is_empty() && find(objects, key).is_none()
+        }
+        for client in self.clients.iter().filter(|client| lacks(&full.clients, client)) {
+            let is_realm = full.key() == MASTER && client.ends_with("-realm");
+            push(file, &["clients"], json!({ "clientId": client, "bearerOnly": is_realm }));
+        }
+        for (client, name) in &self.roles {
+            let path = client.map_or(vec!["roles", "realm"], |client| vec!["roles", "client", client]);
+            let defined = full.roles.of(*client);
+            if lacks(defined, name) {
+                // A list in the file may take the place of the built-in roles.
+                if at(file, &path).is_some_and(|roles| roles.is_null()) {
+                    for role in defined.iter() {
+                        push(file, &path, role.json.clone());
+                    }
+                }
+                push(file, &path, json!({ "name": name }));
+            }
+        }
+        for alias in &self.flows {
+            let flows = &full.authentication_flows;
+            if lacks(flows, alias) && flows.iter().all(|flow| flow.id != *alias) {
+                let flow = json!({ "alias": alias, "providerId": "basic-flow", "topLevel": true });
+                push(file, &["authenticationFlows"], flow);
+            }
+        }
+        for path in self.groups.iter().filter(|path| !has_group(&full.groups, "", path)) {
+            // One name with slashes has the path of a nested group.
+            push(file, &["groups"], json!({ "name": path.trim_start_matches('/'), "path": path }));
+        }
+    }
+}
+
+fn has_group(groups: &[Group], parent: &str, wanted: &str) -> bool {
+    groups.iter().any(|group| {
+        let path = format!("{parent}/{}", group.name);
+        path == super::groups::normalized(wanted) || has_group(&group.sub_groups, &path, wanted)
+    })
+}
+
+/// Returns the value at a path, created as `null` if it is missing. `None` if the path leads through a scalar or a
+/// list.
+fn at<'a>(file: &'a mut Value, path: &[&str]) -> Option<&'a mut Value> {
+    path.iter().try_fold(file, |value, name| (value.is_object() || value.is_null()).then(|| &mut value[name]))
+}
+
+fn push(file: &mut Value, path: &[&str], object: Value) {
+    match at(file, path) {
+        Some(Value::Array(objects)) => objects.push(object),
+        Some(missing @ Value::Null) => *missing = json!([object]),
+        // The import's own checks refuse any other value.
+        _ => {}
+    }
+}

@@ -1,0 +1,80 @@
+//! Workflows, which a file has as components and the server manages at an endpoint of their own.
+
+use http::Method;
+use keyraft_management::workflows::Definition;
+use keyraft_model::workflow::{STEP_PROVIDER, WORKFLOW_PROVIDER, Workflow};
+use serde_json::Value;
+
+use super::{
+    catalog::path_of,
+    desired::fields,
+    objects::Component,
+    pass::{Mode, Pass},
+};
+
+const PATH: &str = "workflows";
+
+/// Reconciles the workflows by name. Each is replaced whole, because a field that it lacks has a meaning too.
+pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
+    let realm = pass.realm;
+    let Some(in_file) = realm.file.components.get(WORKFLOW_PROVIDER).as_option() else { return Ok(()) };
+    // A new realm gets them with its creation.
+    if matches!(pass.mode, Mode::Complete { .. }) {
+        return Ok(());
+    }
+    let (mut unmatched, mut is_complete) = (pass.list::<Definition>(PATH).await?, true);
+    for component in in_file {
+        // Keycloak's partial export omits the settings of workflows.
+        if fields(&component.config).next().is_none() {
+            pass.skip(&format!("workflow {}", component.id), "the file does not have its definition");
+            is_complete = false;
+            continue;
+        }
+        let wanted = definition(component)?;
+        let (title, body) = (format!("workflow {}", wanted.name), wanted.to_json());
+        let Some(at) = unmatched.iter().position(|has| has.name == wanted.name) else {
+            pass.create(&title, PATH, &body).await?;
+            continue;
+        };
+        let mut has = unmatched.remove(at);
+        let path = path_of(PATH, has.id.as_deref().unwrap_or_default());
+        // A lost author counts as a difference, because saving takes the workflow over.
+        has.state.take_if(|state| !state.needs_author());
+        let lines = differences(&body, &has.without_ids().to_json());
+        if !lines.is_empty() {
+            pass.plan.change(&title, &lines);
+            pass.write(Method::PUT, &path, &body).await?;
+        }
+    }
+    if pass.prunes && is_complete {
+        for has in unmatched {
+            pass.delete_last(format!("workflow {}", has.name), path_of(PATH, &has.id.unwrap_or_default()));
+        }
+    }
+    Ok(())
+}
+
+/// Validates a workflow of the file, and returns it without ids.
+fn definition(component: &Component) -> anyhow::Result<Definition> {
+    let stored = |component: &Component, kind: &str| {
+        anyhow::Ok(keyraft_model::Component {
+            provider_id: component.provider_id.clone(),
+            provider_type: kind.to_owned(),
+            config: serde_json::from_value::<Option<_>>(component.config.clone())?.unwrap_or_default(),
+            ..keyraft_model::Component::default()
+        })
+    };
+    let workflow = stored(component, WORKFLOW_PROVIDER)?;
+    let steps = component.sub_components.get(STEP_PROVIDER).iter().map(|step| stored(step, STEP_PROVIDER));
+    let steps = steps.collect::<anyhow::Result<Vec<_>>>()?;
+    let wanted = Definition::of(&workflow, &steps).without_ids();
+    Workflow::parse(&workflow, &steps).map_err(|rule| anyhow::anyhow!("workflow {}: {rule}", wanted.name))?;
+    Ok(wanted)
+}
+
+/// Returns a line for each field that differs. The order of steps counts.
+fn differences(wanted: &Value, has: &Value) -> Vec<String> {
+    let removed = fields(has).filter(|(name, _)| wanted.get(name).is_none());
+    let changed = fields(wanted).chain(removed).filter(|(name, _)| wanted[name] != has[name]);
+    changed.map(|(name, _)| format!("{name}: {} -> {}", has[name], wanted[name])).collect()
+}

@@ -1,0 +1,151 @@
+//! Adds, lists, labels and deletes a user's credentials.
+
+
+
+use keyraft_model::{credential_type, Credential, CredentialId, EntityKind, Operation, UserId};
+use keyraft_store::credentials;
+use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
+
+use crate::{Error, Field, RealmView, auth::trusted_devices, identity::actor::{Actor, Resource}, Core};
+
+/// Whether users may delete their own credentials of this type.
+pub fn is_removable_by_owner(kind: &str) -> bool {
+    credential_type::SECOND_FACTORS.contains(&kind) || kind == credential_type::TRUSTED_DEVICE
+}
+
+
+impl Core {
+    /// Adds a credential to a user's existing ones, and revokes their trusted devices.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn add_credential(
+        &self,
+        realm: &RealmView,
+        user: &UserId,
+        credential: &Credential,
+    ) -> Result<(), Error> {
+        let of = &realm.id;
+        self.write(async |tx| {
+            trusted_devices::revoke_all(&tx, of, user).await?;
+            credentials::insert(&tx, of, user, credential).await
+        })
+        .await?;
+        Ok(())
+    }
+
+    /// Stores a credential in place of the user's others of its type, and revokes their trusted devices.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn replace_credential(
+        &self,
+        realm: &RealmView,
+        user: &UserId,
+        credential: &Credential,
+    ) -> Result<(), Error> {
+        let of = &realm.id;
+        self.write(async |tx| {
+            for held in credentials::list(&tx, of, user).await? {
+                if held.value.kind == credential.kind {
+                    credentials::delete(&tx, of, user, &held.value.id).await?;
+                }
+            }
+            trusted_devices::revoke_all(&tx, of, user).await?;
+            credentials::insert(&tx, of, user, credential).await
+        })
+        .await?;
+        Ok(())
+    }
+
+    /// Lists a user's credentials, without their secrets and without the password history.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn list_credentials(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+    ) -> Result<Vec<Credential>, Error> {
+        self.require_user_or_self(actor, realm, Permission::ViewUsers, user).await?;
+        let federated = self.federated_password(&realm.id, user).await?;
+        let mut held = self.credentials_with_counters(&realm.id, user).await?;
+        if !held.iter().any(|held| held.kind == credential_type::PASSWORD) {
+            held.splice(..0, federated);
+        }
+        let held = held.into_iter();
+        let current = held.filter(|held| held.kind != credential_type::PASSWORD_HISTORY);
+        Ok(current.map(|held| Credential { secret_data: String::new(), ..held }).collect())
+    }
+
+    /// Deletes a credential. Users may delete only their own, of a type that [`is_removable_by_owner`] accepts, and the
+    /// caller of this function checks their level of authentication.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`]; [`Error::Denied`], also if the user has permissions that the caller lacks.
+    pub async fn delete_credential(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+        id: &CredentialId,
+    ) -> Result<(), Error> {
+        self.require_user_or_self(actor, realm, Permission::ManageUsers, user).await?;
+        let of = &realm.id;
+        let found = self.credentials(of, user).await?.into_iter().find(|held| held.id == *id);
+        if actor.is_self(realm, user) {
+            if !is_removable_by_owner(&found.as_ref().ok_or(Error::NotFound(EntityKind::Credential))?.kind) {
+                return Err(Error::Denied("users cannot delete a credential of this type"));
+            }
+        } else {
+            // Prevents privilege escalation: without its OTP, a more privileged account would have only a password.
+            let record = self.user(realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
+            actor.require_permissions_of_user(realm, &record)?;
+            if found.as_ref().is_some_and(|held| held.kind == credential_type::PASSWORD) {
+                actor.require(realm, Permission::ResetPassword, Resource::UserRecord(&record))?;
+            }
+        }
+        let mut audit = actor.audit_user(realm, Operation::Action, user, &format!("/credentials/{id}"));
+        if let Some(found) = found {
+            audit = audit.detail("credential_type", &found.kind).detail("credential_id", id.as_str());
+            if let Some(label) = &found.user_label {
+                audit = audit.detail("credential_user_label", label);
+            }
+        }
+        let was_there = self
+            .write_audited(&audit, async |tx| trusted_devices::delete_and_revoke(&tx, of, user, id).await)
+            .await?;
+        if was_there { Ok(()) } else { Err(Error::NotFound(EntityKind::Credential)) }
+    }
+
+    /// Sets a credential's label. As in Keycloak, only its owner may set an empty one.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Invalid`], [`Error::NotFound`].
+    pub async fn label_credential(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+        id: &CredentialId,
+        label: &str,
+    ) -> Result<(), Error> {
+        self.require_user_or_self(actor, realm, Permission::ResetPassword, user).await?;
+        if label.is_empty() && !actor.is_self(realm, user) {
+            return Err(invalid(Field::MissingLabel, "Credential label must not be empty"));
+        }
+        keyraft_realm::representation::merge::fits("userLabel", label, 255)?;
+        let of = &realm.id;
+        self.write_audited(&actor.without_event(realm), async |tx| {
+            let listed = credentials::list(&tx, of, user).await?;
+            let found = listed.into_iter().find(|held| held.value.id == *id);
+            let found = found.ok_or(Error::NotFound(EntityKind::Credential))?;
+            let named = Credential { user_label: Some(label.to_owned()), ..found.value };
+            credentials::update(&tx, of, user, &named, found.ver).await?;
+            Ok::<_, Error>(())
+        })
+        .await
+    }
+}
+

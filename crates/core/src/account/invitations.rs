@@ -1,0 +1,46 @@
+//! Accepts invitations to organizations. An invitation is accepted at most once, and only by its recipient.
+
+
+
+use keyraft_model::{EntityKind, Invitation, InvitationId, User, UserId};
+use keyraft_store::{Versioned, invitations, users};
+
+use crate::{Error, RealmView, identity::memberships::join, storage::read::is_unstorable, Core};
+
+impl Core {
+    /// An invitation to any organization of the realm, expired or not.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn invitation(&self, view: &RealmView, id: &InvitationId) -> Result<Option<Invitation>, Error> {
+        if is_unstorable(id.as_str()) {
+            return Ok(None);
+        }
+        Ok(invitations::find(&self.store, &view.id, id).await?)
+    }
+
+    /// Atomically adds an invited user to the organization and consumes the invitation.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] if it no longer exists or was not sent to the user's email address; [`Error::Conflict`]
+    /// (`member`) if the user is already a member.
+    pub async fn accept_invitation(
+        &self,
+        view: &RealmView,
+        invitation: &Invitation,
+        user: &UserId,
+    ) -> Result<(), Error> {
+        let (realm, organization) = (&view.id, &invitation.organization);
+        self.write(async |tx| {
+            if !invitations::delete(&tx, realm, organization, &invitation.id).await? {
+                return Err(Error::NotFound(EntityKind::Invitation));
+            }
+            let found: Option<Versioned<User>> = users::find(&tx, realm, user).await?;
+            // An invitation is valid only for the user with the invited email address.
+            let found = found.filter(|found| found.value.email.as_ref() == Some(&invitation.email));
+            join(&tx, view, organization, found.ok_or(Error::NotFound(EntityKind::Invitation))?, false).await
+        })
+        .await
+    }
+}
+

@@ -1,0 +1,44 @@
+//! Deletes an account at its owner's request.
+
+use keyraft_model::{EntityKind, UserId};
+use keyraft_realm::{authz, federation, required_actions::Action};
+
+use crate::{Error, RealmView, UserRecord, auth::removal::Removal, identity::{actor::Actor, audit::Audit}, Core};
+
+impl Core {
+    /// Whether a user may delete their account: the realm has `delete_account` enabled, the user has the role
+    /// `delete-account` of the client `account`, and no read-only federation provider owns the user.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn may_delete_own_account(&self, realm: &RealmView, user: &UserRecord) -> Result<bool, Error> {
+        if Action::DeleteAccount.enabled_in(&realm.required_actions).is_none()
+            || federation::is_read_only(realm, &user.user)
+        {
+            return Ok(false);
+        }
+        let Some(account) = self.client(realm, "account").await? else { return Ok(false) };
+        let needed = realm.roles.find_by_name(Some(&account.client.id), "delete-account");
+        Ok(needed
+            .is_some_and(|needed| authz::held_roles(realm, user).iter().any(|role| role.id == needed.id)))
+    }
+
+    /// Deletes the caller's own account and ends its sessions.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], also unless [`Self::may_delete_own_account`]; [`Error::NotFound`].
+    pub async fn delete_own_account(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+    ) -> Result<(), Error> {
+        actor.require_self(realm, user)?;
+        let record = self.user(realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
+        if !self.may_delete_own_account(realm, &record).await? {
+            return Err(Error::Denied("the user may not delete their account"));
+        }
+        Box::pin(self.delete_entry_as(actor, realm, user)).await?;
+        self.remove_user(actor, &Audit::default(), realm, user, Removal::Final).await
+    }
+}

@@ -1,0 +1,143 @@
+//! Changes a user's email address through the required action `UPDATE_EMAIL`.
+
+use keyraft_model::{EntityKind, HasSettings as _, MultiAttributes, User, UserId, action_id, setting::action_config, text as fold, user_attribute::{EMAIL, PENDING_EMAIL}};
+use keyraft_store::users;
+use keyraft_realm::{federation, required_actions::Action, user_profile::{self, Change, Editor}};
+
+use crate::{Error, RealmView, identity::{actor::Actor, names}, Core};
+
+/// A change of a user's email address.
+#[derive(Clone, Copy, Debug)]
+pub enum EmailChange<'a> {
+    /// An address that needs no confirmation. An empty one removes the address.
+    Direct(&'a str),
+    /// The pending address, confirmed by a link.
+    Confirmed {
+        /// The user's address when the link was sent.
+        old: Option<&'a str>,
+        /// The address that the link was sent to.
+        new: &'a str,
+    },
+}
+
+/// Whether the realm has `UPDATE_EMAIL` enabled and lets this user edit their address.
+pub fn may_change(realm: &RealmView, user: &User) -> bool {
+    Action::UpdateEmail.enabled_in(&realm.required_actions).is_some()
+        && !federation::is_read_only(realm, user)
+        && realm.profile().attribute(EMAIL).is_none_or(|email| email.may_edit(Editor::User))
+}
+
+/// Whether `UPDATE_EMAIL` is enabled and confirms addresses, by its own or the realm's `verifyEmail`.
+pub fn confirms_addresses(realm: &RealmView) -> bool {
+    Action::UpdateEmail
+        .enabled_in(&realm.required_actions)
+        .is_some_and(|action| realm.verify_email || action.config.setting(action_config::VERIFY_EMAIL))
+}
+
+/// Whether a link must confirm `new`, which is in lower case, before it becomes the user's address.
+pub fn needs_confirmation(realm: &RealmView, user: &User, new: &str) -> bool {
+    let is_verified = user.email_verified && user.email.as_deref() == Some(new);
+    confirms_addresses(realm) && !new.is_empty() && !is_verified
+}
+
+/// Whether the user still has the address `old` and awaits the confirmation of `new`.
+pub fn is_pending(user: &User, old: Option<&str>, new: &str) -> bool {
+    user.email.as_deref() == old && user.attribute(PENDING_EMAIL) == Some(new)
+}
+
+impl Core {
+    /// Validates a new address of a user without storing it, and returns it in lower case.
+    ///
+    /// # Errors
+    /// [`Error::Denied`] unless [`may_change`]; [`Error::Profile`]; [`Error::Conflict`] (`email`, `username`).
+    pub async fn check_new_email(
+        &self,
+        realm: &RealmView,
+        user: &User,
+        scopes: &[String],
+        new: &str,
+    ) -> Result<String, Error> {
+        let new = fold::lower(new);
+        self.is_free(realm, &validate(realm, user, scopes, &new)?, Some(&user.id)).await?;
+        Ok(new)
+    }
+
+    /// Sets the caller's own email address, and their username if the realm uses the address as one. It is verified only
+    /// if it was confirmed or is unchanged.
+    ///
+    /// # Errors
+    /// As [`Self::check_new_email`]; [`Error::Denied`] for a direct change that needs confirmation; [`Error::NotFound`]
+    /// for a confirmed change that is no longer pending.
+    pub async fn update_own_email(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+        scopes: &[String],
+        change: EmailChange<'_>,
+    ) -> Result<(), Error> {
+        actor.require_self(realm, user)?;
+        let (EmailChange::Direct(new) | EmailChange::Confirmed { new, .. }) = change;
+        let (of, new) = (&realm.id, &fold::lower(new));
+        if federation::has_providers(realm) {
+            let record = self.user(realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
+            self.is_free(realm, &validate(realm, &record.user, scopes, new)?, Some(user)).await?;
+            let mut changed = record.user.clone();
+            apply(realm, &mut changed, change, new)?;
+            Box::pin(self.update_own_entry(realm, &record.user, &changed)).await?;
+        }
+        self.write(async |tx| {
+            let mut found = users::find(&tx, of, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
+            let values = validate(realm, &found.value, scopes, new)?;
+            names::are_free(&tx, realm, &values, Some(user)).await?;
+            apply(realm, &mut found.value, change, new)?;
+            users::update(&tx, of, &found.value, found.ver, !realm.duplicate_emails_allowed).await?;
+            Ok::<_, Error>(())
+        })
+        .await
+    }
+}
+
+/// Checks the permissions and validators, and returns the address as an attribute.
+fn validate(realm: &RealmView, user: &User, scopes: &[String], new: &str) -> Result<MultiAttributes, Error> {
+    if !may_change(realm, user) {
+        return Err(Error::Denied("the user may not change their email address"));
+    }
+    let values = if new.is_empty() { Vec::new() } else { vec![new.to_owned()] };
+    let submitted = MultiAttributes::from_iter([(EMAIL.to_owned(), values)]);
+    let faults = realm.profile().email_faults(&Change {
+        editor: Editor::User,
+        stored: Some(&user_profile::values_of(user)),
+        submitted: &submitted,
+        username_editable: realm.edit_username_allowed,
+        email_as_username: realm.registration_email_as_username,
+        scopes,
+    });
+    if faults.is_empty() { Ok(submitted) } else { Err(Error::Profile(faults)) }
+}
+
+fn apply(realm: &RealmView, user: &mut User, change: EmailChange<'_>, new: &str) -> Result<(), Error> {
+    match change {
+        EmailChange::Direct(_) if needs_confirmation(realm, user, new) => {
+            return Err(Error::Denied("a new email address must be confirmed"));
+        }
+        EmailChange::Direct(_) => user.email_verified &= user.email.as_deref() == Some(new),
+        EmailChange::Confirmed { old, .. } if !is_pending(user, old, new) => {
+            return Err(Error::NotFound(EntityKind::PendingEmailAddress));
+        }
+        EmailChange::Confirmed { .. } => {
+            user.email_verified = true;
+            user.required_actions.retain(|due| due != action_id::VERIFY_EMAIL);
+        }
+    }
+    if user.email.as_deref() != Some(new) {
+        user.email = (!new.is_empty()).then(|| new.to_owned());
+        user.mark_email_as_typed();
+    }
+    if realm.registration_email_as_username {
+        new.clone_into(&mut user.username);
+    }
+    user.attributes.shift_remove(PENDING_EMAIL);
+    user.required_actions.retain(|due| due != action_id::UPDATE_EMAIL);
+    Ok(())
+}

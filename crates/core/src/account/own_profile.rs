@@ -1,0 +1,101 @@
+//! Applies a user's changes to their own profile, as stored when the transaction runs.
+
+use keyraft_model::{EntityKind, MultiAttributes, User, UserId};
+use keyraft_store::{Source, users};
+use keyraft_realm::{federation, user_profile::{self, Change, Editor, Fault, values_of}};
+
+use crate::{Error, RealmView, identity::{actor::Actor, names}, Core};
+
+impl Core {
+    /// Updates the caller's own profile. `given` maps the stored attributes to the new ones, and may be called more than
+    /// once. A changed email address is no longer verified.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Profile`], also for any change to a user of a read-only federation provider;
+    /// [`Error::Conflict`] (`email`, `username`); [`Error::NotFound`].
+    pub async fn update_own_profile(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+        scopes: &[String],
+        update: impl Fn(&MultiAttributes) -> MultiAttributes + Send + Sync,
+    ) -> Result<(), Error> {
+        actor.require_self(realm, user)?;
+        let (of, update) = (&realm.id, &update);
+        if federation::has_providers(realm) {
+            let record = self.user(realm, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
+            if let Some(changed) = updated(&self.store, realm, &record.user, scopes, update).await? {
+                Box::pin(self.update_own_entry(realm, &record.user, &changed)).await?;
+            }
+        }
+        self.write(async |tx| {
+            let found = users::find(&tx, of, user).await?.ok_or(Error::NotFound(EntityKind::User))?;
+            if let Some(changed) = updated(&tx, realm, &found.value, scopes, update).await? {
+                users::update(&tx, of, &changed, found.ver, !realm.duplicate_emails_allowed).await?;
+            }
+            Ok::<_, Error>(())
+        })
+        .await
+    }
+
+    /// Writes a user's own change to their directory. A refusal is reported at the changed attributes.
+    pub(crate) async fn update_own_entry(
+        &self,
+        realm: &RealmView,
+        before: &User,
+        after: &User,
+    ) -> Result<(), Error> {
+        match self.update_entry(realm, before, after).await {
+            Err(refusal @ Error::Invalid { .. }) => {
+                unchanged(&values_of(before), &values_of(after)).and(Err(refusal))
+            }
+            other => other,
+        }
+    }
+}
+
+/// Validates an update and returns the changed user; `None` for a read-only user whom it does not change.
+async fn updated(
+    on: &impl Source,
+    realm: &RealmView,
+    user: &User,
+    scopes: &[String],
+    update: &(dyn Fn(&MultiAttributes) -> MultiAttributes + Sync),
+) -> Result<Option<User>, Error> {
+    let stored = user_profile::values_of(user);
+    let submitted = update(&stored);
+    names::are_free(on, realm, &submitted, Some(&user.id)).await?;
+    let values = realm.profile_of(user).check(&Change {
+        editor: Editor::User,
+        stored: Some(&stored),
+        submitted: &submitted,
+        username_editable: realm.edit_username_allowed,
+        email_as_username: realm.registration_email_as_username,
+        scopes,
+    });
+    let values = values.map_err(Error::Profile)?;
+    if federation::is_read_only(realm, user) {
+        return unchanged(&stored, &values).map(|()| None);
+    }
+    let mut changed = user.clone();
+    user_profile::set_own_values(&mut changed, values);
+    Ok(Some(changed))
+}
+
+/// Reports every attribute that differs as read-only. An empty value is the same as none.
+pub(super) fn unchanged(stored: &MultiAttributes, wanted: &MultiAttributes) -> Result<(), Error> {
+    let filled = |of: &MultiAttributes, name: &str| -> Vec<String> {
+        of.get(name).into_iter().flatten().filter(|value| !value.is_empty()).cloned().collect()
+    };
+    let added = wanted.keys().filter(|name| !stored.contains_key(*name));
+    let faults: Vec<_> = (stored.keys().chain(added))
+        .filter(|name| filled(stored, name) != filled(wanted, name))
+        .map(|name| Fault {
+            field: name.clone(),
+            message: "error-user-attribute-read-only".into(),
+            params: Vec::new(),
+        })
+        .collect();
+    if faults.is_empty() { Ok(()) } else { Err(Error::Profile(faults)) }
+}

@@ -1,0 +1,87 @@
+//! Starts a session in which an administrator acts as another user.
+
+use keyraft_cluster::{command::StartSession, handle, session::{Kind, Notes, UserSession}};
+use keyraft_model::{Event, EventType, Operation, UnixMs};
+use keyraft_realm::{admin_roles::{Permission, Principal}, representation::merge::invalid};
+
+use crate::{Error, RealmView, UserRecord, auth::{admission::{Evidence, Path, Refusal}, eligibility::Ineligible, sessions::{self, Started}}, identity::actor::{Actor, Resource}, Core};
+
+impl Core {
+    /// Starts a session of `user` for the administrator `principal`, and returns it with its start time.
+    ///
+    /// `current_sid` is the browser's session in this realm, which ends first.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for a disabled realm, a disabled user or a service account; [`Error::Denied`], also if the user
+    /// has permissions that the caller lacks.
+    pub async fn impersonate(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserRecord,
+        principal: &Principal,
+        current_sid: Option<&str>,
+    ) -> Result<(Box<UserSession>, UnixMs), Error> {
+        actor.require(realm, Permission::Impersonate, Resource::UserRecord(user))?;
+        // The session has a second factor if the administrator cannot have signed in without one.
+        let is_strong = self
+            .requires_second_factor(&principal.realm, Some(&principal.client.client), &principal.user)
+            .await?;
+        let evidence = Evidence { second_factor: is_strong.into(), ..Evidence::default() };
+        let user = &match self.admit(Path::Impersonation, realm, None, &user.user.id, evidence).await? {
+            Ok(admitted) => admitted,
+            Err(Refusal::Ineligible(Ineligible::RealmDisabled)) => {
+                return Err(invalid("realm", "Realm not enabled"));
+            }
+            Err(_) => return Err(invalid("user", "User is disabled")),
+        };
+        if user.user.service_account_client.is_some() {
+            return Err(invalid("user", "Service accounts cannot be impersonated"));
+        }
+        actor.require_permissions_of_user(realm, user)?;
+        if actor.auth_details().is_some_and(|caller| caller.user_id != principal.user.user.id) {
+            return Err(Error::Denied("the impersonator is not the caller"));
+        }
+        if let Some(sid) = current_sid
+            && self.sessions.find(realm, sid, Kind::Online).await?.is_some()
+        {
+            self.end_for(actor, realm, sid, Kind::Online).await?;
+        }
+        let impersonator = &principal.user.user;
+        let mut notes = Notes::new();
+        notes.insert("IMPERSONATOR_ID".into(), impersonator.id.to_string());
+        notes.insert("IMPERSONATOR_USERNAME".into(), impersonator.username.clone());
+        let start = StartSession {
+            sid: handle::new_sid(&realm.id, &user.user.id),
+            realm: realm.id.clone(),
+            user: user.user.id.clone(),
+            limits: sessions::new_limits(realm, Kind::Online, false),
+            remember_me: false,
+            ip_address: actor.request().ip.clone(),
+            notes,
+            client: None,
+            code: None,
+            login: None,
+        };
+        let Started::Started { session, now } = self.sessions.start(user, start).await? else {
+            return Err(Error::Internal("failed to start the session".into()));
+        };
+        let details = [
+            ("impersonator_realm", principal.realm.name.as_str()),
+            ("impersonator", impersonator.username.as_str()),
+        ];
+        self.events.emit(&Event {
+            time: now,
+            kind: EventType::Impersonate.to_string(),
+            realm_id: realm.id.clone(),
+            user_id: Some(user.user.id.to_string()),
+            session_id: Some(session.sid.clone()),
+            ip_address: Some(actor.request().ip.clone()),
+            details: details.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+            ..Event::default()
+        });
+        self.write_audit(&actor.audit_user(realm, Operation::Action, &user.user.id, "/impersonation"))
+            .await?;
+        Ok((session, now))
+    }
+}

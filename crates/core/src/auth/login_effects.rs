@@ -1,0 +1,45 @@
+//! Declares the administrative changes that a login can cause.
+//!
+//! The crate `management` implements them and the binary connects the two, so that no protocol depends on that crate.
+
+use futures::future::BoxFuture;
+use keyraft_model::{Client, UnixMs, script::Effect};
+use keyraft_realm::client_secrets::Rotation;
+
+use crate::{Core, Error, RealmView, UserRecord, identity::actor::RequestInfo};
+
+/// The administrative changes that a login can cause. The realm's settings or the operator's scripts authorize them.
+pub trait LoginEffects: Send + Sync {
+    /// Creates or updates the client of an authorization request from its metadata document, if a client policy says so.
+    fn load_client_document<'a>(&'a self, core: &'a Core, realm: &'a RealmView, request: DocumentRequest<'a>) -> BoxFuture<'a, Result<(), Error>>;
+
+    /// Gives an expiry to the secret of a client that is older than its rotation policy.
+    fn start_secret_lifespan<'a>(&self, core: &'a Core, realm: &'a RealmView, client: &'a Client, rotation: Rotation, now: UnixMs) -> BoxFuture<'a, ()>;
+
+    /// Applies a script's change of a role or a group. Other effects are ignored.
+    fn change_membership<'a>(&self, core: &'a Core, realm: &'a RealmView, user: &'a UserRecord, effect: &'a Effect) -> BoxFuture<'a, Result<(), Error>>;
+}
+
+/// An authorization request whose client ID may be the URL of a document.
+#[derive(Debug)]
+pub struct DocumentRequest<'a> {
+    /// The `client_id` parameter.
+    pub client_id: &'a str,
+    /// All parameters.
+    pub parameters: &'a [(&'a str, &'a str)],
+    /// The caller, for events and client policies.
+    pub request: RequestInfo,
+}
+
+impl Core {
+    /// Sets the implementation at startup. Later calls have no effect.
+    pub fn set_login_effects(&self, effects: Box<dyn LoginEffects>) {
+        self.login_effects.get_or_init(|| effects);
+    }
+
+    /// Returns the implementation. Without one, the login that needs it fails.
+    pub fn login_effects(&self) -> Result<&dyn LoginEffects, Error> {
+        let missing = || Error::Internal("this process has no administrative operations".to_owned());
+        self.login_effects.get().map(Box::as_ref).ok_or_else(missing)
+    }
+}

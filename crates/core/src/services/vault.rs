@@ -1,0 +1,33 @@
+//! Reads the vault again in the background.
+
+
+
+use std::time::Instant;
+
+use keyraft_realm::vault::{REFRESH_INTERVAL, WARNING_INTERVAL};
+
+use crate::{Core, runtime::supervised_tasks::TaskHeartbeat};
+
+/// Keeps this node's entries current, until the store is closed.
+pub async fn follow(core: Core, pulse: TaskHeartbeat) {
+    while !core.store.is_closed() {
+        tokio::time::sleep(REFRESH_INTERVAL).await;
+        let vault = core.vault.clone();
+        let mut round = tokio::task::spawn_blocking(move || {
+            if let Err(error) = vault.refresh() {
+                tracing::error!(error, "failed to read the vault; its secrets are refused");
+            }
+        });
+        // A slow mount must not fail the liveness probe.
+        let mut since = Instant::now();
+        while tokio::time::timeout(REFRESH_INTERVAL, &mut round).await.is_err() {
+            if since.elapsed() >= WARNING_INTERVAL {
+                tracing::error!("reading the vault hangs; the entries from before stay in use");
+                since = Instant::now();
+            }
+            pulse.tick();
+        }
+        pulse.tick();
+    }
+}
+

@@ -1,0 +1,83 @@
+//! The settings that protect less than they seem to. `keyraft doctor` and the console's home page report them.
+
+use keyraft_core::{Error, auth::second_factor::Requirement};
+use keyraft_model::{Client, ClientUuid, HasSettings as _, Realm, client_attribute, setting::broker_config};
+use keyraft_realm::{event_senders, features::Features};
+use keyraft_store::{Source, clients};
+
+/// One such setting.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum AccessWarning {
+    /// The server reads client certificates from a header of any private address.
+    #[error(
+        "mtls.lookup is set without proxy.trusted_addresses, so any caller in a private network can claim a user's or client's certificate."
+    )]
+    CertificateHeader,
+    /// The identity provider with this alias has `doNotStoreUsers`.
+    #[error("The identity provider {0} has doNotStoreUsers, but its users are stored.")]
+    StoredUsers(String),
+    /// The realm attribute with this name holds the secret of a receiver of `ext-event-http`.
+    #[error("Everybody who may view the realm can read the sharedSecret in {0}, and forge events with it.")]
+    ReadableEventSecret(String),
+    /// The client with this UUID and `client_id` has a minimum level and a grant that does not enforce it.
+    #[error(
+        "The client {1} can get tokens below its minimum.acr.value by the password grant, the JWT grant or token exchange."
+    )]
+    GrantBelowLevel(ClientUuid, String),
+}
+
+impl AccessWarning {
+    /// Returns the remedy.
+    pub const fn remedy(&self) -> &'static str {
+        match self {
+            Self::CertificateHeader => "List the proxy's addresses in proxy.trusted_addresses.",
+            Self::ReadableEventSecret(_) => {
+                "Put a new secret into the vault and name it as ${vault.KEY}, or use a webhook instead."
+            }
+            Self::StoredUsers(_) => {
+                "Keyraft has no transient users. Remove the setting, or disable the provider."
+            }
+            Self::GrantBelowLevel(..) => {
+                "Switch these grants off, or require a second factor for the client."
+            }
+        }
+    }
+}
+
+/// Returns the warnings about a realm's identity providers and clients.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn of_realm(
+    on: &impl Source,
+    realm: &Realm,
+    features: Features,
+) -> Result<Vec<AccessWarning>, Error> {
+    let clients = clients::containing(on, &realm.id, client_attribute::MINIMUM_ACR_VALUE.key).await?;
+    let clients = clients.into_iter().filter(|client| has_grant_below_level(realm, client, features));
+    let providers = realm
+        .identity_providers
+        .iter()
+        .filter(|provider| provider.is_enabled() && provider.setting(broker_config::DO_NOT_STORE_USERS));
+    Ok(providers
+        .map(|provider| AccessWarning::StoredUsers(provider.alias.clone()))
+        .chain(event_senders::with_readable_secret(realm).cloned().map(AccessWarning::ReadableEventSecret))
+        .chain(clients.map(|client| AccessWarning::GrantBelowLevel(client.id, client.client_id)))
+        .collect())
+}
+
+fn has_grant_below_level(realm: &Realm, client: &Client, features: Features) -> bool {
+    // No setting of a client switches version 1 of token exchange off.
+    let has_grant = features.legacy_token_exchange
+        || client.direct_access_grants_enabled
+        || client.setting(client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_ENABLED)
+        || client.setting(client_attribute::STANDARD_TOKEN_EXCHANGE_ENABLED);
+    client.enabled
+        && has_grant
+        && client
+            .attribute(client_attribute::MINIMUM_ACR_VALUE)
+            .is_some_and(|level| !matches!(level, "0" | "1"))
+        && [&realm.attributes, &client.attributes]
+            .into_iter()
+            .all(|own| Requirement::of(own) != Requirement::Everybody)
+}

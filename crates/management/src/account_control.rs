@@ -1,0 +1,460 @@
+//! Prevents privilege escalation through changes that decide who signs in as an account, or how.
+//!
+//! Such a change needs every permission of that account. The deciding attributes, roles and groups are those that flows and
+//! requirements refer to. `manage-realm` is exempt, because it can edit those itself.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use keyraft_core::{
+    Error, RealmView, RolesOf, UserRecord,
+    auth::{
+        client_access::OWN_CLIENTS,
+        new_user::Origin,
+        second_factor::{self, Requirement},
+    },
+    authorization::requester::NAME_CLAIMS,
+    broker::mappers::mappers_of,
+    identity::actor::{Actor, Resource},
+    references::{self, Names},
+};
+use keyraft_model::{
+    Client, ClientUuid, EntityKind, GroupId, IdentityProvider, ListKey, MultiAttributes, OrganizationId,
+    RoleId, ScopeId, Setting, branding, client_attribute, user_attribute,
+};
+use keyraft_realm::{admin_roles::Permission, authz};
+use keyraft_store::clients;
+
+use super::{
+    Administration,
+    holders::stand_ins,
+    identity_providers::{self, without_appearance},
+    mappers::own_clients::changes_deciding_mappers,
+};
+
+/// The most users with more permissions than the actor that are read. Beyond it, a change that may affect them is refused.
+const MAX_STRONGER: u16 = 1_000;
+const BEYOND_CALLER: Error = Error::Denied("the change decides how a user with more permissions signs in");
+
+/// Whether a change of a user's attributes touches one that identifies them or that a flow decides by.
+pub(crate) fn changes_sign_in(realm: &RealmView, before: &MultiAttributes, after: &MultiAttributes) -> bool {
+    let referenced = references::sign_in_attributes(realm);
+    let mut names =
+        referenced.iter().map(String::as_str).chain([user_attribute::USERNAME, user_attribute::EMAIL]);
+    names.any(|name| before.get(name) != after.get(name))
+}
+
+impl Administration<'_> {
+    /// Checks a new or changed identity provider.
+    pub(crate) async fn require_control_of_provider(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        before: Option<&IdentityProvider>,
+        after: &IdentityProvider,
+    ) -> Result<(), Error> {
+        if let Some(id) = &after.organization_id
+            && before.is_none_or(|before| before.organization_id.is_none())
+        {
+            actor.require(
+                realm,
+                Permission::ManageOrganizationIdentityProviders,
+                Resource::Organization(id),
+            )?;
+        }
+        if before.is_some_and(|before| without_appearance(before) == without_appearance(after)) {
+            return Ok(());
+        }
+        self.require_control_of_logins(actor, realm, after).await
+    }
+
+    /// Checks that the actor has the permissions of every account that a provider's word can sign in.
+    pub(crate) async fn require_control_of_logins(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        provider: &IdentityProvider,
+    ) -> Result<(), Error> {
+        if actor.has(Permission::ManageRealm) {
+            return Ok(());
+        }
+        if second_factor::trusts_provider(realm, &provider.alias) {
+            return Err(Error::Denied(
+                "the provider counts as a second factor, so changing it needs manage-realm",
+            ));
+        }
+        require_no_gain_by_logins(actor, realm, provider)?;
+        let mappers: Vec<_> = mappers_of(realm, &provider.alias).collect();
+        for mapper in &mappers {
+            self.check_identity_provider_mapper_grants(realm, mapper, actor).await?;
+        }
+        let issuer = client_attribute::JWT_CREDENTIAL_ISSUER.key;
+        for client in clients::containing(&self.store, &realm.id, issuer).await? {
+            if client.attribute(issuer) == Some(&provider.alias) {
+                self.may_change(realm, &client, actor).await?;
+            }
+        }
+        if links_without_credentials(realm, provider) {
+            return self
+                .require_control_of(actor, realm, &|record| record.user.service_account_client.is_none())
+                .await;
+        }
+        self.require_control_of_linked_users(actor, realm, &provider.alias).await
+    }
+
+    /// Checks that the actor has the permissions of every user who is linked to a provider.
+    pub(crate) async fn require_control_of_linked_users(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        alias: &str,
+    ) -> Result<(), Error> {
+        self.require_control_of(actor, realm, &|record| {
+            record.user.federated_identities().any(|link| link.identity_provider == alias)
+        })
+        .await
+    }
+
+    /// Checks that `holder` may gain or lose these roles.
+    pub(crate) async fn require_control_of_holders(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        holder: RolesOf<'_>,
+        roles: &[RoleId],
+    ) -> Result<(), Error> {
+        if !self
+            .decides_sign_in(actor, realm, &UserRecord { roles: roles.to_vec(), ..UserRecord::default() })
+            .await?
+        {
+            return Ok(());
+        }
+        match holder {
+            RolesOf::User(id) => actor.require_permissions_of_user(
+                realm,
+                &*self.user(realm, id).await?.ok_or(Error::NotFound(EntityKind::User))?,
+            ),
+            RolesOf::Group(id) => self.require_control_of_members(actor, realm, id).await,
+            RolesOf::Role(id) => {
+                self.require_control_of(actor, realm, &|record| {
+                    authz::held_roles(realm, record).iter().any(|role| role.id == *id)
+                })
+                .await
+            }
+            RolesOf::Client(_) | RolesOf::Scope(_) => Ok(()),
+        }
+    }
+
+    /// Checks that the holders of these roles may lose them, and the roles that they include.
+    pub(crate) async fn require_control_of_roles(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        roles: &[RoleId],
+    ) -> Result<(), Error> {
+        if !self
+            .decides_sign_in(actor, realm, &UserRecord { roles: roles.to_vec(), ..UserRecord::default() })
+            .await?
+        {
+            return Ok(());
+        }
+        self.require_control_of(actor, realm, &|record| {
+            authz::held_roles(realm, record).iter().any(|role| roles.contains(&role.id))
+        })
+        .await
+    }
+
+    /// Checks a change to the way in which users sign in to the admin console or the account pages.
+    pub(crate) async fn require_control_of_console(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        before: &Client,
+        after: &Client,
+    ) -> Result<(), Error> {
+        if actor.has(Permission::ManageRealm) || !OWN_CLIENTS.contains(&before.client_id.as_str()) {
+            return Ok(());
+        }
+        if changes_logins(before, after)
+            || changes_deciding_mappers(realm, before, after)
+            || self.changes_deciding_scopes(realm, before, after).await?
+        {
+            self.require_control_of(actor, realm, &|record| record.user.service_account_client.is_none())
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::require_control_of_console`], for a change of the client with this id.
+    pub(crate) async fn require_control_of_change(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &ClientUuid,
+        change: &(dyn Fn(&mut Client) + Sync),
+    ) -> Result<(), Error> {
+        let Some(view) = self.client_by_id(realm, id).await? else { return Ok(()) };
+        let mut after = view.client.clone();
+        change(&mut after);
+        self.require_control_of_console(actor, realm, &view.client, &after).await
+    }
+
+    /// Whether a client loses a default scope, or gains or loses a scope that a rule decides by.
+    async fn changes_deciding_scopes(
+        &self,
+        realm: &RealmView,
+        before: &Client,
+        after: &Client,
+    ) -> Result<bool, Error> {
+        if before.default_client_scopes.iter().any(|id| !after.default_client_scopes.contains(id)) {
+            return Ok(true);
+        }
+        let lists = |client: &Client, id: &ScopeId| {
+            (client.default_client_scopes.contains(id), client.optional_client_scopes.contains(id))
+        };
+        for scope in realm.scopes.values() {
+            if lists(before, &scope.id) != lists(after, &scope.id)
+                && self.decides_a_rule(realm, &Names::of_client_scope(&scope.name)).await?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Checks that the actor has the permissions of every user who is linked to a provider of an organization.
+    pub(crate) async fn require_control_of_organization(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &OrganizationId,
+    ) -> Result<(), Error> {
+        let own = realm.identity_providers.with(ListKey::Organization, id.as_str());
+        let aliases: Vec<_> = own.map(|provider| provider.alias.clone()).collect();
+        for alias in &aliases {
+            self.require_control_of_linked_users(actor, realm, alias).await?;
+        }
+        Ok(())
+    }
+
+    /// Checks that a user may join or leave a group.
+    pub(crate) async fn require_control_of_member(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+        group: &GroupId,
+    ) -> Result<(), Error> {
+        let member = UserRecord { groups: vec![group.clone()], ..UserRecord::default() };
+        let is_refused = !actor.has_all_permissions_of_user(realm, record)
+            && self.decides_sign_in(actor, realm, &member).await?;
+        if is_refused { Err(BEYOND_CALLER) } else { Ok(()) }
+    }
+
+    /// Checks that a user may leave a group. A token that may offboard them may start workflows that only take access away.
+    pub(crate) async fn require_control_of_leaver(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+        group: &GroupId,
+    ) -> Result<(), Error> {
+        if !actor.may_offboard(realm, &record.user) || actor.has_all_permissions_of_user(realm, record) {
+            return self.require_control_of_member(actor, realm, record, group).await;
+        }
+        let member = UserRecord { groups: vec![group.clone()], ..UserRecord::default() };
+        let lost = actor.losses_following(realm, member).ok_or(BEYOND_CALLER)?;
+        if Box::pin(self.affects_logins(realm, &lost)).await? { Err(BEYOND_CALLER) } else { Ok(()) }
+    }
+
+    /// Checks that the members of `group` may gain or lose what these groups give.
+    pub(crate) async fn require_control_of_subgroup(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        group: &GroupId,
+        giving: Vec<GroupId>,
+    ) -> Result<(), Error> {
+        let member = UserRecord { groups: giving, ..UserRecord::default() };
+        if self.decides_sign_in(actor, realm, &member).await? {
+            self.require_control_of_members(actor, realm, group).await
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Checks that the actor has the permissions of every member of a group and its subgroups.
+    pub(crate) async fn require_control_of_members(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        group: &GroupId,
+    ) -> Result<(), Error> {
+        let is_member = |record: &UserRecord| {
+            record.groups.iter().flat_map(|id| realm.tree_of(id).with_ancestors(id)).any(|of| of.id == *group)
+        };
+        self.require_control_of(actor, realm, &is_member).await
+    }
+
+    /// Whether a flow, workflow or requirement that the actor cannot edit treats the holders of these roles and groups differently.
+    async fn decides_sign_in(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        holder: &UserRecord,
+    ) -> Result<bool, Error> {
+        if actor.has(Permission::ManageRealm) {
+            return Ok(false);
+        }
+        Ok(actor.steers_workflow(realm, holder) || Box::pin(self.affects_logins(realm, holder)).await?)
+    }
+
+    /// Whether a flow or requirement treats the holders of these roles and groups differently.
+    async fn affects_logins(&self, realm: &RealmView, holder: &UserRecord) -> Result<bool, Error> {
+        let has_attribute = |id| {
+            realm
+                .groups
+                .with_ancestors(id)
+                .iter()
+                .any(|group| changes_sign_in(realm, &group.attributes, &MultiAttributes::default()))
+        };
+        if holder.groups.iter().any(has_attribute)
+            || !self.roles_of_conditions(realm).await?.held_by(realm, Some(holder)).is_empty()
+        {
+            return Ok(true);
+        }
+        let clients = self.clients_with_second_factor(realm).await?;
+        let mut requirements: Vec<_> =
+            clients.iter().map(|client| Requirement::of(&client.attributes)).collect();
+        requirements.push(Requirement::of(&realm.attributes));
+        for requirement in &requirements {
+            if let Requirement::Listed(lists) = requirement
+                && self.is_listed(realm, lists, holder).await?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Checks that no user with a permission that the actor lacks is affected.
+    pub(crate) async fn require_control_of(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        is_affected: &(dyn Fn(&UserRecord) -> bool + Sync),
+    ) -> Result<(), Error> {
+        if actor.has(Permission::ManageRealm) {
+            return Ok(());
+        }
+        let stronger = self.stronger_users(actor, realm).await?;
+        if stronger.iter().any(|record| is_affected(record)) { Err(BEYOND_CALLER) } else { Ok(()) }
+    }
+
+    async fn stronger_users(&self, actor: &Actor, realm: &RealmView) -> Result<Vec<Arc<UserRecord>>, Error> {
+        let mut stand_ins = stand_ins(realm);
+        stand_ins.retain(|stand_in| {
+            actor.has_guarded_claims(realm) || !actor.has_all_permissions_of_user(realm, stand_in)
+        });
+        let holders = self.users_like(realm, &stand_ins, MAX_STRONGER).await?;
+        if holders.len() >= MAX_STRONGER.into() {
+            return Err(BEYOND_CALLER);
+        }
+        let (mut ids, mut stronger) = (actor.guarded_users(realm), Vec::new());
+        ids.extend(holders.into_iter().map(|user| user.id));
+        for id in &ids {
+            stronger.extend(
+                self.user(realm, id)
+                    .await?
+                    .filter(|record| !actor.has_all_permissions_of_user(realm, record)),
+            );
+        }
+        Ok(stronger)
+    }
+}
+
+/// The attributes of a client that only change the look of its pages, besides its branding.
+const APPEARANCE: [&str; 4] = [
+    client_attribute::LOGIN_THEME,
+    client_attribute::LOGO_URI,
+    client_attribute::POLICY_URI.key,
+    client_attribute::TOS_URI.key,
+];
+
+/// Returns the attributes that can affect a login. Forms add the defaults for those that are not set.
+fn login_attributes(client: &Client) -> BTreeSet<(&String, &String)> {
+    let counts = |(name, value): &(&String, &String)| {
+        let is_unset = match Setting::find(client_attribute::ALL, name) {
+            Some(setting) => setting.is_same(Some(value), None),
+            None => matches!(value.as_str(), "" | "false"),
+        };
+        !is_unset && !APPEARANCE.contains(&name.as_str()) && !name.starts_with(branding::PREFIX)
+    };
+    client.attributes.iter().filter(counts).collect()
+}
+
+/// Whether a change of a client's settings can weaken its logins or make them fail.
+fn changes_logins(before: &Client, after: &Client) -> bool {
+    let switches = |client: &Client| {
+        [
+            client.enabled,
+            client.is_saml(),
+            client.public_client,
+            client.bearer_only,
+            client.standard_flow_enabled,
+            client.implicit_flow_enabled,
+            client.direct_access_grants_enabled,
+            client.full_scope_allowed,
+        ]
+    };
+    let differs = |old: Option<&str>, new: Option<&str>| old.unwrap_or_default() != new.unwrap_or_default();
+    before.client_id != after.client_id
+        || switches(before) != switches(after)
+        || before.not_before != after.not_before
+        || differs(before.root_url.as_deref(), after.root_url.as_deref())
+        || before.redirect_uris.iter().collect::<BTreeSet<_>>()
+            != after.redirect_uris.iter().collect::<BTreeSet<_>>()
+        || before.authentication_flow_binding_overrides != after.authentication_flow_binding_overrides
+        || Requirement::of(&before.attributes) != Requirement::of(&after.attributes)
+        || login_attributes(before) != login_attributes(after)
+}
+
+/// Checks that no fine-grained permission goes to the users whom a provider creates, or to the names that it asserts.
+fn require_no_gain_by_logins(
+    actor: &Actor,
+    realm: &RealmView,
+    provider: &IdentityProvider,
+) -> Result<(), Error> {
+    let uses = identity_providers::types(provider);
+    if !provider.is_enabled() || !(uses.is_empty() || uses.contains(&"USER_AUTHENTICATION")) {
+        return Ok(());
+    }
+    let mut new = (provider.link_only != Some(true)).then(UserRecord::default);
+    if let Some(new) = &mut new {
+        Origin::apply_defaults(realm, new);
+        actor.require_no_gain(realm, None, new)?;
+    }
+    actor.require_no_gain_by_claims(realm, new.as_ref(), &NAME_CLAIMS)
+}
+
+/// Whether a provider's first login flow can link an existing account on the provider's word alone.
+fn links_without_credentials(realm: &RealmView, provider: &IdentityProvider) -> bool {
+    let own = provider.first_broker_login_flow_alias.as_deref().filter(|alias| !alias.is_empty());
+    let mut flows = Vec::from_iter(realm.flow_by_alias(own.unwrap_or(&realm.first_broker_login_flow)));
+    let mut seen = std::collections::HashSet::new();
+    while let Some(flow) = flows.pop() {
+        for step in
+            flow.executions.iter().filter(|step| step.requirement != keyraft_model::Requirement::Disabled)
+        {
+            if step.authenticator.as_deref() == Some("idp-auto-link") {
+                return true;
+            }
+            flows.extend(
+                realm
+                    .flows
+                    .iter()
+                    .filter(|below| step.flow.as_ref() == Some(&below.id) && seen.insert(&below.id)),
+            );
+        }
+    }
+    false
+}

@@ -1,0 +1,200 @@
+//! Administers the resource server of a client: its settings, and the permission checks for all its entities.
+//!
+//! Every operation fails with [`Error::NotFound`] (`resource server`) for a client without one.
+
+mod evaluation;
+mod policies;
+mod resources;
+mod scopes;
+mod trial;
+
+use std::sync::Arc;
+
+use keyraft_authz::PolicySet;
+use keyraft_core::{
+    ClientView, Core, Error, RealmView,
+    authorization::representation::{self, ImportMode, ResourceServerInput, mentioned, show_settings},
+    identity::{
+        actor::{Actor, Resource},
+        audit::Audit,
+        fine_grained::schema,
+    },
+};
+use keyraft_model::{EntityKind, Operation, ResourceType, authorization::ResourceServer};
+use keyraft_realm::{admin_roles::Permission, features::AdminPermissions};
+
+use super::Administration;
+
+pub use self::{
+    evaluation::{Evaluation, EvaluationInput, PolicyVerdict, TrialSubject, Verdict},
+    policies::{PolicyProvider, PolicyRelations, PolicyView, policy_providers},
+    resources::ResourceRelations,
+    scopes::ScopeRelations,
+    trial::TrialToken,
+};
+
+/// Starts the admin event of an operation at `path` below a client's resource server.
+fn audit(
+    actor: &Actor,
+    realm: &RealmView,
+    client: &ClientView,
+    operation: Operation,
+    resource: ResourceType,
+    path: &str,
+) -> Audit {
+    let path = format!("clients/{}/authz/resource-server{path}", client.client.id);
+    actor.audit(realm, operation, resource, path)
+}
+
+/// Returns the settings with the fields that identify the client.
+fn identified(server: &ResourceServer, client: &ClientView) -> ResourceServerInput {
+    ResourceServerInput {
+        id: Some(server.id.to_string()),
+        client_id: Some(server.id.to_string()),
+        name: Some(client.client.client_id.clone()),
+        ..show_settings(server)
+    }
+}
+
+impl Administration<'_> {
+    /// Returns a client's resource server to a caller who may read it.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::NotFound`]; [`Error::Unavailable`].
+    pub async fn view_resource_server(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientView,
+    ) -> Result<Arc<PolicySet>, Error> {
+        let id = &client.client.id;
+        if !Core::require_admin_policy_viewer(actor, realm, id)? {
+            let require = |permission| actor.require(realm, permission, Resource::Client(id));
+            require(Permission::ViewAuthorization).or_else(|denied| {
+                // As in Keycloak, the permission to view a client includes its resource server only in version 2.
+                let is_included = self.features().admin_permissions == Some(AdminPermissions::V2);
+                if is_included { require(Permission::ViewClients) } else { Err(denied) }
+            })?;
+        }
+        self.resource_server(realm, client).await?.ok_or(Error::NotFound(EntityKind::ResourceServer))
+    }
+
+    /// Returns a client's resource server to a caller who may change it.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::NotFound`]; [`Error::Unavailable`].
+    pub async fn manage_resource_server(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientView,
+    ) -> Result<Arc<PolicySet>, Error> {
+        let id = &client.client.id;
+        if !self.require_admin_policy_editor(actor, realm, id).await? {
+            let has_v2 = self.features().admin_permissions == Some(AdminPermissions::V2);
+            let target = if has_v2 { Resource::Client(id) } else { Resource::Realm };
+            actor
+                .require(realm, Permission::ManageAuthorization, Resource::Client(id))
+                .or_else(|_| actor.require(realm, Permission::ManageClients, target))?;
+        }
+        self.resource_server(realm, client).await?.ok_or(Error::NotFound(EntityKind::ResourceServer))
+    }
+
+    /// Like [`Self::manage_resource_server`], for what the server itself maintains in `admin-permissions`.
+    async fn manage_ordinary_server(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientView,
+    ) -> Result<Arc<PolicySet>, Error> {
+        let set = self.manage_resource_server(actor, realm, client).await?;
+        schema::refuse_admin_permissions_client(realm, &client.client.id)?;
+        Ok(set)
+    }
+
+    /// Returns the settings of a resource server.
+    ///
+    /// # Errors
+    /// As [`Self::view_resource_server`].
+    pub async fn get_resource_server(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientView,
+    ) -> Result<ResourceServerInput, Error> {
+        let set = self.view_resource_server(actor, realm, client).await?;
+        let has_schema = self.has_authorization_schema(realm, &client.client.id);
+        let authorization_schema = has_schema.then(schema::authorization_schema);
+        Ok(ResourceServerInput { authorization_schema, ..identified(&set.server, client) })
+    }
+
+    /// Replaces the settings of a resource server. An absent one gets its default; the input's entities are ignored.
+    ///
+    /// # Errors
+    /// As [`Self::manage_resource_server`]; [`Error::Invalid`] for `admin-permissions`.
+    pub async fn update_resource_server(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientView,
+        input: &ResourceServerInput,
+    ) -> Result<(), Error> {
+        let settings = ResourceServerInput {
+            allow_remote_resource_management: input.allow_remote_resource_management,
+            policy_enforcement_mode: input.policy_enforcement_mode,
+            decision_strategy: input.decision_strategy,
+            ..ResourceServerInput::default()
+        };
+        self.merge_resource_server(actor, realm, client, &settings, "").await
+    }
+
+    /// Replaces the settings, and adds or replaces the input's entities. Nothing changes if one of them is refused.
+    ///
+    /// # Errors
+    /// As [`Self::manage_resource_server`]; [`Error::Invalid`]; [`Error::Conflict`].
+    pub async fn import_resource_server(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientView,
+        input: &ResourceServerInput,
+    ) -> Result<(), Error> {
+        self.merge_resource_server(actor, realm, client, input, "/import").await
+    }
+
+    async fn merge_resource_server(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientView,
+        input: &ResourceServerInput,
+        path: &str,
+    ) -> Result<(), Error> {
+        self.manage_ordinary_server(actor, realm, client).await?;
+        let id = &client.client.id;
+        let names = self.authorization_names(realm, &mentioned(realm, input).and_client(id)).await?;
+        self.edit_resource_server(realm, id, |edit| {
+            representation::import(edit, realm, &names, input, ImportMode::Strict)?;
+            let kind = ResourceType::AuthorizationResourceServer;
+            let audit = audit(actor, realm, client, Operation::Update, kind, path);
+            Ok(((), audit.input(&identified(&edit.server, client))))
+        })
+        .await
+    }
+
+    /// Returns a whole resource server in the form that an import takes. As in Keycloak, the caller must be allowed to
+    /// change it.
+    ///
+    /// # Errors
+    /// As [`Self::manage_resource_server`]; [`Error::Invalid`] for `admin-permissions`.
+    pub async fn export_resource_server(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientView,
+    ) -> Result<ResourceServerInput, Error> {
+        let set = self.manage_ordinary_server(actor, realm, client).await?;
+        let names = self.authorization_names(realm, &mentioned(realm, &*set)).await?;
+        Ok(representation::export(&set, realm, &names))
+    }
+}

@@ -1,0 +1,353 @@
+//! The trial evaluation: what a user would be granted, and why. It starts no session and issues no token.
+//!
+//! Policies test the claims of a token, which a protocol builds. `keyraft_oidc::example::trial` therefore joins the two
+//! operations of this module.
+
+use std::sync::Arc;
+
+use indexmap::IndexMap;
+use keyraft_authz::{
+    PolicySet,
+    evaluation::{self, Access, Context, Explanation, PolicyResult, Scripts},
+};
+use keyraft_core::{
+    ClientView, Error, Field, RealmView, UserRecord,
+    authorization::{
+        representation::{Mentioned, ResourceInput},
+        requester::Origin,
+        script_policies::PolicyRequest,
+    },
+    identity::actor::{Actor, Resource},
+    services::scripts,
+};
+use keyraft_model::{
+    ClientUuid, JsonObject, MultiAttributes, ResourceId, UserId,
+    authorization::{Policy, Rule, Scope},
+};
+use keyraft_realm::{
+    admin_roles::Permission,
+    representation::{
+        input::{AttributesInput, Input, List},
+        merge::invalid,
+    },
+};
+use serde::{Deserialize, Serialize};
+
+use crate::Administration;
+
+/// The most resources that one request may list.
+const MAX_RESOURCES: usize = 100;
+
+/// The claims that are shown to a caller who may not view the user. The others can hold the user's attributes.
+const NEUTRAL_CLAIMS: [&str; 9] = ["exp", "iat", "jti", "iss", "aud", "sub", "typ", "azp", "scope"];
+
+/// Keycloak's `PolicyEvaluationRequest`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct EvaluationInput {
+    /// The entry `attributes` holds attributes of the request's context. Commas separate the values of each.
+    pub context: Option<IndexMap<String, Option<AttributesInput>>>,
+    /// What is asked for: resources by id, name or type, and scopes. Without any, everything is.
+    pub resources: Option<List<ResourceInput>>,
+    /// The type of the entity, for `admin-permissions`.
+    pub resource_type: Option<String>,
+    /// The id of the client that asks (default: the resource server).
+    pub client_id: Option<String>,
+    /// The id or username of the user (default: the client's service account).
+    pub user_id: Option<String>,
+    /// The names of realm roles to add to the token.
+    pub role_ids: Option<List<String>>,
+}
+
+impl Input for EvaluationInput {
+    const CLASS: &'static str = "PolicyEvaluationRequest";
+}
+
+impl EvaluationInput {
+    /// Returns the attributes of the request's context.
+    pub fn attributes(&self) -> MultiAttributes {
+        let given = self.context.as_ref().and_then(|context| context.get("attributes")?.as_ref());
+        let given = given.map(AttributesInput::to_attributes).unwrap_or_default();
+        given.into_iter().map(|(key, values)| (key, values.split(',').map(str::to_owned).collect())).collect()
+    }
+}
+
+/// The user and client of a trial evaluation.
+#[derive(Clone, Debug)]
+pub struct TrialSubject {
+    /// The user.
+    pub user: Arc<UserRecord>,
+    /// The client through which they ask.
+    pub client: Arc<ClientView>,
+}
+
+/// The requester that an evaluation simulates.
+#[derive(Debug)]
+pub(super) struct TrialRequester<'a> {
+    /// The user.
+    pub(super) user: &'a UserRecord,
+    /// The claims of the user's example token.
+    pub(super) claims: JsonObject,
+    /// The context of the request.
+    pub(super) origin: &'a Origin,
+}
+
+/// The result of a trial evaluation.
+#[derive(Clone, Debug)]
+pub struct Evaluation {
+    /// The decision on each resource, ordered by name.
+    pub results: Vec<Verdict>,
+    /// The claims of the token that was tested, as far as the caller may see them.
+    pub claims: JsonObject,
+}
+
+/// An [`Explanation`] that owns its data.
+#[derive(Clone, Debug)]
+pub struct Verdict {
+    /// The id and name of the resource; `None` for scopes alone.
+    pub resource: Option<(String, String)>,
+    /// The scopes that were asked for.
+    pub scopes: Vec<Scope>,
+    /// The scopes that are granted.
+    pub granted_scopes: Vec<Scope>,
+    /// The claims that scripts added, if the caller may view the user.
+    pub claims: MultiAttributes,
+    /// Whether any of it is granted.
+    pub is_granted: bool,
+    /// Why, as an English sentence.
+    pub reason: String,
+    /// The permissions that cover it.
+    pub permissions: Vec<PolicyVerdict>,
+}
+
+/// A [`PolicyResult`] that owns its data.
+#[derive(Clone, Debug)]
+pub struct PolicyVerdict {
+    /// The permission or policy, without its lists of ids.
+    pub policy: Policy,
+    /// The names of its resources.
+    pub resources: Vec<String>,
+    /// The names of its scopes.
+    pub scopes: Vec<String>,
+    /// Its result, after its logic is applied.
+    pub is_granted: bool,
+    /// Why, as an English sentence.
+    pub reason: String,
+    /// The results of the policies that it applies.
+    pub applied: Vec<PolicyVerdict>,
+    /// The owner and the recipient, if the permission stands for a shared resource.
+    pub share: Option<(String, String)>,
+}
+
+impl Verdict {
+    fn of(set: &PolicySet, explanation: Explanation<'_>) -> Self {
+        Self {
+            resource: explanation
+                .asked
+                .resource
+                .map(|resource| (resource.id.to_string(), resource.name.clone())),
+            scopes: explanation.asked.scopes.into_iter().cloned().collect(),
+            granted_scopes: explanation.granted_scopes.into_iter().cloned().collect(),
+            claims: explanation.asked.claims,
+            is_granted: explanation.is_granted,
+            reason: explanation.reason,
+            permissions: explanation
+                .permissions
+                .into_iter()
+                .map(|result| PolicyVerdict::of(set, result))
+                .collect(),
+        }
+    }
+}
+
+impl PolicyVerdict {
+    fn of(set: &PolicySet, result: PolicyResult<'_>) -> Self {
+        let policy = result.policy;
+        Self {
+            policy: Policy {
+                resources: Vec::new(),
+                scopes: Vec::new(),
+                policies: Vec::new(),
+                ..policy.clone()
+            },
+            resources: policy
+                .resources
+                .iter()
+                .filter_map(|id| Some(set.resource(id)?.name.clone()))
+                .collect(),
+            scopes: policy.scopes.iter().filter_map(|id| Some(set.scope(id)?.name.clone())).collect(),
+            is_granted: result.is_granted,
+            reason: result.reason,
+            share: None,
+            applied: result.applied.into_iter().map(|result| Self::of(set, result)).collect(),
+        }
+    }
+}
+
+/// Returns what one entry of a request asks for.
+fn asked<'a>(set: &'a PolicySet, entry: &ResourceInput) -> Result<Vec<Access<'a>>, Error> {
+    let mut scopes: Vec<&Scope> = Vec::new();
+    for name in entry.scope_list().iter().map(|scope| scope.name.as_deref().unwrap_or_default()) {
+        let scope = set.scope_by_name(name);
+        scopes.push(scope.ok_or_else(|| invalid(Field::Scopes, format!("Scope [{name}] does not exist.")))?);
+    }
+    scopes.sort_by_key(|scope| &scope.name);
+    scopes.dedup();
+    let named = entry.name.as_deref().and_then(|name| set.resource_by_name(None, name));
+    let resources = match (&entry.id, named, entry.kind.as_deref().filter(|_| entry.name.is_none())) {
+        (Some(id), ..) => Vec::from_iter(set.resource(&ResourceId::from(id.as_str()))),
+        (_, Some(named), _) => vec![named],
+        (.., Some(kind)) => set.resources_of_type(None, kind).collect(),
+        _ => {
+            let having = scopes.iter().flat_map(|scope| set.resources_with_scope(&scope.id));
+            let having: IndexMap<_, _> = having.map(|resource| (&resource.id, resource)).collect();
+            if having.is_empty() {
+                return Ok(scopes
+                    .iter()
+                    .map(|scope| Access { scopes: vec![*scope], ..Access::default() })
+                    .collect());
+            }
+            having.into_values().collect()
+        }
+    };
+    Ok(resources.into_iter().map(|resource| evaluation::access(set, resource, &scopes)).collect())
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "it is an argument of `map_err`")]
+fn refused(error: evaluation::Error) -> Error {
+    invalid(Field::Resources, error.to_string())
+}
+
+/// Returns what a request asks for.
+fn all_asked<'a>(context: Context<'a>, entries: &[ResourceInput]) -> Result<Vec<Access<'a>>, Error> {
+    let mut all = Vec::new();
+    for entry in entries {
+        all.extend(asked(context.set, entry)?);
+    }
+    if all.is_empty() {
+        all = evaluation::everything(context).map_err(refused)?;
+    }
+    Ok(all)
+}
+
+fn explain(context: Context<'_>, entries: &[ResourceInput]) -> Result<Vec<Verdict>, Error> {
+    let explained = evaluation::explain(context, &all_asked(context, entries)?).map_err(refused)?;
+    let mut results: Vec<_> = explained.into_iter().map(|one| Verdict::of(context.set, one)).collect();
+    results.sort_by_cached_key(|verdict| verdict.resource.as_ref().map(|(_, name)| name.clone()));
+    Ok(results)
+}
+
+impl Administration<'_> {
+    /// Returns the user and client that a trial evaluation asks about.
+    ///
+    /// # Errors
+    /// As [`Self::view_resource_server`]; [`Error::Invalid`] for an unknown user or client.
+    pub async fn trial_subject(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientView,
+        input: &EvaluationInput,
+    ) -> Result<TrialSubject, Error> {
+        self.view_resource_server(actor, realm, client).await?;
+        let through = input.client_id.as_deref().filter(|id| !id.is_empty());
+        let through = through.map_or_else(|| client.client.id.clone(), ClientUuid::from);
+        let missing = |field, what, id: &str| invalid(field, format!("{what} [{id}] could not be found."));
+        let asking = self.client_by_id(realm, &through).await?;
+        let asking = asking.ok_or_else(|| missing("clientId", "Client", through.as_str()))?;
+        let user = if let Some(user) = input.user_id.as_deref().filter(|user| !user.is_empty()) {
+            let mentioned = Mentioned { users: [user.to_owned()].into(), ..Mentioned::default() };
+            let names = self.authorization_names(realm, &mentioned).await?;
+            self.user(realm, names.user(user).ok_or_else(|| missing("userId", "User", user))?).await?
+        } else {
+            self.service_account(realm, &through).await?
+        };
+        Ok(TrialSubject { user: user.ok_or_else(|| invalid("userId", "No user provided"))?, client: asking })
+    }
+
+    /// Evaluates a request for the holder of a token with these claims.
+    ///
+    /// # Errors
+    /// As [`Self::view_resource_server`]; [`Error::Invalid`] for an unknown scope or a request that is too large.
+    pub(super) async fn evaluate_for(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientView,
+        input: &EvaluationInput,
+        requester: TrialRequester<'_>,
+    ) -> Result<Evaluation, Error> {
+        let TrialRequester { user, mut claims, origin } = requester;
+        let set = self.view_resource_server(actor, realm, client).await?;
+        let entries = input.resources.as_deref().unwrap_or_default();
+        if entries.len() > MAX_RESOURCES {
+            return Err(invalid(
+                Field::Resources,
+                format!("An evaluation can list at most {MAX_RESOURCES} resources."),
+            ));
+        }
+        let mut requester = self.requester_of_trial(realm, user, &claims, origin).await?;
+        let mut results = if self.has_authorization_schema(realm, &client.client.id) {
+            let entry = entries.first().ok_or_else(|| invalid(Field::Resources, "No resources provided"))?;
+            let kind = input.resource_type.as_deref();
+            let entity = entry.id.as_deref().or(entry.name.as_deref()).or(kind).unwrap_or_default();
+            let scopes: Vec<String> =
+                entry.scope_list().iter().filter_map(|scope| scope.name.clone()).collect();
+            let trial = self.explain_admin_permission(realm, &set, &requester, kind, entity, &scopes).await?;
+            let id = trial.explanation.asked.resource.map_or(trial.id, |resource| resource.id.to_string());
+            vec![Verdict { resource: Some((id, trial.name)), ..Verdict::of(&set, trial.explanation) }]
+        } else {
+            requester.scripts = Scripts::new(self.policy_scripts(realm, &client.client.id).await?);
+            let context = Context { set: &set, realm, requester: &requester };
+            let calls = evaluation::script_calls(context, &all_asked(context, entries)?).map_err(refused)?;
+            if !calls.is_empty() {
+                let subject = scripts::Subject {
+                    user: Some(user),
+                    client: Some(&client.client),
+                    ..scripts::Subject::default()
+                };
+                self.run_script_policies(
+                    PolicyRequest { realm, set: &set, subject, claims: &claims },
+                    calls,
+                    &mut requester,
+                )
+                .await;
+            }
+            explain(Context { set: &set, realm, requester: &requester }, entries)?
+        };
+        if actor.require(realm, Permission::ViewUsers, Resource::User(&user.user.id)).is_err() {
+            claims.retain(|name, _| NEUTRAL_CLAIMS.contains(&name.as_str()));
+            for verdict in &mut results {
+                verdict.claims.clear();
+            }
+        }
+        for verdict in &mut results {
+            let resource = verdict.resource.as_ref().and_then(|(id, _)| set.resource(&id.as_str().into()));
+            let Some(resource) = resource else { continue };
+            for permission in &mut verdict.permissions {
+                if permission.policy.rule != Rule::Uma {
+                    continue;
+                }
+                let id = Some(&permission.policy.id);
+                let ticket = set.tickets_for(&resource.id).find(|ticket| ticket.policy.as_ref() == id);
+                let Some(ticket) = ticket else { continue };
+                let owner = match &resource.owner {
+                    Some(owner) => self.name_in_share(actor, realm, owner).await?,
+                    None => client.client.client_id.clone(),
+                };
+                permission.share = Some((owner, self.name_in_share(actor, realm, &ticket.requester).await?));
+            }
+        }
+        Ok(Evaluation { results, claims })
+    }
+
+    /// Returns a user's email address or else username; only the id if the caller may not view the user.
+    async fn name_in_share(&self, actor: &Actor, realm: &RealmView, id: &UserId) -> Result<String, Error> {
+        Ok(match self.user(realm, id).await? {
+            Some(found) if actor.may(realm, Permission::ViewUsers, Resource::UserRecord(&found)) => {
+                found.user.email.as_ref().unwrap_or(&found.user.username).clone()
+            }
+            _ => id.to_string(),
+        })
+    }
+}

@@ -1,0 +1,391 @@
+//! Administers the policies and permissions of a resource server.
+
+use std::collections::BTreeMap;
+
+use keyraft_authz::{Edit, PolicySet};
+use keyraft_core::{
+    ClientView, Error, RealmView,
+    authorization::representation::{
+        Names, PolicyForm, PolicyInput, PolicyQuery, ResourceInput, ScopeInput, build_policy, mentioned,
+        search_policies, show_policy, typed_policy, with_targets,
+    },
+    identity::{
+        actor::Actor,
+        fine_grained::schema::{self, Targets},
+    },
+};
+use keyraft_model::{
+    Conflict, EntityKind, Operation, PolicyId,
+    ResourceType::AuthorizationPolicy,
+    authorization::{Policy, Resource},
+    script::{self, Catalog},
+};
+use keyraft_realm::representation::{
+    input::{AttributesInput, Input as _, List},
+    merge::invalid,
+};
+use serde::Serialize;
+
+use super::audit;
+use crate::Administration;
+
+const MISSING: Error = Error::NotFound(EntityKind::Policy);
+
+/// A type of policy or permission that administrators can create.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct PolicyProvider {
+    /// Keycloak's `type`.
+    #[serde(rename = "type")]
+    pub kind: &'static str,
+    /// Its display name.
+    pub name: &'static str,
+    /// Its category.
+    pub group: &'static str,
+}
+
+/// The types of policies and permissions that administrators can create.
+pub fn policy_providers(scripts: Catalog) -> Vec<PolicyProvider> {
+    let of_scripts = scripts.of(script::Kind::Policy).map(|script| PolicyProvider {
+        kind: &script.id,
+        name: &script.name,
+        group: "Rule Based",
+    });
+    BUILT_IN.into_iter().chain(of_scripts).collect()
+}
+
+const BUILT_IN: [PolicyProvider; 10] = [
+    PolicyProvider { kind: "regex", name: "Regex", group: "Identity Based" },
+    PolicyProvider { kind: "role", name: "Role", group: "Identity Based" },
+    PolicyProvider { kind: "resource", name: "Resource-Based", group: "Permission" },
+    PolicyProvider { kind: "scope", name: "Scope-Based", group: "Permission" },
+    PolicyProvider { kind: "client", name: "Client", group: "Identity Based" },
+    PolicyProvider { kind: "time", name: "Time", group: "Time Based" },
+    PolicyProvider { kind: "user", name: "User", group: "Identity Based" },
+    PolicyProvider { kind: "client-scope", name: "Client Scope", group: "Identity Based" },
+    PolicyProvider { kind: "group", name: "Group", group: "Identity Based" },
+    PolicyProvider { kind: "aggregate", name: "Aggregated", group: "Others" },
+];
+
+/// How policies are shown. The default is the typed form without resources and scopes.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct PolicyView {
+    /// The form.
+    pub form: PolicyForm,
+    /// Whether their resources and scopes are included: Keycloak's `fields=*`.
+    pub with_targets: bool,
+}
+
+/// What a policy refers to, and what refers to it. Each entry has only the fields that identify it.
+#[derive(Clone, Debug)]
+pub struct PolicyRelations {
+    /// The policies that it applies, with their descriptions.
+    pub associated: Vec<PolicyInput>,
+    /// The policies and permissions that apply it.
+    pub dependents: Vec<PolicyInput>,
+    /// The resources that it protects, with their display names.
+    pub resources: Vec<ResourceInput>,
+    /// The scopes that it protects.
+    pub scopes: Vec<ScopeInput>,
+}
+
+/// Returns the id, name and type of a policy. As in Keycloak, the other fields have their defaults.
+fn summary(policy: &Policy) -> PolicyInput {
+    with_defaults(PolicyInput {
+        id: Some(policy.id.to_string()),
+        name: Some(policy.name.clone()),
+        kind: Some(policy.rule.type_name().to_owned()),
+        config: Some(AttributesInput::default()),
+        ..PolicyInput::default()
+    })
+}
+
+fn with_defaults(input: PolicyInput) -> PolicyInput {
+    let (logic, strategy) = (input.logic.unwrap_or_default(), input.decision_strategy.unwrap_or_default());
+    PolicyInput { logic: Some(logic), decision_strategy: Some(strategy), ..input }
+}
+
+/// Returns the summary of each policy once, ordered by name.
+pub(super) fn summaries<'a>(policies: impl Iterator<Item = &'a Policy>) -> Vec<PolicyInput> {
+    let by_name: BTreeMap<&str, &Policy> = policies.map(|policy| (policy.name.as_str(), policy)).collect();
+    by_name.into_values().map(summary).collect()
+}
+
+/// Returns an input as Keycloak echoes it: with the ids that its names were resolved to.
+fn echo(
+    set: &PolicySet,
+    realm: &RealmView,
+    names: &Names,
+    input: &PolicyInput,
+    policy: &Policy,
+) -> PolicyInput {
+    fn ids(is_listed: bool, ids: &[impl ToString]) -> Option<List<String>> {
+        is_listed.then(|| List(ids.iter().map(ToString::to_string).collect()))
+    }
+    let typed = typed_policy(input).unwrap_or(std::borrow::Cow::Borrowed(input));
+    let stored = show_policy(set, realm, names, policy, PolicyForm::Typed);
+    with_defaults(PolicyInput {
+        id: stored.id,
+        policies: ids(input.policies.is_some(), &policy.policies).or_else(|| typed.policies.clone()),
+        resources: ids(input.resources.is_some(), &policy.resources).or_else(|| typed.resources.clone()),
+        scopes: ids(input.scopes.is_some(), &policy.scopes).or_else(|| typed.scopes.clone()),
+        roles: input.roles.as_ref().and(stored.roles),
+        groups: input.groups.as_ref().and(stored.groups),
+        client_scopes: input.client_scopes.as_ref().and(stored.client_scopes),
+        target_context_attributes: stored.target_context_attributes.filter(|_| input.config.is_none()),
+        ..input.clone()
+    })
+}
+
+/// Stores a policy, and returns its echo. `targets` are the entities that an admin permission protects.
+fn put(
+    edit: &mut Edit,
+    realm: &RealmView,
+    names: &Names,
+    input: &PolicyInput,
+    stored: Option<&Policy>,
+    targets: Option<&Targets>,
+) -> Result<PolicyInput, Error> {
+    let resources = if targets.is_some() { Some(List::default()) } else { input.resources.clone() };
+    let policy = build_policy(edit, realm, names, &PolicyInput { resources, ..input.clone() }, stored)?;
+    let id = policy.id.clone();
+    match targets {
+        Some(targets) => schema::put_permission(edit, policy, targets)?,
+        None => edit.put_policy(policy)?,
+    }
+    Ok(echo(edit, realm, names, input, edit.policy(&id).ok_or(MISSING)?))
+}
+
+impl Administration<'_> {
+    async fn show_policies(
+        &self,
+        realm: &RealmView,
+        set: &PolicySet,
+        policies: &[&Policy],
+        view: PolicyView,
+    ) -> Result<Vec<PolicyInput>, Error> {
+        let mut mentioned = mentioned(realm, policies).and_client(&set.server.id);
+        if view.with_targets {
+            let ids = policies.iter().flat_map(|policy| &policy.resources);
+            let resources: Vec<&Resource> = ids.filter_map(|id| set.resource(id)).collect();
+            mentioned = mentioned.and(realm, resources.as_slice());
+        }
+        let names = self.authorization_names(realm, &mentioned).await?;
+        let show = |policy: &&Policy| {
+            let shown = show_policy(set, realm, &names, policy, view.form);
+            if view.with_targets { with_targets(shown, set, &names, policy) } else { shown }
+        };
+        Ok(policies.iter().map(show).collect())
+    }
+
+    /// Returns a page of policies and permissions; `None` if the query names a resource or scope that does not exist.
+    ///
+    /// # Errors
+    /// As [`Self::view_resource_server`].
+    pub async fn list_authz_policies(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientView,
+        query: &PolicyQuery,
+        view: PolicyView,
+    ) -> Result<Option<Vec<PolicyInput>>, Error> {
+        let set = self.view_resource_server(actor, realm, client).await?;
+        let Some(found) = search_policies(&set, query) else { return Ok(None) };
+        self.show_policies(realm, &set, &found, view).await.map(Some)
+    }
+
+    /// Returns the policy or permission with exactly that name.
+    ///
+    /// # Errors
+    /// As [`Self::view_resource_server`].
+    pub async fn find_authz_policy(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientView,
+        name: &str,
+        view: PolicyView,
+    ) -> Result<Option<PolicyInput>, Error> {
+        let set = self.view_resource_server(actor, realm, client).await?;
+        Ok(self.show_policies(realm, &set, set.policy_by_name(name).as_slice(), view).await?.pop())
+    }
+
+    /// Returns a policy or permission.
+    ///
+    /// # Errors
+    /// As [`Self::view_resource_server`]; [`Error::NotFound`].
+    pub async fn get_authz_policy(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientView,
+        id: &PolicyId,
+        view: PolicyView,
+    ) -> Result<PolicyInput, Error> {
+        let set = self.view_resource_server(actor, realm, client).await?;
+        self.show_policies(realm, &set, set.policy(id).as_slice(), view).await?.pop().ok_or(MISSING)
+    }
+
+    /// Returns what a policy or permission refers to, and what refers to it.
+    ///
+    /// # Errors
+    /// As [`Self::view_resource_server`]; [`Error::NotFound`].
+    pub async fn authz_policy_relations(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientView,
+        id: &PolicyId,
+    ) -> Result<PolicyRelations, Error> {
+        let set = self.view_resource_server(actor, realm, client).await?;
+        let policy = set.policy(id).ok_or(MISSING)?;
+        let has_schema = self.has_authorization_schema(realm, &client.client.id);
+        let mut resources = Vec::new();
+        for id in &policy.resources {
+            let Some(resource) = set.resource(id) else { continue };
+            let display_name = if has_schema {
+                Some(self.target_name(realm, policy.resource_type.as_deref(), &resource.name).await?)
+            } else {
+                resource.display_name.clone()
+            };
+            let (id, name) = (Some(id.to_string()), Some(resource.name.clone()));
+            resources.push(ResourceInput { name, display_name, id, ..ResourceInput::default() });
+        }
+        let associated = policy.policies.iter().filter_map(|id| set.policy(id));
+        let described =
+            |policy: &Policy| PolicyInput { description: policy.description.clone(), ..summary(policy) };
+        let scopes = policy.scopes.iter().filter_map(|id| set.scope(id));
+        let scopes = scopes
+            .map(|scope| ScopeInput { id: Some(scope.id.to_string()), ..ScopeInput::named(&scope.name) });
+        Ok(PolicyRelations {
+            associated: associated.map(described).collect(),
+            dependents: summaries(set.dependents(id)),
+            resources,
+            scopes: scopes.collect(),
+        })
+    }
+
+    /// Resolves the entities that the input protects, if it is a permission of `admin-permissions`.
+    async fn admin_targets(
+        &self,
+        realm: &RealmView,
+        set: &PolicySet,
+        input: &PolicyInput,
+        stored: Option<&Policy>,
+    ) -> Result<Option<Targets>, Error> {
+        if !self.has_authorization_schema(realm, &set.server.id) {
+            return Ok(None);
+        }
+        match input.kind.as_deref() {
+            Some("scope") => {
+                let typed = typed_policy(input)?;
+                let kept =
+                    || stored.iter().flat_map(|stored| &stored.resources).map(ToString::to_string).collect();
+                let resources: Vec<String> =
+                    typed.resources.as_ref().map_or_else(kept, |listed| listed.0.clone());
+                self.resolve_targets(realm, set, typed.resource_type.as_deref(), &resources).await.map(Some)
+            }
+            Some("resource") => {
+                Err(invalid("type", "Policy type not supported by feature admin-fine-grained-authz:v2"))
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// Adds a policy or permission. Returns the input with its id, and with ids instead of names.
+    ///
+    /// # Errors
+    /// As [`Self::manage_resource_server`]; [`Error::Invalid`]; [`Error::Conflict`] for a name (`policy`) or id
+    /// (`policy id`) that is taken.
+    pub async fn create_authz_policy(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientView,
+        input: &PolicyInput,
+    ) -> Result<PolicyInput, Error> {
+        let set = self.manage_resource_server(actor, realm, client).await?;
+        if input.kind.as_deref() == Some("uma") {
+            return Err(invalid("type", "User-managed permissions are created through the protection API"));
+        }
+        let is_script = |scripts: Catalog| {
+            input.kind.as_ref().is_some_and(|kind| scripts.find(script::Kind::Policy, kind).is_some())
+        };
+        if is_script(realm.scripts) && !is_script(self.policy_scripts(realm, &client.client.id).await?) {
+            return Err(invalid("type", "Admin permissions cannot use script policies"));
+        }
+        let targets = self.admin_targets(realm, &set, input, None).await?;
+        let names = self.authorization_names(realm, &mentioned(realm, input)).await?;
+        self.edit_resource_server(realm, &client.client.id, |edit| {
+            if let Some(taken) = input.name.as_deref().and_then(|name| edit.policy_by_name(name)) {
+                return Err(Error::Conflict { what: Conflict::Policy, name: taken.name.clone() });
+            }
+            if let Some(taken) = input.id.as_deref().and_then(|id| edit.policy(&PolicyId::from(id))) {
+                return Err(Error::Conflict { what: Conflict::PolicyId, name: taken.id.to_string() });
+            }
+            let created = put(edit, realm, &names, input, None, targets.as_ref())?;
+            let audit = audit(actor, realm, client, Operation::Create, AuthorizationPolicy, "/policy");
+            let audit = audit.created(created.id.as_deref().unwrap_or_default());
+            let audit = audit.verbatim(|| created.to_object().into());
+            Ok((created, audit))
+        })
+        .await
+    }
+
+    /// Replaces a policy or permission. It keeps its type.
+    ///
+    /// # Errors
+    /// As [`Self::manage_resource_server`]; [`Error::NotFound`]; [`Error::Invalid`]; [`Error::Conflict`].
+    pub async fn update_authz_policy(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientView,
+        id: &PolicyId,
+        input: &PolicyInput,
+    ) -> Result<(), Error> {
+        let set = self.manage_resource_server(actor, realm, client).await?;
+        let stored = set.policy(id).ok_or(MISSING)?;
+        let input = PolicyInput { kind: Some(stored.rule.type_name().to_owned()), ..input.clone() };
+        let targets = self.admin_targets(realm, &set, &input, Some(stored)).await?;
+        let names = self.authorization_names(realm, &mentioned(realm, &input)).await?;
+        let path = format!("/policy/{id}");
+        self.edit_resource_server(realm, &client.client.id, |edit| {
+            let stored = edit.policy(id).cloned().ok_or(MISSING)?;
+            let updated = put(edit, realm, &names, &input, Some(&stored), targets.as_ref())?;
+            let audit = audit(actor, realm, client, Operation::Update, AuthorizationPolicy, &path);
+            Ok(((), audit.verbatim(|| updated.to_object().into())))
+        })
+        .await
+    }
+
+    /// Deletes a policy or permission, and those that apply no other policy.
+    ///
+    /// # Errors
+    /// As [`Self::manage_resource_server`]; [`Error::NotFound`].
+    pub async fn delete_authz_policy(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientView,
+        id: &PolicyId,
+    ) -> Result<(), Error> {
+        let set = self.manage_resource_server(actor, realm, client).await?;
+        let is_permission = set.policy(id).is_some_and(|policy| policy.rule.is_permission());
+        let form = if is_permission { PolicyForm::Typed } else { PolicyForm::Generic };
+        let view = PolicyView { form, with_targets: false };
+        let shown =
+            self.show_policies(realm, &set, set.policy(id).as_slice(), view).await?.pop().ok_or(MISSING)?;
+        let path = format!("/policy/{id}");
+        self.edit_resource_server(realm, &client.client.id, |edit| {
+            edit.policy(id).ok_or(MISSING)?;
+            edit.remove_policy(id);
+            if schema::is_admin_permissions_client(realm, &client.client.id) {
+                schema::remove_orphans(edit);
+            }
+            let audit = audit(actor, realm, client, Operation::Delete, AuthorizationPolicy, &path);
+            Ok(((), audit.verbatim(|| shown.to_object().into())))
+        })
+        .await
+    }
+}

@@ -1,0 +1,69 @@
+//! Evaluates the policies of a resource server against an example access token.
+
+use std::net::IpAddr;
+
+use keyraft_core::{
+    ClientView, Error, RealmView, UserRecord, authorization::requester::Origin, identity::actor::Actor,
+};
+use serde_json::{Value, json};
+
+use super::{Evaluation, EvaluationInput, evaluation::TrialRequester};
+use crate::Administration;
+
+/// The example access token that an evaluation is about.
+#[derive(Debug)]
+pub struct TrialToken<'a> {
+    /// Its user, from [`Administration::trial_subject`].
+    pub user: &'a UserRecord,
+    /// Its claims.
+    pub claims: Value,
+    /// The IP address from which it is presented.
+    pub ip: IpAddr,
+}
+
+impl Administration<'_> {
+    /// Returns what the resource server of `client` would grant the token's holder with the input's roles.
+    pub async fn evaluate_authorization(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientView,
+        input: &EvaluationInput,
+        token: TrialToken<'_>,
+    ) -> Result<Evaluation, Error> {
+        let TrialToken { user, mut claims, ip } = token;
+        let given = input.role_ids.as_deref().unwrap_or_default();
+        for role in given {
+            add_role(&mut claims, &["realm_access"], role);
+        }
+        // As in Keycloak, the user's direct role mappings count even if they are outside the client's scope.
+        let mapped = if given.is_empty() { user.roles.as_slice() } else { &[] };
+        for id in mapped {
+            let Some(role) = realm.roles.find(id) else { continue };
+            match &role.client {
+                None => add_role(&mut claims, &["realm_access"], &role.name),
+                Some(owner) => {
+                    let Some(owner) = self.client_by_id(realm, owner).await? else { continue };
+                    add_role(&mut claims, &["resource_access", &owner.client.client_id], &role.name);
+                }
+            }
+        }
+        let Value::Object(claims) = claims else {
+            return Err(Error::Internal("the claims of an example token are not an object".to_owned()));
+        };
+        let origin = Origin { ip: ip.to_string(), user_agent: None, claims: input.attributes() };
+        let requester = TrialRequester { user, claims, origin: &origin };
+        self.evaluate_for(actor, realm, client, input, requester).await
+    }
+}
+
+/// Adds a role to the `roles` of the object at `path`, unless a mapper has put something else there.
+fn add_role(claims: &mut Value, path: &[&str], role: &str) {
+    let access =
+        path.iter().try_fold(claims, |at, key| Some(at.as_object_mut()?.entry(*key).or_insert(json!({}))));
+    let roles =
+        access.and_then(|access| access.as_object_mut()?.entry("roles").or_insert(json!([])).as_array_mut());
+    if let Some(roles) = roles.filter(|roles| !roles.iter().any(|held| held == role)) {
+        roles.push(role.into());
+    }
+}

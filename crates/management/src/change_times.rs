@@ -1,0 +1,76 @@
+//! Reads and records when a provisioning client changed a user or a group. As in Keycloak, other changes set no time.
+
+use keyraft_core::{
+    Error, RealmView, UserRecord,
+    identity::actor::{Actor, Resource},
+};
+use keyraft_model::{Group, User, filter::Times};
+use keyraft_realm::admin_roles::Permission;
+use keyraft_store::change_times;
+
+use super::Administration;
+
+impl Administration<'_> {
+    /// Returns the times of users whom the caller has read, in their order.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn user_times(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        users: &[&User],
+    ) -> Result<Vec<Times>, Error> {
+        if !actor.may(realm, Permission::QueryUsers, Resource::AllUsers) {
+            let ids: Vec<_> = users.iter().map(|user| &user.id).collect();
+            Box::pin(self.require_view_users(actor, realm, &ids)).await?;
+        }
+        Ok(change_times::of_users(&self.store, &realm.id, users).await?)
+    }
+
+    /// Returns the times of groups, in their order.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn group_times(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        groups: &[&Group],
+    ) -> Result<Vec<Times>, Error> {
+        for group in groups {
+            actor.require(realm, Permission::ViewGroups, Resource::Group(&group.id))?;
+        }
+        Ok(change_times::of_groups(&self.store, &realm.id, groups).await?)
+    }
+
+    /// Records that the caller has changed a user, and returns the user's times. The change has the admin event.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn mark_user_modified(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+    ) -> Result<Times, Error> {
+        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
+        let now = self.sessions.view().await?.now();
+        Ok(change_times::mark_user(&self.store, &realm.id, &record.user, now).await?)
+    }
+
+    /// Records that the caller has changed a group, and returns its times.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn mark_group_modified(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        group: &Group,
+    ) -> Result<Times, Error> {
+        actor.require(realm, Permission::ManageUsers, Resource::Group(&group.id))?;
+        let now = self.sessions.view().await?.now();
+        Ok(change_times::mark_group(&self.store, &realm.id, &group.id, now).await?)
+    }
+}

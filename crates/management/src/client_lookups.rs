@@ -1,0 +1,82 @@
+//! Finds clients by the contents of their documents, without loading the other clients of the realm.
+
+use std::collections::BTreeSet;
+
+use keyraft_core::{
+    Error, RealmView,
+    identity::actor::{Actor, Resource},
+};
+use keyraft_model::{Client, ClientUuid};
+use keyraft_realm::admin_roles::Permission;
+use keyraft_store::clients;
+
+use super::Administration;
+
+/// A setting of a client that RFC 9700 advises against.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClientRisk {
+    /// The implicit flow is enabled.
+    ImplicitFlow,
+    /// A redirect URI has a wildcard instead of a host.
+    AnyRedirectHost,
+}
+
+impl ClientRisk {
+    /// Strings of which the document of an affected client contains at least one.
+    fn markers(self) -> &'static [&'static str] {
+        match self {
+            Self::ImplicitFlow => &[r#""implicitFlowEnabled":true"#],
+            Self::AnyRedirectHost => &[r#""*""#, "://*"],
+        }
+    }
+
+    fn affects(self, client: &Client) -> bool {
+        match self {
+            Self::ImplicitFlow => client.implicit_flow_enabled,
+            Self::AnyRedirectHost => {
+                (client.standard_flow_enabled || client.implicit_flow_enabled)
+                    && client.redirect_uris.iter().any(|uri| ["*", "http://*", "https://*"].contains(&&**uri))
+            }
+        }
+    }
+}
+
+impl Administration<'_> {
+    /// Lists the enabled clients with a risk, each as its `clientId` and its id, in that order.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn list_risky_clients(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        risk: ClientRisk,
+    ) -> Result<BTreeSet<(String, ClientUuid)>, Error> {
+        actor.require(realm, Permission::ViewClients, Resource::Realm)?;
+        let mut found = BTreeSet::new();
+        for marker in risk.markers() {
+            let candidates = clients::containing(&self.store, &realm.id, marker).await?.into_iter();
+            let affected = candidates.filter(|client| client.enabled && risk.affects(client));
+            found.extend(affected.map(|client| (client.client_id, client.id)));
+        }
+        Ok(found)
+    }
+
+    /// Finds a client's protocol mapper by id, and returns its name and the client's id.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn find_client_mapper(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &str,
+    ) -> Result<Option<(String, ClientUuid)>, Error> {
+        actor.require(realm, Permission::ViewClients, Resource::Realm)?;
+        let candidates = clients::containing(&self.store, &realm.id, &format!(r#""id":"{id}""#)).await?;
+        Ok(candidates.into_iter().find_map(|client| {
+            let mapper = client.protocol_mappers.into_iter().find(|mapper| mapper.id == id)?;
+            Some((mapper.name, client.id))
+        }))
+    }
+}

@@ -1,0 +1,283 @@
+//! Stores the clients that client ID metadata documents describe.
+//!
+//! An unauthenticated authorization request causes these writes, so they are bounded: a realm has at most
+//! [`MAX_CLIENTS`] such clients, each is rewritten at most once per cache time, and a refused document writes nothing.
+
+use std::{
+    hash::{BuildHasher as _, RandomState},
+    time::Duration,
+};
+
+use http::{StatusCode, header};
+use keyraft_core::{
+    ClientView, Error, RealmView,
+    auth::login_effects::DocumentRequest,
+    identity::{
+        actor::Actor,
+        audit::Audit,
+    },
+    services::outbound::UrlSource,
+};
+use keyraft_model::{
+    Client, ClientUuid, JsonObject,
+    client_attribute::{self, CIMD_CACHE_EXPIRY},
+};
+use keyraft_realm::{
+    client_policies::{Context, DocumentRules, Event, Parameters, Violation, host},
+    representation::json,
+};
+use keyraft_store::clients;
+
+use super::{Registration, access::Step, policies};
+use crate::{
+    Administration, client_metadata,
+    clients::{
+        ClientInput,
+        updater::{self, Source},
+    },
+};
+
+/// The most clients that documents create in one realm.
+const MAX_CLIENTS: usize = 1_000;
+/// The most documents that one node fetches at a time.
+const QUEUES: usize = 64;
+/// The longest wait for a turn to fetch. One fetch takes at most 5 seconds.
+const MAX_WAIT: Duration = Duration::from_secs(6);
+
+/// The operator's limits on documents.
+#[derive(Clone, Copy, Debug)]
+pub struct DocumentLimits {
+    /// The shortest cache time, in seconds. Zero counts as one.
+    pub min_cache_secs: u32,
+    /// The longest cache time, in seconds.
+    pub max_cache_secs: u32,
+    /// The largest document, in bytes.
+    pub max_bytes: u32,
+}
+
+impl Default for DocumentLimits {
+    fn default() -> Self {
+        Self { min_cache_secs: 300, max_cache_secs: 259_200, max_bytes: 5_000 }
+    }
+}
+
+impl DocumentLimits {
+    /// The cache time for a response with this `Cache-Control` header.
+    fn cache_secs(self, cache_control: &str) -> i64 {
+        let header = cache_control.to_ascii_lowercase();
+        let directives = || header.split(',').map(str::trim);
+        let age =
+            |name: &str| directives().find_map(|directive| directive.strip_prefix(name)?.parse::<u64>().ok());
+        let is_cacheable = !directives().any(|directive| matches!(directive, "no-cache" | "no-store"));
+        let wanted = age("s-maxage=").or_else(|| age("max-age=")).filter(|_| is_cacheable).unwrap_or(0);
+        let wanted = u32::try_from(wanted).unwrap_or(u32::MAX);
+        i64::from(wanted.min(self.max_cache_secs).max(self.min_cache_secs).max(1))
+    }
+}
+
+/// This node's limits and running fetches.
+#[derive(Debug)]
+pub(crate) struct Documents {
+    limits: DocumentLimits,
+    /// Requests for one client ID take turns, so that a burst causes one fetch and one write.
+    queues: Vec<tokio::sync::Mutex<()>>,
+    hasher: RandomState,
+}
+
+impl Documents {
+    pub(crate) fn new(limits: DocumentLimits) -> Self {
+        let queues = std::iter::repeat_with(tokio::sync::Mutex::default).take(QUEUES).collect();
+        Self { limits, queues, hasher: RandomState::new() }
+    }
+}
+
+impl Administration<'_> {
+    /// Creates or updates the client of an authorization request from its document, if a client policy says so.
+    ///
+    /// # Errors
+    /// [`Error::ClientPolicy`] for a client ID or document that is refused; [`Error::Busy`], [`Error::Unavailable`].
+    pub(crate) async fn load_client_document(
+        &self,
+        documents: &Documents,
+        realm: &RealmView,
+        request: DocumentRequest<'_>,
+    ) -> Result<(), Error> {
+        let DocumentRequest { client_id, parameters, request } = request;
+        let stored = self.client(realm, client_id).await?;
+        let rules = rules_for(realm, parameters, stored.as_ref().map(|view| &view.client))?;
+        let source = stored.as_ref().map(|view| UrlSource::of_client(&view.client));
+        if rules.is_empty() || source == Some(UrlSource::Administrator) {
+            return Ok(());
+        }
+        let redirect_uri = parameters.iter().find(|(name, _)| *name == "redirect_uri").map(|(_, uri)| *uri);
+        let redirect_uri = redirect_uri.ok_or_else(|| {
+            refused("Invalid Authorization Request: it does not include redirect_uri parameter")
+        })?;
+        rules.iter().try_for_each(|rule| rule.check_client_id(client_id))?;
+        if !self.is_document_due(stored.as_deref()).await? {
+            return Ok(rules.iter().try_for_each(|rule| rule.check_redirect_uri(client_id, redirect_uri))?);
+        }
+        let [byte, ..] = documents.hasher.hash_one(client_id).to_be_bytes();
+        let queue = &documents.queues[usize::from(byte) % QUEUES];
+        let _turn = tokio::time::timeout(MAX_WAIT, queue.lock()).await.map_err(|_| Error::Busy)?;
+        let stored = self.client(realm, client_id).await?;
+        if !self.is_document_due(stored.as_deref()).await? {
+            return Ok(rules.iter().try_for_each(|rule| rule.check_redirect_uri(client_id, redirect_uri))?);
+        }
+        let (mut document, cache_secs) = self.fetch_document(client_id, documents.limits).await?;
+        document.entry("token_endpoint_auth_method").or_insert_with(|| "none".into());
+        rules.iter().try_for_each(|rule| rule.check_document(client_id, redirect_uri, &document))?;
+        let expiry = self.sessions.view().await?.now().secs() + cache_secs;
+        let actor = Actor::registrant(&realm.id).with_request(request);
+        let written = async {
+            let mut registration = client_metadata::registration(realm, &document)?.0;
+            restrict(realm, &mut registration.client, client_id, expiry);
+            self.store_document(&actor, realm, stored.as_deref(), registration).await
+        };
+        match Box::pin(written).await {
+            // Another node has stored the same client.
+            Err(Error::Conflict { .. }) if self.client(realm, client_id).await?.is_some() => Ok(()),
+            Err(Error::Invalid { rule, .. }) => Err(refused(format!("Invalid Client Metadata: {rule}"))),
+            Err(Error::Denied(_) | Error::Conflict { .. }) => Err(refused("invalid request")),
+            result => result,
+        }
+    }
+
+    /// Whether a policy reads this client ID as the URL of a document, so that no registrant may take it.
+    pub(super) fn is_document_url(&self, realm: &RealmView, client_id: &str) -> bool {
+        self.features().client_id_metadata_documents
+            && rules_for(realm, &[("client_id", client_id)], None)
+                .is_ok_and(|rules| rules.iter().any(|rule| rule.check_client_id(client_id).is_ok()))
+    }
+
+    /// Whether the document must be fetched. A client that an administrator created or disabled is left as it is.
+    async fn is_document_due(&self, stored: Option<&ClientView>) -> Result<bool, Error> {
+        let Some(client) = stored.map(|view| &view.client) else { return Ok(true) };
+        let Some(expiry) = client.attribute(CIMD_CACHE_EXPIRY) else {
+            // Prevents impersonation: a registrant took the URL before the policy existed.
+            if client.registration_access_token.is_some() {
+                return Err(Violation::new("invalid_client_metadata", "Client Identifier in use").into());
+            }
+            return Ok(false);
+        };
+        let now = self.sessions.view().await?.now().secs();
+        Ok(client.enabled && now >= CIMD_CACHE_EXPIRY.parse(Some(expiry)))
+    }
+
+    /// Returns the document and its cache time. The caller learns nothing about the host from an error.
+    async fn fetch_document(&self, url: &str, limits: DocumentLimits) -> Result<(JsonObject, i64), Error> {
+        let failed = |reason: &dyn std::fmt::Display| {
+            tracing::info!(client_id = url, %reason, "failed to fetch a client ID metadata document");
+            refused("Client Metadata fetch failed")
+        };
+        let request = http::Request::get(url).header(header::ACCEPT, "application/json").body(Vec::new());
+        let request = request.map_err(|error| failed(&error))?;
+        let response =
+            self.outbound.exchange(request, UrlSource::Request).await.map_err(|error| failed(&error))?;
+        if response.status() != StatusCode::OK {
+            return Err(failed(&response.status()));
+        }
+        if !u32::try_from(response.body().len()).is_ok_and(|size| size <= limits.max_bytes) {
+            return Err(failed(&"the document is too large"));
+        }
+        let mut document = json::lenient_object(response.body(), "OIDCClientRepresentation")
+            .map_err(|_| failed(&"the document is not client metadata"))?;
+        json::strip_nulls(&mut document);
+        let cache_control =
+            response.headers().get(header::CACHE_CONTROL).and_then(|value| value.to_str().ok());
+        Ok((document, limits.cache_secs(cache_control.unwrap_or_default())))
+    }
+
+    /// Runs the client policies as for an anonymous registration, and writes the client.
+    async fn store_document(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: Option<&ClientView>,
+        registration: Registration,
+    ) -> Result<(), Error> {
+        let Registration { client: mut input, metadata } = registration;
+        let stored = view.map(|view| &view.client);
+        let updater = self.client_updater(actor, realm, Source::Anonymous).await?;
+        updater::check_input(&updater, realm, stored, &mut input)?;
+        if let Some(metadata) = &metadata {
+            metadata.set_subject_type(&mut input, stored.map_or(&[], |client| &client.protocol_mappers));
+            if stored.is_some() {
+                metadata.delete_omitted(&mut input);
+            }
+        }
+        updater::check_result(&updater, realm, stored, &input)?;
+        if let Some(view) = view {
+            self.replace_client_metadata(actor, realm, view, &input, super::UpdateKind::Other).await?;
+            self.emit_registration(actor, realm, Step::Update, stored, None);
+            return Ok(());
+        }
+        if clients::containing(&self.store, &realm.id, &format!("\"{}\":", CIMD_CACHE_EXPIRY.key))
+            .await?
+            .len()
+            >= MAX_CLIENTS
+        {
+            return Err(refused(format!(
+                "A realm can have at most {MAX_CLIENTS} clients from metadata documents"
+            )));
+        }
+        let no_event = |_: &ClientUuid| Audit::default();
+        let creation = super::Creation { source: UrlSource::Registration, rotation: None };
+        let client = self.insert_client(actor, realm, &input, creation, &no_event).await?;
+        self.emit_registration(actor, realm, Step::Create, Some(&client), None);
+        Ok(())
+    }
+}
+
+fn refused(description: impl Into<String>) -> Error {
+    Violation::new("invalid_request", description).into()
+}
+
+fn rules_for(
+    realm: &RealmView,
+    parameters: &[(&str, &str)],
+    stored: Option<&Client>,
+) -> Result<Vec<DocumentRules>, Violation> {
+    let cx = Context {
+        parameters: Parameters(parameters),
+        ..Context::new(realm, Event::PreAuthorization(None), stored)
+    };
+    realm.client_policies().document_rules(&cx)
+}
+
+/// Adds the settings that a document cannot choose, and drops the scopes that an anonymous registrant may not have.
+fn restrict(realm: &RealmView, input: &mut ClientInput, client_id: &str, expiry: i64) {
+    (input.consent_required, input.full_scope_allowed) = (Some(true), Some(false));
+    input.authorization_services_enabled = None;
+    if let Some(names) = &mut input.optional_client_scopes {
+        names.0.retain(|name| policies::is_scope_for_anonymous(realm, name));
+    }
+    let hostname = format!("The client's hostname is {}", host(client_id).unwrap_or_default());
+    let attributes = [
+        (client_attribute::DISPLAY_ON_CONSENT_SCREEN.key, "true".to_owned()),
+        (client_attribute::CONSENT_SCREEN_TEXT.key, hostname),
+        (CIMD_CACHE_EXPIRY.key, expiry.to_string()),
+    ];
+    let attributes = attributes.map(|(name, value)| (name.to_owned(), Some(value)));
+    input.attributes.get_or_insert_default().0.extend(attributes);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn document_cache_time_follows_cache_control_within_the_limits() {
+        for (header, secs) in [
+            ("", 300),
+            ("max-age=10", 300),
+            ("public, Max-Age=600", 600),
+            ("max-age=600, s-maxage=900", 900),
+            ("max-age=600, no-store", 300),
+            ("max-age=99999999999", 259_200),
+            ("max-age=-1", 300),
+        ] {
+            assert_eq!(DocumentLimits::default().cache_secs(header), secs, "{header}");
+        }
+    }
+}

@@ -1,0 +1,328 @@
+//! Client registration policies: realm components, in one list for anonymous callers and one for callers with a token.
+//!
+//! An unknown policy rejects every request that it applies to.
+
+use std::net::IpAddr;
+
+use keyraft_core::{
+    Core, RealmView,
+    identity::actor::{Actor, RegistrationCaller, registration::RegistrationAuth},
+};
+use keyraft_model::{
+    Attributes, Client, Component, HasSettings as _, saml_attribute, setting::registration_config,
+};
+use keyraft_realm::representation::input::{AttributesInput, List};
+
+use super::RegistrationError;
+use crate::{
+    AdministrationExt as _,
+    clients::{ClientInput, saml},
+    mappers::MapperInput,
+};
+
+const POLICY: &str = "org.keycloak.services.clientregistration.policy.ClientRegistrationPolicy";
+
+fn of(realm: &RealmView, introduced: RegistrationAuth) -> impl Iterator<Item = &Component> {
+    realm.components.iter().filter(move |component| {
+        component.provider_type == POLICY && component.sub_type.as_deref() == Some(introduced.as_str())
+    })
+}
+
+fn list<'a>(policy: &'a Component, name: &str) -> &'a [String] {
+    policy.config.get(name).map_or(&[], Vec::as_slice)
+}
+
+/// Returns the web origins that may register and update clients.
+pub fn web_origins(actor: &Actor, realm: &RealmView) -> Vec<String> {
+    let introduced = match actor.registration_caller(realm) {
+        Err(_) => return Vec::new(),
+        Ok(RegistrationCaller::Initial { web_origins, .. }) if !web_origins.is_empty() => {
+            return web_origins.to_vec();
+        }
+        Ok(RegistrationCaller::Anonymous) => RegistrationAuth::Anonymous,
+        Ok(RegistrationCaller::Own { introduced, .. }) => introduced,
+        Ok(RegistrationCaller::Initial { .. } | RegistrationCaller::Bearer) => {
+            RegistrationAuth::Authenticated
+        }
+    };
+    let policies = of(realm, introduced).filter(|policy| policy.provider_id == "registration-web-origins");
+    policies.flat_map(|policy| list(policy, registration_config::WEB_ORIGINS.key)).cloned().collect()
+}
+
+/// Runs the policies on a client that is created, or changed from `current`. A policy may change `client`.
+///
+/// # Errors
+/// [`RegistrationError::Forbidden`] with the policy's name.
+pub(super) async fn check(
+    core: &Core,
+    actor: &Actor,
+    realm: &RealmView,
+    introduced: RegistrationAuth,
+    client: &mut ClientInput,
+    current: Option<&Client>,
+) -> Result<(), RegistrationError> {
+    if let Some(flows) =
+        client.authentication_flow_binding_overrides.as_ref().filter(|flows| !flows.0.is_empty())
+        && current.is_none_or(|current| !is_same(flows, &current.authentication_flow_binding_overrides))
+    {
+        // A client must not choose how users authenticate.
+        let message = "Not permitted to choose authentication flows".to_owned();
+        return Err(RegistrationError::Forbidden(message));
+    }
+    let mut policies: Vec<&Component> = of(realm, introduced).collect();
+    // Checked first, so that an untrusted host learns nothing about the other policies.
+    policies.sort_by_key(|policy| policy.provider_id != "trusted-hosts");
+    for policy in policies {
+        let verdict = match policy.provider_id.as_str() {
+            "trusted-hosts" => trusted_hosts(policy, &actor.request().ip, client).await,
+            "max-clients" if current.is_none() => {
+                let most = policy.setting(registration_config::MAX_CLIENTS);
+                let found = core.admin().list_clients(realm, None, 0, Some(most)).await?;
+                let is_full = i64::try_from(found.len()).unwrap_or(i64::MAX) >= most;
+                if is_full {
+                    Err(format!("It's allowed to have max {most} clients per realm"))
+                } else {
+                    Ok(())
+                }
+            }
+            "max-clients" | "registration-web-origins" => Ok(()),
+            "consent-required" => consent(client, current),
+            "scope" => full_scope(client, current),
+            "client-disabled" => disabled(client, current),
+            "allowed-client-templates" => scopes(realm, policy, client, current),
+            "allowed-protocol-mappers" => mappers(policy, client, current),
+            other => Err(format!("{other} is not part of this release")),
+        };
+        if let Err(details) = verdict {
+            let name = policy.name.as_deref().unwrap_or(&policy.provider_id);
+            let message = format!(
+                "Policy '{name}' rejected request to client-registration service. Details: {details}"
+            );
+            return Err(RegistrationError::Forbidden(message));
+        }
+    }
+    check_url_name(core, realm, client, current).await
+}
+
+/// Refuses the URL name of another client, whose IdP-initiated logins could otherwise go to the registrant.
+async fn check_url_name(
+    core: &Core,
+    realm: &RealmView,
+    client: &ClientInput,
+    current: Option<&Client>,
+) -> Result<(), RegistrationError> {
+    let key = saml_attribute::IDP_INITIATED_URL_NAME.key;
+    let wanted = client.attributes.as_ref().and_then(|attributes| attributes.0.get(key)?.as_deref());
+    let kept = current.and_then(|current| current.attribute(key));
+    if let Some(name) = wanted.filter(|name| !name.is_empty() && wanted != kept)
+        && Box::pin(core.saml_client_with(realm, key, name)).await?.is_some()
+    {
+        return Err(super::invalid_metadata("IdP-initiated SSO URL name in use"));
+    }
+    Ok(())
+}
+
+type Verdict = Result<(), String>;
+
+/// Whether an input has exactly the stored entries.
+fn is_same(input: &AttributesInput, stored: &Attributes) -> bool {
+    input.0.len() == stored.len()
+        && stored.iter().all(|(name, value)| input.0.get(name).and_then(Option::as_ref) == Some(value))
+}
+
+/// Forces the client to require consent.
+fn consent(client: &mut ClientInput, current: Option<&Client>) -> Verdict {
+    match (client.consent_required, current) {
+        (Some(false), Some(current)) if current.consent_required => {
+            Err("Not permitted to update consentRequired to false".to_owned())
+        }
+        (_, None) => {
+            client.consent_required = Some(true);
+            Ok(())
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Disables full scope, so that tokens carry only the roles of the client's scopes.
+fn full_scope(client: &mut ClientInput, current: Option<&Client>) -> Verdict {
+    match (client.full_scope_allowed, current) {
+        (Some(true), Some(current)) if !current.full_scope_allowed => {
+            Err("Not permitted to enable fullScopeAllowed".to_owned())
+        }
+        (Some(true), None) => Err("Not permitted to enable fullScopeAllowed".to_owned()),
+        (_, None) => {
+            client.full_scope_allowed = Some(false);
+            Ok(())
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Disables a new client until an administrator enables it.
+fn disabled(client: &mut ClientInput, current: Option<&Client>) -> Verdict {
+    match (client.enabled, current) {
+        (Some(true), Some(current)) if !current.enabled => Err("Not permitted to enable client".to_owned()),
+        (_, None) => {
+            client.enabled = Some(false);
+            Ok(())
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Allows only listed scopes and, if configured, the realm's default scopes. Scopes that the client already has may
+/// stay.
+fn scopes(realm: &RealmView, policy: &Component, client: &ClientInput, current: Option<&Client>) -> Verdict {
+    let allowed = list(policy, registration_config::ALLOWED_CLIENT_SCOPES.key);
+    let by_default = policy.setting(registration_config::ALLOW_DEFAULT_SCOPES);
+    let is_allowed = |name: &str| {
+        let Some(scope) = realm.scope_by_name(name) else { return false };
+        let has = |list: &[keyraft_model::ScopeId]| list.contains(&scope.id);
+        allowed.iter().any(|allowed| allowed == name)
+            || by_default && (has(&realm.default_scopes) || has(&realm.optional_scopes))
+            || current.is_some_and(|current| {
+                has(&current.default_client_scopes) || has(&current.optional_client_scopes)
+            })
+    };
+    let lists = [&client.default_client_scopes, &client.optional_client_scopes];
+    let mut wanted = lists.into_iter().flatten().flat_map(|names| &names.0).map(String::as_str);
+    if wanted.all(is_allowed) { Ok(()) } else { Err("Not permitted to use specified clientScope".to_owned()) }
+}
+
+/// Whether the policies for anonymous callers let a new client have this scope.
+pub(super) fn is_scope_for_anonymous(realm: &RealmView, name: &str) -> bool {
+    let client =
+        ClientInput { optional_client_scopes: Some(List(vec![name.to_owned()])), ..ClientInput::default() };
+    of(realm, RegistrationAuth::Anonymous)
+        .filter(|policy| policy.provider_id == "allowed-client-templates")
+        .all(|policy| scopes(realm, policy, &client, None).is_ok())
+}
+
+/// Allows only listed mapper types. Existing mappers may stay if they are unchanged.
+fn mappers(policy: &Component, client: &ClientInput, current: Option<&Client>) -> Verdict {
+    let allowed = list(policy, registration_config::ALLOWED_PROTOCOL_MAPPER_TYPES.key);
+    let mappers = client.protocol_mappers.as_deref().unwrap_or_default().iter();
+    mappers
+        .filter(|mapper| mapper.protocol_mapper.as_ref().is_none_or(|kind| !allowed.contains(kind)))
+        .try_for_each(|mapper| unchanged(mapper, current))
+}
+
+/// Requires an existing mapper to be unchanged: the administrator approved its configuration, not its type.
+pub(super) fn unchanged(mapper: &MapperInput, current: Option<&Client>) -> Verdict {
+    let forbidden = || "ProtocolMapper type not allowed".to_owned();
+    let current = current.ok_or_else(forbidden)?;
+    let name = mapper.name.as_deref().unwrap_or("null");
+    let id = mapper.id.as_deref().ok_or_else(|| format!("Missing id for mapper named '{name}'"))?;
+    let kept = current.protocol_mappers.iter().find(|kept| kept.id == id);
+    let kept = kept.ok_or_else(|| format!("No existing mapper model found for id '{id}'"))?;
+    let says_the_same =
+        mapper.config.as_ref().map_or(kept.config.is_empty(), |config| is_same(config, &kept.config));
+    if says_the_same && mapper.protocol_mapper.as_ref() == Some(&kept.protocol_mapper) {
+        Ok(())
+    } else {
+        Err(forbidden())
+    }
+}
+
+/// Requires the request's source and the client's URLs to be trusted hosts.
+async fn trusted_hosts(policy: &Component, from: &str, client: &ClientInput) -> Verdict {
+    let hosts = list(policy, registration_config::TRUSTED_HOSTS.key);
+    if policy.setting(registration_config::HOST_SENDING_REGISTRATION_REQUEST_MUST_MATCH) {
+        let is_trusted = match from.parse() {
+            Ok(from) => comes_from(hosts, from).await,
+            Err(_) => false,
+        };
+        if !is_trusted {
+            return Err("Host not trusted.".to_owned());
+        }
+    }
+    if !policy.setting(registration_config::CLIENT_URIS_MUST_MATCH) {
+        return Ok(());
+    }
+    let urls = [&client.root_url, &client.base_url, &client.admin_url].into_iter().flatten();
+    let mut addresses: Vec<&String> =
+        urls.chain(client.redirect_uris.as_deref().unwrap_or_default()).collect();
+    // Assertions and logout messages are sent to these without a check against the redirect URIs.
+    let attribute =
+        |name: &str| client.attributes.as_ref()?.0.get(name)?.as_ref().filter(|url| !url.is_empty());
+    addresses.extend(saml::URLS.iter().filter_map(|(name, _)| attribute(name)));
+    // `+` stands for the origins of the redirect URIs, which are checked anyway.
+    addresses
+        .extend(client.web_origins.as_deref().unwrap_or_default().iter().filter(|origin| *origin != "+"));
+    let stray = addresses.iter().find(|address| {
+        let host = url::Url::parse(address).ok().and_then(|url| url.host_str().map(str::to_owned));
+        match host {
+            Some(host) => !hosts.iter().any(|trusted| covers(trusted, &host)),
+            // Relative URLs resolve against the root URL, which is checked too.
+            None => !address.starts_with('/'),
+        }
+    });
+    match stray {
+        Some(address) => Err(format!("URL doesn't match any trusted host or trusted domain: {address}")),
+        None => Ok(()),
+    }
+}
+
+/// Whether a host is the trusted one, or below a trusted domain (`*.example.com`).
+fn covers(trusted: &str, host: &str) -> bool {
+    match trusted.strip_prefix("*.") {
+        Some(domain) => {
+            host.len() > domain.len()
+                && host.to_ascii_lowercase().ends_with(&format!(".{}", domain.to_ascii_lowercase()))
+        }
+        None => trusted.eq_ignore_ascii_case(host),
+    }
+}
+
+/// Whether the IP address belongs to a trusted host. Wildcard domains are skipped: they would need reverse DNS, which
+/// the caller controls.
+async fn comes_from(hosts: &[String], from: IpAddr) -> bool {
+    let from = from.to_canonical();
+    for host in hosts.iter().filter(|host| !host.is_empty() && !host.starts_with("*.")) {
+        if let Ok(ip) = host.parse::<IpAddr>() {
+            if ip.to_canonical() == from {
+                return true;
+            }
+            continue;
+        }
+        if let Ok(mut found) = tokio::net::lookup_host((host.as_str(), 0)).await
+            && found.any(|address| address.ip().to_canonical() == from)
+        {
+            return true;
+        }
+    }
+    false
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn trusted_domain_matches_its_subdomains() {
+        assert!(covers("app.example", "APP.example") && covers("*.example", "a.b.example"));
+        assert!(!covers("*.example", "example") && !covers("*.example", "badexample"));
+    }
+
+    #[tokio::test]
+    async fn trusted_hosts_policy_rejects_other_source_addresses() {
+        let from = IpAddr::from([10, 0, 0, 7]);
+
+        assert!(!comes_from(&[], from).await);
+        assert!(!comes_from(&["10.0.0.8".into(), "*.example".into()], from).await);
+        assert!(comes_from(&["10.0.0.8".into(), "10.0.0.7".into()], from).await);
+    }
+
+    #[test]
+    fn anonymous_client_requires_consent_and_has_no_full_scope() {
+        let mut client = ClientInput::default();
+
+        consent(&mut client, None).unwrap();
+        full_scope(&mut client, None).unwrap();
+
+        assert_eq!((client.consent_required, client.full_scope_allowed), (Some(true), Some(false)));
+        client.full_scope_allowed = Some(true);
+        assert!(full_scope(&mut client, None).is_err());
+    }
+}

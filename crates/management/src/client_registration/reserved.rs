@@ -1,0 +1,119 @@
+//! The settings of a client that a registrant may not choose.
+
+use keyraft_core::identity::actor::Actor;
+use keyraft_model::{Client, Setting, claim_path, client_attribute, script, setting::mapper_config};
+use keyraft_realm::{admin_roles::Permission, protected_claims::AUTHORITY, settings::mappers::is_hook};
+
+use super::RegistrationError;
+use crate::{
+    clients::{ClientInput, vault},
+    mappers::MapperInput,
+};
+
+/// The attributes that only an administrator may set or change.
+const ATTRIBUTES: [&str; 16] = [
+    // The client would give a password login the name of a higher level.
+    client_attribute::ACR_LOA_MAP.key,
+    // The client would lift an administrator's requirement, or make users enrol a factor.
+    client_attribute::SECOND_FACTOR,
+    client_attribute::SECOND_FACTOR_REALM_ROLES,
+    client_attribute::SECOND_FACTOR_CLIENT_ROLES,
+    client_attribute::SECOND_FACTOR_GROUPS,
+    client_attribute::SECOND_FACTOR_GUARDS_TOKENS.key,
+    // The client would get tokens for every user whose assertion it sees, with an audience of its own choice.
+    client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_IDP.key,
+    client_attribute::OAUTH2_JWT_AUTHORIZATION_GRANT_AUDIENCE.key,
+    // A second client with a workload's subject would lock that workload out, or sign it in as the wrong client.
+    client_attribute::JWT_CREDENTIAL_ISSUER.key,
+    client_attribute::JWT_CREDENTIAL_SUB.key,
+    // The client would pass as another API when it introspects tokens.
+    client_attribute::RESOURCE_URL.key,
+    // The client would introspect the tokens of every other client.
+    client_attribute::INTROSPECTION_WITHOUT_AUDIENCE_CHECK.key,
+    // The client would pass as one that a metadata document describes.
+    client_attribute::CIMD_CACHE_EXPIRY.key,
+    // The identity headers would reveal more about users than the client's scopes do.
+    client_attribute::FORWARD_AUTH_ENABLED.key,
+    client_attribute::FORWARD_AUTH_PATH.key,
+    client_attribute::FORWARD_AUTH_PREFLIGHTS.key,
+];
+
+/// The claims that are reserved in addition to [`AUTHORITY`].
+const CLAIMS: [&str; 3] = ["clientId", "identity_provider", "permissions"];
+/// The claims that only a mapper of roles, groups or organizations may write.
+const MEMBERSHIP_CLAIMS: [&str; 6] =
+    ["realm_access", "resource_access", "roles", "groups", "entitlements", "organization"];
+const MEMBERSHIP_MAPPERS: [&str; 4] = [
+    "oidc-usermodel-realm-role-mapper",
+    "oidc-usermodel-client-role-mapper",
+    "oidc-group-membership-mapper",
+    "oidc-organization-membership-mapper",
+];
+/// The claims that may only have their usual source, a property of the user.
+const USER_CLAIMS: [(&str, &str); 5] = [
+    ("preferred_username", "username"),
+    ("username", "username"),
+    ("upn", "username"),
+    ("email", "email"),
+    ("email_verified", "emailVerified"),
+];
+
+/// Returns the reserved claim that a mapper would fill with a value of the registrant's or the user's choice.
+fn forged_claim(mapper: &MapperInput) -> Option<String> {
+    let setting = |key: &str| mapper.config.as_ref()?.0.get(key)?.as_deref();
+    let (kind, claim) = (
+        mapper.protocol_mapper.as_deref()?,
+        claim_path::split(setting(mapper_config::CLAIM_NAME.key)?.trim()).into_iter().next()?,
+    );
+    let reads = |property: &str| {
+        let is_reader = kind == "oidc-usermodel-property-mapper"
+            || (kind == "oidc-usermodel-attribute-mapper" && property != "emailVerified");
+        is_reader && setting(mapper_config::USER_ATTRIBUTE.key) == Some(property)
+    };
+    let is_forged = AUTHORITY.contains(&&*claim)
+        || CLAIMS.contains(&&*claim)
+        || (MEMBERSHIP_CLAIMS.contains(&&*claim) && !MEMBERSHIP_MAPPERS.contains(&kind))
+        || USER_CLAIMS.iter().any(|(name, property)| *name == claim && !reads(property));
+    is_forged.then_some(claim)
+}
+
+/// Refuses an input that sets, changes or removes a reserved attribute or maps a reserved claim, unless the caller manages clients.
+pub(super) fn check(
+    actor: &Actor,
+    stored: Option<&Client>,
+    input: &ClientInput,
+) -> Result<(), RegistrationError> {
+    if actor.has(Permission::ManageClients) {
+        return Ok(());
+    }
+    if vault::check_input(actor, stored, input).is_err() {
+        return Err(RegistrationError::Forbidden("Only an administrator can name a vault entry".to_owned()));
+    }
+    let mut mappers = input.protocol_mappers.as_deref().unwrap_or_default().iter();
+    if let Some(claim) = mappers.find_map(|mapper| {
+        forged_claim(mapper).filter(|_| super::policies::unchanged(mapper, stored).is_err())
+    }) {
+        return Err(RegistrationError::Forbidden(format!("Only an administrator can map the claim {claim}")));
+    }
+    // The client would learn whatever a hook or script knows, and could not be held to the reserved claims.
+    if input.protocol_mappers.as_deref().unwrap_or_default().iter().any(|mapper| {
+        mapper.protocol_mapper.as_deref().is_some_and(|id| is_hook(id) || id.starts_with(script::ID_PREFIX))
+            && super::policies::unchanged(mapper, stored).is_err()
+    }) {
+        return Err(RegistrationError::Forbidden(
+            "Only an administrator can map a hook or a script".to_owned(),
+        ));
+    }
+    let is_changed = |name: &&'static str| {
+        let setting = Setting::find(client_attribute::ALL, name).unwrap_or(Setting::text(name, ""));
+        let wanted = input.attributes.as_ref().and_then(|attributes| attributes.0.get(*name));
+        let kept = stored.and_then(|client| client.attribute(name));
+        wanted.is_some_and(|wanted| !setting.is_same(wanted.as_deref(), kept))
+    };
+    match ATTRIBUTES.into_iter().find(is_changed) {
+        Some(name) => Err(RegistrationError::Forbidden(format!(
+            "Only an administrator can change the attribute {name}"
+        ))),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,534 @@
+//! Creates, updates and deletes clients and their service accounts.
+//!
+//! A client's secret gives access to the roles of its service account. To prevent privilege escalation, a caller who
+//! may not grant those roles may not change or regenerate the client's credentials.
+
+pub mod access;
+pub mod authorization;
+mod build;
+mod ciba;
+mod input;
+mod keys;
+mod levels;
+mod nodes;
+mod patch;
+mod protocol_defaults;
+mod read;
+mod rules;
+pub mod saml;
+pub(crate) mod secrets;
+pub(crate) mod service_accounts;
+mod session_limits;
+pub(crate) mod updater;
+pub(crate) mod vault;
+
+pub(crate) use build::requested_client;
+pub use input::{ClientInput, ClientPatch};
+use keyraft_core::{
+    ClientView, Error, RealmView,
+    identity::{
+        actor::{Actor, Resource},
+        audit::{Audit, IdPosition},
+        fine_grained::{Deleted, schema},
+    },
+    references::{Names, Rename},
+    services::outbound::UrlSource,
+};
+use keyraft_crypto::random;
+use keyraft_model::{Client, ClientUuid, Conflict, EntityKind, Operation, ResourceType, UnixMs};
+use keyraft_realm::{
+    admin_roles::{Permission, REALM_MANAGEMENT},
+    client_policies::{Event, check_access},
+    client_secrets::Rotation,
+    own_settings,
+    representation::{input::Input, merge::invalid},
+};
+use keyraft_store::{clients, dependents::Owner};
+use serde_json::json;
+
+use self::{
+    authorization::Switch,
+    build::{changed_client, check_in_realm, default_client},
+    secrets::UpdateKind,
+    updater::Source,
+};
+use super::{
+    Administration,
+    client_scopes::{ScopeList, assign},
+    roles::taken,
+};
+pub use keys::{ClientKeys, KeystoreInput};
+pub(crate) use read::masked;
+pub use read::{ClientSearch, VisibleClient, representation};
+pub use rules::check_imported_urls;
+
+/// The client scope that clients with a service account get.
+const SERVICE_ACCOUNT_SCOPE: &str = "service_account";
+
+/// The clients that every realm must have.
+const BUILT_IN: [&str; 6] =
+    ["account", "account-console", "admin-cli", "broker", REALM_MANAGEMENT, "security-admin-console"];
+
+/// The fields of a representation that are handled separately instead of being merged.
+const UNMERGED_FIELDS: [&str; 16] = [
+    "id",
+    "attributes",
+    "authenticationFlowBindingOverrides",
+    "defaultClientScopes",
+    "optionalClientScopes",
+    "protocolMappers",
+    "registrationAccessToken",
+    "access",
+    "defaultRoles",
+    "directGrantsOnly",
+    "authorizationSettings",
+    "origin",
+    "clientTemplate",
+    "useTemplateConfig",
+    "useTemplateScope",
+    "useTemplateMappers",
+];
+
+/// Whether every realm must have a client with that `client_id`.
+pub fn is_built_in(client_id: &str) -> bool {
+    BUILT_IN.contains(&client_id)
+}
+
+/// Validates a client.
+///
+/// # Errors
+/// [`Error::Invalid`] with Keycloak's message.
+pub fn check(client: &Client) -> Result<(), Error> {
+    rules::check(client, Vec::new())
+}
+
+/// The client that creating or updating with this representation would store.
+///
+/// # Errors
+/// [`Error::Invalid`] for a representation that creating or updating rejects too.
+pub fn preview(
+    realm: &RealmView,
+    stored: Option<&Client>,
+    representation: &ClientInput,
+) -> Result<Client, Error> {
+    // The time only dates a generated secret.
+    let now = UnixMs::from_secs(0);
+    if let Some(stored) = stored {
+        return changed_client(realm, stored, representation, now);
+    }
+    let mut client = requested_client(realm, representation, now)?;
+    protocol_defaults::apply(&mut client, representation);
+    Ok(client)
+}
+
+/// An update of a client.
+#[derive(Clone, Copy)]
+struct Change<'a> {
+    /// Computes the new client. It runs again inside the transaction, on the client as stored then.
+    apply: &'a (dyn Fn(&Client, UnixMs) -> Result<Client, Error> + Sync),
+    /// Whether the update replaces the mappers, so that they must be checked.
+    sets_mappers: bool,
+    kind: UpdateKind,
+}
+
+/// The author of a new client, and the rotation that the client policies ask of its secret.
+#[derive(Clone, Copy)]
+pub(crate) struct Creation {
+    pub(crate) source: UrlSource,
+    pub(crate) rotation: Option<Rotation>,
+}
+
+/// The fields that an update sets, with its origin.
+#[derive(Clone, Copy)]
+pub(crate) struct Update<'a> {
+    pub(crate) input: &'a ClientInput,
+    pub(crate) kind: UpdateKind,
+}
+
+/// The admin event of an operation on a client. `suffix` follows the client's own path.
+pub(crate) fn client_audit(
+    actor: &Actor,
+    realm: &RealmView,
+    operation: Operation,
+    client: &Client,
+    suffix: &str,
+) -> Audit {
+    actor.audit(realm, operation, ResourceType::Client, format_args!("clients/{}{suffix}", client.id))
+}
+
+impl Administration<'_> {
+    /// Checks that the actor may change a client, which must not be a management client.
+    pub(crate) async fn require_manage_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientUuid,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageClients, Resource::Client(client))?;
+        self.require_changeable(realm, client).await
+    }
+
+    /// Like [`Self::require_manage_client`], for a client's settings and credentials.
+    pub(crate) async fn require_configure_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientUuid,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ConfigureClients, Resource::Client(client))?;
+        self.require_changeable(realm, client).await
+    }
+
+    /// Creates a client, with its service account if it has one.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] (`client`, or `client row` for a taken id), [`Error::Invalid`], [`Error::ClientPolicy`];
+    /// [`Error::Denied`], also for a mapper with a role that the caller may not grant.
+    pub async fn create_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &ClientInput,
+    ) -> Result<Client, Error> {
+        actor.require(realm, Permission::ManageClients, Resource::AllClients)?;
+        vault::check_input(actor, None, input)?;
+        let (input, rotation) = self.apply_client_policies(actor, realm, None, input).await?;
+        let audit = |id: &ClientUuid| {
+            let audit = actor.audit(realm, Operation::Create, ResourceType::Client, "clients");
+            audit.created(id).input_with_id(&input, id, IdPosition::First)
+        };
+        self.insert_client(
+            actor,
+            realm,
+            &input,
+            Creation { source: UrlSource::Administrator, rotation },
+            &audit,
+        )
+        .await
+    }
+
+    /// Runs the client policies on an administrator's input, and returns it with what their executors configured.
+    async fn apply_client_policies(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        stored: Option<&Client>,
+        input: &ClientInput,
+    ) -> Result<(ClientInput, Option<Rotation>), Error> {
+        let updater = self.client_updater(actor, realm, Source::AdminApi).await?;
+        let mut input = input.clone();
+        updater::check_input(&updater, realm, stored, &mut input)?;
+        let rotation = updater::check_result(&updater, realm, stored, &input)?;
+        Ok((input, rotation))
+    }
+
+    /// Validates and stores a new client. The caller has checked the permission and the policies.
+    pub(crate) async fn insert_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        representation: &ClientInput,
+        Creation { source, rotation }: Creation,
+        audit: &(dyn Fn(&ClientUuid) -> Audit + Sync),
+    ) -> Result<Client, Error> {
+        let now = self.sessions.view().await?.now();
+        let mut client = requested_client(realm, representation, now)?;
+        // Marks the client for `UrlSource::of_client` before any URL is fetched. No token has this id.
+        client.registration_access_token = (source == UrlSource::Registration).then(random::uuid);
+        protocol_defaults::apply(&mut client, representation);
+        secrets::start_lifespan(&mut client, rotation, now);
+        check_in_realm(realm, &client)?;
+        own_settings::check_client(None, &client)?;
+        self.check_sector(&client, &client.protocol_mappers).await?;
+        for mapper in &client.protocol_mappers {
+            self.check_mapper(realm, mapper, actor).await?;
+        }
+        if self.client(realm, &client.client_id).await?.is_some() {
+            return Err(Error::Conflict { what: Conflict::Client, name: client.client_id });
+        }
+        authorization::check_reserved(actor, realm, &client)?;
+        super::provisioning::check_admission_change(actor, realm, None, &client)?;
+        actor.require_unguarded_scopes(realm, scopes_of(&client))?;
+        actor.require_unguarded_client(realm, &client, None)?;
+        protocol_defaults::add_signing_key(&mut client, now).await?;
+        let (audit, switch) = (audit(&client.id), Switch::of(actor, realm, None, &client)?);
+        let audit = switch.map(|switch| switch.audit(&audit, &client)).unwrap_or(audit);
+        // As in Keycloak, client registration takes no policies.
+        let settings =
+            authorization::settings_of(representation).filter(|_| source != UrlSource::Registration);
+        let (of, client_ref) = (&realm.id, &client);
+        let written = self
+            .write_audited(&audit, async |tx| {
+                clients::insert(&tx, of, client_ref).await?;
+                if client_ref.service_accounts_enabled {
+                    service_accounts::add(&tx, actor, realm, client_ref, now).await?;
+                }
+                if let Some(switch) = switch {
+                    switch.write(&tx, realm, client_ref, settings).await?;
+                }
+                Ok::<_, Error>(())
+            })
+            .await;
+        written.map_err(|error| taken(error, Conflict::ClientRow, &client.client_id))?;
+        self.publish_keys_for(realm, &client).await;
+        Ok(client)
+    }
+
+    /// Updates a client. Attributes are merged, lists are replaced, and client scopes are kept.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the `clientId` is taken, [`Error::Invalid`], [`Error::ClientPolicy`];
+    /// [`Error::Denied`], also if its service account has permissions that the caller lacks.
+    pub async fn update_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+        input: &ClientInput,
+    ) -> Result<(), Error> {
+        self.require_configure_client(actor, realm, &view.client.id).await?;
+        let (input, rotation) = self.apply_client_policies(actor, realm, Some(&view.client), input).await?;
+        let audit = client_audit(actor, realm, Operation::Update, &view.client, "").input(&input);
+        self.merge_client(
+            actor,
+            realm,
+            view,
+            Update { input: &input, kind: UpdateKind::Admin(rotation) },
+            &audit,
+        )
+        .await
+    }
+
+    /// Validates and stores an update. The caller has checked the permission and the policies.
+    pub(crate) async fn merge_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+        Update { input, kind }: Update<'_>,
+        audit: &Audit,
+    ) -> Result<(), Error> {
+        let apply = |stored: &Client, now: UnixMs| changed_client(realm, stored, input, now);
+        let change = Change { apply: &apply, sets_mappers: input.protocol_mappers.is_some(), kind };
+        self.update_client_with(actor, realm, view, change, audit).await
+    }
+
+    /// As [`Administration::merge_client`], but an omitted name or base URL is deleted, and the optional client scopes are
+    /// replaced (RFC 7592 section 2.2).
+    pub(crate) async fn replace_client_metadata(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+        input: &ClientInput,
+        kind: UpdateKind,
+    ) -> Result<(), Error> {
+        let apply = |stored: &Client, now: UnixMs| {
+            let base = Client { name: None, base_url: None, ..stored.clone() };
+            let mut client = changed_client(realm, &base, input, now)?;
+            if let Some(names) = &input.optional_client_scopes {
+                let named: Vec<_> = names.iter().filter_map(|name| realm.scope_by_name(name)).collect();
+                client.optional_client_scopes.retain(|id| named.iter().any(|scope| scope.id == *id));
+                for scope in named {
+                    assign(&mut client, scope, ScopeList::Optional);
+                }
+            }
+            Ok(client)
+        };
+        let change = Change { apply: &apply, sets_mappers: input.protocol_mappers.is_some(), kind };
+        self.update_client_with(actor, realm, view, change, &Audit::default()).await
+    }
+
+    /// Validates and stores the client that `change` makes of the stored one.
+    async fn update_client_with(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+        change: Change<'_>,
+        audit: &Audit,
+    ) -> Result<(), Error> {
+        let (current, Change { apply, sets_mappers, kind }) = (&view.client, change);
+        let change = &|stored: &Client, now: UnixMs| {
+            apply(stored, now).map(|client| kind.maintain_secrets(stored, client, now))
+        };
+        self.require_changeable(realm, &current.id).await?;
+        self.may_change(realm, current, actor).await?;
+        let now = self.sessions.view().await?.now();
+        let changed = change(current, now)?;
+        if changed.client_id != current.client_id || changed.authorization_services_enabled != Some(true) {
+            schema::refuse_admin_permissions_client(realm, &current.id)?;
+        }
+        authorization::check_reserved(actor, realm, &changed)?;
+        vault::check_change(actor, current, &changed)?;
+        super::provisioning::check_admission_change(actor, realm, Some(current), &changed)?;
+        actor.require_unguarded_scopes(realm, scopes_of(&changed))?;
+        actor.require_unguarded_client(realm, &changed, None)?;
+        Box::pin(self.require_control_of_console(actor, realm, current, &changed)).await?;
+        let changes_tokens = changed.full_scope_allowed != current.full_scope_allowed
+            || changed.protocol_mappers != current.protocol_mappers;
+        if changes_tokens && actor.has_grants() {
+            actor.require(realm, Permission::ManageClients, Resource::Client(&current.id))?;
+        }
+        build::check_change(realm, current, &changed)?;
+        own_settings::check_client(Some(current), &changed)?;
+        self.check_sector(&changed, &changed.protocol_mappers).await?;
+        if sets_mappers {
+            // An imported mapper that exceeds the bounds does not run, and must not block updates of its client.
+            let is_idle = |mapper| {
+                keyraft_realm::mappers::bounds::excess(mapper).is_some()
+                    && current.protocol_mappers.contains(mapper)
+            };
+            for mapper in changed.protocol_mappers.iter().filter(|mapper| !is_idle(*mapper)) {
+                self.check_mapper(realm, mapper, actor).await?;
+            }
+        }
+        let (of, id) = (&realm.id, &current.id);
+        let with_switch =
+            Switch::of(actor, realm, Some(current), &changed)?.map(|switch| switch.audit(audit, &changed));
+        let written = self
+            .write_audited(with_switch.as_ref().unwrap_or(audit), async |tx| {
+                let found = clients::find(&tx, of, id).await?.ok_or(Error::NotFound(EntityKind::Client))?;
+                let mut changed = change(&found.value, now)?;
+                let switch = Switch::of(actor, realm, Some(&found.value), &changed)?;
+                if switch.is_some() {
+                    changed
+                        .extra
+                        .shift_remove(keyraft_core::authorization::resource_servers::settings::FIELD);
+                }
+                // Two changes that are valid alone can be invalid together.
+                build::check_change(realm, &found.value, &changed)?;
+                clients::update(&tx, of, &changed, found.ver).await?;
+                let (from, to) = (Names::of_client(realm, &found.value), Names::of_client(realm, &changed));
+                let may_grant =
+                    actor.has_all_permissions_of(realm, realm.roles.of(Some(id)).map(|role| &role.id));
+                Box::pin(Rename { actor, from, to, may_grant }.follow(&tx, realm)).await?;
+                let deleted = service_accounts::sync(&tx, actor, realm, &changed, now).await?;
+                if let Some(switch) = switch {
+                    switch.write(&tx, realm, &changed, None).await?;
+                }
+                Ok::<_, Error>(deleted)
+            })
+            .await;
+        let deleted = written.map_err(|error| taken(error, Conflict::ClientId, &changed.client_id))?;
+        self.publish_keys_for(realm, &changed).await;
+        self.finish_removal(actor, realm, deleted.as_slice()).await
+    }
+
+    /// Reads, changes and writes a client in one transaction.
+    pub(crate) async fn change_client(
+        &self,
+        audit: &Audit,
+        realm: &RealmView,
+        id: &ClientUuid,
+        change: impl Fn(&mut Client) -> Result<(), Error> + Send + Sync,
+    ) -> Result<(), Error> {
+        let (of, change) = (&realm.id, &change);
+        self.write_audited(audit, async |tx| {
+            let mut found = clients::find(&tx, of, id).await?.ok_or(Error::NotFound(EntityKind::Client))?;
+            change(&mut found.value)?;
+            clients::update(&tx, of, &found.value, found.ver).await?;
+            Ok::<_, Error>(())
+        })
+        .await
+    }
+
+    /// Deletes a client with its roles, consents and service account; its sessions end.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for a built-in client, [`Error::ClientPolicy`]; [`Error::Denied`], also if its service account
+    /// or one of its roles has permissions that the caller lacks.
+    pub async fn delete_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+    ) -> Result<(), Error> {
+        let client = &view.client;
+        self.require_manage_client(actor, realm, &client.id).await?;
+        check_access(realm, Event::Unregister, client)?;
+        let audit = client_audit(actor, realm, Operation::Delete, client, "")
+            .representation(ClientInput::CLASS, || json!({"id": client.id, "clientId": client.client_id}));
+        self.remove_client(actor, realm, view, &audit).await
+    }
+
+    /// Deletes a client. The caller has checked the permission and the policies.
+    pub(crate) async fn remove_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+        audit: &Audit,
+    ) -> Result<(), Error> {
+        self.require_changeable(realm, &view.client.id).await?;
+        if is_built_in(&view.client.client_id) || schema::is_admin_permissions_client(realm, &view.client.id)
+        {
+            return Err(invalid("clientId", "Could not delete client"));
+        }
+        self.may_change(realm, &view.client, actor).await?;
+        // Holders of its composite roles would lose permissions, and could then be taken over.
+        if !actor.has_all_permissions_of(realm, realm.roles.of(Some(&view.client.id)).map(|role| &role.id)) {
+            return Err(Error::Denied("a role of the client carries more authority than the caller has"));
+        }
+        let (of, id) = (&realm.id, &view.client.id);
+        let roles: Vec<_> = realm.roles.of(Some(id)).map(|role| role.id.clone()).collect();
+        Box::pin(self.require_control_of_roles(actor, realm, &roles)).await?;
+        self.require_deletable(
+            actor,
+            realm,
+            &Names::of_client(realm, &view.client),
+            std::slice::from_ref(id),
+        )
+        .await?;
+        let account = self.service_account(realm, id).await?.map(|account| account.user.id.clone());
+        let deleted = Deleted::client(realm, id);
+        let was_there = self
+            .delete_in_batches(audit, of, Owner::Client(id), async |tx| clients::delete(&tx, of, id).await)
+            .await?;
+        if !was_there {
+            return Err(Error::NotFound(EntityKind::Client));
+        }
+        self.sessions
+            .end_before(
+                keyraft_cluster::command::FenceScope::Client(of.clone(), id.clone()),
+                &[keyraft_cluster::session::Kind::Online, keyraft_cluster::session::Kind::Offline],
+            )
+            .await?;
+        self.finish_removal(actor, realm, account.as_slice()).await?;
+        self.remove_admin_permissions(realm, &deleted).await
+    }
+
+    /// Whether the actor has every permission of a client's service account, and so may see and renew its credentials.
+    pub async fn has_all_permissions_of_client(
+        &self,
+        realm: &RealmView,
+        client: &Client,
+        actor: &Actor,
+    ) -> Result<bool, Error> {
+        // With this client's credentials, the protection API changes the resources of admin permissions.
+        if schema::is_reserved(realm, client) && !actor.has(Permission::ManageRealm) {
+            return Ok(false);
+        }
+        let account = self.service_account(realm, &client.id).await?;
+        Ok(account.as_deref().is_none_or(|account| actor.has_all_permissions_of_user(realm, account))
+            && !actor.is_guarded_client(realm, client, account.as_deref())
+            && actor.require_unguarded_scopes(realm, scopes_of(client)).is_ok())
+    }
+
+    pub(crate) async fn may_change(
+        &self,
+        realm: &RealmView,
+        client: &Client,
+        actor: &Actor,
+    ) -> Result<(), Error> {
+        if self.has_all_permissions_of_client(realm, client, actor).await? {
+            Ok(())
+        } else {
+            Err(Error::Denied("the client's service account has more authority than the caller"))
+        }
+    }
+}
+
+pub(crate) fn scopes_of(client: &Client) -> impl Iterator<Item = &keyraft_model::ScopeId> {
+    client.default_client_scopes.iter().chain(&client.optional_client_scopes)
+}

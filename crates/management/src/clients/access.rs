@@ -1,0 +1,57 @@
+//! Validates a client's access restriction.
+
+use keyraft_core::{
+    RealmView,
+    auth::{
+        client_access::{AccessList, may_be_restricted},
+        forward_auth,
+        second_factor::Requirement,
+    },
+};
+use keyraft_model::{Client, client_attribute};
+use keyraft_realm::{admin_roles::MASTER, representation::merge::invalid};
+
+use super::{ClientInput, rules::RuleResult};
+
+/// Checks that the lists, the second factor and the forward authentication path are well-formed, and that the client may be restricted.
+///
+/// The names need not exist: declarative tools create a client before its roles.
+pub fn validate(client: &Client) -> RuleResult {
+    if forward_auth::path(client).is_none() {
+        return Err(invalid(client_attribute::FORWARD_AUTH_PATH.key, forward_auth::PATH_RULE));
+    }
+    Requirement::parse(&client.attributes)?;
+    for list in AccessList::ALL {
+        let names = list.names(client).map_err(|rule| invalid(list.attribute(), rule))?;
+        if !names.is_empty() && !may_be_restricted(&client.client_id) {
+            let rule = "The clients of the admin console and the account pages cannot be restricted to roles or groups";
+            return Err(invalid(list.attribute(), rule));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses the roles of the clients `NAME-realm` in `master`: any user who may create a realm of that name gets them.
+pub(super) fn validate_in_realm(realm: &RealmView, client: &Client) -> RuleResult {
+    let list = AccessList::ClientRoles;
+    if realm.name == MASTER
+        && client.attribute(list.attribute()).is_some_and(|names| names.contains("-realm."))
+    {
+        return Err(invalid(
+            list.attribute(),
+            "An admitted client role must not be an admin role of a realm",
+        ));
+    }
+    Ok(())
+}
+
+/// Whether an input sets, changes or removes a list.
+pub(crate) fn is_changed_by(stored: Option<&Client>, input: &ClientInput) -> bool {
+    AccessList::ALL.into_iter().map(AccessList::attribute).any(|name| {
+        let wanted = input.attributes.as_ref().and_then(|attributes| attributes.0.get(name));
+        wanted.is_some_and(|wanted| {
+            wanted.as_deref().filter(|names| !names.is_empty())
+                != stored.and_then(|client| client.attribute(name))
+        })
+    })
+}

@@ -1,0 +1,131 @@
+//! Switches a client's authorization services on and off.
+
+use keyraft_core::{
+    Error, RealmView,
+    authorization::{
+        PROTECTION,
+        resource_servers::settings::{self, FIELD, is_enabled},
+    },
+    identity::{
+        actor::{Actor, Resource},
+        audit::Audit,
+        fine_grained::schema,
+    },
+};
+use keyraft_model::{Client, Operation, RealmId, ResourceType, Role, RoleId};
+use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
+use keyraft_store::{RolesOf, Tx, resource_servers, role_lists, roles, users};
+use serde_json::{Value, json};
+
+use super::ClientInput;
+
+/// Returns the `authorizationSettings` of an input.
+pub(super) fn settings_of(input: &ClientInput) -> Option<&Value> {
+    input.extra.get(FIELD).filter(|settings| settings.is_object())
+}
+
+/// Prevents privilege escalation: the policies of a reserved client grant admin permissions.
+pub(super) fn check_reserved(actor: &Actor, realm: &RealmView, client: &Client) -> Result<(), Error> {
+    if schema::is_reserved(realm, client) {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+    }
+    Ok(())
+}
+
+/// Applies what follows from an input. As in Keycloak, settings switch the services on, and an update that makes the
+/// client public or bearer-only switches them off.
+pub(super) fn apply(client: &mut Client, current: Option<&Client>, input: &ClientInput) {
+    // An import keeps a resource server public or bearer-only. An update that repeats this must not delete it.
+    let may_end = current.is_some_and(|current| current.is_confidential() || !is_enabled(current));
+    let ends = may_end && (input.public_client == Some(true) || input.bearer_only == Some(true));
+    let is_wanted = !ends && (is_enabled(client) || settings_of(input).is_some());
+    client.authorization_services_enabled = is_wanted.then_some(true);
+    add_service_account(client, current);
+}
+
+/// Gives a new resource server a service account, whether it is created, updated or imported.
+pub fn add_service_account(client: &mut Client, current: Option<&Client>) {
+    client.service_accounts_enabled |= is_enabled(client) && !current.is_some_and(is_enabled);
+}
+
+/// A change of `authorizationServicesEnabled`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Switch {
+    On,
+    Off,
+}
+
+impl Switch {
+    /// Returns the change from `current` to `changed`, if there is one and the actor may make it.
+    pub(super) fn of(
+        actor: &Actor,
+        realm: &RealmView,
+        current: Option<&Client>,
+        changed: &Client,
+    ) -> Result<Option<Self>, Error> {
+        if current.is_some_and(is_enabled) == is_enabled(changed) {
+            return Ok(None);
+        }
+        if !is_enabled(changed) {
+            return Ok(Some(Self::Off));
+        }
+        if !changed.is_confidential() {
+            let rule = "Only confidential clients are allowed to set authorization settings";
+            return Err(invalid("authorizationServicesEnabled", rule));
+        }
+        // Prevents privilege escalation: the role may be a composite, and the service account gets it.
+        if protection_role(realm, changed).is_some_and(|role| !actor.has_all_permissions_of(realm, [role])) {
+            return Err(Error::Denied(
+                "the client's role uma_protection has permissions that the caller lacks",
+            ));
+        }
+        Ok(Some(Self::On))
+    }
+
+    /// Returns the client's admin event, followed by that of its resource server.
+    pub(super) fn audit(self, of_client: &Audit, client: &Client) -> Audit {
+        let operation = if self == Self::On { Operation::Create } else { Operation::Delete };
+        let shown = json!({"id": client.id, "clientId": client.id, "name": client.client_id});
+        of_client.followed_by(operation, ResourceType::AuthorizationResourceServer, &shown)
+    }
+
+    /// Creates or deletes the resource server of a client that has been written, with its service account.
+    pub(super) async fn write(
+        self,
+        tx: &Tx,
+        realm: &RealmView,
+        client: &Client,
+        initial: Option<&Value>,
+    ) -> Result<(), Error> {
+        let of = &realm.id;
+        if self == Self::Off {
+            return Ok(resource_servers::delete(tx, of, &client.id).await?);
+        }
+        let role = match protection_role(realm, client) {
+            Some(role) => role.clone(),
+            None => add_protection_role(tx, of, client).await?,
+        };
+        if let Some(account) = users::find_service_account(tx, of, &client.id).await? {
+            role_lists::add(tx, of, RolesOf::User(&account.value.id), &[role]).await?;
+        }
+        match initial {
+            Some(json) => settings::install(tx, realm, &client.id, json).await,
+            None => Ok(settings::install_empty(tx, of, &client.id).await?),
+        }
+    }
+}
+
+fn protection_role<'a>(realm: &'a RealmView, client: &Client) -> Option<&'a RoleId> {
+    realm.roles.find_by_name(Some(&client.id), PROTECTION).map(|role| &role.id)
+}
+
+async fn add_protection_role(tx: &Tx, realm: &RealmId, client: &Client) -> Result<RoleId, Error> {
+    let role = Role {
+        id: RoleId::random(),
+        name: PROTECTION.to_owned(),
+        client: Some(client.id.clone()),
+        ..Role::default()
+    };
+    roles::insert(tx, realm, &role).await?;
+    Ok(role.id)
+}

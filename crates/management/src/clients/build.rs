@@ -1,0 +1,196 @@
+//! Builds a new or changed client from an input, without I/O.
+
+use keyraft_core::{
+    Error, RealmView,
+    identity::new_client::{Origin, RealmScopes, fill_defaults, generate_secret, new_client},
+};
+use keyraft_model::{
+    Client, ClientUuid, JsonObject, ScopeId, UnixMs, client_attribute, secrets::is_placeholder,
+};
+use keyraft_realm::{
+    pattern_settings::HasPatterns as _,
+    representation::{
+        input::{Input, List},
+        merge::{fits, invalid, merge},
+    },
+};
+
+use super::{
+    ClientInput, SERVICE_ACCOUNT_SCOPE, UNMERGED_FIELDS, access, authorization, levels, rules, session_limits,
+};
+use crate::mappers::{initial_mappers_of, replaced_mappers};
+
+fn empty_client() -> Client {
+    Client { protocol: Some("openid-connect".to_owned()), ..Client::default() }
+}
+
+/// Returns the client that an empty representation would create.
+pub(super) fn default_client() -> Result<Client, Error> {
+    let mut fields = JsonObject::new();
+    fill_defaults(&mut fields);
+    merge(&empty_client(), &fields, &[])
+}
+
+/// Builds the client that a request asks for.
+pub(crate) fn requested_client(
+    realm: &RealmView,
+    representation: &ClientInput,
+    now: UnixMs,
+) -> Result<Client, Error> {
+    let id = representation
+        .id
+        .as_deref()
+        .filter(|id| !id.is_empty())
+        .map_or_else(ClientUuid::random, ClientUuid::from);
+    fits("id", id.as_str(), 36)?;
+    let client_id = representation.client_id.as_deref().unwrap_or(id.as_str()).to_owned();
+    let frontchannel_logout = representation.protocol.as_deref() == Some("saml");
+    let base = Client { id, client_id, frontchannel_logout, ..empty_client() };
+    let is_for = |id: &ScopeId, protocol: &str| {
+        realm.scopes.get(id).is_some_and(|scope| scope.protocol.as_deref() == Some(protocol))
+    };
+    let scopes =
+        RealmScopes { defaults: &realm.default_scopes, optionals: &realm.optional_scopes, is_for: &is_for };
+    let mut client = new_client(Origin::Request, normalize(representation), &scopes, now, |fields| {
+        let mut client: Client = merge(&base, &fields, &UNMERGED_FIELDS)?;
+        if let Some(only) = representation.direct_grants_only {
+            (client.standard_flow_enabled, client.direct_access_grants_enabled) = (!only, only);
+        }
+        authorization::apply(&mut client, None, representation);
+        merge_attributes(&mut client, representation);
+        set_flow_overrides(realm, &mut client, representation)?;
+        client.protocol_mappers =
+            initial_mappers_of(representation.protocol_mappers.as_deref().unwrap_or_default())?;
+        set_scopes(realm, &mut client, representation);
+        Ok(client)
+    })?;
+    if client.service_accounts_enabled {
+        add_service_scope(realm, &mut client);
+    }
+    Ok(client)
+}
+
+/// Sets a client's flow binding overrides by flow id. An empty id removes an override.
+///
+/// # Errors
+/// [`Error::Invalid`] for an unknown flow, which would make every login fail.
+fn set_flow_overrides(
+    realm: &RealmView,
+    client: &mut Client,
+    representation: &ClientInput,
+) -> Result<(), Error> {
+    let member = "authenticationFlowBindingOverrides";
+    for (binding, flow) in
+        representation.authentication_flow_binding_overrides.iter().flat_map(|flows| &flows.0)
+    {
+        match flow.as_deref().filter(|id| !id.is_empty()) {
+            None => drop(client.authentication_flow_binding_overrides.shift_remove(binding)),
+            Some(id) if realm.flows.iter().any(|flow| flow.id.as_str() == id) => {
+                client.authentication_flow_binding_overrides.insert(binding.clone(), id.to_owned());
+            }
+            Some(id) => {
+                return Err(invalid(
+                    member,
+                    format!("Unable to resolve auth flow binding override for: {binding}: no flow {id}"),
+                ));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Sets the scopes that a new client names, if they are for its protocol.
+fn set_scopes(realm: &RealmView, client: &mut Client, representation: &ClientInput) {
+    let named = |names: &Option<List<String>>| {
+        let scopes = names.iter().flat_map(|names| names.iter()).filter_map(|name| realm.scope_by_name(name));
+        unique(scopes.filter(|scope| scope.protocol == client.protocol).map(|scope| scope.id.clone()))
+    };
+    client.default_client_scopes = named(&representation.default_client_scopes);
+    client.optional_client_scopes = named(&representation.optional_client_scopes);
+    client.optional_client_scopes.retain(|id| !client.default_client_scopes.contains(id));
+}
+
+fn unique<T: Eq + std::hash::Hash>(items: impl Iterator<Item = T>) -> Vec<T> {
+    items.collect::<indexmap::IndexSet<_>>().into_iter().collect()
+}
+
+fn add_service_scope(realm: &RealmView, client: &mut Client) {
+    let scope = realm.scope_by_name(SERVICE_ACCOUNT_SCOPE).filter(|scope| scope.protocol == client.protocol);
+    if let Some(scope) = scope.filter(|scope| !client.default_client_scopes.contains(&scope.id)) {
+        client.default_client_scopes.push(scope.id.clone());
+    }
+}
+
+/// Merges a representation into a stored client.
+pub(super) fn changed_client(
+    realm: &RealmView,
+    current: &Client,
+    representation: &ClientInput,
+    now: UnixMs,
+) -> Result<Client, Error> {
+    let mut client: Client = merge(current, &normalize(representation), &UNMERGED_FIELDS)?;
+    merge_attributes(&mut client, representation);
+    if representation.redirect_uris.is_some()
+        && representation.web_origins.is_none()
+        && client.web_origins.is_empty()
+    {
+        client.web_origins = Origin::Request.web_origins(&client);
+    }
+    super::saml::set_artifact_identifier(&mut client);
+    // An update cannot change whether this is a realm management client.
+    let is_of_realm =
+        current.attributes.get(client_attribute::REALM_CLIENT.key).map_or("false", String::as_str);
+    client.attributes.insert(client_attribute::REALM_CLIENT.key.to_owned(), is_of_realm.to_owned());
+    authorization::apply(&mut client, Some(current), representation);
+    set_flow_overrides(realm, &mut client, representation)?;
+    if let Some(mappers) = &representation.protocol_mappers {
+        client.protocol_mappers = replaced_mappers(&current.protocol_mappers, mappers)?;
+    }
+    // An imported or built-in bearer-only client stays without a secret.
+    let stays_bearer_only = current.bearer_only && client.bearer_only && !current.public_client;
+    if !client.public_client && !stays_bearer_only && client.secret.is_none() {
+        generate_secret(&mut client, now);
+    }
+    if client.service_accounts_enabled && !current.service_accounts_enabled {
+        add_service_scope(realm, &mut client);
+    }
+    if !client.service_accounts_enabled && current.service_accounts_enabled {
+        let scope = realm.scope_by_name(SERVICE_ACCOUNT_SCOPE).map(|scope| &scope.id);
+        client.default_client_scopes.retain(|id| Some(id) != scope);
+    }
+    Ok(client)
+}
+
+/// Sets the attributes of an input. A placeholder keeps the stored secret, if there is one.
+fn merge_attributes(client: &mut Client, representation: &ClientInput) {
+    let Some(mut attributes) = representation.attributes.clone() else { return };
+    attributes.0.retain(|name, value| {
+        !(Client::is_secret_attribute(name) && value.as_deref().is_some_and(is_placeholder))
+    });
+    attributes.merge_dropping_empty(&mut client.attributes);
+}
+
+/// The fields of an input, without a secret's placeholder, and the empty and duplicate URIs that Keycloak ignores.
+fn normalize(representation: &ClientInput) -> JsonObject {
+    let mut representation = representation.clone();
+    representation.secret.take_if(|secret| is_placeholder(secret));
+    for uris in [&mut representation.redirect_uris, &mut representation.web_origins].into_iter().flatten() {
+        uris.0 = unique(uris.0.drain(..).filter(|uri| !uri.is_empty()));
+    }
+    representation.to_object()
+}
+
+/// Validates a new client, including the rules that depend on its realm.
+pub(super) fn check_in_realm(realm: &RealmView, client: &Client) -> Result<(), Error> {
+    check_change(realm, &Client::default(), client)
+}
+
+/// Validates the client that replaces `stored`, including the rules that depend on its realm.
+pub(super) fn check_change(realm: &RealmView, stored: &Client, client: &Client) -> Result<(), Error> {
+    client.check_patterns(Some(stored))?;
+    let mut results = levels::validate(realm, client);
+    results.extend(session_limits::validate(&realm.settings, client));
+    results.extend(super::ciba::validate(realm, client));
+    results.push(access::validate_in_realm(realm, client));
+    rules::check_request(stored, client, results)
+}

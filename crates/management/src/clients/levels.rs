@@ -1,0 +1,51 @@
+//! Validates that the realm's browser flow can reach the levels of authentication in a client's settings.
+
+use keyraft_core::RealmView;
+use keyraft_model::{Client, client_attribute, levels};
+use keyraft_realm::flows::levels::browser_levels;
+
+use super::rules::{RuleResult, is_uri, refuse};
+
+/// The attribute that maps ACR values to levels. A client without it uses the realm's map.
+const MAP: &str = client_attribute::ACR_LOA_MAP.key;
+
+/// Checks for a malformed map and for unreachable levels, with Keycloak's messages.
+pub(super) fn validate(realm: &RealmView, client: &Client) -> Vec<RuleResult> {
+    if !client.attribute(MAP).is_none_or(levels::is_valid) {
+        return vec![refuse(MAP, "Invalid client configuration (ACR-LOA map) for client")];
+    }
+    if client.is_saml() {
+        return validate_saml(realm, client);
+    }
+    let names = levels::acr_values(realm, client);
+    let found = browser_levels(realm);
+    let steps = if found.is_empty() { vec!["1".to_owned()] } else { found };
+    let is_known =
+        |value: &str| value.is_empty() || names.contains_key(value) || steps.iter().any(|s| s == value);
+    let mut results = Vec::new();
+    let defaults = client.attribute(client_attribute::DEFAULT_ACR_VALUES).unwrap_or_default();
+    if !defaults.split("##").all(is_known) {
+        let rule = "Default ACR values need to contain values specified in the ACR-To-Loa mapping or number levels \
+                    from set realm browser flow";
+        results.push(refuse("default.acr.values", rule));
+    }
+    if !is_known(client.attribute(client_attribute::MINIMUM_ACR_VALUE).unwrap_or_default()) {
+        let rule = "Minimum ACR value needs to be value specified in the ACR-To-Loa mapping or number level from set \
+                    realm browser flow";
+        results.push(refuse("minimum.acr.value", rule));
+    }
+    results
+}
+
+/// Validates the levels of a SAML client, which names them by URI: in its own map, or through the realm's two maps.
+fn validate_saml(realm: &RealmView, client: &Client) -> Vec<RuleResult> {
+    let stray = levels::of_client(client).into_keys().find(|name| !is_uri(name));
+    let mut results: Vec<_> =
+        stray.map(|name| refuse(MAP, &format!("Invalid URI for ACR-LOA map: {name}"))).into_iter().collect();
+    let Some(minimum) = client.attribute(client_attribute::MINIMUM_ACR_VALUE) else { return results };
+    if levels::context_classes(realm, client).iter().all(|(class, _)| class != minimum) {
+        let rule = "Minimum ACR value needs to be a URI specified in the ACR-To-Loa mapping";
+        results.push(refuse("minimum.acr.value", rule));
+    }
+    results
+}

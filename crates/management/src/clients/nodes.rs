@@ -1,0 +1,64 @@
+//! Registers and removes the cluster nodes of a client.
+
+use keyraft_core::{Error, Field, RealmView, identity::actor::Actor};
+use keyraft_model::{Client, EntityKind, Operation, ResourceType};
+use keyraft_realm::representation::merge::{fits, invalid};
+
+use crate::Administration;
+
+/// The characters that a host must not contain, because it becomes a path segment.
+const RESERVED: &str = ":/?#@!$&()*+,;=[]\\";
+
+impl Administration<'_> {
+    /// Registers a cluster node of a client.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] with the field `host` for a reserved character, or `node` for the length.
+    pub async fn add_client_node(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &Client,
+        host: &str,
+    ) -> Result<(), Error> {
+        let id = &client.id;
+        self.require_configure_client(actor, realm, id).await?;
+        if let Some(character) = host.chars().find(|character| RESERVED.contains(*character)) {
+            return Err(invalid(Field::Host, format!("Character '{character}' not allowed.")));
+        }
+        fits("node", host, 255)?;
+        let now = self.sessions.view().await?.now().secs();
+        let audit =
+            actor.audit(realm, Operation::Create, ResourceType::ClusterNode, format!("clients/{id}/nodes"));
+        self.change_client(&audit.created(host), realm, id, |client| {
+            client.register_node(host, now);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Removes a cluster node of a client.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn remove_client_node(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &Client,
+        host: &str,
+    ) -> Result<(), Error> {
+        let id = &client.id;
+        self.require_configure_client(actor, realm, id).await?;
+        if !client.registered_nodes().any(|node| node == host) {
+            return Err(Error::NotFound(EntityKind::Node));
+        }
+        let path = format!("clients/{id}/nodes/{host}");
+        let audit = actor.audit(realm, Operation::Delete, ResourceType::ClusterNode, path);
+        self.change_client(&audit, realm, id, |client| {
+            client.unregister_node(host);
+            Ok(())
+        })
+        .await
+    }
+}

@@ -1,0 +1,91 @@
+//! Applies a JSON Merge Patch to a client.
+
+use keyraft_core::{ClientView, Error, RealmView, identity::actor::Actor};
+use keyraft_model::{Client, JsonObject, Operation, UnixMs};
+use keyraft_realm::{
+    client_policies::Updater,
+    representation::{
+        input::Input,
+        merge::invalid,
+        merge_patch::{difference, fields, merge, removed, require_kept, without},
+    },
+};
+use serde_json::json;
+
+use super::{
+    Change, ClientInput, ClientPatch, UpdateKind, changed_client, client_audit, default_client,
+    updater::Source,
+};
+use crate::{Administration, clients::updater};
+
+/// The fields that a client can lack. Any other field that a patch removes gets the value of a new client.
+const OPTIONAL: [&str; 9] = [
+    "name",
+    "description",
+    "type",
+    "rootUrl",
+    "adminUrl",
+    "baseUrl",
+    "secret",
+    "authorizationServicesEnabled",
+    Client::REGISTERED_NODES,
+];
+
+impl Administration<'_> {
+    /// Applies a JSON Merge Patch (RFC 7396) to a client as stored when the transaction runs.
+    ///
+    /// Client policies run on the whole patched client.
+    ///
+    /// # Errors
+    /// As [`Administration::update_client`].
+    pub async fn patch_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+        patch: &ClientPatch,
+    ) -> Result<(), Error> {
+        self.require_configure_client(actor, realm, &view.client.id).await?;
+        let (patch, updater) = (&patch.0, self.client_updater(actor, realm, Source::AdminApi).await?);
+        require_kept(patch, "clientId")?;
+        let (_, _, kind) = as_update(realm, &view.client, patch, &updater)?;
+        let apply = |stored: &Client, now: UnixMs| {
+            // The policies run again, because the client may have changed since they passed.
+            let (base, update, _) =
+                as_update(realm, stored, patch, &updater).map_err(|error| match error {
+                    Error::ClientPolicy(violation) => invalid("client", violation.description),
+                    other => other,
+                })?;
+            changed_client(realm, &base, &update, now)
+        };
+        let change = Change { apply: &apply, sets_mappers: patch.contains_key("protocolMappers"), kind };
+        let audit = client_audit(actor, realm, Operation::Update, &view.client, "");
+        self.update_client_with(actor, realm, view, change, &audit.patch(ClientInput::CLASS, patch)).await
+    }
+}
+
+/// The stored client without the optional fields that the patch removes, and the update that does the rest.
+fn as_update(
+    realm: &RealmView,
+    stored: &Client,
+    patch: &JsonObject,
+    updater: &Updater,
+) -> Result<(Client, ClientInput, UpdateKind), Error> {
+    let gone: Vec<&str> = removed(patch).filter(|name| OPTIONAL.contains(name)).collect();
+    let base = without(stored, &gone)?;
+    let before = fields(&base)?;
+    let mut wanted = before.clone();
+    merge(&mut wanted, patch);
+    let mut defaults = fields(&default_client()?)?;
+    defaults.insert("protocolMappers".to_owned(), json!([]));
+    wanted.extend(removed(patch).filter_map(|name| defaults.shift_remove_entry(name)));
+    updater.check_proposal(realm, Some(&base), &mut wanted)?;
+    let mut update = difference(&before, &wanted);
+    // An update merges the other maps and replaces this one.
+    update.extend(wanted.shift_remove_entry(Client::REGISTERED_NODES));
+    // Otherwise an update of the redirect URIs would derive web origins from them.
+    update.entry("webOrigins").or_insert_with(|| json!(base.web_origins));
+    let update = ClientInput::from_object(update)?;
+    let rotation = updater::check_result(&updater, realm, Some(&base), &update)?;
+    Ok((base, update, UpdateKind::Admin(rotation)))
+}

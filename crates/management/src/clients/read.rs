@@ -1,0 +1,152 @@
+//! Reads clients for an administrator.
+//!
+//! A client's credentials grant the permissions of its service account. To prevent privilege escalation, they are masked
+//! for a caller who lacks one of those permissions.
+
+use std::sync::Arc;
+
+use keyraft_core::{
+    Error, RealmView, UserRecord,
+    identity::actor::{Actor, Resource},
+};
+use keyraft_model::{Client, JsonObject, ScopeId, UserId, secrets::mask};
+use keyraft_realm::{
+    admin_roles::Permission,
+    client_policies::{Event, check_access},
+    representation::merge_patch::fields,
+};
+use serde_json::Value;
+
+use crate::Administration;
+
+/// A client as an administrator may see it.
+#[derive(Clone, Debug)]
+pub struct VisibleClient {
+    /// The client, with the credentials masked that the caller may not read.
+    pub client: Client,
+    /// Whether it holds admin roles, and so is read-only.
+    pub is_management: bool,
+}
+
+/// A filter on `clientId`.
+#[derive(Clone, Copy, Debug)]
+pub enum ClientSearch<'a> {
+    /// No filter.
+    All,
+    /// The one client with this `clientId`. Paging does not apply.
+    Exact(&'a str),
+    /// The clients whose `clientId` contains this string, ignoring case.
+    Containing(&'a str),
+}
+
+impl Administration<'_> {
+    /// A page of the clients that the caller may view, by `clientId`.
+    ///
+    /// # Errors
+    /// [`Error::Denied`].
+    pub async fn search_clients(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        search: ClientSearch<'_>,
+        first: i64,
+        max: Option<i64>,
+    ) -> Result<Vec<VisibleClient>, Error> {
+        let permission = if actor.has_grants() { Permission::QueryClients } else { Permission::ViewClients };
+        actor.require(realm, permission, Resource::AllClients)?;
+        let clients = match search {
+            ClientSearch::All => self.list_visible_clients(actor, realm, None, first, max).await?,
+            ClientSearch::Containing(part) => {
+                self.list_visible_clients(actor, realm, Some(part), first, max).await?
+            }
+            ClientSearch::Exact(client_id) => {
+                self.client(realm, client_id).await?.iter().map(|view| view.client.clone()).collect()
+            }
+        };
+        let mut visible = Vec::with_capacity(clients.len());
+        for client in &clients {
+            if actor.may(realm, Permission::ViewClients, Resource::Client(&client.id)) {
+                visible.push(self.visible_client(actor, realm, client).await?);
+            }
+        }
+        Ok(visible)
+    }
+
+    /// Like [`Administration::visible_client`], after running the client policies for reading a client.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::ClientPolicy`].
+    pub async fn view_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &Client,
+    ) -> Result<VisibleClient, Error> {
+        actor.require(realm, Permission::ViewClients, Resource::Client(&client.id))?;
+        check_access(realm, Event::View, client)?;
+        self.visible_client(actor, realm, client).await
+    }
+
+    /// A client as the actor may see it, for showing its secret or its adapter settings.
+    ///
+    /// # Errors
+    /// [`Error::Denied`].
+    pub async fn visible_client(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &Client,
+    ) -> Result<VisibleClient, Error> {
+        actor.require(realm, Permission::ViewClients, Resource::Client(&client.id))?;
+        let may_read_secrets = self.has_all_permissions_of_client(realm, client, actor).await?;
+        let is_management = self.is_management(realm, &client.id).await?
+            || keyraft_core::identity::fine_grained::schema::is_admin_permissions_client(realm, &client.id);
+        Ok(VisibleClient { client: masked(client, may_read_secrets), is_management })
+    }
+
+    /// The user for whom a client's example tokens are built. They reveal the user's attributes.
+    ///
+    /// # Errors
+    /// [`Error::Denied`] unless the actor may view both clients and users.
+    pub async fn example_token_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &Client,
+        user: &UserId,
+    ) -> Result<Option<Arc<UserRecord>>, Error> {
+        actor.require(realm, Permission::ViewClients, Resource::Client(&client.id))?;
+        self.require_user(actor, realm, Permission::ViewUsers, user).await?;
+        self.user(realm, user).await
+    }
+}
+
+/// A copy of a client that can be shown. It never has a public client's secret or the id of a registration access token.
+pub(crate) fn masked(client: &Client, may_read_secrets: bool) -> Client {
+    let mut client = Client { registration_access_token: None, ..client.clone() };
+    if client.public_client {
+        client.secret = None;
+        client.attributes.shift_remove(keyraft_model::client_attribute::SECRET_ROTATED);
+    }
+    if !may_read_secrets {
+        let attributes = client.attributes.iter_mut().filter(|(name, _)| Client::is_secret_attribute(name));
+        for secret in attributes.map(|(_, value)| value).chain(&mut client.secret) {
+            mask(secret);
+        }
+    }
+    client
+}
+
+/// Keycloak's `ClientRepresentation` of a client whose credentials are already masked, without `access`.
+pub fn representation(realm: &RealmView, client: &Client) -> JsonObject {
+    let mut shown = fields(client).unwrap_or_default();
+    // As in Keycloak, only an export has the policies. An earlier release may have stored them with the client.
+    shown.shift_remove(keyraft_core::authorization::resource_servers::settings::FIELD);
+    let names = |ids: &[ScopeId]| realm.scopes_of(ids).map(|scope| scope.name.as_str()).collect::<Value>();
+    shown.insert("defaultClientScopes".to_owned(), names(&client.default_client_scopes));
+    shown.insert("optionalClientScopes".to_owned(), names(&client.optional_client_scopes));
+    if client.registered_nodes().next().is_none() {
+        shown.shift_remove(Client::REGISTERED_NODES);
+    }
+    shown
+}

@@ -1,0 +1,509 @@
+//! Validates a client's names, protocol and URLs.
+//!
+//! URLs that browsers are sent to must not run script: that would let a client administrator attack the realm's users
+//! (XSS).
+
+use std::collections::HashSet;
+
+use keyraft_core::{Error, Field};
+use keyraft_model::{Client, client_attribute, setting::mapper_config};
+use keyraft_realm::{
+    representation::merge::{fits, invalid},
+    user_profile::URL_SCHEMES,
+};
+use url::Url;
+
+use super::saml;
+
+/// Longest `client_id`, name and URL.
+const MAX_TEXT: usize = 255;
+
+/// Schemes whose URLs are script or documents of their own.
+const ILLEGAL: [&str; 3] = ["javascript", "data", "vbscript"];
+
+/// The order in which Keycloak reports several errors. It is a hash order and has no meaning.
+const ORDER: [&str; 31] = [
+    "Admin URL uses an illegal scheme",
+    "Invalid client configuration (ACR-LOA map) for client",
+    "Logo URL is not a valid URL",
+    "Front-channel logout URL uses an illegal scheme",
+    "Default ACR values",
+    "Logo URL uses an illegal scheme",
+    "Client session idle timeout",
+    "Client ID cannot be blank",
+    "Root URL uses an illegal scheme",
+    "Invalid protocol",
+    "Valid request URIs has a value with illegal scheme",
+    "Base URL is not a valid URL",
+    "Backchannel logout URL is not a valid URL",
+    "A redirect URI must not contain an URL fragment",
+    "Minimum ACR value",
+    "Policy URL uses an illegal scheme",
+    "Root URL is not a valid URL",
+    "Root URL must not contain an URL fragment",
+    "A post-logout redirect URI must not contain an URL fragment",
+    "Policy URL is not a valid URL",
+    "Admin URL is not a valid URL",
+    "Client session max lifespan",
+    "Base URL uses an illegal scheme",
+    "Terms of service URL is not a valid URL",
+    "Terms of service URL uses an illegal scheme",
+    "JWKS URL uses an illegal scheme",
+    "A post-logout redirect URI uses an illegal scheme",
+    "A redirect URI is not a valid URI",
+    "A post-logout redirect URI is not a valid URI",
+    "JWKS URL is not a valid URL",
+    "A redirect URI uses an illegal scheme",
+];
+
+/// The result of checking one rule.
+pub(super) type RuleResult = Result<(), Error>;
+
+/// The rules that apply to a client's URLs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Checks {
+    All,
+    SchemesOnly,
+}
+
+/// Combines the results of several rules into one error that lists every violation.
+///
+/// # Errors
+/// [`Error::Invalid`].
+fn combine(results: impl IntoIterator<Item = RuleResult>) -> RuleResult {
+    let mut broken: Vec<(Field, String)> = Vec::new();
+    for error in results.into_iter().filter_map(Result::err) {
+        let Error::Invalid { field, rule } = error else { return Err(error) };
+        if broken.iter().all(|(_, known)| *known != rule) {
+            broken.push((field, rule));
+        }
+    }
+    broken.sort_by_key(|(_, rule)| {
+        ORDER.iter().position(|known| rule.starts_with(known)).unwrap_or(ORDER.len())
+    });
+    let Some((field, _)) = broken.first() else { return Ok(()) };
+    let rules: Vec<_> = broken.iter().map(|(_, rule)| rule.as_str()).collect();
+    Err(invalid(field.clone(), rules.join("; ")))
+}
+
+/// Validates a client by all rules, then checks the lengths of its names.
+///
+/// # Errors
+/// [`Error::Invalid`].
+pub(super) fn check(client: &Client, others: Vec<RuleResult>) -> RuleResult {
+    check_with_urls_of(client, client, others)
+}
+
+/// Validates what a request makes of `stored`. A URL that it keeps must only not run script, because an import admits
+/// URLs that a request cannot set.
+///
+/// # Errors
+/// [`Error::Invalid`].
+pub(super) fn check_request(stored: &Client, client: &Client, mut others: Vec<RuleResult>) -> RuleResult {
+    let mut new = client.clone();
+    if stored.is_saml() == client.is_saml() {
+        new.root_url.take_if(|_| client.root_url == stored.root_url);
+        new.base_url.take_if(|_| client.base_url == stored.base_url);
+        new.admin_url.take_if(|_| client.admin_url == stored.admin_url);
+        let kept: HashSet<_> = stored.redirect_uris.iter().collect();
+        new.redirect_uris.retain(|uri| !kept.contains(uri));
+        new.attributes.retain(|name, value| stored.attributes.get(name) != Some(&*value));
+    }
+    others.extend(urls(client, Checks::SchemesOnly));
+    others.extend(redirects(client, Checks::SchemesOnly));
+    others.extend(custom_schemes(&new));
+    check_with_urls_of(client, &new, others)
+}
+
+/// Refuses an application's own scheme, such as `shop://`, where Keycloak needs a URL that Java can open.
+fn custom_schemes(client: &Client) -> [RuleResult; 5] {
+    let attribute = |key: &'static str, name: &'static str| (key, client.attribute(key), name);
+    let fields = [
+        ("rootUrl", client.root_url.as_deref(), "Root URL"),
+        ("baseUrl", client.base_url.as_deref(), "Base URL"),
+        attribute(client_attribute::BACKCHANNEL_LOGOUT_URL.key, "Backchannel logout URL"),
+        attribute(client_attribute::POLICY_URI.key, "Policy URL"),
+        attribute(client_attribute::TOS_URI.key, "Terms of service URL"),
+    ];
+    fields.map(|(field, text, name)| match text.filter(|text| !is_illegal(text)).map(Url::parse) {
+        Some(Ok(url)) if !URL_SCHEMES.contains(&url.scheme()) => {
+            refuse(field, &format!("{name} is not a valid URL"))
+        }
+        _ => Ok(()),
+    })
+}
+
+fn check_with_urls_of(client: &Client, with_urls: &Client, others: Vec<RuleResult>) -> RuleResult {
+    combine(validate(client, with_urls).into_iter().chain(others))?;
+    super::access::validate(client)?;
+    keyraft_realm::branding::check(&client.attributes)?;
+    let names = [("name", &client.name), ("description", &client.description)];
+    fits("clientId", &client.client_id, MAX_TEXT)?;
+    names.into_iter().try_for_each(|(field, text)| fits(field, text.as_deref().unwrap_or_default(), MAX_TEXT))
+}
+
+/// Checks each rule, with Keycloak's messages.
+fn validate(client: &Client, with_urls: &Client) -> Vec<RuleResult> {
+    let mut results = vec![
+        if client.client_id.trim().is_empty() {
+            refuse("clientId", "Client ID cannot be blank")
+        } else {
+            Ok(())
+        },
+        match client.protocol.as_deref() {
+            None | Some("openid-connect" | "saml") => Ok(()),
+            Some(other) => refuse("protocol", &format!("Invalid protocol: {other}")),
+        },
+        sector(client),
+    ];
+    results.extend(urls(with_urls, Checks::All));
+    results.extend(redirects(with_urls, Checks::All));
+    results
+}
+
+/// Applies the URL rules to a client in a realm file.
+///
+/// Only the schemes are checked in built-in clients, whose URLs may contain the realm's name unescaped, and in clients with
+/// a `${placeholder}` in a URL, which the import report lists.
+///
+/// # Errors
+/// [`Error::Invalid`].
+pub fn check_imported_urls(client: &Client) -> RuleResult {
+    let fields = [&client.root_url, &client.base_url, &client.admin_url].into_iter().flatten();
+    let is_url =
+        |name: &str| URL_ATTRIBUTES.contains(&name) || saml::URLS.iter().any(|(url, _)| *url == name);
+    let attributes = client.attributes.iter().filter(|(name, _)| is_url(name));
+    let mut all = fields.chain(&client.redirect_uris).chain(attributes.map(|(_, value)| value));
+    let schemes_only = super::is_built_in(&client.client_id) || all.any(|url| url.contains("${"));
+    let checks = if schemes_only { Checks::SchemesOnly } else { Checks::All };
+    combine(urls(client, checks).into_iter().chain(redirects(client, checks)))
+}
+
+/// The attributes that [`urls`] and [`redirects`] check for every protocol.
+const URL_ATTRIBUTES: [&str; 8] = [
+    client_attribute::BACKCHANNEL_LOGOUT_URL.key,
+    client_attribute::FRONTCHANNEL_LOGOUT_URL.key,
+    client_attribute::POLICY_URI.key,
+    client_attribute::TOS_URI.key,
+    client_attribute::JWKS_URL.key,
+    client_attribute::LOGO_URI,
+    client_attribute::REQUEST_URIS.key,
+    client_attribute::POST_LOGOUT_REDIRECT_URIS.key,
+];
+
+fn redirects(client: &Client, checks: Checks) -> Vec<RuleResult> {
+    let check = if checks == Checks::All { redirect } else { scheme };
+    let mut results: Vec<_> = client
+        .redirect_uris
+        .iter()
+        .map(|uri| check(Field::RedirectUris.as_str(), uri, "A redirect URI"))
+        .collect();
+    let after_logout = client.attribute(client_attribute::POST_LOGOUT_REDIRECT_URIS).unwrap_or_default();
+    let after_logout = after_logout.split("##").filter(|uri| !matches!(*uri, "" | "+" | "-"));
+    results.extend(
+        after_logout
+            .map(|uri| check(Field::PostLogoutRedirectUris.as_str(), uri, "A post-logout redirect URI")),
+    );
+    results
+}
+
+fn urls(client: &Client, checks: Checks) -> Vec<RuleResult> {
+    let checks_syntax = checks == Checks::All;
+    let url = |field, text: &str, name, may_be_relative| match checks {
+        Checks::All => url(field, text, name, may_be_relative),
+        Checks::SchemesOnly => scheme(field, text, name),
+    };
+    let text = |url: &Option<String>| url.clone().unwrap_or_default();
+    let root = text(&client.root_url);
+    let admin_url = if client.is_saml() { "Master SAML Processing URL" } else { "Admin URL" };
+    let mut results = vec![
+        match url("rootUrl", &root, "Root URL", false) {
+            Ok(()) if checks_syntax && root.contains('#') => {
+                refuse("rootUrl", "Root URL must not contain an URL fragment")
+            }
+            results => results,
+        },
+        url("baseUrl", &text(&client.base_url), "Base URL", true),
+        url("adminUrl", &text(&client.admin_url), admin_url, !client.is_saml()),
+        url(
+            client_attribute::BACKCHANNEL_LOGOUT_URL.key,
+            client.attribute(client_attribute::BACKCHANNEL_LOGOUT_URL).unwrap_or_default(),
+            "Backchannel logout URL",
+            true,
+        ),
+    ];
+    let named = [
+        (client_attribute::FRONTCHANNEL_LOGOUT_URL.key, "Front-channel logout URL"),
+        (client_attribute::POLICY_URI.key, "Policy URL"),
+        (client_attribute::TOS_URI.key, "Terms of service URL"),
+        (client_attribute::JWKS_URL.key, "JWKS URL"),
+    ];
+    let named = named.map(|(attribute, name)| {
+        url(attribute, client.attribute(attribute).unwrap_or_default(), name, false)
+    });
+    results.extend(named);
+    for (attribute, name) in saml::URLS.into_iter().filter(|_| client.is_saml()) {
+        results.push(url(attribute, client.attribute(attribute).unwrap_or_default(), name, false));
+    }
+    let logo = client.attribute(client_attribute::LOGO_URI).unwrap_or_default();
+    // SAML metadata often embeds its logo, and an image element runs no script.
+    if is_illegal(logo) && !logo.starts_with("data:image/") {
+        results.push(refuse("logoUri", "Logo URL uses an illegal scheme"));
+    } else if checks_syntax && !is_uri(logo) {
+        results.push(refuse("logoUri", "Logo URL is not a valid URL"));
+    }
+    for uri in client.attribute(client_attribute::REQUEST_URIS).unwrap_or_default().split("##") {
+        if is_illegal(uri) {
+            results.push(refuse("request.uris", "Valid request URIs has a value with illegal scheme"));
+        } else if checks_syntax && !is_uri(uri) {
+            results.push(refuse("request.uris", "Valid request URIs has an invalid value"));
+        }
+    }
+    results
+}
+
+/// The placeholders for the server's own URL in built-in clients.
+const PLACEHOLDERS: [&str; 2] = ["${authBaseUrl}", "${authAdminUrl}"];
+
+fn scheme(field: &str, uri: &str, name: &str) -> RuleResult {
+    if is_illegal(uri) { refuse(field, &format!("{name} uses an illegal scheme")) } else { Ok(()) }
+}
+
+fn url(field: &str, text: &str, name: &str, may_be_relative: bool) -> Result<(), Error> {
+    if text.is_empty() || PLACEHOLDERS.contains(&text) {
+        return Ok(());
+    }
+    scheme(field, text, name)?;
+    let is_relative = may_be_relative && text.starts_with('/');
+    let parsed = Url::parse(text);
+    if !is_uri(text) || (!is_relative && !parsed.is_ok_and(|url| url.has_host())) {
+        return refuse(field, &format!("{name} is not a valid URL"));
+    }
+    fits(name, text, 2000).map_err(|error| match error {
+        Error::Invalid { rule, .. } => invalid(field, rule),
+        other => other,
+    })
+}
+
+fn redirect(field: &str, uri: &str, name: &str) -> Result<(), Error> {
+    scheme(field, uri, name)?;
+    // A path is resolved against the client's root URL, which is validated separately.
+    if uri.starts_with('/') {
+        return fits(Field::RedirectUris, uri, 2000);
+    }
+    if uri.contains('#') {
+        return refuse(field, &format!("{name} must not contain an URL fragment"));
+    }
+    // Keycloak takes any text for host and port, such as `127.0.0.1:*`, unless the host is an IPv6 address.
+    let plain = uri.strip_suffix('*').unwrap_or(uri);
+    let is_url = if uri.contains("://[") { Url::parse(plain).is_ok() } else { !uri.ends_with("://") };
+    if !is_url
+        || !has_good_scheme(uri)
+        || has_stray_bracket(uri)
+        || uri.contains(needs_escaping)
+        || has_bad_escape(uri)
+    {
+        return refuse(field, &format!("{name} is not a valid URI"));
+    }
+    fits(Field::RedirectUris, uri, 2000)
+}
+
+/// Whether a URL has a scheme that must never be sent to a browser. Whitespace and control characters are ignored,
+/// because browsers drop them.
+fn is_illegal(uri: &str) -> bool {
+    let folded: String = uri.chars().filter(|c| !c.is_whitespace() && !c.is_control()).collect();
+    folded
+        .split_once(':')
+        .is_some_and(|(scheme, _)| ILLEGAL.iter().any(|illegal| scheme.eq_ignore_ascii_case(illegal)))
+}
+
+/// Whether the text before the first colon is a valid scheme and something follows it (RFC 2396 section 3.1).
+fn has_good_scheme(uri: &str) -> bool {
+    let head = &uri[..uri.find(['/', '?']).unwrap_or(uri.len())];
+    let Some((scheme, _)) = head.split_once(':') else { return true };
+    scheme.starts_with(|first: char| first.is_ascii_alphabetic())
+        && scheme.chars().all(|c| c.is_ascii_alphanumeric() || "+-.".contains(c))
+        && uri.len() > scheme.len() + 1
+}
+
+/// Whether a bracket appears anywhere but around an IP address or in the query (RFC 2732).
+fn has_stray_bracket(uri: &str) -> bool {
+    let uri = uri.split_once('?').map_or(uri, |(before, _)| before);
+    let rest =
+        uri.split_once("://[").and_then(|(_, rest)| rest.split_once(']')).map_or(uri, |(_, rest)| rest);
+    rest.contains(['[', ']'])
+}
+
+/// Whether the text is a URI or a relative reference as Keycloak parses them (RFC 2396).
+pub(super) fn is_uri(text: &str) -> bool {
+    !text.contains(needs_escaping)
+        && text.matches('#').count() < 2
+        && !has_bad_escape(text)
+        && has_good_scheme(text)
+        && !text.ends_with("://")
+}
+
+/// Whether a character must be escaped in a URI (RFC 2396 section 2.4.3). Non-ASCII letters are allowed.
+fn needs_escaping(character: char) -> bool {
+    character.is_whitespace() || character.is_control() || "{}|\\^`\"<>".contains(character)
+}
+
+fn has_bad_escape(uri: &str) -> bool {
+    uri.match_indices('%').any(|(at, _)| {
+        let digits = uri.as_bytes().get(at + 1..at + 3);
+        !digits.is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit))
+    })
+}
+
+/// Pairwise subjects need one sector (OpenID Connect Core section 8.1): one host, or a sector identifier.
+fn sector(client: &Client) -> Result<(), Error> {
+    let mut pairwise =
+        client.protocol_mappers.iter().filter(|m| m.protocol_mapper == "oidc-sha256-pairwise-sub-mapper");
+    if !pairwise.any(|mapper| mapper.config(mapper_config::SECTOR_IDENTIFIER_URI).is_none()) {
+        return Ok(());
+    }
+    let absolute = client.redirect_uris.iter().map(|uri| match (&client.root_url, uri.starts_with('/')) {
+        (Some(root), true) => format!("{root}{uri}"),
+        _ => uri.clone(),
+    });
+    let hosts: Option<std::collections::BTreeSet<String>> =
+        absolute.map(|uri| Url::parse(&uri).ok()?.host_str().map(str::to_owned)).collect();
+    match hosts {
+        Some(hosts) if hosts.len() == 1 => Ok(()),
+        Some(hosts) if hosts.len() > 1 => refuse(
+            Field::RedirectUris,
+            "Without a configured Sector Identifier URI, client redirect URIs must not contain multiple host components.",
+        ),
+        _ => refuse(Field::RedirectUris, "Client redirect URIs must contain a valid host component."),
+    }
+}
+
+pub(super) fn refuse(field: impl Into<Field>, message: &str) -> Result<(), Error> {
+    Err(invalid(field, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn refused(change: impl Fn(&mut Client)) -> Option<String> {
+        let mut client = Client { client_id: "c".to_owned(), ..Client::default() };
+        change(&mut client);
+        match check(&client, Vec::new()) {
+            Err(Error::Invalid { rule, .. }) => Some(rule),
+            _ => None,
+        }
+    }
+
+    fn redirect(uri: &str) -> Option<String> {
+        refused(|client| client.redirect_uris = vec![uri.to_owned()])
+    }
+
+    #[test]
+    fn invalid_urls_are_rejected_with_keycloak_messages() {
+        let root = |url: &str| refused(|client| client.root_url = Some(url.to_owned()));
+
+        assert_eq!(root("javascript:alert(1)").as_deref(), Some("Root URL uses an illegal scheme"));
+        assert_eq!(root("java\nscript:alert(1)").as_deref(), Some("Root URL uses an illegal scheme"));
+        assert_eq!(root("DATA:x").as_deref(), Some("Root URL uses an illegal scheme"));
+        assert_eq!(root("nope").as_deref(), Some("Root URL is not a valid URL"));
+        assert_eq!(root("http://x/#a").as_deref(), Some("Root URL must not contain an URL fragment"));
+        assert_eq!(root("${authBaseUrl}"), None);
+        assert_eq!(refused(|client| client.base_url = Some("/x".to_owned())), None);
+        let logout = |client: &mut Client| {
+            client.attributes.insert("backchannel.logout.url".to_owned(), "javascript:x".to_owned());
+        };
+        assert_eq!(refused(logout).as_deref(), Some("Backchannel logout URL uses an illegal scheme"));
+        let keys = |client: &mut Client| {
+            client.attributes.insert("jwks.url".to_owned(), "http://x/##".to_owned());
+        };
+        assert_eq!(refused(keys).as_deref(), Some("JWKS URL is not a valid URL"));
+        for (logo, is_right) in [
+            ("x", true),
+            ("/x", true),
+            ("é", true),
+            ("a b", false),
+            ("::", false),
+            ("x/%zz", false),
+            ("data:image/png;base64,AA==", true),
+            ("data:text/html,x", false),
+        ] {
+            let set =
+                |client: &mut Client| drop(client.attributes.insert("logoUri".to_owned(), logo.to_owned()));
+            assert_eq!(refused(set).is_none(), is_right, "{logo}");
+        }
+    }
+
+    #[test]
+    fn redirect_uris_are_validated_like_keycloak() {
+        for right in [
+            "*",
+            "nope",
+            "/x",
+            "http://*",
+            "http://a/*",
+            "com.app:/cb",
+            "+",
+            "file:///x",
+            "http://a/../b",
+            "/p#{}",
+            "http://[::1]/*",
+            "http://127.0.0.1:*/loop",
+            "http://a:port/",
+            "http://a/x?a[]=1",
+        ] {
+            assert_eq!(redirect(right), None, "{right}");
+        }
+        assert_eq!(redirect("JAVASCRIPT:x").as_deref(), Some("A redirect URI uses an illegal scheme"));
+        assert_eq!(
+            redirect("http://a/*#x").as_deref(),
+            Some("A redirect URI must not contain an URL fragment")
+        );
+        for wrong in [
+            "http://a b",
+            "http://[::1",
+            "http://[::1]:*/x",
+            "%zz",
+            "http://",
+            "a:",
+            ":",
+            "1:b",
+            "http://a/[",
+            "${x}",
+            "http://a.b/\\c",
+        ] {
+            assert_eq!(redirect(wrong).as_deref(), Some("A redirect URI is not a valid URI"), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn an_imported_client_with_a_placeholder_has_only_its_schemes_checked() {
+        let is_accepted = |root: &str, redirect: &str| {
+            let (root_url, redirect_uris) = (Some(root.to_owned()), vec![redirect.to_owned()]);
+            check_imported_urls(&Client { root_url, redirect_uris, ..Client::default() }).is_ok()
+        };
+
+        assert!(is_accepted("${ROOT}#a", "http://a b"));
+        assert!(!is_accepted("http://a", "http://a b"));
+        assert!(!is_accepted("${ROOT}", "javascript:x"));
+        assert!(!is_accepted("javascript:x", "${URI}"));
+    }
+
+    #[test]
+    fn pairwise_subjects_need_one_host() {
+        let mapper = keyraft_model::ProtocolMapper {
+            protocol_mapper: "oidc-sha256-pairwise-sub-mapper".to_owned(),
+            ..Default::default()
+        };
+        let with = |uris: &[&str]| {
+            refused(|client| {
+                client.protocol_mappers = vec![mapper.clone()];
+                client.redirect_uris = uris.iter().map(|uri| (*uri).to_owned()).collect();
+            })
+        };
+
+        assert_eq!(with(&["http://a/", "http://a/b"]), None);
+        assert!(with(&["http://a/", "http://b/"]).is_some_and(|rule| rule.contains("multiple host")));
+        assert!(with(&[]).is_some_and(|rule| rule.contains("valid host")));
+    }
+}

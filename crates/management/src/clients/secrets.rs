@@ -1,0 +1,212 @@
+//! Replaces and rotates client secrets, and maintains their expiry.
+
+use keyraft_core::{
+    ClientView, Error, RealmView,
+    identity::{actor::Actor, audit::Audit, new_client::SECRET_LENGTH},
+};
+use keyraft_crypto::random;
+use keyraft_model::{
+    Client, Operation, UnixMs,
+    client_attribute::{
+        SECRET_CREATION_TIME, SECRET_EXPIRATION_TIME, SECRET_ROTATED, SECRET_ROTATED_CREATION_TIME,
+        SECRET_ROTATED_EXPIRATION_TIME,
+    },
+    secrets::{MASKED, vault_key},
+    setting::Number,
+};
+use keyraft_realm::{
+    client_secrets::{Rotation, expiry, is_expired, rotated},
+    representation::merge::invalid,
+};
+use serde_json::json;
+
+use super::{ClientInput, client_audit, updater::Source};
+use crate::Administration;
+
+/// The longest grace period without a policy, in seconds.
+const MAX_GRACE_PERIOD: i64 = 90 * 86_400;
+
+/// The attributes with the rotated secret and its times.
+const ROTATED: [&str; 3] =
+    [SECRET_ROTATED, SECRET_ROTATED_CREATION_TIME.key, SECRET_ROTATED_EXPIRATION_TIME.key];
+
+/// The origin of a client's update, with the rotation that the client policies ask for.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum UpdateKind {
+    /// An administrator's update.
+    Admin(Option<Rotation>),
+    /// An update at the registration endpoint.
+    Registration(Option<Rotation>),
+    /// An update that never rotates, such as a new key.
+    Other,
+}
+
+impl UpdateKind {
+    /// Adjusts the secrets and the expiry of the client that replaces `stored`.
+    pub(super) fn maintain_secrets(self, stored: &Client, mut client: Client, now: UnixMs) -> Client {
+        let is_replaced = client.secret != stored.secret;
+        // Replacing a leaked secret must leave no older one valid, unless the same update names it.
+        if (is_replaced && client.attribute(SECRET_ROTATED) == stored.attribute(SECRET_ROTATED))
+            || (client.public_client && !stored.public_client)
+        {
+            remove_rotated(&mut client);
+        }
+        let (rotation, is_due) = match self {
+            Self::Admin(Some(rotation)) if !is_in_vault(&client) => (rotation, is_expired(&client, now)),
+            Self::Registration(Some(rotation)) if !is_in_vault(&client) => {
+                (rotation, expiry(&client).is_some_and(|end| end - rotation.renewal <= now.secs()))
+            }
+            Self::Admin(_) => {
+                set_expiry(&mut client, None, now);
+                return client;
+            }
+            Self::Registration(_) | Self::Other => return client,
+        };
+        if is_due && !is_replaced {
+            replace(&mut client, random::alphanumeric(SECRET_LENGTH), rotation.grace, now);
+        }
+        if is_due || is_replaced || expiry(&client).is_none() {
+            set_expiry(&mut client, Some(rotation), now);
+        }
+        client
+    }
+}
+
+/// Whether the secret is a vault expression, which a policy can neither replace nor see change.
+fn is_in_vault(client: &Client) -> bool {
+    client.secret.as_deref().and_then(vault_key).is_some()
+}
+
+fn lacks_expiry(client: &Client) -> bool {
+    expiry(client).is_none() && !is_in_vault(client)
+}
+
+/// Starts the lifespan of a secret that has no expiry yet.
+pub(super) fn start_lifespan(client: &mut Client, rotation: Option<Rotation>, now: UnixMs) {
+    if rotation.is_some() && lacks_expiry(client) {
+        set_expiry(client, rotation, now);
+    }
+}
+
+/// Removes the fields with which a registrant could extend a secret's life, or plant a second one.
+pub(crate) fn ignore_rotation_fields(stored: Option<&Client>, input: &mut ClientInput) {
+    // Setting an old secret again would give it a new lifespan.
+    input.secret.take_if(|_| stored.and_then(expiry).is_some());
+    if let Some(attributes) = &mut input.attributes {
+        attributes
+            .0
+            .retain(|name, _| name != SECRET_EXPIRATION_TIME.key && !ROTATED.contains(&name.as_str()));
+    }
+}
+
+fn set_time(client: &mut Client, setting: Number, now: UnixMs, secs_later: i64) {
+    client.attributes.insert(setting.key.to_owned(), now.secs().saturating_add(secs_later).to_string());
+}
+
+fn set_expiry(client: &mut Client, rotation: Option<Rotation>, now: UnixMs) {
+    match rotation {
+        Some(rotation) => set_time(client, SECRET_EXPIRATION_TIME, now, rotation.lifespan),
+        None => drop(client.attributes.shift_remove(SECRET_EXPIRATION_TIME.key)),
+    }
+}
+
+fn remove_rotated(client: &mut Client) {
+    client.attributes.retain(|name, _| !ROTATED.contains(&name.as_str()));
+}
+
+/// Sets a new secret, and keeps the current one for `grace` seconds. Any older one ends.
+fn replace(client: &mut Client, secret: String, grace: i64, now: UnixMs) {
+    remove_rotated(client);
+    set_time(client, SECRET_CREATION_TIME, now, 0);
+    let previous = client.secret.replace(secret);
+    if let Some(previous) = previous.filter(|text| grace > 0 && !text.is_empty() && !client.public_client) {
+        client.attributes.insert(SECRET_ROTATED.to_owned(), previous);
+        set_time(client, SECRET_ROTATED_CREATION_TIME, now, 0);
+        set_time(client, SECRET_ROTATED_EXPIRATION_TIME, now, grace);
+    }
+}
+
+impl Administration<'_> {
+    /// Generates a new client secret and returns it.
+    ///
+    /// The replaced one stays valid for `grace` seconds. The default is the client policy's grace period, or else 0.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for a grace period above the policy's, or else 90 days; [`Error::ClientPolicy`];
+    /// [`Error::Denied`], also if its service account has permissions that the caller lacks.
+    pub async fn renew_client_secret(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+        grace: Option<i64>,
+    ) -> Result<String, Error> {
+        self.require_configure_client(actor, realm, &view.client.id).await?;
+        let updater = self.client_updater(actor, realm, Source::AdminApi).await?;
+        let rotation = updater.check_new_secret(realm, &view.client)?.secret_rotation;
+        self.may_change(realm, &view.client, actor).await?;
+        let by_policy = rotation.map(|rotation| rotation.grace);
+        let grace = grace.or(by_policy).unwrap_or(0);
+        if !(0..=by_policy.unwrap_or(MAX_GRACE_PERIOD)).contains(&grace) {
+            let limit = by_policy
+                .map_or_else(|| "90 days".to_owned(), |secs| format!("the client policy's {secs} seconds"));
+            return Err(invalid("gracePeriod", format!("The grace period must be between 0 and {limit}")));
+        }
+        let (secret, now) = (random::alphanumeric(SECRET_LENGTH), self.sessions.view().await?.now());
+        let audit = client_audit(actor, realm, Operation::Action, &view.client, "/client-secret");
+        self.change_client(&audit.verbatim(masked_secret), realm, &view.client.id, |client| {
+            replace(client, secret.clone(), grace, now);
+            set_expiry(client, rotation, now);
+            Ok(())
+        })
+        .await?;
+        Ok(secret)
+    }
+
+    /// Deletes a client's rotated secret, which ends its grace period.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn drop_rotated_secret(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        view: &ClientView,
+    ) -> Result<(), Error> {
+        self.require_configure_client(actor, realm, &view.client.id).await?;
+        self.may_change(realm, &view.client, actor).await?;
+        let audit = client_audit(actor, realm, Operation::Delete, &view.client, "/client-secret/rotated");
+        self.change_client(&audit.verbatim(masked_secret), realm, &view.client.id, |client| {
+            if rotated(client).is_some() {
+                remove_rotated(client);
+            }
+            Ok(())
+        })
+        .await
+    }
+
+    /// Gives the secret of a client that is older than its policy an expiry. After a failure, the next login does.
+    pub(crate) async fn start_secret_lifespan(
+        &self,
+        realm: &RealmView,
+        client: &Client,
+        rotation: Rotation,
+        now: UnixMs,
+    ) {
+        if !lacks_expiry(client) {
+            return;
+        }
+        let start = |stored: &mut Client| {
+            start_lifespan(stored, Some(rotation), now);
+            Ok(())
+        };
+        if let Err(error) = self.change_client(&Audit::default(), realm, &client.id, start).await {
+            tracing::warn!(%error, client = %client.client_id, "failed to set the expiry of a client secret");
+        }
+    }
+}
+
+/// The representation in the admin events of a client's secret.
+fn masked_secret() -> serde_json::Value {
+    json!({"type": "secret", "value": MASKED})
+}

@@ -1,0 +1,78 @@
+//! Keeps a client's service account in step with the client.
+//!
+//! A holder of the client's credentials acts as its service account, so the account may not get a fine-grained admin
+//! permission that the caller lacks.
+
+use keyraft_core::{
+    Error, RealmView, UserRecord,
+    auth::{new_user::NewUser, removal::Removal},
+    authorization::requester::{CLIENT_CLAIM, USERNAME_CLAIM},
+    identity::actor::Actor,
+};
+use keyraft_model::{Client, EntityKind, UnixMs, UserId};
+use keyraft_store::{Tx, users};
+
+use crate::Administration;
+
+fn new_record(realm: &RealmView, client: &Client, now: UnixMs) -> UserRecord {
+    let user = Administration::service_account_of(&client.id, &client.client_id, now);
+    UserRecord { user, roles: vec![realm.default_role.clone()], ..UserRecord::default() }
+}
+
+fn checked(actor: &Actor, realm: &RealmView, client: &Client, now: UnixMs) -> Result<NewUser, Error> {
+    let record = new_record(realm, client, now);
+    actor.require_unguarded_client(realm, client, Some(&record))?;
+    NewUser::checked(actor, realm, record)
+}
+
+/// Checks that the actor may give a client a service account, as the holder of its registration access token can.
+pub(crate) fn require_may_add(actor: &Actor, realm: &RealmView, client: &Client) -> Result<(), Error> {
+    checked(actor, realm, client, UnixMs::default()).map(drop)
+}
+
+/// Checks that the actor may create a client of any name with a service account, as the holder of an initial access token can.
+pub(crate) fn require_may_add_any(actor: &Actor, realm: &RealmView) -> Result<(), Error> {
+    let record = new_record(realm, &Client::default(), UnixMs::default());
+    actor.require_no_gain(realm, None, &record)?;
+    actor.require_no_gain_by_claims(realm, Some(&record), &[CLIENT_CLAIM, USERNAME_CLAIM])
+}
+
+/// Creates the service account of a client.
+pub(crate) async fn add(
+    tx: &Tx,
+    actor: &Actor,
+    realm: &RealmView,
+    client: &Client,
+    now: UnixMs,
+) -> Result<(), Error> {
+    checked(actor, realm, client, now)?.insert(tx, realm, &[]).await
+}
+
+/// Creates, renames or deletes the service account to match an updated client. Returns the id of a deleted one.
+pub(super) async fn sync(
+    tx: &Tx,
+    actor: &Actor,
+    realm: &RealmView,
+    client: &Client,
+    now: UnixMs,
+) -> Result<Option<UserId>, Error> {
+    let (of, named) = (&realm.id, new_record(realm, client, now).user.username);
+    match users::find_service_account(tx, of, &client.id).await? {
+        None if client.service_accounts_enabled => add(tx, actor, realm, client, now).await?,
+        Some(account) if !client.service_accounts_enabled => {
+            Removal::Final.delete(tx, realm, &account.value.id, now).await?;
+            return Ok(Some(account.value.id));
+        }
+        Some(account) if account.value.username != named => {
+            let found =
+                users::load(tx, of, &account.value.id).await?.ok_or(Error::NotFound(EntityKind::User))?;
+            let mut renamed = found.value.clone();
+            renamed.user.username = named;
+            actor.require_no_gain(realm, Some(&found.value), &renamed)?;
+            actor.require_unguarded_client(realm, client, Some(&renamed))?;
+            users::update(tx, of, &renamed.user, found.ver, !realm.duplicate_emails_allowed).await?;
+        }
+        _ => {}
+    }
+    Ok(None)
+}

@@ -1,0 +1,70 @@
+//! Validates that a client's session timeouts do not exceed those of the realm's SSO sessions.
+
+use keyraft_model::{Client, DurationMs, HasSettings as _, Realm, Setting, client_attribute};
+
+use super::rules::{RuleResult, refuse};
+
+/// Checks the idle timeout and the maximum lifespan, with Keycloak's messages.
+pub(super) fn validate(realm: &Realm, client: &Client) -> [RuleResult; 2] {
+    let within = |attribute: Setting<Option<i64>>,
+                  limit: fn(&Realm, bool) -> DurationMs,
+                  what: &str,
+                  remembered: &str| {
+        let longest = limit(realm, false).max(limit(realm, realm.remember_me));
+        if client.setting(attribute).is_none_or(|secs| DurationMs::from_secs(secs) <= longest) {
+            return Ok(());
+        }
+        let or = if realm.remember_me { format!(" and RememberMe {remembered}") } else { String::new() };
+        refuse(attribute.key, &format!("Client session {what} cannot exceed realm SSO session {what}{or}."))
+    };
+    [
+        within(client_attribute::SESSION_IDLE_TIMEOUT, Realm::session_idle, "idle timeout", "idle timeout"),
+        within(client_attribute::SESSION_MAX_LIFESPAN, Realm::session_max, "max lifespan", "Max span"),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use keyraft_core::Error;
+
+    fn refused(remember_me: bool, idle: &str, max: &str) -> Vec<String> {
+        let realm = Realm {
+            remember_me,
+            sso_session_idle_timeout: 1_800,
+            sso_session_max_lifespan: 36_000,
+            sso_session_idle_timeout_remember_me: 5_000,
+            sso_session_max_lifespan_remember_me: 200,
+            ..Realm::default()
+        };
+        let attributes = [("client.session.idle.timeout", idle), ("client.session.max.lifespan", max)];
+        let attributes =
+            attributes.into_iter().map(|(name, secs)| (name.to_owned(), secs.to_owned())).collect();
+        let rule = |results| if let Err(Error::Invalid { rule, .. }) = results { Some(rule) } else { None };
+        validate(&realm, &Client { attributes, ..Client::default() }).into_iter().filter_map(rule).collect()
+    }
+
+    #[test]
+    fn client_session_timeouts_may_not_exceed_the_realms() {
+        assert!(refused(false, "1800", "36000").is_empty() && refused(false, "", "soon").is_empty());
+        assert_eq!(
+            refused(false, "1801", "36001"),
+            [
+                "Client session idle timeout cannot exceed realm SSO session idle timeout.",
+                "Client session max lifespan cannot exceed realm SSO session max lifespan."
+            ]
+        );
+    }
+
+    #[test]
+    fn remember_me_raises_the_limit_of_client_session_timeouts() {
+        assert!(refused(true, "5000", "36000").is_empty());
+        assert_eq!(
+            refused(true, "5001", "36001"),
+            [
+                "Client session idle timeout cannot exceed realm SSO session idle timeout and RememberMe idle timeout.",
+                "Client session max lifespan cannot exceed realm SSO session max lifespan and RememberMe Max span."
+            ]
+        );
+    }
+}

@@ -1,0 +1,129 @@
+//! Looks up what client policies ask about the caller who changes a client.
+
+use std::time::Duration;
+
+use keyraft_core::{Error, RealmView, identity::actor::Actor, services::outbound::source_hosts};
+use keyraft_model::Client;
+use keyraft_realm::{
+    admin_roles::MASTER,
+    authz,
+    client_policies::{Context, Effects, Event, Violation, conditions::Condition, updater::Updater},
+    client_secrets::Rotation,
+    representation::input::Input,
+};
+
+use super::ClientInput;
+use crate::{Administration, clients};
+
+/// The timeout for resolving the host names of all conditions.
+const DNS_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The authentication method of the caller who creates or updates a client.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Source {
+    /// With an access token at the admin API.
+    AdminApi,
+    /// With an access token at the registration endpoint.
+    AccessToken,
+    /// With an initial access token.
+    InitialAccessToken,
+    /// With the client's registration access token.
+    RegistrationAccessToken,
+    /// Unauthenticated.
+    Anonymous,
+}
+
+impl Administration<'_> {
+    /// Looks up what the realm's conditions ask about the actor, so that running them needs no I/O.
+    pub(crate) async fn client_updater(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        source: Source,
+    ) -> Result<Updater, Error> {
+        let policies = realm.client_policies();
+        if policies.is_empty() {
+            return Ok(Updater::default());
+        }
+        let request = actor.request();
+        let server_url = request.issuer.as_deref().and_then(|issuer| issuer.rsplit_once("/realms/"));
+        let mut updater = Updater {
+            source: match source {
+                Source::AdminApi | Source::AccessToken => "ByAuthenticatedUser",
+                Source::InitialAccessToken => "ByInitialAccessToken",
+                Source::RegistrationAccessToken => "ByRegistrationAccessToken",
+                Source::Anonymous => "ByAnonymous",
+            },
+            is_admin_api: matches!(source, Source::AdminApi),
+            server_url: server_url.map_or("", |(url, _)| url).trim_end_matches('/').to_owned(),
+            ..Updater::default()
+        };
+        if let Ok(ip) = request.ip.parse() {
+            let hosts: Vec<&String> = policies.conditions().flat_map(Condition::hosts).collect();
+            updater.hosts = tokio::time::timeout(DNS_TIMEOUT, source_hosts::matching(hosts, ip))
+                .await
+                .map_err(|elapsed| Error::Unavailable(Box::new(elapsed)))??;
+        }
+        let Some(caller) = actor.auth_details().filter(|caller| !caller.user_id.is_empty()) else {
+            return Ok(updater);
+        };
+        // An administrator is a user of this realm or of `master`.
+        let master = if caller.realm_id == realm.id { None } else { self.realm(MASTER).await? };
+        let home = master.as_deref().unwrap_or(realm);
+        let user = self.user(home, &caller.user_id).await?;
+        let user = user.ok_or(Error::Denied("the caller no longer exists"))?;
+        let groups = user.groups.iter().filter_map(|id| home.groups.find(id));
+        updater.groups = groups.map(|group| group.name.clone()).collect();
+        let held = authz::held_roles(home, &user);
+        let names: Vec<&String> = policies.conditions().flat_map(Condition::roles).collect();
+        for name in names {
+            let named = self.role_named(realm, name).await?;
+            if held.iter().any(|role| Some(&role.id) == named.as_ref()) {
+                updater.roles.push(name.clone());
+            }
+        }
+        Ok(updater)
+    }
+}
+
+/// Runs the policies on an input that creates a client or updates `stored`, and lets them change it.
+///
+/// # Errors
+/// [`Error::ClientPolicy`].
+pub(crate) fn check_input(
+    updater: &Updater,
+    realm: &RealmView,
+    stored: Option<&Client>,
+    input: &mut ClientInput,
+) -> Result<Effects, Error> {
+    if realm.client_policies().is_empty() {
+        return Ok(Effects::default());
+    }
+    // Executors are configured with the names of a representation's fields.
+    let mut fields = input.to_object();
+    let effects = updater.check_proposal(realm, stored, &mut fields)?;
+    *input = ClientInput::from_object(fields)?;
+    Ok(effects)
+}
+
+/// Runs the policies on the client that storing exactly this representation would produce, and returns the
+/// rotation that they ask of its secret.
+///
+/// # Errors
+/// The first [`Violation`].
+pub(crate) fn check_result(
+    updater: &Updater,
+    realm: &RealmView,
+    stored: Option<&Client>,
+    representation: &ClientInput,
+) -> Result<Option<Rotation>, Violation> {
+    if realm.client_policies().is_empty() {
+        return Ok(None);
+    }
+    // A representation without a preview is rejected when it is stored, with a more useful error.
+    let Ok(client) = clients::preview(realm, stored, representation) else { return Ok(None) };
+    let event = if stored.is_some() { Event::Updated(updater) } else { Event::Registered(updater) };
+    let mut effects = Effects::default();
+    realm.client_policies().run(&Context::new(realm, event, Some(&client)), &mut effects)?;
+    Ok(effects.secret_rotation)
+}

@@ -1,0 +1,34 @@
+//! Decides who may make a vault entry a client's secret.
+
+use keyraft_core::{Error, identity::actor::Actor};
+use keyraft_model::{Client, client_attribute::SECRET_ROTATED, secrets::names_vault};
+use keyraft_realm::admin_roles::Permission;
+
+use super::ClientInput;
+
+fn secrets_of(client: &Client) -> [Option<&str>; 2] {
+    [client.secret.as_deref(), client.attribute(SECRET_ROTATED)]
+}
+
+/// Prevents guessing: a caller who names an entry can test guesses of it at the token endpoint. A registrant, or the
+/// administrator of single clients, can only keep the expressions that the client has.
+fn check(actor: &Actor, stored: Option<&Client>, wanted: [Option<&str>; 2]) -> Result<(), Error> {
+    let kept = stored.map(secrets_of).unwrap_or_default();
+    let is_new = wanted.iter().any(|secret| secret.is_some_and(names_vault) && !kept.contains(secret));
+    if is_new && !actor.has(Permission::ManageClients) {
+        return Err(Error::Denied("only a caller with the role manage-clients can name a vault entry"));
+    }
+    Ok(())
+}
+
+/// Checks the secrets that an input sets.
+pub(crate) fn check_input(actor: &Actor, stored: Option<&Client>, input: &ClientInput) -> Result<(), Error> {
+    let rotated =
+        input.attributes.as_ref().and_then(|attributes| attributes.0.get(SECRET_ROTATED)?.as_deref());
+    check(actor, stored, [input.secret.as_deref(), rotated])
+}
+
+/// Checks the secrets of a changed client.
+pub(super) fn check_change(actor: &Actor, stored: &Client, changed: &Client) -> Result<(), Error> {
+    check(actor, Some(stored), secrets_of(changed))
+}

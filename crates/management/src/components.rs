@@ -1,0 +1,430 @@
+//! Creates, updates and validates components: a realm's configured providers.
+//!
+//! A generated key is created when its component is written, so that it is ready for the next request. A masked secret
+//! keeps the stored one.
+
+pub mod ldap;
+mod providers;
+
+use keyraft_core::{
+    Error, Field, RealmView,
+    auth::cut_off::keys::{Arrival, brings_key},
+    directory::{StepResult, kerberos::executions as spnego, testable},
+    identity::{
+        actor::{Actor, Resource},
+        audit::Audit,
+    },
+};
+use keyraft_model::{
+    Component, ComponentId, Conflict, EntityKind, JsonObject, MultiAttributes, Operation, ResourceType,
+    component::KEY_PROVIDER,
+    secrets::{is_withheld, mask},
+    setting::{registration_config, user_store_config},
+};
+use keyraft_realm::{
+    admin_roles::Permission,
+    endpoints::{Endpoint as _, is_endpoint},
+    federation::{self, LDAP_MAPPER, is_ldap},
+    key_providers, own_settings,
+    representation::{
+        input::{Input, MultiAttributesInput},
+        merge::{fits, invalid},
+    },
+    user_profile::UserProfile,
+};
+use keyraft_store::components;
+use serde::{Deserialize, Serialize};
+
+use super::{Administration, linked_users::Users, workflows};
+pub use providers::{AdaptedProvider, AdaptedSetting, of_type, provider, takes, types};
+
+const USER_PROFILE: &str = keyraft_model::component::USER_PROFILE_PROVIDER;
+const PROFILE: &str = "kc.user.profile.config";
+
+/// The LDAP bind password, and the configuration keys that determine where and how it is sent.
+const BIND_SECRET: &str = "bindCredential";
+const SECRET_DESTINATIONS: [&str; 5] =
+    ["connectionUrl", "referralUrls", "bindDn", "startTls", "useTruststoreSpi"];
+
+/// Returns Keycloak's error for an unknown provider type or id.
+fn unknown() -> Error {
+    invalid(Field::ProviderId, "Invalid provider type or no such provider")
+}
+
+/// Prevents privilege escalation: `manage-realm` must not change a workflow, which only a realm administrator may.
+fn refuse_internal(provider_type: &str) -> Result<(), Error> {
+    if workflows::is_internal(provider_type) {
+        return Err(Error::Denied("a workflow cannot be changed as a component"));
+    }
+    Ok(())
+}
+
+/// The input for creating or changing a component.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[expect(missing_docs, reason = "the fields are those of Keycloak's ComponentRepresentation")]
+pub struct ComponentInput {
+    pub id: Option<String>,
+    pub name: Option<String>,
+    pub provider_id: Option<String>,
+    pub provider_type: Option<String>,
+    pub parent_id: Option<String>,
+    pub sub_type: Option<String>,
+    pub config: Option<MultiAttributesInput>,
+}
+
+impl Input for ComponentInput {
+    const CLASS: &'static str = "ComponentRepresentation";
+}
+
+impl ComponentInput {
+    /// The configuration entries that have at least one value.
+    fn config(&self) -> MultiAttributes {
+        self.config.as_ref().map(MultiAttributesInput::to_attributes).unwrap_or_default()
+    }
+}
+
+/// A component as administrators may see it: only the configuration that its provider declares, with secrets masked.
+pub fn masked(component: &Component) -> Component {
+    let mut component = component.clone();
+    let provider = provider(&component.provider_type, &component.provider_id);
+    if let Some(provider) = provider.filter(|provider| !provider.settings.is_empty()) {
+        let kind = &component.provider_type;
+        component.config.retain(|name, _| takes(kind, provider, name));
+    }
+    for (name, values) in &mut component.config {
+        if Component::is_secret_key(name) || provider.is_some_and(|provider| provider.is_secret(name)) {
+            values.resize(1, String::new());
+            values.iter_mut().for_each(mask);
+        }
+    }
+    component
+}
+
+fn audit(actor: &Actor, realm: &RealmView, operation: Operation, id: &ComponentId) -> Audit {
+    actor.audit(realm, operation, ResourceType::Component, format_args!("components/{id}"))
+}
+
+impl Administration<'_> {
+    /// Creates a component. For a key provider, it also generates or reads the key.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] with Keycloak's message, and the field `providerId` for an unknown
+    /// provider; [`Error::Conflict`] if the id is taken.
+    pub async fn create_component(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &ComponentInput,
+    ) -> Result<Component, Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let mut component = created(realm, input)?;
+        let arrival = &self.prepare(realm, &mut component, None).await?;
+        keyraft_core::directory::log_defects(realm, &component);
+        let audit = actor.audit(realm, Operation::Create, ResourceType::Component, "components");
+        let audit = audit.created(&component.id).input(input);
+        let (of, stored) = (&realm.id, &component);
+        let written = self
+            .write_audited(&audit, async |tx| {
+                if let Some(arrival) = arrival {
+                    arrival.store(&tx, realm).await?;
+                }
+                components::insert(&tx, of, stored).await?;
+                ldap::follow(&tx, of, None, Some(stored)).await?;
+                spnego::follow(&tx, of, None, Some(stored)).await
+            })
+            .await;
+        written.map_err(|error| crate::roles::taken(error, Conflict::Component, component.id.as_str()))?;
+        Ok(component)
+    }
+
+    /// Changes the fields that the input has. The configuration is merged, and an empty value removes an entry.
+    ///
+    /// # Errors
+    /// As [`Administration::create_component`]; [`Error::NotFound`].
+    pub async fn update_component(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &ComponentId,
+        input: &ComponentInput,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let of = &realm.id;
+        let found = components::find(&self.store, of, id).await?;
+        let found = found.filter(|found| !is_endpoint(&found.value));
+        let found = found.ok_or(Error::NotFound(EntityKind::Component))?;
+        let was = found.value;
+        refuse_internal(&was.provider_type)?;
+        let mut component = changed(&was, input)?;
+        let is_known = provider(&component.provider_type, &component.provider_id).is_some();
+        let arrival = &if is_known || component != was {
+            self.prepare(realm, &mut component, Some(&was)).await?
+        } else {
+            None
+        };
+        keyraft_core::directory::log_defects(realm, &component);
+        let audit = audit(actor, realm, Operation::Update, id).input(input);
+        let (stored, was) = (&component, &was);
+        let written = self
+            .write_audited(&audit, async |tx| {
+                if let Some(arrival) = arrival {
+                    arrival.store(&tx, realm).await?;
+                }
+                components::update(&tx, of, stored, found.ver).await?;
+                ldap::follow(&tx, of, Some(was), Some(stored)).await?;
+                spnego::follow(&tx, of, Some(was), Some(stored)).await
+            })
+            .await;
+        written.map_err(|error| crate::roles::taken(error, Conflict::Component, id.as_str()))?;
+        Ok(())
+    }
+
+    /// Like [`keyraft_core::Core::diagnose_directory`], for the provider that saving `input` would create, or make of `stored`.
+    ///
+    /// # Errors
+    /// Those of saving it, also for a stored bind credential with a changed destination.
+    pub async fn diagnose_unsaved_directory(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        stored: Option<&ComponentId>,
+        input: &ComponentInput,
+    ) -> Result<Vec<StepResult>, Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let mut provider = match stored {
+            Some(id) => changed(testable(realm, id)?, input)?,
+            None => created(realm, input)?,
+        };
+        if is_ldap(&provider) {
+            ldap::prepare_provider(&mut provider, stored.is_none())?;
+        }
+        self.directory_steps(actor, realm, &provider).await
+    }
+
+    /// Deletes a component with its subcomponents, and a user federation provider with its users.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn delete_component(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &ComponentId,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        if realm.webhooks.iter().any(|webhook| webhook.component_id() == *id)
+            || realm.hooks.iter().any(|hook| hook.component_id() == *id)
+            || realm.provisioning.iter().any(|target| target.id == id.as_str())
+        {
+            return Err(Error::NotFound(EntityKind::Component));
+        }
+        if let Some(found) = realm.components.iter().find(|found| found.id == *id) {
+            refuse_internal(&found.provider_type)?;
+        }
+        if realm
+            .components
+            .iter()
+            .any(|found| found.id == *id && found.provider_type == federation::USER_STORAGE)
+        {
+            // First, so that a failure leaves the provider and the request can be repeated.
+            self.remove_users_of(actor, realm, id, Users::All).await?;
+            self.forget_ldap_provider(realm, id);
+        }
+        let audit = audit(actor, realm, Operation::Delete, id);
+        let of = &realm.id;
+        self.write_audited(&audit, async |tx| {
+            if !components::delete(&tx, of, id).await? {
+                return Err(Error::NotFound(EntityKind::Component));
+            }
+            let was = realm.components.iter().find(|was| was.id == *id);
+            ldap::follow(&tx, of, was, None).await?;
+            Ok(spnego::follow(&tx, of, was, None).await?)
+        })
+        .await
+    }
+
+    /// Validates a component, and generates or parses its key. Returns the arrival of a key from elsewhere.
+    async fn prepare(
+        &self,
+        realm: &RealmView,
+        component: &mut Component,
+        was: Option<&Component>,
+    ) -> Result<Option<Arrival>, Error> {
+        fits("id", component.id.as_str(), 36)?;
+        // Deleting a component deletes those below its id. With the realm's id, that would be all workflows and keys.
+        if was.is_none() && component.id.as_str() == realm.id.as_str() {
+            return Err(Error::Conflict { what: Conflict::Component, name: component.id.to_string() });
+        }
+        fits("name", component.name.as_deref().unwrap_or_default(), 255)?;
+        fits("parentId", &component.parent_id, 36)?;
+        own_settings::check(was.map(|was| &was.config), &component.config)?;
+        match component.provider_type.as_str() {
+            KEY_PROVIDER => {
+                key_providers::check(component)?;
+                let now = self.sessions.view().await?.now();
+                let is_foreign = brings_key(component);
+                if key_providers::java_keystore::provides(component) {
+                    self.keystores().prepare(component, was, &realm.name, now).await?;
+                } else {
+                    key_providers::prepare(component, was, &realm.name, now).await?;
+                }
+                return Ok(if is_foreign { Arrival::of(realm, component, now) } else { None });
+            }
+            USER_PROFILE => check_profile(realm, component)?,
+            LDAP_MAPPER => self.check_ldap_mapper(realm, component).await?,
+            _ if is_ldap(component) => ldap::prepare_provider(component, was.is_none())?,
+            _ if federation::is_store(component) => keyraft_core::directory::user_store::check(component)?,
+            _ => policy(component)?,
+        }
+        Ok(None)
+    }
+}
+
+/// Builds a new component from an input.
+fn created(realm: &RealmView, input: &ComponentInput) -> Result<Component, Error> {
+    let (provider_type, provider_id) =
+        input.provider_type.clone().zip(input.provider_id.clone()).ok_or_else(unknown)?;
+    provider(&provider_type, &provider_id).ok_or_else(unknown)?;
+    let id = input.id.as_deref().filter(|id| !id.is_empty());
+    let mut component = Component {
+        id: id.map_or_else(ComponentId::random, ComponentId::from),
+        name: input.name.clone(),
+        provider_id,
+        provider_type,
+        parent_id: input.parent_id.clone().unwrap_or_else(|| realm.id.to_string()),
+        sub_type: input.sub_type.clone(),
+        config: without_blanks(input.config()),
+        ..Component::default()
+    };
+    component.config.retain(|name, values| !has_placeholder(name, values));
+    Ok(component)
+}
+
+fn has_placeholder(name: &str, values: &[String]) -> bool {
+    values.iter().any(|value| is_withheld(name, value))
+}
+
+/// Applies an input to a stored component.
+fn changed(was: &Component, input: &ComponentInput) -> Result<Component, Error> {
+    let mut component = Component {
+        id: was.id.clone(),
+        name: input.name.clone().or_else(|| was.name.clone()),
+        provider_id: input.provider_id.as_ref().unwrap_or(&was.provider_id).clone(),
+        provider_type: input.provider_type.as_ref().unwrap_or(&was.provider_type).clone(),
+        parent_id: input.parent_id.as_ref().unwrap_or(&was.parent_id).clone(),
+        sub_type: input.sub_type.clone().or_else(|| was.sub_type.clone()),
+        config: was.config.clone(),
+        extra: was.extra.clone(),
+    };
+    // An imported component keeps a provider that is not known here.
+    let is_known = provider(&component.provider_type, &component.provider_id).is_some();
+    let keeps_provider =
+        component.provider_type == was.provider_type && component.provider_id == was.provider_id;
+    if !is_known && !keeps_provider {
+        return Err(unknown());
+    }
+    let mut keeps_secret = true;
+    let config = input.config();
+    let kept = user_store_config::SECRETS
+        .map(|name| (name, config.get(name).is_none_or(|values| has_placeholder(name, values))));
+    // An entry that is `null` or an empty list removes the stored one.
+    component.config.retain(|name, _| {
+        config.contains_key(name) || input.config.as_ref().is_none_or(|named| !named.0.contains_key(name))
+    });
+    for (name, values) in config {
+        keeps_secret &= name != BIND_SECRET || has_placeholder(&name, &values);
+        if values.iter().all(|value| value.trim().is_empty()) {
+            component.config.shift_remove(&name);
+        } else if !has_placeholder(&name, &values) {
+            component.config.insert(name, values);
+        }
+    }
+    if keeps_secret && component.config(BIND_SECRET).is_some() {
+        check_secret_destination(&component, was)?;
+    }
+    // Prevents the same exfiltration for a legacy user store.
+    if component.config(user_store_config::URL) != was.config(user_store_config::URL)
+        && let Some((name, _)) =
+            kept.into_iter().find(|(name, is_kept)| *is_kept && component.config(name).is_some())
+    {
+        return Err(invalid(name, "The secret must be given again when the URL changes"));
+    }
+    Ok(component)
+}
+
+/// Rejects keeping the bind password for another LDAP server. Otherwise an administrator could exfiltrate a password
+/// that they cannot read (CVE-2024-5967).
+fn check_secret_destination(component: &Component, was: &Component) -> Result<(), Error> {
+    let is_same = SECRET_DESTINATIONS.iter().all(|name| component.config(name) == was.config(name));
+    if was.config(BIND_SECRET).is_some() && !is_same {
+        let rule = "The bind credentials must be given again when the connection or its user changes";
+        return Err(invalid(BIND_SECRET, rule));
+    }
+    Ok(())
+}
+
+/// Removes the configuration keys whose values are all blank.
+fn without_blanks(config: MultiAttributes) -> MultiAttributes {
+    config.into_iter().filter(|(_, values)| !values.iter().all(|value| value.trim().is_empty())).collect()
+}
+
+fn check_profile(realm: &RealmView, component: &Component) -> Result<(), Error> {
+    let Some(line) = component.config(PROFILE) else { return Ok(()) };
+    let representation: JsonObject =
+        serde_json::from_str(line).map_err(|error| invalid(PROFILE, error.to_string()))?;
+    let scopes: Vec<&str> = realm.scopes.values().map(|scope| scope.name.as_str()).collect();
+    UserProfile::parse(&representation, &scopes, realm.profile())
+        .map(drop)
+        .map_err(|message| invalid(PROFILE, message))
+}
+
+/// Validates the configuration of a client registration policy.
+fn policy(component: &Component) -> Result<(), Error> {
+    let config = |name: &str| component.config(name).unwrap_or_default();
+    match component.provider_id.as_str() {
+        "max-clients" => {
+            let count = config("max-clients");
+            if count.trim().is_empty() {
+                return Err(invalid("max-clients", "'Max Clients Per Realm' is required"));
+            }
+            if registration_config::MAX_CLIENTS.check(Some(count)).is_err() {
+                return Err(invalid("max-clients", "'Max Clients Per Realm' should be a number"));
+            }
+        }
+        "trusted-hosts" => {
+            for (name, label) in [
+                (
+                    "host-sending-registration-request-must-match",
+                    "Host Sending Client Registration Request Must Match",
+                ),
+                ("client-uris-must-match", "Client URIs Must Match"),
+            ] {
+                key_providers::check_boolean(component, name, label)?;
+                if config(name).is_empty() {
+                    return Err(invalid(name, format!("'{label}' is required")));
+                }
+            }
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bind_password_is_not_kept_for_another_ldap_server() {
+        let directory = |url: &str| {
+            let config = [("connectionUrl", url), (BIND_SECRET, "s")];
+            let config = config.map(|(name, value)| (name.to_owned(), vec![value.to_owned()]));
+            Component { config: config.into_iter().collect(), ..Component::default() }
+        };
+        let was = directory("ldaps://people.test");
+
+        assert!(check_secret_destination(&was, &was).is_ok());
+        assert!(check_secret_destination(&directory("ldaps://evil.test"), &was).is_err());
+    }
+}

@@ -1,0 +1,252 @@
+//! Validates LDAP providers and their mappers, and keeps what depends on a provider in step with it.
+
+mod defaults;
+
+use keyraft_core::{
+    Error, RealmView,
+    directory::groups::{GROUP_MAPPER, HARDCODED_GROUP, HARDCODED_ROLE, Mapper, ROLE_MAPPER},
+};
+use keyraft_federation::ldap::{Filter, LdapError};
+use keyraft_model::{
+    Component, HasSettings as _, RealmId,
+    setting::{Number, directory_config, ldap_mapper_config},
+};
+use keyraft_realm::{
+    federation::{is_ldap, setting, username_attribute},
+    representation::merge::invalid,
+};
+use keyraft_store::{Error as StoreError, Tx, components, directory_syncs};
+use url::Url;
+
+use crate::Administration;
+
+pub use self::defaults::mapper_types;
+
+fn is_writable(provider: &Component) -> bool {
+    setting(provider, directory_config::EDIT_MODE.key) == Some("WRITABLE")
+}
+
+/// Fails at the field `key` if `is_wrong`.
+fn refuse(is_wrong: bool, key: &str, rule: &str) -> Result<(), Error> {
+    if is_wrong { Err(invalid(key, rule)) } else { Ok(()) }
+}
+
+fn check_filter(component: &Component, key: &str) -> Result<(), Error> {
+    let Some(filter) = setting(component, key) else { return Ok(()) };
+    let rule = r#"Custom configured LDAP filter does not start with "(" or does not end with ")"."#;
+    refuse(!filter.starts_with('(') || !filter.ends_with(')'), key, rule)?;
+    Filter::parse(filter).map(drop).map_err(|error| invalid(key, format!("{key}: {error}")))
+}
+
+fn check_urls(urls: &str) -> Result<(), Error> {
+    const KEY: &str = "connectionUrl";
+    let rule = r#"Connection URL must not contain commas. Use spaces to separate multiple LDAP URLs (e.g. "ldap://host1:389 ldap://host2:389")."#;
+    refuse(urls.contains(','), KEY, rule)?;
+    for url in urls.split_whitespace() {
+        let is_ldap = url
+            .split_once(':')
+            .is_some_and(|(scheme, _)| matches!(&*scheme.to_lowercase(), "ldap" | "ldaps"));
+        let rule = "Connection URL contains a URL with an unsupported scheme. Each URL must use the ldap:// or ldaps:// scheme.";
+        refuse(!is_ldap, KEY, rule)?;
+        refuse(Url::parse(url).is_err(), KEY, "Connection URL contains an invalid LDAP URL.")?;
+    }
+    Ok(())
+}
+
+/// Validates a provider in Keycloak's order, and gives a new one its Kerberos principal attribute.
+pub(super) fn prepare_provider(provider: &mut Component, is_new: bool) -> Result<(), Error> {
+    check_filter(provider, "customUserSearchFilter")?;
+    let number = |setting: Number, name: &str| {
+        refuse(provider.checked(setting).is_err(), setting.key, &format!("{name} must be a number"))
+    };
+    number(directory_config::CONNECTION_TIMEOUT, "Connection Timeout")?;
+    number(directory_config::READ_TIMEOUT, "Read Timeout")?;
+    check_urls(setting(provider, directory_config::CONNECTION_URL.key).unwrap_or_default())?;
+    let is_pooled_start_tls = provider.setting(directory_config::START_TLS)
+        && provider.setting(directory_config::CONNECTION_POOLING);
+    refuse(is_pooled_start_tls, "connectionPooling", "Can not enable both StartTLS and connection pooling.")?;
+    let mode = setting(provider, directory_config::EDIT_MODE.key)
+        .ok_or_else(|| invalid("editMode", "Edit Mode is mandatory"))?;
+    let is_known = matches!(mode, "READ_ONLY" | "WRITABLE" | "UNSYNCED");
+    refuse(!is_known, "editMode", "Edit Mode must be READ_ONLY, WRITABLE or UNSYNCED")?;
+    let rule = "Validate Password Policy is applicable only with WRITABLE edit mode";
+    refuse(
+        mode != "WRITABLE" && provider.setting(directory_config::VALIDATE_PASSWORD_POLICY),
+        "validatePasswordPolicy",
+        rule,
+    )?;
+    let rule = "Can not disable Importing users when LDAP provider mode is UNSYNCED";
+    refuse(mode == "UNSYNCED" && !provider.setting(directory_config::IMPORT_ENABLED), "importEnabled", rule)?;
+    for of_sync in [
+        directory_config::FULL_SYNC_PERIOD,
+        directory_config::CHANGED_SYNC_PERIOD,
+        directory_config::BATCH_SIZE_FOR_SYNC,
+    ] {
+        number(of_sync, of_sync.key)?;
+    }
+    if is_new && setting(provider, directory_config::KRB_PRINCIPAL_ATTRIBUTE.key).is_none() {
+        let attribute = match setting(provider, directory_config::VENDOR.key) {
+            Some("ad") => "userPrincipalName",
+            Some("rhds") => "krbPrincipalName",
+            _ => "krb5PrincipalName",
+        };
+        provider.config.insert("krbPrincipalAttribute".to_owned(), vec![attribute.to_owned()]);
+    }
+    Ok(())
+}
+
+/// The settings that each type of mapper requires, with Keycloak's message for a missing one.
+const REQUIRED: [(&str, &str, &str); 15] = [
+    ("user-attribute-ldap-mapper", "user.model.attribute", "Missing configuration for User Model Attribute"),
+    ("user-attribute-ldap-mapper", "ldap.attribute", "Missing configuration for LDAP Attribute"),
+    ("certificate-ldap-mapper", "user.model.attribute", "Missing configuration for User Model Attribute"),
+    ("certificate-ldap-mapper", "ldap.attribute", "Missing configuration for LDAP Attribute"),
+    (
+        "full-name-ldap-mapper",
+        "ldap.full.name.attribute",
+        "Missing configuration for LDAP Full Name Attribute",
+    ),
+    ("hardcoded-attribute-mapper", "user.model.attribute", "'Attribute Name' is required"),
+    ("hardcoded-attribute-mapper", "attribute.value", "'Attribute Value' is required"),
+    ("hardcoded-ldap-attribute-mapper", "ldap.attribute.name", "'LDAP Attribute Name' is required"),
+    ("hardcoded-ldap-attribute-mapper", "ldap.attribute.value", "'LDAP Attribute Value' is required"),
+    (GROUP_MAPPER, "groups.dn", "Missing configuration for LDAP Groups DN"),
+    (GROUP_MAPPER, "mode", "Missing configuration for Mode"),
+    (ROLE_MAPPER, "roles.dn", "Missing configuration for LDAP Roles DN"),
+    (ROLE_MAPPER, "mode", "Missing configuration for Mode"),
+    (HARDCODED_GROUP, "group", "Group cant be null"),
+    (HARDCODED_ROLE, "role", "Role cant be null"),
+];
+
+/// Validates a mapper, except for the existence of a hardcoded role.
+fn check_mapper(realm: &RealmView, mapper: &Component) -> Result<(), Error> {
+    for (_, key, rule) in REQUIRED.into_iter().filter(|(kind, ..)| *kind == mapper.provider_id) {
+        refuse(setting(mapper, key).is_none(), key, rule)?;
+    }
+    let parent = realm.components.iter().find(|parent| parent.id.as_str() == mapper.parent_id);
+    let (is, text) = (|flag| mapper.setting(flag), |key| setting(mapper, key).unwrap_or_default());
+    match mapper.provider_id.as_str() {
+        "user-attribute-ldap-mapper" | "certificate-ldap-mapper" => {
+            let rule = "With Binary attribute enabled, the 'Always read value from LDAP' must be enabled too";
+            refuse(
+                is(ldap_mapper_config::IS_BINARY_ATTRIBUTE)
+                    && !is(ldap_mapper_config::ALWAYS_READ_VALUE_FROM_LDAP),
+                "is.binary.attribute",
+                rule,
+            )?;
+            let rule = "With DER formatted certificate enabled, the 'Is Binary Attribute' option must be enabled too";
+            refuse(
+                is(ldap_mapper_config::IS_DER_FORMATTED) && !is(ldap_mapper_config::IS_BINARY_ATTRIBUTE),
+                "is.der.formatted",
+                rule,
+            )?;
+        }
+        "full-name-ldap-mapper" => {
+            let parent = parent.ok_or_else(|| invalid("parentId", "cant find parent component model"))?;
+            let rule = "Can not set write only when LDAP provider mode is not WRITABLE";
+            refuse(is(ldap_mapper_config::WRITE_ONLY) && !is_writable(parent), "write.only", rule)?;
+            refuse(
+                is(ldap_mapper_config::WRITE_ONLY) && is(ldap_mapper_config::READ_ONLY),
+                "write.only",
+                "Can not set write-only and read-only together",
+            )?;
+        }
+        "hardcoded-attribute-mapper" => {
+            let is_unique = matches!(&*text("user.model.attribute").to_lowercase(), "username" | "email");
+            refuse(is_unique, "user.model.attribute", "Attribute Name cannot be set to username or email")?;
+        }
+        HARDCODED_GROUP => {
+            let is_missing = realm.groups.find_by_path(text("group")).is_none();
+            refuse(is_missing, "group", "There is no group corresponding to configured value")?;
+        }
+        GROUP_MAPPER => {
+            let rule = "Not possible to preserve group inheritance and use UID membership type together.";
+            let is_uid_tree = is(ldap_mapper_config::PRESERVE_GROUP_INHERITANCE)
+                && text("membership.attribute.type") == "UID";
+            refuse(is_uid_tree, "preserve.group.inheritance", rule)?;
+            check_filter(mapper, "groups.ldap.filter")?;
+            let path = text("groups.path").trim_end_matches('/');
+            let rule = "Groups path group does not exist - please create the group on specified path first";
+            refuse(!path.is_empty() && realm.groups.find_by_path(path).is_none(), "groups.path", rule)?;
+        }
+        ROLE_MAPPER => {
+            let rule = "Client ID needs to be provided in config when Realm Roles Mapping is not used.";
+            refuse(
+                !mapper.setting(ldap_mapper_config::USE_REALM_ROLES_MAPPING) && text("client.id").is_empty(),
+                "client.id",
+                rule,
+            )?;
+            check_filter(mapper, "roles.ldap.filter")?;
+        }
+        _ => {}
+    }
+    match parent.filter(|_| Mapper::runs(mapper)).map(|parent| Mapper::new(parent, mapper)) {
+        Some(Err(LdapError::Misconfigured(rule))) => {
+            Err(invalid(rule.split(':').next().unwrap_or_default(), &rule))
+        }
+        _ => Ok(()),
+    }
+}
+
+impl Administration<'_> {
+    /// Validates a mapper of an LDAP provider.
+    pub(super) async fn check_ldap_mapper(&self, realm: &RealmView, mapper: &Component) -> Result<(), Error> {
+        check_mapper(realm, mapper)?;
+        let Some(role) =
+            mapper.config(ldap_mapper_config::ROLE.key).filter(|_| mapper.provider_id == HARDCODED_ROLE)
+        else {
+            return Ok(());
+        };
+        refuse(
+            self.role_named(realm, role).await?.is_none(),
+            "role",
+            "There is no role corresponding to configured value",
+        )
+    }
+}
+
+/// Makes the changes that follow from creating, updating or deleting an LDAP provider.
+pub(super) async fn follow(
+    tx: &Tx,
+    realm: &RealmId,
+    before: Option<&Component>,
+    after: Option<&Component>,
+) -> Result<(), StoreError> {
+    match (before, after) {
+        (None, Some(provider)) if is_ldap(provider) => {
+            for mapper in defaults::mappers(provider) {
+                components::insert(tx, realm, &mapper).await?;
+            }
+        }
+        (Some(before), Some(provider)) if is_ldap(provider) => {
+            for mut found in components::list(tx, realm).await? {
+                if let Some((key, value)) = mapper_change(before, provider, &found.value) {
+                    found.value.config.insert(key.to_owned(), vec![value.to_owned()]);
+                    components::update(tx, realm, &found.value, found.ver).await?;
+                }
+            }
+        }
+        (Some(provider), None) if is_ldap(provider) => {
+            directory_syncs::delete(tx, realm, &provider.id).await?;
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+/// The setting of a mapper that changes with its provider.
+fn mapper_change<'a>(
+    before: &Component,
+    provider: &'a Component,
+    mapper: &Component,
+) -> Option<(&'static str, &'a str)> {
+    let username = username_attribute(provider);
+    if mapper.parent_id != provider.id.as_str() {
+        None
+    } else if mapper.name.as_deref() == Some("username") && username != username_attribute(before) {
+        Some(("ldap.attribute", username))
+    } else {
+        let imports = Mapper::runs(mapper) && setting(mapper, ldap_mapper_config::MODE.key) == Some("IMPORT");
+        (imports && !provider.setting(directory_config::IMPORT_ENABLED)).then_some(("mode", "READ_ONLY"))
+    }
+}

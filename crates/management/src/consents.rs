@@ -1,0 +1,82 @@
+//! Lists, replaces and revokes the consents that users gave to clients.
+
+use keyraft_cluster::session::Kind;
+use keyraft_core::{Error, Field, RealmView, identity::actor::Actor};
+use keyraft_model::{Client, Consent, EntityKind, Operation, ScopeId, UserId};
+use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
+use keyraft_store::consents;
+
+use super::Administration;
+
+impl Administration<'_> {
+    /// Lists a user's consents.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn list_consents(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+    ) -> Result<Vec<Consent>, Error> {
+        self.require_user_or_self(actor, realm, Permission::ViewUsers, user).await?;
+        Ok(consents::list(&self.store, &realm.id, user).await?)
+    }
+
+    /// Replaces the caller's own consent for a client, and returns whether there was one before.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] (`grantedScopes`) for a scope that the client does not have.
+    pub async fn set_own_consent(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+        client: &Client,
+        scopes: &[ScopeId],
+    ) -> Result<bool, Error> {
+        actor.require_self(realm, user)?;
+        for id in scopes {
+            let is_assigned =
+                client.default_client_scopes.contains(id) || client.optional_client_scopes.contains(id);
+            if !is_assigned || !realm.scopes.contains_key(id) {
+                let rule = format!("Scope id {id} does not exist for client {}.", client.client_id);
+                return Err(invalid(Field::GrantedScopes, rule));
+            }
+        }
+        let (of, now) = (&realm.id, self.sessions.view().await?.now());
+        let before = self.consent(of, user, &client.id).await?;
+        if before.as_ref().is_some_and(|before| before.scopes.iter().any(|scope| !scopes.contains(scope))) {
+            self.write(async |tx| consents::delete(&tx, of, user, &client.id).await).await?;
+        }
+        self.grant_consent(of, user, &client.id, scopes, now).await?;
+        Ok(before.is_some())
+    }
+
+    /// Revokes a user's consent for a client, and removes the client from the user's online and offline sessions.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::NotFound`] if an administrator finds neither a consent nor an offline session.
+    pub async fn revoke_consent(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+        client: &Client,
+    ) -> Result<(), Error> {
+        self.require_user_or_self(actor, realm, Permission::ManageUsers, user).await?;
+        let of = &realm.id;
+        let may_be_absent = actor.is_self(realm, user) || {
+            let offline = self.sessions.of_user(of, user, &[Kind::Offline]).await?;
+            offline.iter().any(|session| session.clients.contains_key(&client.id))
+        };
+        let audit =
+            actor.audit_user(realm, Operation::Action, user, &format!("/consents/{}", client.client_id));
+        let existed =
+            self.write_audited(&audit, async |tx| consents::delete(&tx, of, user, &client.id).await).await?;
+        if !existed && !may_be_absent {
+            return Err(Error::NotFound(EntityKind::Consent));
+        }
+        self.end_client_at_user(actor, realm, user, client).await
+    }
+}

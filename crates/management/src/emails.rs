@@ -1,0 +1,235 @@
+//! Sends the emails that administrators trigger: action links for a user, and a test of SMTP settings.
+//!
+//! These operations return a failed delivery as their inner error, because each has its own response for it.
+
+use keyraft_core::{
+    Error, RealmView, UserRecord,
+    auth::{
+        action_tokens::{ActionToken, Purpose},
+        eligibility,
+    },
+    identity::actor::{Actor, Resource},
+    services::mail::{
+        self, MailError,
+        content::{EmailContent, EmailContext, EmailLink},
+    },
+};
+use keyraft_model::{
+    Attributes, DurationMs, Operation, Realm, User, action_id,
+};
+use keyraft_realm::{
+    admin_roles::Permission, federation, representation::merge::invalid, required_actions::Action,
+};
+
+use super::{Administration, realms::MASKED};
+
+/// The client that a link leads back to by default.
+pub(crate) const ACCOUNT: &str = "account";
+
+/// The action that an emailed link asks of a user.
+#[derive(Clone, Debug)]
+pub enum LinkAction {
+    /// Verifying the email address.
+    VerifyEmail,
+    /// Setting a new password.
+    ResetPassword,
+    /// The required actions with these aliases.
+    Execute(Vec<String>),
+}
+
+/// The options of an emailed link.
+#[derive(Clone, Debug, Default)]
+pub struct LinkOptions {
+    /// The client that the link leads back to (default: `account`).
+    pub client_id: Option<String>,
+    /// The URL that the link leads back to. It requires `client_id`.
+    pub redirect_uri: Option<String>,
+    /// The validity in seconds (default: the realm's `actionTokenGeneratedByAdminLifespan`).
+    pub lifespan: Option<i64>,
+}
+
+impl Administration<'_> {
+    /// Checks that a link with these options can be emailed to a user, and returns the email address.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] with Keycloak's messages, in its order.
+    pub async fn check_action_email<'a>(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &'a UserRecord,
+        options: &LinkOptions,
+        context: &dyn EmailContext,
+    ) -> Result<&'a str, Error> {
+        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
+        let address = address_of(&record.user).ok_or_else(|| invalid("email", "User email missing"))?;
+        eligibility::check_user(realm, record).map_err(|_| invalid("user", "User is disabled"))?;
+        if options.redirect_uri.is_some() && options.client_id.is_none() {
+            return Err(invalid("client_id", "Client id missing"));
+        }
+        let client = self.client(realm, options.client_id.as_deref().unwrap_or(ACCOUNT)).await?;
+        let client = client.ok_or_else(|| invalid("client_id", "Client doesn't exist"))?;
+        if !client.client.enabled {
+            return Err(invalid("client_id", "Client is not enabled"));
+        }
+        if options.redirect_uri.as_deref().is_some_and(|uri| !context.is_redirect_uri(&client.client, uri)) {
+            return Err(invalid("redirect_uri", "Invalid redirect uri."));
+        }
+        Ok(address)
+    }
+
+    /// Emails a user a link with an action token.
+    ///
+    /// # Errors
+    /// As [`Self::check_action_email`]; [`Error::Invalid`] for an unknown action, or a password of a federated user;
+    /// [`Error::Denied`] for a link that changes how a user with more permissions signs in.
+    pub async fn send_action_email(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+        (action, options): (LinkAction, &LinkOptions),
+        context: &dyn EmailContext,
+    ) -> Result<Result<(), MailError>, Error> {
+        let user = &record.user;
+        let address = self.check_action_email(actor, realm, record, options, context).await?;
+        let (subpath, actions) = match action {
+            LinkAction::VerifyEmail => ("/send-verify-email", None),
+            LinkAction::ResetPassword => {
+                ("/reset-password-email", Some(vec![action_id::UPDATE_PASSWORD.to_owned()]))
+            }
+            LinkAction::Execute(actions) => ("/execute-actions-email", Some(actions)),
+        };
+        check_actions(realm, user, actions.as_deref().unwrap_or_default())?;
+        require_control_of_link(
+            actor,
+            realm,
+            record,
+            actions.as_deref().unwrap_or_default(),
+            options.lifespan,
+        )?;
+        let purpose = if actions.is_some() { Purpose::ExecuteActions } else { Purpose::VerifyEmail };
+        let seconds = options.lifespan.unwrap_or(realm.action_token_generated_by_admin_lifespan);
+        let (lifespan, now) = (DurationMs::from_secs(seconds.max(0)), self.sessions.view().await?.now());
+        let (issuer, client_id) = (issuer_of(actor)?, options.client_id.as_deref().unwrap_or(ACCOUNT));
+        let mut token = ActionToken::new(purpose, issuer, user, client_id, now, lifespan);
+        token.rqac = actions;
+        token.reduri.clone_from(&options.redirect_uri);
+        let href = action_url(issuer, &token.sign(self, realm).await?);
+        let link = EmailLink { href: &href, lifespan };
+        let content = match &token.rqac {
+            Some(actions) => EmailContent::ExecuteActions(link, actions),
+            None => EmailContent::VerifyEmail(link),
+        };
+        let sent = self.send_mail(realm, context.base_url(), &context.render(address, user, content)).await;
+        if sent.is_ok() {
+            self.write_audit(&actor.audit_user(realm, Operation::Action, &user.id, subpath)).await?;
+        }
+        Ok(sent)
+    }
+
+    /// Sends a test email to `recipient` with SMTP settings that are not stored.
+    ///
+    /// # Errors
+    /// [`Error::Denied`].
+    pub async fn send_test_email(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        settings: Attributes,
+        recipient: &User,
+        context: &dyn EmailContext,
+    ) -> Result<Result<(), MailError>, Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let send = async {
+            let address = address_of(recipient).ok_or(MailError::Recipient)?;
+            let smtp = self.smtp_of(realm, unmasked(settings, &realm.smtp_server))?;
+            let message = context.render(address, recipient, EmailContent::Test);
+            self.mail.send(&realm.id, context.base_url(), &smtp, &message).await
+        };
+        Ok(send.await)
+    }
+}
+
+/// Checks that a link may ask these required actions of a user.
+pub(crate) fn check_actions(realm: &RealmView, user: &User, actions: &[String]) -> Result<(), Error> {
+    if !actions.iter().all(|alias| realm.required_actions.iter().any(|known| known.alias == *alias)) {
+        return Err(invalid("actions", "Provided invalid required actions"));
+    }
+    let sets_password = actions.iter().any(|action| action == action_id::UPDATE_PASSWORD);
+    if sets_password && !federation::may_reset_password(realm, user) {
+        return Err(invalid("actions", "Can't reset password as account is read only"));
+    }
+    Ok(())
+}
+
+/// Prevents account takeover through the mailbox of a stronger user, whom a link asks for no credential.
+///
+/// Without that user's permissions, a link may verify the address, ask for the terms or reset the password, for no longer than
+/// the realm allows by default.
+pub(crate) fn require_control_of_link(
+    actor: &Actor,
+    realm: &RealmView,
+    record: &UserRecord,
+    actions: &[String],
+    lifespan: Option<i64>,
+) -> Result<(), Error> {
+    let is_routine = |alias: &String| {
+        matches!(Action::parse(alias), Some(Action::VerifyEmail | Action::Terms | Action::UpdatePassword))
+    };
+    // A link also leads to the actions that are due already.
+    let enrols = |alias: &String| Action::parse(alias).and_then(Action::enrols).is_some();
+    if actions.iter().all(is_routine)
+        && !record.user.required_actions.iter().any(enrols)
+        && lifespan.is_none_or(|seconds| seconds <= realm.action_token_generated_by_admin_lifespan)
+    {
+        return Ok(());
+    }
+    actor.require_permissions_of_user(realm, record)
+}
+
+fn address_of(user: &User) -> Option<&str> {
+    user.email.as_deref().filter(|address| !address.is_empty())
+}
+
+/// The issuer for the links of an actor's request.
+pub(crate) fn issuer_of(actor: &Actor) -> Result<&str, Error> {
+    let issuer = actor.request().issuer.as_deref();
+    issuer.ok_or_else(|| Error::Internal("an emailed link needs the issuer of a request".to_owned()))
+}
+
+/// The URL of an action token. A compact JWS needs no percent-encoding.
+pub(crate) fn action_url(issuer: &str, token: &str) -> String {
+    format!("{issuer}/login-actions/action-token?key={token}")
+}
+
+/// Replaces masked secrets with the stored ones if the SMTP server and user are unchanged.
+///
+/// Otherwise an administrator could have the stored password sent to another server (like CVE-2024-5967 for LDAP).
+fn unmasked(mut settings: Attributes, stored: &Attributes) -> Attributes {
+    for name in Realm::SMTP_SECRETS {
+        if settings.get(name).is_some_and(|secret| secret == MASKED) {
+            let kept = stored.get(name).filter(|_| mail::is_same_server(&settings, stored)).cloned();
+            settings.insert(name.to_owned(), kept.unwrap_or_default());
+        }
+    }
+    settings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn settings(pairs: &[(&str, &str)]) -> Attributes {
+        pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
+    }
+
+    #[test]
+    fn stored_smtp_password_is_sent_only_to_the_stored_server() {
+        let stored = settings(&[("host", "mail.example"), ("user", "u"), ("password", "s3cret")]);
+        let representation = |host| settings(&[("host", host), ("user", "u"), ("password", MASKED)]);
+
+        assert_eq!(unmasked(representation("mail.example"), &stored)["password"], "s3cret");
+        assert_eq!(unmasked(representation("evil.example"), &stored)["password"], "");
+    }
+}

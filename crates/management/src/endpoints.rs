@@ -1,0 +1,130 @@
+//! Writes webhooks and hooks, after their operations have checked the caller.
+
+use keyraft_core::{Error, RealmView, identity::audit::Audit};
+use keyraft_model::{DurationMs, secrets::MASKED};
+use keyraft_realm::{
+    endpoints::{Endpoint, MAX_ENDPOINTS, secrets::new_secret},
+    representation::{input::Input, merge::invalid},
+};
+use keyraft_store::components;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::{Administration, roles::taken};
+
+/// The time for which the previous secret also signs after a rotation, in seconds, unless the input says otherwise.
+pub const DEFAULT_GRACE_PERIOD: i64 = 86_400;
+const MAX_GRACE_PERIOD: i64 = 30 * 86_400;
+
+/// The input for rotating an endpoint's secret.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct RotationInput {
+    /// The new secret. The default is a random one.
+    pub secret: Option<String>,
+    /// The time for which the previous secret also signs, in seconds.
+    pub grace_period: Option<i64>,
+}
+
+impl Input for RotationInput {
+    const CLASS: &'static str = "WebhookRotationRepresentation";
+}
+
+/// An endpoint's input for its admin event. Webhooks may receive that, and a URL's path or query may be a credential.
+pub(crate) fn recorded(input: &impl Input) -> Value {
+    let mut fields = input.to_object();
+    for name in ["url", "tokenUrl"] {
+        if let Some(Value::String(text)) = fields.get_mut(name) {
+            *text = url::Url::parse(text).map(|url| url.origin().ascii_serialization()).unwrap_or_default();
+        }
+    }
+    if let Some(Value::String(secret)) = fields.get_mut("secret") {
+        MASKED.clone_into(secret);
+    }
+    fields.into()
+}
+
+impl Administration<'_> {
+    /// Validates and stores a new endpoint.
+    pub(crate) async fn insert_endpoint<E: Endpoint>(
+        &self,
+        audit: &Audit,
+        realm: &RealmView,
+        endpoint: &E,
+    ) -> Result<(), Error> {
+        endpoint.check()?;
+        let (of, component) = (&realm.id, &endpoint.to_component());
+        let written = self
+            .write_audited(audit, async |tx| {
+                let all = components::list(&tx, of).await?;
+                if all.iter().filter(|found| E::is_stored_as(&found.value)).count() >= MAX_ENDPOINTS {
+                    return Err(invalid(
+                        "name",
+                        format!("A realm has at most {MAX_ENDPOINTS} {}s", E::ENTITY),
+                    ));
+                }
+                components::insert(&tx, of, component).await?;
+                Ok::<_, Error>(())
+            })
+            .await;
+        written.map_err(|error| taken(error, E::CONFLICT, endpoint.id()))
+    }
+
+    /// Reads, changes, validates and writes an endpoint in one transaction.
+    pub(crate) async fn change_endpoint<E: Endpoint>(
+        &self,
+        audit: &Audit,
+        realm: &RealmView,
+        endpoint: &E,
+        change: &(dyn Fn(&mut E) + Sync),
+    ) -> Result<(), Error> {
+        let (of, id) = (&realm.id, &endpoint.component_id());
+        self.write_audited(audit, async |tx| {
+            let found = components::find(&tx, of, id).await?.ok_or(Error::NotFound(E::ENTITY))?;
+            let mut stored = E::from_component(&found.value).ok_or(Error::NotFound(E::ENTITY))?;
+            change(&mut stored);
+            stored.check()?;
+            components::update(&tx, of, &stored.to_component(), found.ver).await?;
+            Ok::<_, Error>(())
+        })
+        .await
+    }
+
+    /// Gives an endpoint a new secret and returns it.
+    pub(crate) async fn rotate_endpoint_secret<E: Endpoint>(
+        &self,
+        audit: &Audit,
+        realm: &RealmView,
+        endpoint: &E,
+        input: &RotationInput,
+    ) -> Result<String, Error> {
+        let grace = input.grace_period.unwrap_or(DEFAULT_GRACE_PERIOD);
+        if !(0..=MAX_GRACE_PERIOD).contains(&grace) {
+            return Err(invalid("gracePeriod", "gracePeriod must be between 0 and 30 days"));
+        }
+        let now = self.sessions.view().await?.now();
+        let until = (grace > 0).then(|| now.plus(DurationMs::from_secs(grace)));
+        let secret = input.secret.clone().unwrap_or_else(new_secret);
+        let rotate = |stored: &mut E| stored.secrets_mut().rotate(&secret, until);
+        self.change_endpoint(audit, realm, endpoint, &rotate).await?;
+        Ok(secret)
+    }
+
+    pub(crate) async fn delete_endpoint<E: Endpoint>(
+        &self,
+        audit: &Audit,
+        realm: &RealmView,
+        endpoint: &E,
+    ) -> Result<(), Error> {
+        let (of, id) = (&realm.id, &endpoint.component_id());
+        self.write_audited(audit, async |tx| {
+            // The caller chose the id. It may be the realm's, which is the parent of its keys and directories.
+            if components::delete_without_children(&tx, of, id).await? {
+                Ok(())
+            } else {
+                Err(Error::NotFound(E::ENTITY))
+            }
+        })
+        .await
+    }
+}

@@ -1,0 +1,148 @@
+//! Searches the recent refusals of all nodes, and the stored error events.
+
+use std::{cmp::Reverse, collections::HashSet};
+
+use futures::future::BoxFuture;
+use keyraft_core::{
+    Error, RealmView,
+    identity::actor::{Actor, Resource},
+    services::events::refusals::{MAX_FOUND, Query, Term, reduce},
+};
+use keyraft_model::{Event, RealmId, User, text};
+use keyraft_realm::admin_roles::{MASTER, Permission};
+use keyraft_store::events::{self, Cursor, Filter};
+
+use super::{Administration, PAGE};
+
+/// The most stored error events that a search reads, because neither names nor error ids have an index.
+pub const MAX_SCANNED: i64 = 5_000;
+/// The age of the oldest stored event that a search reads, in days.
+pub const STORED_DAYS: i64 = 30;
+
+/// A search for refusals. They match by error id, name or user; without any of these, all do.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RefusalSearch<'a> {
+    /// An error id, as a page shows it.
+    pub error_id: Option<&'a str>,
+    /// A user id. For a caller who may view users, also an entered username or email address, known or not.
+    pub name: Option<&'a str>,
+    /// Users, each of whom matches by id, username and email address.
+    pub users: &'a [User],
+    /// Restricts the search to a client ID.
+    pub client_id: Option<&'a str>,
+    /// Whether stored events are read too.
+    pub includes_stored: bool,
+}
+
+impl RefusalSearch<'_> {
+    fn terms(&self, may_view_users: bool) -> Vec<Term> {
+        let ids = self.users.iter().map(|user| user.id.as_str()).chain(self.name);
+        let names = self.users.iter().flat_map(|user| [Some(user.username.as_str()), user.email.as_deref()]);
+        let names = names
+            .flatten()
+            .chain(self.name.filter(|_| may_view_users))
+            .map(|name| Term::Name(text::lower(name)));
+        let error_id = self.error_id.map(|id| Term::ErrorId(id.to_owned()));
+        ids.map(|id| Term::UserId(id.to_owned())).chain(names).chain(error_id).collect()
+    }
+}
+
+/// The result of a search for refusals.
+#[derive(Clone, Debug, Default)]
+pub struct Refusals {
+    /// The newest matches, newest first.
+    pub found: Vec<Event>,
+    /// Another realm that has the error id, if the caller may view its events.
+    pub other_realm: Option<RealmId>,
+    /// The number of nodes that could not be asked, because they are down or run an older release.
+    pub nodes_not_asked: usize,
+    /// Whether stored events were left unread, because of [`MAX_SCANNED`] or a database outage.
+    pub has_unread_events: bool,
+}
+
+impl Administration<'_> {
+    /// Finds the refusals of a realm. In `master`, an error id also finds an error page that belongs to no realm.
+    ///
+    /// # Errors
+    /// [`Error::Denied`].
+    pub fn find_refusals<'a>(
+        &'a self,
+        actor: &'a Actor,
+        realm: &'a RealmView,
+        search: RefusalSearch<'a>,
+    ) -> BoxFuture<'a, Result<Refusals, Error>> {
+        Box::pin(async move {
+            actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
+            let query = Query {
+                realm: Some(realm.id.clone()),
+                now: self.cluster.local_view().now(),
+                client_id: search.client_id.map(str::to_owned),
+                terms: search.terms(actor.has(Permission::ViewUsers)),
+            };
+            let mut refusals = self.gather_refusals(&query).await;
+            if let Some(id) = search.error_id.filter(|_| refusals.found.is_empty()) {
+                let anywhere =
+                    Query { realm: None, terms: vec![Term::ErrorId(id.to_owned())], ..query.clone() };
+                // Prevents reading across realms: of another realm's refusal, at most the realm is disclosed.
+                for refusal in self.gather_refusals(&anywhere).await.found {
+                    if refusal.realm_id.is_empty() {
+                        refusals.found.extend((realm.name == MASTER).then_some(refusal));
+                    } else if actor.privileges().allows(&refusal.realm_id, Permission::ViewEvents) {
+                        refusals.other_realm = Some(refusal.realm_id);
+                    }
+                }
+            }
+            if search.includes_stored {
+                refusals.has_unread_events = match self.add_stored(realm, &query, &mut refusals.found).await {
+                    Err(Error::Unavailable(_)) => true,
+                    other => other?,
+                };
+            }
+            refusals.found.sort_by_key(|refusal| Reverse(refusal.time));
+            refusals.found.truncate(MAX_FOUND);
+            Ok(refusals)
+        })
+    }
+
+    /// Searches the memory of every node.
+    async fn gather_refusals(&self, query: &Query) -> Refusals {
+        let mut refusals = Refusals { found: self.events.refusals.find(query), ..Refusals::default() };
+        for answer in self.cluster.search_peer_refusals(serde_json::to_vec(query).unwrap_or_default()).await {
+            match answer.and_then(|json| serde_json::from_slice::<Vec<Event>>(&json).ok()) {
+                Some(found) => refusals.found.extend(found),
+                None => refusals.nodes_not_asked += 1,
+            }
+        }
+        refusals
+    }
+
+    /// Adds the stored matches that no node remembers, and returns whether [`MAX_SCANNED`] ended the search.
+    async fn add_stored(
+        &self,
+        realm: &RealmView,
+        query: &Query,
+        found: &mut Vec<Event>,
+    ) -> Result<bool, Error> {
+        let filter = Filter {
+            client_id: query.client_id.clone().unwrap_or_default(),
+            only_failures: true,
+            from: query.now.0.saturating_sub(STORED_DAYS * 86_400_000),
+            ..Filter::default()
+        };
+        let known: HashSet<String> = found.iter().filter_map(|refusal| refusal.error_id.clone()).collect();
+        let is_new = |refusal: &Event| refusal.error_id.as_ref().is_none_or(|id| !known.contains(id));
+        let (mut after, mut matched) = (Cursor::start(false), 0);
+        for _ in 0..MAX_SCANNED / PAGE {
+            let (page, end) = events::list(&self.store, &realm.id, &filter, &after, PAGE).await?;
+            let matches = page.iter().map(|stored| &stored.event).filter(|event| query.matches(event));
+            let matches: Vec<Event> = matches.filter_map(reduce).collect();
+            matched += matches.len();
+            found.extend(matches.into_iter().filter(is_new));
+            match end {
+                Some(end) if matched < MAX_FOUND => after = end,
+                _ => return Ok(false),
+            }
+        }
+        Ok(true)
+    }
+}

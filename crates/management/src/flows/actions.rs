@@ -1,0 +1,276 @@
+//! Registers, changes, moves and deletes the required actions of a realm.
+
+use keyraft_core::{
+    Error, RealmView,
+    identity::{
+        actor::Actor,
+        audit::{Audit, IdPosition},
+    },
+};
+use keyraft_model::{
+    Attributes, Conflict, EntityKind, HasSettings as _, Operation, RealmId, RequiredAction, ResourceType,
+    Setting, setting::action_config,
+};
+use keyraft_realm::{
+    flows::catalog, own_settings, representation::input::AttributesInput,
+    settings::required_actions::ACTIONS, sms::SmsSettings, user_profile::Fault,
+};
+use keyraft_store::{Error as StoreError, Tx, required_actions as rows};
+
+use super::{ActionConfigInput, ActionInput, ActionRegistration, Direction, FlowError, authorize};
+use crate::Administration;
+
+/// The required actions of a realm, by rising priority.
+type Actions = Vec<RequiredAction>;
+
+const NOT_FOUND: Error = Error::NotFound(EntityKind::RequiredAction);
+
+impl Administration<'_> {
+    /// Registers a provider as an enabled required action that runs last.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Conflict`] if it is registered; [`FlowError::Rejected`] for an unknown provider.
+    pub async fn register_required_action(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &ActionRegistration,
+    ) -> Result<(), FlowError> {
+        let audit = authorize(
+            actor,
+            realm,
+            Operation::Create,
+            ResourceType::RequiredAction,
+            "register-required-action",
+        )?;
+        let provider = ACTIONS.iter().find(|provider| Some(provider.id) == input.provider_id.as_deref());
+        let unknown = "Required Action Provider with given providerId not found";
+        let provider = provider.ok_or_else(|| FlowError::Rejected(unknown.to_owned()))?;
+        // Keycloak records the id of its row; required actions have none here.
+        let audit = audit.input_with_id(input, keyraft_crypto::random::uuid(), IdPosition::Last);
+        let registered = self.change_required_actions(&audit, realm, |actions| {
+            if actions.iter().any(|action| action.alias == provider.id) {
+                return Err(Error::Conflict { what: Conflict::RequiredAction, name: provider.id.to_owned() });
+            }
+            let last = actions.iter().map(|action| action.priority).max();
+            actions.push(RequiredAction {
+                alias: provider.id.to_owned(),
+                name: input.name.as_deref().unwrap_or(provider.name).to_owned(),
+                provider_id: provider.id.to_owned(),
+                enabled: true,
+                priority: last.map_or(0, |last| last.saturating_add(1)),
+                ..RequiredAction::default()
+            });
+            Ok(())
+        });
+        Ok(registered.await?)
+    }
+
+    /// Replaces the settings of a required action.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`]; [`Error::Profile`] for an invalid `max_auth_age`.
+    pub async fn update_required_action(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        alias: &str,
+        input: &ActionInput,
+    ) -> Result<(), Error> {
+        let path = format!("required-actions/{alias}");
+        let audit =
+            authorize(actor, realm, Operation::Update, ResourceType::RequiredAction, path)?.input(input);
+        let config = validated(realm, alias, input.config.as_ref(), |_, _| true)?;
+        self.change_required_action(&audit, realm, alias, |action| {
+            if let Some(name) = &input.name {
+                action.name.clone_from(name);
+            }
+            action.enabled = input.enabled.unwrap_or(false);
+            action.default_action = input.default_action.unwrap_or(false);
+            action.priority = input.priority.unwrap_or(0);
+            action.config.clone_from(&config);
+        })
+        .await
+    }
+
+    /// Replaces the configuration of a required action, or clears it if `input` is `None`. As in Keycloak, only the keys
+    /// that the provider describes are kept.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Profile`] for an invalid `max_auth_age`; [`FlowError::Rejected`] if the action does not
+    /// exist or is not configurable.
+    pub async fn configure_required_action(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        alias: &str,
+        input: Option<&ActionConfigInput>,
+    ) -> Result<(), FlowError> {
+        let operation = if input.is_some() { Operation::Update } else { Operation::Delete };
+        let path = format!("required-actions/{alias}/config");
+        let mut audit = authorize(actor, realm, operation, ResourceType::RequiredActionConfig, path)?;
+        let properties = required_action_properties(realm, alias)?;
+        let is_known = |name: &str| properties.iter().any(|property| property.key == name);
+        let entries = input.and_then(|input| input.config.as_ref());
+        let config = validated(realm, alias, entries, |name, value| is_known(name) && !value.is_empty())?;
+        if let Some(input) = input {
+            audit = audit.input(input);
+        }
+        Ok(self
+            .change_required_action(&audit, realm, alias, |action| action.config.clone_from(&config))
+            .await?)
+    }
+
+    /// Swaps a required action with its neighbour.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn move_required_action(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        alias: &str,
+        direction: Direction,
+    ) -> Result<(), Error> {
+        let path = format!("required-actions/{alias}/{}", direction.path_segment());
+        let audit = authorize(actor, realm, Operation::Update, ResourceType::RequiredAction, path)?;
+        self.change_required_actions(&audit, realm, |actions| {
+            shift(actions, alias, direction == Direction::Lower).then_some(()).ok_or(NOT_FOUND)
+        })
+        .await
+    }
+
+    /// Removes a required action from the realm, if it is there.
+    ///
+    /// # Errors
+    /// [`Error::Denied`].
+    pub async fn delete_required_action(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        alias: &str,
+    ) -> Result<(), Error> {
+        let path = format!("required-actions/{alias}");
+        let audit = authorize(actor, realm, Operation::Delete, ResourceType::RequiredAction, path)?;
+        self.change_required_actions(&audit, realm, |actions| {
+            actions.retain(|action| action.alias != alias);
+            Ok(())
+        })
+        .await
+    }
+
+    async fn change_required_action(
+        &self,
+        audit: &Audit,
+        realm: &RealmView,
+        alias: &str,
+        change: impl Fn(&mut RequiredAction) + Send + Sync,
+    ) -> Result<(), Error> {
+        self.change_required_actions(audit, realm, |actions| {
+            actions.iter_mut().find(|action| action.alias == alias).map(&change).ok_or(NOT_FOUND)
+        })
+        .await
+    }
+
+    /// Loads a realm's required actions, changes them, and writes the difference.
+    async fn change_required_actions(
+        &self,
+        audit: &Audit,
+        realm: &RealmView,
+        change: impl Fn(&mut Actions) -> Result<(), Error> + Send + Sync,
+    ) -> Result<(), Error> {
+        let (id, change) = (&realm.id, &change);
+        self.write_audited(audit, async |tx| {
+            let before = rows::list(&tx, id).await?;
+            let mut after: Actions = before.iter().map(|found| found.value.clone()).collect();
+            change(&mut after)?;
+            let is_there = |alias: &str| after.iter().any(|action| action.alias == alias);
+            for gone in before.iter().filter(|found| !is_there(&found.value.alias)) {
+                rows::delete(&tx, id, &gone.value.alias).await?;
+            }
+            for action in &after {
+                let known = before.iter().find(|found| found.value.alias == action.alias);
+                write(&tx, id, action, known.map(|found| (&found.value, found.ver))).await?;
+            }
+            Ok::<_, Error>(())
+        })
+        .await
+    }
+}
+
+/// The configuration keys of a required action.
+///
+/// # Errors
+/// [`FlowError::Rejected`] if the action does not exist or is not configurable.
+pub fn required_action_properties(realm: &RealmView, alias: &str) -> Result<&'static [Setting], FlowError> {
+    let action = realm.required_actions.iter().find(|action| action.alias == alias);
+    let properties = action.and_then(|action| catalog::action_properties(&action.provider_id));
+    properties.ok_or_else(|| FlowError::Rejected("RequiredAction is not configurable".to_owned()))
+}
+
+/// The entries that `keep` accepts by name and value.
+fn validated(
+    realm: &RealmView,
+    alias: &str,
+    entries: Option<&AttributesInput>,
+    keep: impl Fn(&str, &str) -> bool,
+) -> Result<Attributes, Error> {
+    let mut config = entries.map(AttributesInput::to_attributes).unwrap_or_default();
+    let stored = realm.required_actions.iter().find(|action| action.alias == alias);
+    own_settings::check(stored.map(|action| &action.config), &config)?;
+    config.retain(|name, value| keep(name, value));
+    // A negative age is refused here, but applies if it was imported.
+    let numbers = [action_config::MAX_AUTH_AGE.untyped(), action_config::WARNING_THRESHOLD.untyped()];
+    let mut numbers = numbers.into_iter().filter_map(Setting::as_number);
+    if let Some(wrong) = numbers.find_map(|number| config.checked(number.within(0, u32::MAX.into())).err()) {
+        let (field, message) = (wrong.key.to_owned(), "error-invalid-value".to_owned());
+        return Err(Error::Profile(vec![Fault { field, message, params: vec![] }]));
+    }
+    SmsSettings::parse(&config)?;
+    Ok(config)
+}
+
+async fn write(
+    tx: &Tx,
+    realm: &RealmId,
+    action: &RequiredAction,
+    known: Option<(&RequiredAction, i64)>,
+) -> Result<(), StoreError> {
+    match known {
+        Some((before, _)) if before == action => {}
+        Some((_, ver)) => drop(rows::update(tx, realm, action, ver).await?),
+        None => drop(rows::insert(tx, realm, action).await?),
+    }
+    Ok(())
+}
+
+/// Swaps an action with the previous or next one. Returns whether the action exists.
+fn shift(actions: &mut Actions, alias: &str, down: bool) -> bool {
+    let Some(at) = actions.iter().position(|action| action.alias == alias) else { return false };
+    let other = if down { at.checked_add(1) } else { at.checked_sub(1) };
+    if let Some(other) = other.filter(|other| *other < actions.len()) {
+        let (a, b) = (actions[at].priority, actions[other].priority);
+        (actions[at].priority, actions[other].priority) = (b, a);
+        actions.swap(at, other);
+    }
+    true
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn required_action_is_swapped_with_its_neighbour() {
+        let action = |alias: &str, priority| RequiredAction {
+            alias: alias.into(),
+            priority,
+            ..RequiredAction::default()
+        };
+        let mut actions = vec![action("a", 10), action("b", 20)];
+
+        assert!(shift(&mut actions, "a", true) && shift(&mut actions, "a", true));
+        assert_eq!(actions, [action("b", 10), action("a", 20)]);
+        assert!(!shift(&mut actions, "c", true));
+    }
+}

@@ -1,0 +1,215 @@
+//! Adds, changes, moves and deletes the executions of flows.
+
+use keyraft_core::{
+    Error, RealmView,
+    identity::{actor::Actor, audit::IdPosition},
+};
+use keyraft_model::{Execution, Flow, FlowId, Operation, Requirement, ResourceType};
+use keyraft_realm::{
+    flows::{catalog, providers::Provider},
+    representation::merge::invalid,
+};
+
+use super::{
+    Direction, ExecutionInput, ExecutionUpdate, FlowError, NewFlow, ProviderExecutionInput, SubFlowInput,
+    authorize,
+};
+use crate::Administration;
+
+impl Administration<'_> {
+    /// Adds an execution of a provider to `parent`, and returns its id. It is disabled unless the provider allows only one
+    /// requirement.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`FlowError::BuiltIn`]; [`FlowError::Rejected`] for a provider that does not fit the flow.
+    pub async fn add_execution(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        parent: &Flow,
+        input: &ProviderExecutionInput,
+    ) -> Result<FlowId, FlowError> {
+        let path = format!("flows/{}/executions/execution", parent.alias);
+        let audit = authorize(actor, realm, Operation::Create, ResourceType::AuthExecution, path)?;
+        require_changeable(parent)?;
+        let provider = provider(realm, parent, input.provider.as_deref().unwrap_or("null"))?;
+        let requirement = match provider.choices {
+            [only] => requirement(only)?,
+            _ => Requirement::Disabled,
+        };
+        let execution = Execution {
+            id: FlowId::random(),
+            authenticator: Some(provider.id.to_owned()),
+            requirement,
+            ..Execution::default()
+        };
+        let audit = audit.input_with_id(input, &execution.id, IdPosition::Last);
+        self.change_flows(&audit, realm, |flows| {
+            flows.add_step(&parent.id, execution.clone(), input.priority)
+        })
+        .await
+    }
+
+    /// Adds a new sub-flow to `parent`, and returns the sub-flow's id.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; as [`Flows::add_sub_flow`](super::Flows::add_sub_flow).
+    pub async fn add_sub_flow(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        parent: &Flow,
+        input: &SubFlowInput,
+    ) -> Result<FlowId, FlowError> {
+        let path = format!("flows/{}/executions/flow", parent.alias);
+        let audit = authorize(actor, realm, Operation::Create, ResourceType::AuthExecutionFlow, path)?;
+        let id = FlowId::random();
+        let new = NewFlow {
+            id: Some(id.as_str()),
+            alias: input.alias.as_deref().unwrap_or_default(),
+            description: input.description.as_deref().or(Some("")),
+            provider_id: input.flow_type.as_deref().unwrap_or_default(),
+            ..NewFlow::default()
+        };
+        let form = input.provider.as_deref().filter(|_| new.provider_id == "form-flow");
+        let audit = audit.input_with_id(input, &id, IdPosition::Last);
+        self.change_flows(&audit, realm, |flows| flows.add_sub_flow(&parent.id, &new, form, input.priority))
+            .await
+    }
+
+    /// Creates an execution of a provider or of an existing sub-flow, and returns its id.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Invalid`]; [`FlowError::BuiltIn`], [`FlowError::Rejected`], [`FlowError::Endless`].
+    pub async fn create_execution(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &ExecutionInput,
+    ) -> Result<FlowId, FlowError> {
+        let audit = authorize(actor, realm, Operation::Create, ResourceType::AuthExecution, "executions")?;
+        let rejected = |text: &str| FlowError::Rejected(text.to_owned());
+        let non_empty = |field: &Option<String>| field.clone().filter(|text| !text.is_empty());
+        let parent =
+            non_empty(&input.parent_flow).ok_or_else(|| rejected("parent flow not set on new execution"))?;
+        let parent = realm.flows.iter().find(|flow| flow.id.as_str() == parent);
+        let parent = parent.ok_or_else(|| rejected("Parent flow doesn't exist"))?;
+        require_changeable(parent)?;
+        let authenticator = non_empty(&input.authenticator);
+        if let Some(id) = &authenticator {
+            provider(realm, parent, id)?;
+        }
+        let execution = Execution {
+            id: FlowId::random(),
+            authenticator,
+            config: non_empty(&input.authenticator_config).map(FlowId::from),
+            flow: non_empty(&input.flow_id).map(FlowId::from),
+            requirement: non_empty(&input.requirement)
+                .as_deref()
+                .map_or(Ok(Requirement::Disabled), requirement)?,
+            ..Execution::default()
+        };
+        if execution.authenticator.is_none() && execution.flow.is_none() {
+            return Err(rejected("An execution is a provider or a flow"));
+        }
+        let is_other_flow = |id: &FlowId| *id != parent.id && realm.flows.iter().any(|flow| flow.id == *id);
+        if execution.flow.as_ref().is_some_and(|id| !is_other_flow(id)) {
+            return Err(rejected("Sub-flow doesn't exist"));
+        }
+        let audit = audit.created(&execution.id).input(input);
+        self.change_flows(&audit, realm, |flows| {
+            flows.add_step(&parent.id, execution.clone(), input.priority)
+        })
+        .await
+    }
+
+    /// Changes the requirement and priority of an execution, and the alias and description of its sub-flow.
+    ///
+    /// `flow` only names the admin event's path: as in Keycloak, the execution may belong to any flow.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Invalid`]; [`FlowError::NoExecution`], [`FlowError::Taken`].
+    pub async fn update_execution(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        flow: &Flow,
+        input: &ExecutionUpdate,
+    ) -> Result<(), FlowError> {
+        let path = format!("flows/{}/executions", flow.alias);
+        let audit =
+            authorize(actor, realm, Operation::Update, ResourceType::AuthExecution, path)?.input(input);
+        let id = FlowId::from(input.id.as_deref().unwrap_or_default());
+        let stored =
+            realm.flows.iter().flat_map(|flow| &flow.executions).find(|execution| execution.id == id);
+        let stored = stored.ok_or(FlowError::NoExecution)?;
+        let requirement = input.requirement.as_deref().map_or(Ok(stored.requirement), requirement)?;
+        let sub_flow =
+            realm.flows.iter().find(|flow| Some(&flow.id) == stored.flow.as_ref() && !flow.built_in);
+        self.change_flows(&audit, realm, |flows| {
+            flows.require(&id, requirement, Some(input.priority.unwrap_or(0)))?;
+            if let (Some(sub_flow), Some(alias)) = (sub_flow, &input.display_name) {
+                let description = input.description.as_deref().or(sub_flow.description.as_deref());
+                flows.rename(&sub_flow.id, alias, description)?;
+            }
+            Ok(())
+        })
+        .await
+    }
+
+    /// Swaps an execution with its neighbour.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`FlowError::NoExecution`], [`FlowError::BuiltIn`].
+    pub async fn move_execution(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &FlowId,
+        direction: Direction,
+    ) -> Result<(), FlowError> {
+        let path = format!("executions/{id}/{}", direction.path_segment());
+        let audit = authorize(actor, realm, Operation::Update, ResourceType::AuthExecution, path)?;
+        self.change_flows(&audit, realm, |flows| flows.shift(id, direction == Direction::Lower)).await
+    }
+
+    /// Deletes an execution with its configuration and sub-flow.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`FlowError::NoExecution`], [`FlowError::BuiltIn`]; [`FlowError::Bound`] for a bound sub-flow.
+    pub async fn delete_execution(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &FlowId,
+    ) -> Result<(), FlowError> {
+        let audit = authorize(
+            actor,
+            realm,
+            Operation::Delete,
+            ResourceType::AuthExecution,
+            format!("executions/{id}"),
+        )?;
+        self.change_flows(&audit, realm, |flows| flows.remove_step(id)).await
+    }
+}
+
+/// Refuses a built-in flow before the input is validated, as Keycloak does.
+fn require_changeable(flow: &Flow) -> Result<(), FlowError> {
+    if flow.built_in { Err(FlowError::BuiltIn) } else { Ok(()) }
+}
+
+fn provider(realm: &RealmView, parent: &Flow, id: &str) -> Result<Provider, FlowError> {
+    catalog::fitting(realm.scripts, parent, id)
+        .ok_or_else(|| FlowError::Rejected(format!("No authentication provider found for id: {id}")))
+}
+
+fn requirement(name: &str) -> Result<Requirement, Error> {
+    match name {
+        "REQUIRED" => Ok(Requirement::Required),
+        "ALTERNATIVE" => Ok(Requirement::Alternative),
+        "CONDITIONAL" => Ok(Requirement::Conditional),
+        "DISABLED" => Ok(Requirement::Disabled),
+        _ => Err(invalid("requirement", format!("Unknown requirement {name}"))),
+    }
+}

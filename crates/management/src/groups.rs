@@ -1,0 +1,463 @@
+//! Creates, updates, moves and deletes groups, and sets a realm's default groups.
+
+mod members;
+pub mod representation;
+
+use keyraft_core::{
+    Error, RealmView,
+    directory::groups::maps_groups,
+    identity::{
+        actor::{Actor, Resource},
+        audit::{Audit, IdPosition},
+        fine_grained::Deleted,
+        memberships::may_join,
+    },
+    references::{Names, Rename},
+};
+use keyraft_model::{Conflict, EntityKind, Group, GroupId, JsonObject, Operation, ResourceType};
+use keyraft_realm::{
+    admin_roles::Permission,
+    group_index::MAX_DEPTH,
+    organization_index::of_group,
+    representation::{
+        input::{Input, MultiAttributesInput},
+        merge::{fits, invalid},
+    },
+};
+use keyraft_store::{Tx, dependents::Owner, groups, realms};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::{Administration, account_control::changes_sign_in, roles::taken};
+
+pub use self::members::MembershipChange;
+
+/// Longest name of a group.
+const MAX_NAME: usize = 255;
+
+/// The input for creating, changing or moving a group.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct GroupInput {
+    /// The id of an existing group.
+    pub id: Option<String>,
+    /// The name, which is required.
+    pub name: Option<String>,
+    /// The description. As in Keycloak, an update without one removes it.
+    pub description: Option<String>,
+    /// All attributes; `None` keeps the stored ones.
+    pub attributes: Option<MultiAttributesInput>,
+    /// The fields that are only recorded in the admin event.
+    #[serde(flatten)]
+    pub extra: JsonObject,
+}
+
+impl Input for GroupInput {
+    const CLASS: &'static str = "GroupRepresentation";
+}
+
+/// The tree that a group belongs to, which decides the permission and the admin event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Tree<'a> {
+    /// The realm's own groups.
+    Realm,
+    /// The groups of the organization with that id.
+    Organization(&'a str),
+}
+
+impl<'a> Tree<'a> {
+    /// The tree of a group. An organization's id is the parent of its top-level groups.
+    pub(crate) fn of(realm: &'a RealmView, group: Option<&'a GroupId>) -> Self {
+        let organization = group.and_then(|id| match realm.organizations.find(&id.as_str().into()) {
+            Some(_) => Some(id.as_str()),
+            None => of_group(realm, id),
+        });
+        organization.map_or(Self::Realm, Self::Organization)
+    }
+
+    /// The admin API's path of the tree's groups.
+    pub(crate) fn path(self) -> String {
+        match self {
+            Self::Realm => "groups".to_owned(),
+            Self::Organization(id) => format!("organizations/{id}/groups"),
+        }
+    }
+
+    /// The tree whose permissions apply. A SCIM token has none on its organization, and is checked on the group itself.
+    fn for_permissions(self, actor: &Actor) -> Self {
+        if actor.is_provisioner() { Self::Realm } else { self }
+    }
+
+    fn require(self, actor: &Actor, realm: &RealmView, group: Option<&GroupId>) -> Result<(), Error> {
+        match self.for_permissions(actor) {
+            Self::Realm => actor.require(
+                realm,
+                Permission::ManageUsers,
+                group.map_or(Resource::AllGroups, Resource::Group),
+            ),
+            Self::Organization(id) => {
+                actor.require(realm, Permission::ManageOrganizations, Resource::Organization(&id.into()))
+            }
+        }
+    }
+
+    fn resource_type(self) -> ResourceType {
+        if self == Self::Realm { ResourceType::Group } else { ResourceType::OrganizationGroup }
+    }
+
+    /// The event for a group that is created under `parent`, or moved there.
+    fn audit_insertion(self, actor: &Actor, realm: &RealmView, parent: Option<&GroupId>) -> Audit {
+        let is_group = |parent: &&GroupId| !matches!(self, Self::Organization(id) if id == parent.as_str());
+        let path = match parent.filter(is_group) {
+            Some(parent) => format!("{}/{parent}/children", self.path()),
+            None => self.path(),
+        };
+        actor.audit(realm, Operation::Create, self.resource_type(), path)
+    }
+
+    fn audit(self, actor: &Actor, realm: &RealmView, operation: Operation, group: &GroupId) -> Audit {
+        actor.audit(realm, operation, self.resource_type(), format_args!("{}/{group}", self.path()))
+    }
+}
+
+impl Administration<'_> {
+    /// Creates a group under `parent`, or at the top level.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Invalid`]; [`Error::Conflict`] if a sibling has the name.
+    pub async fn create_group(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        parent: Option<&GroupId>,
+        input: &GroupInput,
+    ) -> Result<Group, Error> {
+        let tree = Tree::of(realm, parent);
+        tree.require(actor, realm, parent)?;
+        actor.require_room_for_group(realm)?;
+        let name = name_of(input)?;
+        // Prevents privilege escalation: a directory gives the members of its group of that name the parent's roles.
+        if tree == Tree::Realm
+            && maps_groups(realm)
+            && parent.is_some_and(|parent| !may_join(realm, parent, actor))
+        {
+            return Err(Error::Denied("the parent group grants permissions that the caller lacks"));
+        }
+        if parent.map_or(&realm.groups, |parent| realm.tree_of(parent)).find_by_name(parent, name).is_some() {
+            return Err(conflict(parent, name));
+        }
+        let group = Group {
+            id: GroupId::random(),
+            name: name.to_owned(),
+            description: input.description.clone(),
+            parent: parent.cloned(),
+            attributes: input
+                .attributes
+                .as_ref()
+                .map(MultiAttributesInput::to_attributes)
+                .unwrap_or_default(),
+            ..Group::default()
+        };
+        let audit =
+            tree.audit_insertion(actor, realm, parent).input_with_id(input, &group.id, IdPosition::First);
+        let audit = if parent.is_none() { audit.created(&group.id) } else { audit };
+        let (of, stored) = (&realm.id, &group);
+        let inserted = self
+            .write_audited(&audit, async |tx| {
+                parent_chain(&tx, realm, parent).await?;
+                groups::insert(&tx, of, stored).await?;
+                follow(&tx, actor, realm, None, stored).await
+            })
+            .await;
+        inserted.map_err(|error| taken(error, what(parent), name))?;
+        Ok(group)
+    }
+
+    /// Replaces the name, description and attributes of a group.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Invalid`]; [`Error::Conflict`] if a sibling has the name.
+    pub async fn update_group(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        group: &Group,
+        input: &GroupInput,
+    ) -> Result<(), Error> {
+        self.edit_group(actor, realm, group, &|_| input.clone(), &[]).await
+    }
+
+    /// Updates a group and memberships in one transaction. `edit` builds the input from the group as stored when it runs.
+    ///
+    /// # Errors
+    /// As [`Self::update_group`] and [`Self::change_memberships`].
+    pub async fn edit_group(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        group: &Group,
+        edit: &(dyn Fn(&Group) -> GroupInput + Sync),
+        memberships: &[MembershipChange<'_>],
+    ) -> Result<(), Error> {
+        let input = &edit(group);
+        let tree = Tree::of(realm, Some(&group.id));
+        tree.require(actor, realm, Some(&group.id))?;
+        let name = name_of(input)?;
+        // Prevents privilege escalation: a directory fills a group with the members of its group of that name.
+        if name != group.name && maps_groups(realm) {
+            may_delete(realm, &group.id, actor)?;
+        }
+        if input
+            .attributes
+            .as_ref()
+            .is_some_and(|new| changes_sign_in(realm, &group.attributes, &new.to_attributes()))
+        {
+            self.require_control_of_members(actor, realm, &group.id).await?;
+        }
+        let namesake = realm.tree_of(&group.id).find_by_name(group.parent.as_ref(), name);
+        if namesake.is_some_and(|sibling| sibling.id != group.id) {
+            return Err(Error::Conflict { what: Conflict::SiblingGroup, name: name.to_owned() });
+        }
+        let renamed = Group { name: name.to_owned(), ..group.clone() };
+        Box::pin(self.require_group_stays_mapped(actor, realm, group, &renamed)).await?;
+        let audit = tree.audit(actor, realm, Operation::Update, &group.id).input(input);
+        let audit = self.check_memberships(actor, realm, Some(audit), memberships).await?;
+        Box::pin(self.change_directory_groups(actor, realm, memberships)).await?;
+        let (of, id) = (&realm.id, &group.id);
+        let written = self
+            .write_audited(&audit, async |tx| {
+                let mut found = groups::find(&tx, of, id).await?.ok_or(Error::NotFound(EntityKind::Group))?;
+                let before = found.value.clone();
+                let input = edit(&before);
+                name_of(&input)?.clone_into(&mut found.value.name);
+                found.value.description.clone_from(&input.description);
+                if let Some(attributes) = &input.attributes {
+                    found.value.attributes = attributes.to_attributes();
+                }
+                groups::update(&tx, of, &found.value, found.ver).await?;
+                MembershipChange::write_all(&tx, realm, memberships).await?;
+                follow(&tx, actor, realm, Some(&before), &found.value).await
+            })
+            .await;
+        written.map_err(|error| taken(error, Conflict::SiblingGroup, name))
+    }
+
+    /// Moves a group under `parent`, or to the top level. Its members then inherit the roles of its new ancestors.
+    ///
+    /// `input` is only recorded in the admin event.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if a sibling has the name; [`Error::Invalid`] for a cycle or a parent in another tree;
+    /// [`Error::Denied`], also if the group or an old or new ancestor grants permissions that the caller lacks.
+    pub async fn move_group(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        group: &Group,
+        parent: Option<&GroupId>,
+        input: &GroupInput,
+    ) -> Result<(), Error> {
+        let tree = Tree::of(realm, Some(&group.id));
+        tree.require(actor, realm, Some(&group.id))?;
+        if tree != Tree::of(realm, parent) {
+            return Err(invalid("parentId", "Group does not belong to the organization"));
+        }
+        tree.require(actor, realm, parent)?;
+        check_revocation(realm, [group], actor)?;
+        check_move(realm, &group.id, parent, actor)?;
+        let parents = group.parent.iter().chain(parent).cloned().collect();
+        self.require_control_of_subgroup(actor, realm, &group.id, parents).await?;
+        let moved = Group { parent: parent.cloned(), ..group.clone() };
+        Box::pin(self.require_group_stays_mapped(actor, realm, group, &moved)).await?;
+        let audit = tree.audit_insertion(actor, realm, parent).input(input);
+        let (of, id) = (&realm.id, &group.id);
+        let written = self
+            .write_audited(&audit, async |tx| {
+                // Serialize moves: two that are valid alone can create a cycle together.
+                groups::lock_tree(&tx, of).await?;
+                let mut found = groups::find(&tx, of, id).await?.ok_or(Error::NotFound(EntityKind::Group))?;
+                let line = parent_chain(&tx, realm, parent).await?;
+                if line.iter().any(|ancestor| ancestor.id == *id) {
+                    return Err(invalid("parentId", "A group cannot stand in itself"));
+                }
+                if !actor.has_all_permissions_of(realm, line.iter().flat_map(|ancestor| &ancestor.roles)) {
+                    return Err(Error::Denied("the group carries more authority than its giver has"));
+                }
+                let before = found.value.clone();
+                found.value.parent = parent.cloned();
+                groups::update(&tx, of, &found.value, found.ver).await?;
+                follow(&tx, actor, realm, Some(&before), &found.value).await
+            })
+            .await;
+        written.map_err(|error| taken(error, what(parent), &group.name))
+    }
+
+    /// Deletes a group with its subgroups.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`]; [`Error::Denied`], also if the group, an ancestor or a subgroup grants permissions that the
+    /// caller lacks.
+    pub async fn delete_group(&self, actor: &Actor, realm: &RealmView, group: &Group) -> Result<(), Error> {
+        let (of, id) = (&realm.id, &group.id);
+        let tree = Tree::of(realm, Some(id));
+        tree.require(actor, realm, Some(id))?;
+        may_delete(realm, id, actor)?;
+        // A SCIM token must not end an administrator's membership.
+        if actor.is_provisioner() {
+            self.require_control_of_members(actor, realm, id).await?;
+        }
+        check_move(realm, id, None, actor)?;
+        self.require_control_of_subgroup(actor, realm, id, realm.tree_of(id).subtree(id)).await?;
+        self.require_deletable(actor, realm, &Names::of_group(&self.store, realm, group).await?, &[]).await?;
+        let mut audit = tree.audit(actor, realm, Operation::Delete, id);
+        if tree == Tree::Realm {
+            audit = audit.representation(GroupInput::CLASS, || json!({"id": id, "name": group.name}));
+        }
+        let was_there = self
+            .delete_in_batches(&audit, of, Owner::Group(id), async |tx| groups::delete(&tx, of, id).await)
+            .await?;
+        self.remove_admin_permissions(realm, &Deleted::groups(realm, id.as_str())).await?;
+        if was_there { Ok(()) } else { Err(Error::NotFound(EntityKind::Group)) }
+    }
+
+    /// Adds a group to the realm's default groups, or removes it from them.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], also if the group grants permissions that the caller lacks.
+    pub async fn set_default_group(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        group: &GroupId,
+        is_default: bool,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Group(group))?;
+        if Tree::of(realm, Some(group)) != Tree::Realm {
+            return Err(invalid(
+                "groupId",
+                "Cannot access organization related group via non Organization API.",
+            ));
+        }
+        if is_default && !may_join(realm, group, actor) {
+            return Err(Error::Denied("the group carries more authority than its giver has"));
+        }
+        let operation = if is_default { Operation::Create } else { Operation::Delete };
+        let audit =
+            actor.audit(realm, operation, ResourceType::Group, format_args!("default-groups/{group}"));
+        let id = &realm.id;
+        self.write_audited(&audit, async |tx| {
+            let mut found = realms::find(&tx, id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
+            found.value.default_groups.retain(|other| other != group);
+            if is_default {
+                found.value.default_groups.push(group.clone());
+            }
+            realms::update(&tx, &found.value, found.ver).await?;
+            Ok::<_, Error>(())
+        })
+        .await
+    }
+}
+
+/// Returns the realm's default groups, without those that fine-grained permissions hide from the actor.
+pub fn visible_defaults<'a>(realm: &'a RealmView, actor: &Actor) -> Vec<&'a Group> {
+    let is_visible =
+        |id: &&GroupId| !actor.has_grants() || actor.may(realm, Permission::ViewGroups, Resource::Group(id));
+    realm.default_groups.iter().filter(is_visible).filter_map(|id| realm.groups.find(id)).collect()
+}
+
+/// Prevents privilege escalation through fine-grained permissions and workflows, which subgroups inherit: a group that gets a new parent,
+/// or is deleted, must not change who has such a permission, nor put its members within the caller's reach.
+fn check_move(realm: &RealmView, id: &GroupId, parent: Option<&GroupId>, actor: &Actor) -> Result<(), Error> {
+    if !actor.has_grants() && !actor.is_provisioner() && realm.workflows.is_empty() {
+        return Ok(());
+    }
+    let mut moved = realm.tree_of(id).with_descendants(id).into_iter();
+    if parent.is_some_and(|parent| actor.is_guarded_group(realm, parent))
+        || actor.is_limited_by_ancestor(realm, id)
+        || moved.any(|group| {
+            actor.is_guarded_group(realm, &group.id) || actor.gains_members(realm, &group.id, parent)
+        })
+    {
+        return Err(Error::Denied("the group decides on admin permissions that the caller lacks"));
+    }
+    Ok(())
+}
+
+/// Rejects deleting a group if it, an ancestor or a subgroup grants a permission that the caller lacks.
+pub fn may_delete(realm: &RealmView, id: &GroupId, actor: &Actor) -> Result<(), Error> {
+    let subtree = realm.groups.with_descendants(id);
+    if subtree.iter().any(|group| actor.is_guarded_group(realm, &group.id)) {
+        return Err(Error::Denied("the group decides on admin permissions that the caller lacks"));
+    }
+    check_revocation(realm, subtree, actor)
+}
+
+/// Rejects changing the roles of these groups' members if they include a permission that the caller lacks.
+///
+/// Prevents privilege escalation: a member who lost the roles could be taken over, and would get them back when the group
+/// is restored. Groups of organizations give no permissions, and have no ancestors in the realm's tree.
+fn check_revocation<'a>(
+    realm: &'a RealmView,
+    groups: impl IntoIterator<Item = &'a Group>,
+    actor: &Actor,
+) -> Result<(), Error> {
+    let lines = groups.into_iter().flat_map(|group| realm.groups.with_ancestors(&group.id));
+    if actor.has_all_permissions_of(realm, lines.flat_map(|group| &group.roles)) {
+        Ok(())
+    } else {
+        Err(Error::Denied("the group carries more authority than the caller has"))
+    }
+}
+
+fn name_of(input: &GroupInput) -> Result<&str, Error> {
+    let name = input.name.as_deref().filter(|name| !name.trim().is_empty());
+    let name = name.ok_or_else(|| invalid("name", "Group name is missing"))?;
+    fits("name", name, MAX_NAME)?;
+    Ok(name)
+}
+
+/// Reads the intended parent group and its ancestors from the database.
+///
+/// # Errors
+/// [`Error::NotFound`] if one was deleted; [`Error::Invalid`] if another level would exceed the maximum depth.
+async fn parent_chain(tx: &Tx, realm: &RealmView, parent: Option<&GroupId>) -> Result<Vec<Group>, Error> {
+    let (mut line, mut next) = (Vec::new(), parent.cloned());
+    // The parent of an organization's top-level groups is the organization itself.
+    while let Some(id) = next.take_if(|id| realm.organizations.find(&id.as_str().into()).is_none()) {
+        let found = groups::find(tx, &realm.id, &id).await?.ok_or(Error::NotFound(EntityKind::Group))?.value;
+        next.clone_from(&found.parent);
+        line.push(found);
+        if line.len() >= MAX_DEPTH {
+            return Err(invalid("parentId", "Groups are nested too deeply"));
+        }
+    }
+    Ok(line)
+}
+
+fn what(parent: Option<&GroupId>) -> Conflict {
+    if parent.is_some() { Conflict::SiblingGroup } else { Conflict::TopGroup }
+}
+
+fn conflict(parent: Option<&GroupId>, name: &str) -> Error {
+    Error::Conflict { what: what(parent), name: name.to_owned() }
+}
+
+/// Updates the references to a group that is created, or renamed or moved from `before`.
+async fn follow(
+    tx: &Tx,
+    actor: &Actor,
+    realm: &RealmView,
+    before: Option<&Group>,
+    group: &Group,
+) -> Result<(), Error> {
+    let from = match before {
+        Some(before) => Names::of_group(tx, realm, before).await?,
+        None => Names::default(),
+    };
+    let may_grant = actor.has_every_permission()
+        || realm.groups.subtree(&group.id).iter().chain(&group.parent).all(|id| may_join(realm, id, actor));
+    Box::pin(
+        Rename { actor, from, to: Names::of_group(tx, realm, group).await?, may_grant }.follow(tx, realm),
+    )
+    .await
+}

@@ -1,0 +1,164 @@
+//! Creates, changes, tests and deletes hooks.
+//!
+//! Every change needs `manage-realm`: a hook decides who signs in, and may receive passwords and one-time codes.
+
+use std::time::{Duration, Instant};
+
+use keyraft_core::{
+    Error, RealmView,
+    identity::{
+        actor::{Actor, Resource},
+        audit::Audit,
+    },
+    references::Names,
+    services::hooks::{HookCall, HookError},
+};
+use keyraft_model::{Operation, ResourceType};
+use keyraft_realm::{
+    admin_roles::Permission,
+    endpoints::{SigningSecrets, find},
+    hooks::{DEFAULT_TIMEOUT_MS, Hook, parse_kind},
+    representation::{input::Input, merge::invalid},
+};
+use serde::{Deserialize, Serialize, de::IgnoredAny};
+use serde_json::json;
+
+use super::{
+    Administration,
+    endpoints::{RotationInput, recorded},
+};
+
+/// The input for creating or changing a hook. `None` keeps a setting.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct HookInput {
+    /// See [`Hook::name`].
+    pub name: Option<String>,
+    /// See [`Hook::kind`].
+    pub kind: Option<String>,
+    /// See [`Hook::url`].
+    pub url: Option<String>,
+    /// See [`Hook::timeout_ms`].
+    pub timeout_ms: Option<i64>,
+    /// A secret that replaces the stored ones at once. The mask keeps them.
+    pub secret: Option<String>,
+}
+
+impl Input for HookInput {
+    const CLASS: &'static str = "HookRepresentation";
+}
+
+impl HookInput {
+    fn apply(&self, hook: &mut Hook) {
+        if let Some(url) = &self.url {
+            hook.url.clone_from(url);
+        }
+        hook.timeout_ms = self.timeout_ms.unwrap_or(hook.timeout_ms);
+        hook.secrets.replace(self.secret.clone());
+    }
+}
+
+/// The result of a test call.
+#[derive(Debug)]
+pub struct HookTest {
+    /// The time that it took.
+    pub duration: Duration,
+    /// The reason why it failed, if it did.
+    pub error: Option<HookError>,
+}
+
+fn audit(actor: &Actor, realm: &RealmView, operation: Operation, path: &str) -> Audit {
+    actor.audit(realm, operation, ResourceType::Custom, format!("hooks/{path}"))
+}
+
+impl Administration<'_> {
+    /// Creates a hook and returns it, with its secret.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Invalid`]; [`Error::Conflict`] if the name is taken.
+    pub async fn create_hook(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &HookInput,
+    ) -> Result<Hook, Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let mut hook = Hook {
+            name: input.name.clone().unwrap_or_default(),
+            kind: parse_kind(input.kind.as_deref().unwrap_or_default())?,
+            url: String::new(),
+            timeout_ms: DEFAULT_TIMEOUT_MS,
+            secrets: SigningSecrets::generate(),
+        };
+        input.apply(&mut hook);
+        let audit = actor.audit(realm, Operation::Create, ResourceType::Custom, "hooks");
+        let audit = audit.created(&hook.name).verbatim(|| recorded(input));
+        self.insert_endpoint(&audit, realm, &hook).await?;
+        Ok(hook)
+    }
+
+    /// Changes the settings that the input has.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`]; [`Error::Invalid`], also for another name or kind.
+    pub async fn update_hook(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        name: &str,
+        input: &HookInput,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let hook = find(&realm.hooks, name)?;
+        for (field, wanted, stored) in
+            [("name", &input.name, name), ("kind", &input.kind, hook.kind.as_str())]
+        {
+            if wanted.as_deref().is_some_and(|wanted| wanted != stored) {
+                return Err(invalid(field, format!("{field} cannot be changed; create another hook")));
+            }
+        }
+        let audit = audit(actor, realm, Operation::Update, name).verbatim(|| recorded(input));
+        self.change_endpoint(&audit, realm, hook, &|stored: &mut Hook| input.apply(stored)).await
+    }
+
+    /// Gives a hook a new secret and returns it. Until the grace period ends, the replaced one signs too.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`], [`Error::Invalid`].
+    pub async fn rotate_hook_secret(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        name: &str,
+        input: &RotationInput,
+    ) -> Result<String, Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let audit = audit(actor, realm, Operation::Action, &format!("{name}/secret"));
+        self.rotate_endpoint_secret(&audit, realm, find(&realm.hooks, name)?, input).await
+    }
+
+    /// Deletes a hook.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`]; [`Error::Invalid`] while it is in use.
+    pub async fn delete_hook(&self, actor: &Actor, realm: &RealmView, name: &str) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let hook = find(&realm.hooks, name)?;
+        self.require_deletable(actor, realm, &Names::of_hook(hook), &[]).await?;
+        self.delete_endpoint(&audit(actor, realm, Operation::Delete, name), realm, hook).await
+    }
+
+    /// Makes one call of the type `hook.test`. The answer is not returned, so that it cannot read an internal service.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`]. A failed call is a [`HookTest`] with an error.
+    pub async fn test_hook(&self, actor: &Actor, realm: &RealmView, name: &str) -> Result<HookTest, Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let kind = find(&realm.hooks, name)?.kind;
+        self.write_audit(&audit(actor, realm, Operation::Action, &format!("{name}/test"))).await?;
+        let data = json!({"name": name, "kind": kind.as_str()});
+        let (call, start) = (HookCall { hook: name, kind, operation: "hook.test", data }, Instant::now());
+        let error = self.call_hook::<IgnoredAny>(realm, call).await.err();
+        Ok(HookTest { duration: start.elapsed(), error })
+    }
+}

@@ -1,0 +1,495 @@
+//! Stores a realm's identity providers and their mappers.
+//!
+//! A mapper grants its role or group to every user who logs in through the provider, so it may name only what its
+//! creator may grant.
+
+mod check;
+pub mod connection;
+pub mod discovery;
+mod input;
+mod mappers;
+mod providers;
+mod saml;
+
+use keyraft_core::{
+    Error, RealmView,
+    broker::organizations::{ANY, DOMAIN},
+    identity::{
+        actor::{Actor, Resource},
+        audit::Audit,
+        fine_grained::Deleted,
+    },
+};
+use keyraft_crypto::random;
+use keyraft_model::{
+    Attributes, Conflict, EntityKind, IdentityProvider, IdentityProviderMapper, JsonObject, ListKey,
+    Operation, Organization, ProviderEntries, Realm, ResourceType,
+    secrets::{is_placeholder, mask, names_vault},
+    setting::broker_config,
+};
+use keyraft_realm::{
+    admin_roles::Permission,
+    own_settings,
+    representation::{input::Input as _, merge::invalid},
+};
+use serde_json::{Value, json};
+
+use super::Administration;
+
+pub(crate) use self::check::{alias_error, url as check_secure_url};
+pub use self::mappers::imported_mapper;
+pub use self::{
+    input::{IdentityProviderInput, IdentityProviderMapperInput},
+    mappers::find_mapper,
+    providers::{MapperType, Provider, mapper_type, mapper_types, provider, providers},
+};
+
+/// The admin API's path of a realm's identity providers.
+const PATH: &str = "identity-provider/instances";
+
+/// The fields of a representation that are derived or obsolete.
+const NOT_STORED: [&str; 3] = ["types", "updateProfileFirstLogin", "updateProfileFirstLoginMode"];
+
+/// Configuration keys that determine where the client secret is sent.
+const SECRET_DESTINATIONS: [&str; 5] =
+    ["tokenUrl", "tokenIntrospectionUrl", "userInfoUrl", "baseUrl", "apiUrl"];
+
+/// A realm's identity providers, sorted by alias.
+pub fn all(realm: &Realm) -> Vec<IdentityProvider> {
+    realm.identity_providers.sorted_by(ListKey::Alias).cloned().collect()
+}
+
+/// The identity provider with that alias.
+pub fn find(realm: &Realm, alias: &str) -> Option<IdentityProvider> {
+    realm.identity_provider(alias)
+}
+
+/// The identity provider with that alias, or else with that `internalId`.
+pub fn find_by_alias_or_id(realm: &Realm, wanted: &str) -> Option<IdentityProvider> {
+    find(realm, wanted).or_else(|| realm.identity_providers.find(ListKey::Id, wanted).cloned())
+}
+
+/// The uses that an identity provider supports, such as `USER_AUTHENTICATION`.
+pub fn types(idp: &IdentityProvider) -> &'static [&'static str] {
+    provider(&idp.provider_id).map_or(&[], |provider| provider.types)
+}
+
+/// The full or brief `IdentityProviderRepresentation` of a provider, with its secrets masked.
+pub fn shown(idp: &IdentityProvider, brief: bool) -> JsonObject {
+    let kind = idp.provider_id.as_str();
+    let mut shown = IdentityProvider {
+        alias: idp.alias.clone(),
+        display_name: idp.display_name.clone(),
+        internal_id: idp.internal_id.clone(),
+        provider_id: idp.provider_id.clone(),
+        enabled: Some(idp.is_enabled()),
+        config: Some(Attributes::default()),
+        ..IdentityProvider::default()
+    };
+    if !brief {
+        let mut config = idp.config.clone().unwrap_or_default();
+        for (_, value) in
+            config.iter_mut().filter(|(key, _)| IdentityProvider::SECRETS.contains(&key.as_str()))
+        {
+            mask(value);
+        }
+        if let Some(issuer) = check::default_issuer(kind)
+            && (kind == "google" || idp.config(broker_config::ISSUER).is_none_or(str::is_empty))
+        {
+            config.insert("issuer".into(), issuer.to_owned());
+        }
+        shown = IdentityProvider {
+            enabled: shown.enabled,
+            first_broker_login_flow_alias: flow_alias(idp.first_broker_login_flow_alias.as_deref()),
+            post_broker_login_flow_alias: flow_alias(idp.post_broker_login_flow_alias.as_deref()),
+            hide_on_login: if kind == "kubernetes" { Some(true) } else { idp.hide_on_login },
+            config: Some(config),
+            extra: provider(kind)
+                .map(|provider| ("types".to_owned(), json!(provider.types)))
+                .into_iter()
+                .collect(),
+            ..idp.clone()
+        };
+    }
+    if let Value::Object(fields) = json!(shown) { fields } else { JsonObject::new() }
+}
+
+/// An empty alias names no flow.
+fn flow_alias(alias: Option<&str>) -> Option<String> {
+    alias.filter(|alias| !alias.is_empty()).map(str::to_owned)
+}
+
+/// The identity provider to store for an input. `was` is the one that it replaces.
+fn stored(input: &IdentityProviderInput, was: Option<&IdentityProvider>) -> IdentityProvider {
+    let mut extra = input.extra.clone();
+    extra.retain(|name, value| {
+        !value.is_null() && !NOT_STORED.contains(&name.as_str()) && !name.starts_with('_')
+    });
+    let mut config = input::filled(input.config.as_ref());
+    let legacy = broker_config::HIDE_ON_LOGIN_PAGE;
+    let is_hidden = legacy.optional().parse(config.shift_remove(legacy.key).as_deref());
+    for key in IdentityProvider::SECRETS {
+        if config.get(key).is_some_and(|value| is_placeholder(value)) {
+            config.shift_remove(key);
+            config.extend(
+                was.and_then(|was| was.config(key)).map(|secret| (key.to_owned(), secret.to_owned())),
+            );
+        }
+    }
+    let id = was.and_then(|was| was.internal_id.clone()).or_else(|| input.internal_id.clone());
+    IdentityProvider {
+        alias: was.map(|was| was.alias.clone()).or_else(|| input.alias.clone()).unwrap_or_default(),
+        display_name: input.display_name.clone(),
+        internal_id: Some(id.unwrap_or_else(random::uuid)),
+        provider_id: input.provider_id.clone().unwrap_or_default(),
+        enabled: Some(input.enabled.unwrap_or(true)),
+        trust_email: input.trust_email,
+        store_token: input.store_token,
+        add_read_token_role_on_create: input.add_read_token_role_on_create,
+        authenticate_by_default: input.authenticate_by_default,
+        link_only: input.link_only,
+        hide_on_login: is_hidden.or(input.hide_on_login),
+        first_broker_login_flow_alias: flow_alias(input.first_broker_login_flow_alias.as_deref()),
+        post_broker_login_flow_alias: flow_alias(input.post_broker_login_flow_alias.as_deref()),
+        // As in Keycloak, only the organization's own operation ends the link.
+        organization_id: was
+            .and_then(|was| was.organization_id.clone())
+            .or_else(|| input.organization_id.clone()),
+        config: Some(config),
+        extra,
+    }
+}
+
+/// Returns what decides a provider's logins: its settings without those of its button, and with defaults in one form.
+pub(crate) fn without_appearance(idp: &IdentityProvider) -> IdentityProvider {
+    let mut config = idp.config.clone().unwrap_or_default();
+    let issuer = check::default_issuer(&idp.provider_id);
+    config.retain(|name, value| match name.as_str() {
+        "guiOrder" | "hideOnLoginPage" => false,
+        "issuer" if issuer == Some(value.as_str()) => false,
+        _ => !value.is_empty(),
+    });
+    let set = |flag: Option<bool>| flag.filter(|is_set| *is_set);
+    IdentityProvider {
+        display_name: None,
+        hide_on_login: None,
+        internal_id: None,
+        enabled: Some(idp.is_enabled()),
+        trust_email: set(idp.trust_email),
+        store_token: set(idp.store_token),
+        add_read_token_role_on_create: set(idp.add_read_token_role_on_create),
+        authenticate_by_default: set(idp.authenticate_by_default),
+        link_only: set(idp.link_only),
+        first_broker_login_flow_alias: flow_alias(idp.first_broker_login_flow_alias.as_deref()),
+        post_broker_login_flow_alias: flow_alias(idp.post_broker_login_flow_alias.as_deref()),
+        config: Some(config),
+        extra: JsonObject::new(),
+        ..idp.clone()
+    }
+}
+
+fn has_same_destination(input: &IdentityProviderInput, was: &IdentityProvider) -> bool {
+    input.provider_id.as_deref().unwrap_or_default() == was.provider_id
+        && SECRET_DESTINATIONS
+            .iter()
+            .all(|key| input.config(key).unwrap_or_default() == was.config(key).unwrap_or_default())
+}
+
+/// Prevents privilege escalation: a caller who chooses a vault entry or its destination can have any of the realm's secrets
+/// sent to their own server.
+fn require_vault_access(
+    actor: &Actor,
+    input: &IdentityProviderInput,
+    was: Option<&IdentityProvider>,
+) -> Result<(), Error> {
+    let secret = input.config(IdentityProvider::CLIENT_SECRET);
+    let is_kept = was.is_some_and(|was| {
+        was.config(IdentityProvider::CLIENT_SECRET) == secret && has_same_destination(input, was)
+    });
+    if secret.is_some_and(names_vault) && !is_kept && !actor.has(Permission::ManageRealm) {
+        return Err(Error::Denied(
+            "only a caller who manages the realm can choose where a vault entry is sent",
+        ));
+    }
+    Ok(())
+}
+
+/// Refuses to keep the stored client secret if the URLs that it is sent to change. Otherwise an administrator could
+/// have a secret that they cannot read sent to their own server.
+fn check_secret_destination(input: &IdentityProviderInput, was: &IdentityProvider) -> Result<(), Error> {
+    let secret = IdentityProvider::CLIENT_SECRET;
+    if input.config(secret).is_some_and(is_placeholder)
+        && was.config(secret).is_some()
+        && !has_same_destination(input, was)
+    {
+        let rule = "The client secret must be given again when the URLs that it is sent to change";
+        return Err(invalid(secret, rule));
+    }
+    Ok(())
+}
+
+/// Validates an identity provider of a partial import, and returns the form to store.
+///
+/// # Errors
+/// As [`Administration::create_identity_provider`].
+pub fn imported(view: &RealmView, representation: JsonObject) -> Result<IdentityProvider, Error> {
+    let input = IdentityProviderInput::from_object(representation)?;
+    let idp = stored(&input, None);
+    check::all(view, &input, &idp)?;
+    Ok(idp)
+}
+
+/// Gives an id to each provider and mapper of an imported realm that has none, so that the admin API can address it.
+pub fn assign_ids(realm: &mut Realm) {
+    realm.identity_providers.edit(|idp| {
+        if idp.internal_id.as_deref().is_none_or(str::is_empty) {
+            idp.internal_id = Some(random::uuid());
+        }
+    });
+    realm.identity_provider_mappers.edit(|mapper| {
+        if mapper.id.is_empty() {
+            mapper.id = random::uuid();
+        }
+    });
+}
+
+/// Adds identity providers and mappers to a realm, replacing those with the same alias or name.
+pub fn put(realm: &mut Realm, identity_providers: &[IdentityProvider], mappers: &[IdentityProviderMapper]) {
+    let list = &mut realm.identity_providers;
+    list.remove(|old| identity_providers.iter().any(|new| old.alias == new.alias));
+    for idp in identity_providers {
+        list.push(idp);
+    }
+    let list = &mut realm.identity_provider_mappers;
+    list.remove(|old| {
+        mappers
+            .iter()
+            .any(|new| old.name == new.name && old.identity_provider_alias == new.identity_provider_alias)
+    });
+    for mapper in mappers {
+        list.push(mapper);
+    }
+}
+
+/// Requires the domain that a provider serves to be one of its organization's.
+pub(crate) fn check_domain(organization: &Organization, domain: Option<&str>) -> Result<(), Error> {
+    if domain.is_some_and(|domain| domain != ANY && organization.domains.iter().all(|own| own.name != domain))
+    {
+        return Err(invalid("config", "Domain does not match any domain from the organization"));
+    }
+    Ok(())
+}
+
+/// Adds a provider to the entries of its alias, unless that is taken.
+pub(crate) fn insert(entries: &mut ProviderEntries, idp: &IdentityProvider) -> Result<(), Error> {
+    if !entries.providers.is_empty() {
+        return Err(Error::Conflict { what: Conflict::IdentityProvider, name: idp.alias.clone() });
+    }
+    entries.providers.push(idp);
+    Ok(())
+}
+
+pub(crate) fn audit_creation(
+    actor: &Actor,
+    view: &RealmView,
+    alias: &str,
+    input: &IdentityProviderInput,
+) -> Audit {
+    actor.audit(view, Operation::Create, ResourceType::IdentityProvider, PATH).created(alias).input(input)
+}
+
+pub(crate) fn audit(actor: &Actor, view: &RealmView, operation: Operation, alias: &str) -> Audit {
+    actor.audit(view, operation, ResourceType::IdentityProvider, format_args!("{PATH}/{alias}"))
+}
+
+impl Administration<'_> {
+    /// Reads, changes and writes the provider and the mappers of one alias in one transaction.
+    pub(crate) async fn change_provider(
+        &self,
+        audit: &Audit,
+        view: &RealmView,
+        alias: &str,
+        change: &(dyn Fn(&mut ProviderEntries) -> Result<(), Error> + Sync),
+    ) -> Result<(), Error> {
+        let id = &view.id;
+        self.write_audited(audit, async |tx| {
+            let is_found = keyraft_store::identity_providers::change(&tx, id, alias, change).await?;
+            if is_found { Ok(()) } else { Err(Error::NotFound(EntityKind::Realm)) }
+        })
+        .await
+    }
+
+    /// Creates an identity provider.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Conflict`] if the alias is taken; [`Error::Invalid`] with Keycloak's message;
+    /// [`Error::Internal`] for an unknown flow, as in Keycloak.
+    pub async fn create_identity_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        input: &IdentityProviderInput,
+    ) -> Result<(), Error> {
+        let idp = self.check_new_provider(actor, view, input).await?;
+        let audit = audit_creation(actor, view, &idp.alias, input);
+        self.change_provider(&audit, view, &idp.alias, &|entries| insert(entries, &idp)).await
+    }
+
+    /// Checks the permissions and the input for a new provider, and returns the provider to store.
+    pub(crate) async fn check_new_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        input: &IdentityProviderInput,
+    ) -> Result<IdentityProvider, Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let idp = stored(input, None);
+        check::all(view, input, &idp)?;
+        if input.alias.is_none() {
+            return Err(invalid("alias", "path is null"));
+        }
+        own_settings::check_config(None, idp.config.as_ref())?;
+        require_vault_access(actor, input, None)?;
+        Box::pin(self.require_control_of_provider(actor, view, None, &idp)).await?;
+        Ok(idp)
+    }
+
+    /// Like [`Self::check_new_provider`], for a replacement.
+    async fn check_changed_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        alias: &str,
+        input: &IdentityProviderInput,
+    ) -> Result<IdentityProvider, Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let was = find(&view.settings, alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
+        let idp = stored(input, Some(&was));
+        check::all(view, input, &idp)?;
+        check_secret_destination(input, &was)?;
+        own_settings::check_config(was.config.as_ref(), idp.config.as_ref())?;
+        if input.alias.as_deref().is_some_and(|representation| representation != alias) {
+            return Err(invalid("alias", "Identity Provider alias cannot be changed"));
+        }
+        Box::pin(self.require_control_of_provider(actor, view, Some(&was), &idp)).await?;
+        if let Some(organization) = was.organization_id.as_ref().and_then(|id| view.organizations.find(id)) {
+            check_domain(organization, input.config(DOMAIN))?;
+        }
+        require_vault_access(actor, input, Some(&was))?;
+        Ok(idp)
+    }
+
+    /// Replaces an identity provider. A masked secret keeps the stored one.
+    ///
+    /// # Errors
+    /// As [`Administration::create_identity_provider`]; [`Error::NotFound`].
+    pub async fn update_identity_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        alias: &str,
+        input: &IdentityProviderInput,
+    ) -> Result<(), Error> {
+        self.check_changed_provider(actor, view, alias, input).await?;
+        self.change_provider(
+            &audit(actor, view, Operation::Update, alias).input(input),
+            view,
+            alias,
+            &|entries| {
+                let was = entries
+                    .providers
+                    .iter()
+                    .next()
+                    .cloned()
+                    .ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
+                check_secret_destination(input, &was)?;
+                require_vault_access(actor, input, Some(&was))?;
+                entries.providers.replace(|idp| idp.alias == alias, &stored(input, Some(&was)));
+                Ok(())
+            },
+        )
+        .await
+    }
+
+    /// Deletes an identity provider with its mappers and the federated identities that refer to it.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn delete_identity_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        alias: &str,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        find(&view.settings, alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
+        actor.require_no_workflow_on_provider(alias)?;
+        Box::pin(self.require_control_of_linked_users(actor, view, alias)).await?;
+        // Delete federated identities first: after a failure, none may be left for a later provider with the same
+        // alias.
+        self.remove_federated_identities(view, alias).await?;
+        self.change_provider(&audit(actor, view, Operation::Delete, alias), view, alias, &|entries| {
+            entries.providers.remove(|_| true);
+            entries.mappers.remove(|_| true);
+            Ok(())
+        })
+        .await?;
+        let id = view.identity_provider(alias).and_then(|provider| provider.internal_id);
+        self.remove_admin_permissions(view, &Deleted::provider(id)).await?;
+        // Delete those that were added in the meantime.
+        self.remove_federated_identities(view, alias).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use keyraft_model::secrets::MASKED;
+
+    fn representation(value: &Value) -> IdentityProviderInput {
+        serde_json::from_value(value.clone()).expect("an input")
+    }
+
+    #[test]
+    fn secret_is_masked_and_a_masked_value_keeps_it() {
+        let body =
+            json!({"alias": "up", "providerId": "oidc", "config": {"clientSecret": "s", "clientId": ""}});
+        let idp = stored(&representation(&body), None);
+        assert_eq!(json!(idp.config), json!({"clientSecret": "s"}));
+        assert_eq!(shown(&idp, false)["config"]["clientSecret"], MASKED);
+
+        let again = stored(&representation(&shown(&idp, false).into()), Some(&idp));
+        assert_eq!(again.config("clientSecret"), Some("s"));
+        assert_eq!(again.internal_id, idp.internal_id);
+        let without = representation(&json!({"providerId": "oidc", "config": {"clientId": "c"}}));
+        assert_eq!(json!(stored(&without, Some(&idp)).config), json!({"clientId": "c"}));
+    }
+
+    #[test]
+    fn masked_secret_is_rejected_when_its_destination_changes() {
+        let idp = |secret: &str, url: &str| {
+            let config = json!({"clientSecret": secret, "tokenUrl": url, "clientId": "c"});
+            representation(&json!({"alias": "up", "providerId": "oidc", "config": config}))
+        };
+        let was = stored(&idp("s", "https://up.test/token"), None);
+
+        assert!(check_secret_destination(&idp(MASKED, "https://up.test/token"), &was).is_ok());
+        assert!(check_secret_destination(&idp("t", "https://evil.test/token"), &was).is_ok());
+        assert!(check_secret_destination(&idp(MASKED, "https://evil.test/token"), &was).is_err());
+        let mut other = idp(MASKED, "https://up.test/token");
+        other.provider_id = Some("github".into());
+        assert!(check_secret_destination(&other, &was).is_err());
+    }
+
+    #[test]
+    fn optional_booleans_are_returned_only_if_set() {
+        let shown = |body: Value| shown(&stored(&representation(&body), None), false);
+
+        let plain = shown(json!({"alias": "g", "providerId": "google", "trustEmail": false}));
+        assert_eq!((plain.get("trustEmail"), plain.get("linkOnly")), (Some(&json!(false)), None));
+        assert_eq!(plain["config"]["issuer"], "https://accounts.google.com");
+        assert_eq!(plain["types"], json!([]));
+        let full = shown(json!({"alias": "o", "providerId": "oidc", "trustEmail": true, "enabled": false}));
+        assert_eq!((&full["trustEmail"], &full["enabled"]), (&json!(true), &json!(false)));
+    }
+}

@@ -1,0 +1,98 @@
+//! Tests the connection to an identity provider, and reloads its keys.
+
+use keyraft_core::{
+    Error, RealmView,
+    broker::upstream::Connection,
+    identity::actor::{Actor, Resource},
+    saml::Freshness,
+};
+use keyraft_federation::saml::{Settings, is_saml};
+use keyraft_model::{EntityKind, IdentityProvider};
+use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
+
+use super::{IdentityProviderInput, find};
+use crate::Administration;
+pub use keyraft_federation::upstream::{Finding, Outcome, Step, signs_in};
+
+impl Administration<'_> {
+    /// Tests a provider's stored settings. `redirect_uri` is its broker endpoint.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`]; [`Error::Invalid`] if its type signs nobody in.
+    pub async fn test_identity_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        alias: &str,
+        redirect_uri: &str,
+    ) -> Result<[Finding; 4], Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let provider = find(&view.settings, alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
+        self.diagnose_provider(view, &provider, Connection::new(self, view, &provider), redirect_uri).await
+    }
+
+    /// Tests the provider that saving `input` would create, or make of the one with the alias `stored`.
+    ///
+    /// # Errors
+    /// Those of saving it, also for a stored secret with a changed destination; [`Error::Invalid`] if its type signs
+    /// nobody in.
+    pub async fn test_unsaved_identity_provider(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        stored: Option<&str>,
+        input: &IdentityProviderInput,
+        redirect_uri: &str,
+    ) -> Result<[Finding; 4], Error> {
+        let provider = match stored {
+            Some(alias) => self.check_changed_provider(actor, view, alias, input).await?,
+            None => self.check_new_provider(actor, view, input).await?,
+        };
+        self.diagnose_provider(view, &provider, Connection::isolated(self, view, &provider), redirect_uri)
+            .await
+    }
+
+    async fn diagnose_provider(
+        &self,
+        view: &RealmView,
+        provider: &IdentityProvider,
+        connection: Connection<'_>,
+        redirect_uri: &str,
+    ) -> Result<[Finding; 4], Error> {
+        if is_saml(provider) {
+            return Ok(self.diagnose_saml_provider(view, Settings(provider)).await);
+        }
+        let client = connection.client().map_err(|_| invalid("providerId", "This type signs nobody in"))?;
+        Ok(client.diagnose(redirect_uri).await)
+    }
+
+    /// Replaces this node's copy of a provider's JWK Set or SAML metadata. Returns whether one was fetched.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn reload_identity_provider_keys(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        alias: &str,
+    ) -> Result<bool, Error> {
+        actor.require(view, Permission::ViewIdentityProviders, Resource::Realm)?;
+        let provider = find(&view.settings, alias).ok_or(Error::NotFound(EntityKind::IdentityProvider))?;
+        if is_saml(&provider) {
+            // As in Keycloak. The provider's logins wait while its metadata is fetched.
+            actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+            let settings = Settings(&provider);
+            let is_used = provider.is_enabled() && settings.uses_metadata_url();
+            let Some(url) = settings.metadata_url().filter(|_| is_used) else { return Ok(false) };
+            return Ok(self.saml_metadata(&view.id, url, Freshness::Reloaded).await.is_ok());
+        }
+        if !provider.is_enabled() {
+            return Ok(false);
+        }
+        let connection = Connection::new(self, view, &provider);
+        match connection.client() {
+            Ok(client) => Ok(client.reload_keys().await),
+            Err(_) => Ok(connection.assertions().reload_assertion_keys().await),
+        }
+    }
+}

@@ -1,0 +1,217 @@
+//! Identity provider mappers.
+
+use keyraft_core::{
+    Error, RealmView,
+    identity::{
+        actor::{Actor, Resource},
+        audit::Audit,
+        memberships::may_join,
+    },
+};
+use keyraft_model::{
+    Conflict, EntityKind, IdentityProviderMapper, JsonList, JsonObject, ListKey, Operation, Realm,
+    ResourceType,
+    setting::broker_mapper_config::{ATTRIBUTE, SOCIAL_USER_ATTRIBUTE, USER_ATTRIBUTE},
+};
+use keyraft_realm::{
+    admin_roles::Permission,
+    own_settings,
+    pattern_settings::HasPatterns as _,
+    representation::{input::Input as _, merge::fits},
+};
+
+use super::{IdentityProviderMapperInput, PATH, input::filled};
+use crate::Administration;
+
+type Mappers = JsonList<IdentityProviderMapper>;
+
+/// The mapper with that id.
+pub fn find_mapper(realm: &Realm, id: &str) -> Option<IdentityProviderMapper> {
+    realm.identity_provider_mappers.find(ListKey::Id, id).cloned()
+}
+
+/// The mapper to store for an input. It gets a random id if the input has none.
+fn stored(input: &IdentityProviderMapperInput) -> IdentityProviderMapper {
+    IdentityProviderMapper {
+        id: input.id.clone().filter(|id| !id.is_empty()).unwrap_or_else(keyraft_crypto::random::uuid),
+        name: input.name.clone(),
+        identity_provider_alias: input.identity_provider_alias.clone(),
+        identity_provider_mapper: input.identity_provider_mapper.clone(),
+        config: Some(filled(input.config.as_ref())),
+        extra: JsonObject::new(),
+    }
+}
+
+/// The form in which a mapper of a partial import is stored.
+///
+/// # Errors
+/// [`Error::Invalid`] for a field of the wrong type.
+pub fn imported_mapper(representation: JsonObject) -> Result<IdentityProviderMapper, Error> {
+    Ok(stored(&IdentityProviderMapperInput::from_object(representation)?))
+}
+
+/// The admin event for a change of the stored mapper with that id.
+fn audit(actor: &Actor, view: &RealmView, operation: Operation, id: &str) -> Result<Audit, Error> {
+    let mapper = find_mapper(&view.settings, id).ok_or(Error::NotFound(EntityKind::Mapper))?;
+    let path = format!("{PATH}/{}/mappers/{id}", mapper.identity_provider_alias.unwrap_or_default());
+    Ok(actor.audit(view, operation, ResourceType::IdentityProviderMapper, path))
+}
+
+impl Administration<'_> {
+    /// Creates a mapper and returns its id.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`]: `broker mapper` if the name or id is taken, and `row` for a missing field, as in Keycloak;
+    /// [`Error::Denied`], also for a role or group that grants permissions that the caller lacks.
+    pub async fn add_identity_provider_mapper(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        input: &IdentityProviderMapperInput,
+    ) -> Result<String, Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let missing = |field: &str| Error::Conflict { what: Conflict::Row, name: field.to_owned() };
+        let name = input.name.as_deref().ok_or_else(|| missing("name"))?;
+        let alias =
+            input.identity_provider_alias.as_deref().ok_or_else(|| missing("identityProviderAlias"))?;
+        input.identity_provider_mapper.as_ref().ok_or_else(|| missing("identityProviderMapper"))?;
+        fits("name", name, 255)?;
+        let mapper = stored(input);
+        self.require_control_of_mapper(actor, view, &mapper).await?;
+        fits("id", &mapper.id, 36)?;
+        mapper.check_patterns(None)?;
+        own_settings::check_config(None, mapper.config.as_ref())?;
+        let path = format!("{PATH}/{alias}/mappers");
+        let audit = actor.audit(view, Operation::Create, ResourceType::IdentityProviderMapper, path);
+        // An id that the caller chose may be taken under another alias.
+        let confined_to = input.id.is_none().then_some(alias);
+        self.change_provider_mappers(
+            &audit.created(&mapper.id).input(input),
+            view,
+            confined_to,
+            &|mappers| {
+                let is_taken = mappers.with(ListKey::Alias, alias).any(|other| other.name == mapper.name)
+                    || mappers.find(ListKey::Id, &mapper.id).is_some();
+                if is_taken {
+                    return Err(Error::Conflict { what: Conflict::BrokerMapper, name: name.to_owned() });
+                }
+                mappers.push(&mapper);
+                Ok(())
+            },
+        )
+        .await?;
+        Ok(mapper.id)
+    }
+
+    /// Replaces a mapper.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`]; [`Error::Denied`] as in [`Administration::add_identity_provider_mapper`].
+    pub async fn update_identity_provider_mapper(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &str,
+        input: &IdentityProviderMapperInput,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let mapper = IdentityProviderMapper { id: id.to_owned(), ..stored(input) };
+        self.require_control_of_mapper(actor, view, &mapper).await?;
+        let was = find_mapper(view, id).ok_or(Error::NotFound(EntityKind::Mapper))?;
+        self.require_control_of_mapper(actor, view, &was).await?;
+        own_settings::check_config(was.config.as_ref(), mapper.config.as_ref())?;
+        mapper.check_patterns(Some(&was))?;
+        let audit = audit(actor, view, Operation::Update, id)?.input(input);
+        let confined_to = was.identity_provider_alias.as_deref().filter(|alias| mapper.belongs_to(alias));
+        self.change_provider_mappers(&audit, view, confined_to, &|mappers| {
+            let is_replaced = mappers.replace(|old| old.id == id, &mapper);
+            if is_replaced { Ok(()) } else { Err(Error::NotFound(EntityKind::Mapper)) }
+        })
+        .await
+    }
+
+    /// Deletes a mapper.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn remove_identity_provider_mapper(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &str,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageIdentityProviders, Resource::Realm)?;
+        let was = find_mapper(view, id).ok_or(Error::NotFound(EntityKind::Mapper))?;
+        self.require_control_of_mapper(actor, view, &was).await?;
+        let audit = audit(actor, view, Operation::Delete, id)?;
+        self.change_provider_mappers(&audit, view, was.identity_provider_alias.as_deref(), &|mappers| {
+            mappers.find(ListKey::Id, id).ok_or(Error::NotFound(EntityKind::Mapper))?;
+            mappers.remove(|mapper| mapper.id == id);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Changes the mappers of one alias, or else all of them, which reloads the realm.
+    async fn change_provider_mappers(
+        &self,
+        audit: &Audit,
+        view: &RealmView,
+        alias: Option<&str>,
+        change: &(dyn Fn(&mut Mappers) -> Result<(), Error> + Sync),
+    ) -> Result<(), Error> {
+        match alias {
+            Some(alias) => {
+                self.change_provider(audit, view, alias, &|entries| change(&mut entries.mappers)).await
+            }
+            None => {
+                self.change_realm(audit, view, |realm| change(&mut realm.identity_provider_mappers)).await
+            }
+        }
+    }
+
+    /// A mapper can also choose the account that a login is linked to, and rewrite that account.
+    async fn require_control_of_mapper(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        mapper: &IdentityProviderMapper,
+    ) -> Result<(), Error> {
+        self.check_identity_provider_mapper_grants(view, mapper, actor).await?;
+        let provider =
+            mapper.identity_provider_alias.as_deref().and_then(|alias| view.identity_provider(alias));
+        match provider {
+            Some(provider) => Box::pin(self.require_control_of_logins(actor, view, &provider)).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Rejects a mapper that grants a role, group or attribute that the caller may not grant.
+    pub async fn check_identity_provider_mapper_grants(
+        &self,
+        view: &RealmView,
+        mapper: &IdentityProviderMapper,
+        actor: &Actor,
+    ) -> Result<(), Error> {
+        let named = |name: &str| mapper.config(name).filter(|text| !text.is_empty());
+        if let Some(name) = named("role")
+            && let Some(role) = self.role_by_qualified_name(view, name).await?
+            && !actor.may_grant(view, &role)
+        {
+            return Err(Error::Denied("a mapper gives a role with more authority than its maker has"));
+        }
+        let written = [ATTRIBUTE, SOCIAL_USER_ATTRIBUTE, USER_ATTRIBUTE].map(|setting| named(setting.key));
+        if written.into_iter().flatten().any(|name| actor.is_guarded_attribute(name.trim())) {
+            return Err(Error::Denied(
+                "a mapper sets an attribute that gives more authority than its maker has",
+            ));
+        }
+        if let Some(path) = named("group")
+            && let Some(group) = view.groups.find_by_path(path)
+            && !may_join(view, &group.id, actor)
+        {
+            return Err(Error::Denied("a mapper gives a group with more authority than its maker has"));
+        }
+        Ok(())
+    }
+}

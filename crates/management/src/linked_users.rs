@@ -1,0 +1,126 @@
+//! Unlinks or deletes the users of a user federation provider.
+
+use keyraft_core::{
+    Error, RealmView,
+    auth::removal::Removal,
+    identity::{
+        actor::{Actor, Resource},
+        audit::Audit,
+    },
+};
+use keyraft_model::{ComponentId, User, UserId};
+use keyraft_realm::{admin_roles::Permission, federation::link};
+use keyraft_store::users;
+
+use super::Administration;
+
+/// Users read per query, and at most written per transaction, when a provider's users are unlinked or removed.
+const PAGE: i64 = 500;
+
+/// A selection among the users of a provider.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Users {
+    Imported,
+    /// The imported ones without a block, which a new copy would not have.
+    Unblocked,
+    /// Also those whose row only holds the second factors and roles of an entry.
+    All,
+}
+
+impl Users {
+    fn includes(self, user: &User) -> bool {
+        match self {
+            Self::Imported => user.external_name().is_none(),
+            Self::Unblocked => user.external_name().is_none() && user.blocker().is_none(),
+            Self::All => true,
+        }
+    }
+}
+
+impl Administration<'_> {
+    /// Turns every imported user of a provider into a local user. After a failure, calling it again continues the work.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], also at a user with more permissions than the caller; [`Error::Unavailable`].
+    pub async fn unlink_users(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        provider: &ComponentId,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let (of, unique_email) = (&realm.id, !realm.duplicate_emails_allowed);
+        let mut after = String::new();
+        while let Some(linked) = self.next_linked(realm, provider, Users::Imported, &mut after).await? {
+            let linked = &linked;
+            self.write(async |tx| {
+                for id in linked {
+                    if let Some(mut found) = users::load(&tx, of, id).await? {
+                        actor.require_permissions_of_user(realm, &found.value)?;
+                        keyraft_core::directory::groups::release(&tx, of, &mut found.value).await?;
+                        keyraft_realm::federation::unlink(&mut found.value.user);
+                        users::update(&tx, of, &found.value.user, found.ver, unique_email).await?;
+                    }
+                }
+                Ok::<_, Error>(())
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes a provider's imported users, except blocked ones. After a failure, calling it again continues the work.
+    ///
+    /// # Errors
+    /// As [`Administration::unlink_users`].
+    pub async fn remove_linked_users(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        provider: &ComponentId,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        self.remove_users_of(actor, realm, provider, Users::Unblocked).await
+    }
+
+    /// Deletes users of a provider as part of an operation that has checked its own permission.
+    pub(crate) async fn remove_users_of(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        provider: &ComponentId,
+        which: Users,
+    ) -> Result<(), Error> {
+        let mut after = String::new();
+        while let Some(linked) = self.next_linked(realm, provider, which, &mut after).await? {
+            for id in &linked {
+                match self.remove_user(actor, &Audit::default(), realm, id, Removal::Copy).await {
+                    Ok(()) | Err(Error::NotFound(_)) => {}
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The next users of a provider behind the username `after`, which is advanced; `None` at the end.
+    async fn next_linked(
+        &self,
+        realm: &RealmView,
+        provider: &ComponentId,
+        which: Users,
+        after: &mut String,
+    ) -> Result<Option<Vec<UserId>>, Error> {
+        loop {
+            let page = users::list_after(&self.store, &realm.id, after, PAGE).await?;
+            let Some(last) = page.last() else { return Ok(None) };
+            after.clone_from(&last.value.username);
+            let linked = page.into_iter().filter(|found| link(&found.value) == Some(provider.as_str()));
+            let linked = linked.filter(|found| which.includes(&found.value));
+            let ids: Vec<_> = linked.map(|found| found.value.id).collect();
+            if !ids.is_empty() {
+                return Ok(Some(ids));
+            }
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! Lists a realm's entities for the admin API. Pages are read from the database, never from a cache.
+
+mod filtered;
+pub(crate) mod visible;
+
+use std::collections::HashSet;
+
+use keyraft_core::{
+    Error, RealmView,
+    identity::actor::{Actor, Resource},
+};
+use keyraft_model::{Client, User, UserId, credential_type};
+use keyraft_realm::{admin_roles::Permission, federation, group_index::Groups};
+use keyraft_store::{RealmParts, clients, credentials, realm_lists, realm_parts, realms, users};
+
+use super::{Administration, users::UserQuery};
+use crate::lists::visible::restrict;
+
+pub use keyraft_store::realm_lists::RealmSummary;
+
+pub(crate) fn values<T>(found: Vec<keyraft_store::Versioned<T>>) -> Vec<T> {
+    found.into_iter().map(|found| found.value).collect()
+}
+
+/// A realm with no parts but its default role and its default groups with their ancestors.
+fn only_defaults(parts: RealmParts) -> RealmParts {
+    let RealmParts { realm, ver, roles, groups, .. } = parts;
+    let tree = Groups::new(groups);
+    let groups = realm.default_groups.iter().flat_map(|id| tree.with_ancestors(id)).cloned().collect();
+    let roles = roles.into_iter().filter(|role| role.id == realm.default_role).collect();
+    RealmParts { realm, ver, roles, groups, ..RealmParts::default() }
+}
+
+impl Administration<'_> {
+    /// The realms that the actor administers, by name, in non-empty pages for [`Self::list_realm_settings`].
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn list_realms(&self, actor: &Actor) -> Result<Vec<Vec<RealmSummary>>, Error> {
+        /// The number of realms whose settings are read at a time.
+        const PAGE: usize = 50;
+        // Pages are cut before filtering, because the settings are read by a range of names.
+        let administered = |page: &[RealmSummary]| -> Vec<_> {
+            page.iter().filter(|realm| actor.has_in(&realm.id, Permission::AnyAdmin)).cloned().collect()
+        };
+        let all = self.list_realm_summaries().await?;
+        Ok(all.chunks(PAGE).map(administered).filter(|page| !page.is_empty()).collect())
+    }
+
+    /// Views of the realms on a page whose settings the actor may view, without those deleted since they were listed.
+    ///
+    /// A view is only guaranteed to have the realm's settings, default role and default groups. None is cached.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn list_realm_settings(
+        &self,
+        actor: &Actor,
+        page: &[RealmSummary],
+    ) -> Result<Vec<RealmView>, Error> {
+        let listed: Vec<_> =
+            page.iter().filter(|realm| actor.has_in(&realm.id, Permission::ViewRealm)).collect();
+        let (Some(first), Some(last)) = (listed.first(), listed.last()) else { return Ok(Vec::new()) };
+        let mut found = realm_lists::settings(&self.store, &first.realm, &last.realm).await?;
+        let mut views = Vec::with_capacity(listed.len());
+        for RealmSummary { id, .. } in listed {
+            let is_enough = |parts: &RealmParts| {
+                parts.realm.default_groups.is_empty()
+                    && parts.roles.iter().any(|role| role.id == parts.realm.default_role)
+            };
+            let parts = match found.remove(id).filter(is_enough) {
+                Some(parts) => Some(parts),
+                None => realm_parts::load(&self.store, id).await?.map(only_defaults),
+            };
+            views.extend(parts.map(RealmView::of));
+        }
+        Ok(views)
+    }
+
+    /// The names of all realms, in their order.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn list_realm_names(&self) -> Result<Vec<String>, Error> {
+        Ok(realms::names(&self.store).await?.into_iter().map(|(_, name)| name).collect())
+    }
+
+    /// Lists a page of the matching users whom the caller may view, by username.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn list_users(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        query: &UserQuery,
+        first: i64,
+        max: Option<i64>,
+    ) -> Result<Vec<User>, Error> {
+        actor.require(realm, Permission::QueryUsers, Resource::AllUsers)?;
+        let Some(query) = &restrict(actor, realm, query) else { return Ok(Vec::new()) };
+        let max = max.unwrap_or(i64::MAX);
+        if federation::has_providers(realm) {
+            return Box::pin(self.list_with_directories(realm, query, first, max)).await;
+        }
+        Ok(values(users::search::search(&self.store, &realm.id, query, first, max).await?))
+    }
+
+    /// Counts the matching users whom the caller may view.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn count_users(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        query: &UserQuery,
+    ) -> Result<i64, Error> {
+        actor.require(realm, Permission::QueryUsers, Resource::AllUsers)?;
+        let Some(query) = &restrict(actor, realm, query) else { return Ok(0) };
+        let all = users::search::count(&self.store, &realm.id, query).await?;
+        Ok((all - self.count_external_users(realm, query).await?).max(0))
+    }
+
+    /// Returns the ids of those of `users` who have an OTP credential (Keycloak's `totp`).
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn with_otp(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        users: &[User],
+    ) -> Result<HashSet<UserId>, Error> {
+        let ids: Vec<_> = users.iter().map(|user| &user.id).collect();
+        self.require_view_users(actor, realm, &ids).await?;
+        Ok(credentials::holders(&self.store, &realm.id, credential_type::OTP, &ids).await?)
+    }
+
+    /// Returns a page of clients sorted by `client_id`, optionally only those that contain `search`, ignoring case.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn list_clients(
+        &self,
+        realm: &RealmView,
+        search: Option<&str>,
+        first: i64,
+        max: Option<i64>,
+    ) -> Result<Vec<Client>, Error> {
+        Ok(values(clients::list(&self.store, &realm.id, search, first, max).await?))
+    }
+}

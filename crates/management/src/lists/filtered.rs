@@ -1,0 +1,217 @@
+//! Lists the users and groups that match a [`Filter`], among those that the caller may view.
+//!
+//! A membership that the caller may not view counts as absent, so that no filter reveals it.
+
+use std::collections::HashSet;
+
+use keyraft_core::{
+    Error, RealmView, UserRecord,
+    identity::actor::{Actor, Resource},
+};
+use keyraft_model::{
+    Group, GroupId, User,
+    filter::{Filter, GroupCondition, Page, TextTest, Times, UserCondition},
+    text,
+};
+use keyraft_realm::{admin_roles::Permission, federation, representation::merge::invalid};
+use keyraft_store::{
+    change_times,
+    filter::{MAX_CANDIDATES, Scope, find_users, groups_with_member},
+    users::{holdings, search::Restriction},
+};
+
+use crate::{Administration, lists::visible::restriction_of};
+
+/// The most names in one filter for which a legacy user store is asked.
+const MAX_LOOKUPS: usize = 4;
+
+impl Administration<'_> {
+    /// Returns a page of the matching users by username, without service accounts.
+    ///
+    /// No directory is searched, but a realm with a legacy user store looks up whole names as a login does.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`]; [`Error::Invalid`] for a filter beyond a limit.
+    pub async fn filter_users(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        filter: &Filter<UserCondition>,
+        first: usize,
+        max: usize,
+    ) -> Result<Page<User>, Error> {
+        actor.require(realm, Permission::QueryUsers, Resource::AllUsers)?;
+        filter.check(UserCondition::text_test).map_err(invalid_filter)?;
+        let Some(scope) = scope_of(actor, realm) else { return Ok(Page::default()) };
+        if federation::has_stores(realm) {
+            Box::pin(self.look_up_names(realm, filter)).await?;
+        }
+        let filter = without_hidden_groups(actor, realm, filter)?;
+        let page = Box::pin(find_users(&self.store, &realm.id, &scope, &filter, first, max)).await?;
+        page.ok_or_else(|| {
+            invalid_filter(format!(
+                "The filter compares the names or attributes of more than {MAX_CANDIDATES} users"
+            ))
+        })
+    }
+
+    /// Copies the accounts that a filter names, so that a leaver who has never signed in here can be found and disabled.
+    async fn look_up_names(&self, realm: &RealmView, filter: &Filter<UserCondition>) -> Result<(), Error> {
+        let mut names = Vec::new();
+        for condition in filter.conditions() {
+            if let UserCondition::Username(test) | UserCondition::Email(test) = condition {
+                names.extend(test.as_equal());
+            }
+        }
+        names.truncate(MAX_LOOKUPS);
+        for name in names {
+            if self.find_stored_user(realm, name).await?.is_none() {
+                self.find_federated_user(realm, name, None).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns a page of the matching top-level groups by name: the realm's, or those of a confined actor's organization.
+    ///
+    /// # Errors
+    /// As [`Self::filter_users`].
+    pub async fn filter_groups<'a>(
+        &self,
+        actor: &Actor,
+        realm: &'a RealmView,
+        filter: &Filter<GroupCondition>,
+        first: usize,
+        max: usize,
+    ) -> Result<Page<&'a Group>, Error> {
+        actor.require(realm, Permission::QueryGroups, Resource::AllGroups)?;
+        filter.check(GroupCondition::text_test).map_err(invalid_filter)?;
+        let groups = match actor.group_root() {
+            Some(root) => realm.organization_groups.children(Some(&root)),
+            None => realm.groups.children(None),
+        };
+        let (mut memberships, mut times) = (Vec::new(), Vec::new());
+        for condition in filter.conditions() {
+            match condition {
+                GroupCondition::Member(test) => {
+                    memberships.push((test, Box::pin(self.groups_by_member(actor, realm, test)).await?));
+                }
+                GroupCondition::Created(_) | GroupCondition::Modified(_) if times.is_empty() => {
+                    times = change_times::of_groups(&self.store, &realm.id, &groups).await?;
+                }
+                _ => {}
+            }
+        }
+        times.resize(groups.len(), Times::default());
+        let found = groups.into_iter().zip(times).filter(|(group, times)| {
+            let holds = |condition: &GroupCondition| match condition {
+                GroupCondition::Id(test) => test.matches(group.id.as_str()),
+                GroupCondition::Name(test) => test.lowercase().matches(&text::lower(&group.name)),
+                GroupCondition::Attribute(name, test) => test.matches_attribute(&group.attributes, name),
+                GroupCondition::Member(test) => {
+                    memberships.iter().any(|(own, ids)| *own == test && ids.contains(&group.id))
+                }
+                GroupCondition::Created(test) => test.matches(times.created),
+                GroupCondition::Modified(test) => test.matches(times.modified),
+            };
+            filter.matches(&holds) && actor.may(realm, Permission::ViewGroups, Resource::Group(&group.id))
+        });
+        Ok(Page::of(found.map(|(group, _)| group).collect(), first, max))
+    }
+
+    /// Returns the groups with a direct member whose id passes the test.
+    async fn groups_by_member(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        test: &TextTest,
+    ) -> Result<HashSet<GroupId>, Error> {
+        check_membership_test(actor, test)?;
+        let groups = match test.as_equal() {
+            None => groups_with_member(&self.store, &realm.id, test).await?,
+            Some(id) => match self.user(realm, &id.into()).await? {
+                Some(user) if actor.may(realm, Permission::ViewUsers, Resource::UserRecord(&user)) => {
+                    user.groups.clone()
+                }
+                _ => Vec::new(),
+            },
+        };
+        Ok(groups.into_iter().filter(|id| shows_members(actor, realm, id)).collect())
+    }
+
+    /// Adds their direct roles and groups to users from [`Self::filter_users`], but no consents or credentials.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn user_records(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        users: Vec<User>,
+    ) -> Result<Vec<UserRecord>, Error> {
+        actor.require(realm, Permission::QueryUsers, Resource::AllUsers)?;
+        let mut records = holdings::records(&self.store, &realm.id, users).await?;
+        records.retain(|record| actor.may(realm, Permission::ViewUsers, Resource::UserRecord(record)));
+        Ok(records)
+    }
+}
+
+fn invalid_filter(rule: String) -> Error {
+    invalid("filter", rule)
+}
+
+/// The users whom the actor may view; `None` if there can be none.
+fn scope_of(actor: &Actor, realm: &RealmView) -> Option<Scope> {
+    if let Some(organization) = actor.organization() {
+        return Some(Scope::ManagedBy(organization.clone()));
+    }
+    if actor.has(Permission::ViewUsers) {
+        return Some(Scope::Realm);
+    }
+    Some(match restriction_of(actor, realm)? {
+        all if all == Restriction::default() => Scope::Realm,
+        Restriction { allowed, denied, .. } => Scope::Granted { allowed, denied },
+    })
+}
+
+fn shows_members(actor: &Actor, realm: &RealmView, group: &GroupId) -> bool {
+    actor.may(realm, Permission::ViewUsers, Resource::Group(group))
+}
+
+/// Prevents enumeration: a prefix or a range would reveal the ids of hidden users and groups, one character at a time.
+fn check_membership_test(actor: &Actor, test: &TextTest) -> Result<(), Error> {
+    if test.as_equal().is_some() || actor.has(Permission::ViewUsers) {
+        Ok(())
+    } else {
+        Err(invalid_filter(
+            "Without the role view-users, memberships can be tested only for equality".to_owned(),
+        ))
+    }
+}
+
+fn without_hidden_groups(
+    actor: &Actor,
+    realm: &RealmView,
+    filter: &Filter<UserCondition>,
+) -> Result<Filter<UserCondition>, Error> {
+    for condition in filter.conditions() {
+        if let UserCondition::Group(test) = condition {
+            check_membership_test(actor, test)?;
+            // Prevents enumeration: a prefix or a range would also match the groups of organizations.
+            if test.as_equal().is_none() && realm.organizations_enabled() {
+                return Err(invalid_filter(
+                    "With organizations, groups can be tested only for equality".to_owned(),
+                ));
+            }
+        }
+    }
+    let is_hidden = |id: &str| {
+        let id = &id.into();
+        !shows_members(actor, realm, id)
+            || (actor.organization().is_none() && realm.groups.find(id).is_none())
+    };
+    Ok(filter.substitute(&|condition: &UserCondition| match condition {
+        UserCondition::Group(test) if test.as_equal().is_some_and(is_hidden) => Filter::nothing(),
+        _ => Filter::Is(condition.clone()),
+    }))
+}

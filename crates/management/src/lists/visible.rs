@@ -1,0 +1,147 @@
+//! Restricts lists of users and clients to those that an administrator's fine-grained permissions show.
+
+use std::borrow::{Borrow, Cow};
+
+use keyraft_core::{
+    Error, RealmView,
+    identity::{
+        actor::{Actor, Resource},
+        fine_grained::Listing,
+    },
+};
+use keyraft_model::{Client, User, UserId};
+use keyraft_realm::admin_roles::Permission;
+use keyraft_store::{
+    UserQuery,
+    users::search::{self, Among, IdSets, Restriction},
+};
+
+use crate::Administration;
+
+/// The number of clients that are read at a time while a page is filled.
+const CLIENT_BATCH: i64 = 500;
+
+/// Returns the query for those of its matches that the actor may view; `None` if there can be none.
+pub(crate) fn restrict<'a>(
+    actor: &Actor,
+    realm: &RealmView,
+    query: &'a UserQuery,
+) -> Option<Cow<'a, UserQuery>> {
+    if actor.has(Permission::ViewUsers) {
+        return Some(Cow::Borrowed(query));
+    }
+    let restriction = restriction_of(actor, realm)?;
+    if restriction == Restriction::default() {
+        return Some(Cow::Borrowed(query));
+    }
+    let among = query.restriction.as_ref().and_then(|own| own.among.clone());
+    let restriction = Restriction { among, ..restriction };
+    Some(Cow::Owned(UserQuery { restriction: Some(Box::new(restriction)), ..query.clone() }))
+}
+
+/// The users that grants show; `None` if they show none.
+pub(super) fn restriction_of(actor: &Actor, realm: &RealmView) -> Option<Restriction> {
+    let visible = actor.visible(realm, Listing::Users);
+    let allowed = IdSets {
+        users: visible.allowed.into_iter().collect(),
+        groups: visible.allowed_groups.iter().map(ToString::to_string).collect(),
+    };
+    let denied = IdSets {
+        users: visible.denied.into_iter().collect(),
+        groups: visible.denied_groups.iter().map(ToString::to_string).collect(),
+    };
+    let allowed = (!visible.allows_all).then_some(allowed);
+    (allowed != Some(IdSets::default())).then_some(Restriction { allowed, denied, among: None })
+}
+
+/// The search for all users of `among` who pass a restriction.
+fn query_among(among: Among, restriction: Restriction) -> UserQuery {
+    let restriction = Some(Box::new(Restriction { among: Some(among), ..restriction }));
+    UserQuery { service_accounts: true, restriction, ..UserQuery::default() }
+}
+
+impl Administration<'_> {
+    /// Lists a page of the members that the actor's grants show.
+    pub(crate) async fn list_visible(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        among: Among,
+        first: i64,
+        max: Option<i64>,
+    ) -> Result<Vec<User>, Error> {
+        let Some(restriction) = restriction_of(actor, realm) else { return Ok(Vec::new()) };
+        let (query, max) = (query_among(among, restriction), max.unwrap_or(i64::MAX));
+        Ok(super::values(Box::pin(search::search(&self.store, &realm.id, &query, first, max)).await?))
+    }
+
+    /// Counts the members that the actor's grants show.
+    pub(crate) async fn count_visible(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        among: Among,
+    ) -> Result<i64, Error> {
+        let Some(restriction) = restriction_of(actor, realm) else { return Ok(0) };
+        Ok(Box::pin(search::count(&self.store, &realm.id, &query_among(among, restriction))).await?)
+    }
+
+    /// Checks that the actor may view each of these users who exists.
+    pub(crate) async fn require_view_users(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        users: &[impl Borrow<UserId> + Sync],
+    ) -> Result<(), Error> {
+        if actor.has(Permission::ViewUsers) || !actor.has_grants() || !actor.acts_in(realm) {
+            return actor.require(realm, Permission::ViewUsers, Resource::Realm);
+        }
+        if let [user] = users {
+            return self.require_user(actor, realm, Permission::ViewUsers, user.borrow()).await;
+        }
+        let among = Among::Users(users.iter().map(|id| Borrow::<UserId>::borrow(id).to_string()).collect());
+        // In this order, a user who is deleted in between causes no refusal.
+        let visible = self.count_visible(actor, realm, among.clone()).await?;
+        let all = query_among(among, Restriction::default());
+        if visible < Box::pin(search::count(&self.store, &realm.id, &all)).await? {
+            return Err(Error::Denied("the caller may not view one of the users"));
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::list_clients`], for the clients that the actor may view.
+    pub(crate) async fn list_visible_clients(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        search: Option<&str>,
+        first: i64,
+        max: Option<i64>,
+    ) -> Result<Vec<Client>, Error> {
+        if actor.has(Permission::ViewClients) {
+            return self.list_clients(realm, search, first, max).await;
+        }
+        let visible = actor.visible(realm, Listing::Clients);
+        let is_shown = |client: &Client| {
+            let id = client.id.as_str();
+            (visible.allows_all || visible.allowed.contains(id)) && !visible.denied.contains(id)
+        };
+        let first = usize::try_from(first).unwrap_or(0);
+        let max = max.and_then(|max| usize::try_from(max).ok()).unwrap_or(usize::MAX);
+        let end = first.saturating_add(max).min(if visible.allows_all {
+            usize::MAX
+        } else {
+            visible.allowed.len()
+        });
+        let (mut found, mut read) = (Vec::new(), 0);
+        while found.len() < end {
+            let batch = self.list_clients(realm, search, read, Some(CLIENT_BATCH)).await?;
+            if batch.is_empty() {
+                break;
+            }
+            found.extend(batch.into_iter().filter(is_shown));
+            read += CLIENT_BATCH;
+        }
+        Ok(found.into_iter().skip(first).take(max).collect())
+    }
+}

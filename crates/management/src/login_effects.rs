@@ -1,0 +1,86 @@
+//! Makes the administrative changes that a login can cause.
+
+use futures::future::BoxFuture;
+use keyraft_core::{
+    Core, Error, RealmView, RolesOf, UserRecord,
+    auth::login_effects::{DocumentRequest, LoginEffects},
+    identity::actor::Actor,
+};
+use keyraft_model::{Client, UnixMs, script::Effect};
+use keyraft_realm::client_secrets::Rotation;
+
+use crate::{
+    AdministrationExt as _,
+    client_registration::{DocumentLimits, documents::Documents},
+    role_lists::RoleList,
+    roles::RoleInput,
+};
+
+/// Lets the logins of a node cause administrative changes.
+pub fn connect(core: &Core, limits: DocumentLimits) {
+    core.set_login_effects(Box::new(Operations { documents: Documents::new(limits) }));
+}
+
+struct Operations {
+    documents: Documents,
+}
+
+impl LoginEffects for Operations {
+    fn load_client_document<'a>(
+        &'a self,
+        core: &'a Core,
+        realm: &'a RealmView,
+        request: DocumentRequest<'a>,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move { core.admin().load_client_document(&self.documents, realm, request).await })
+    }
+
+    fn start_secret_lifespan<'a>(
+        &self,
+        core: &'a Core,
+        realm: &'a RealmView,
+        client: &'a Client,
+        rotation: Rotation,
+        now: UnixMs,
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async move { core.admin().start_secret_lifespan(realm, client, rotation, now).await })
+    }
+
+    fn change_membership<'a>(
+        &self,
+        core: &'a Core,
+        realm: &'a RealmView,
+        user: &'a UserRecord,
+        effect: &'a Effect,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(change_membership(core, realm, user, effect))
+    }
+}
+
+/// Changes a role or a group with the server's own permissions, because only the operator deploys scripts.
+async fn change_membership(
+    core: &Core,
+    realm: &RealmView,
+    user: &UserRecord,
+    effect: &Effect,
+) -> Result<(), Error> {
+    let (admin, actor) = (core.admin(), Actor::system());
+    match effect {
+        Effect::Role(id, is_granted) if user.roles.contains(id) != *is_granted => {
+            let client = realm.roles.find(id).and_then(|role| role.client.as_ref());
+            let list = RoleList { holder: RolesOf::User(&user.user.id), client };
+            let roles = [RoleInput { id: Some(id.to_string()), ..RoleInput::default() }];
+            if *is_granted {
+                admin.grant_roles(&actor, realm, list, &roles).await
+            } else {
+                admin.revoke_roles(&actor, realm, list, &roles).await
+            }
+        }
+        Effect::Group(id, joins) if user.groups.contains(id) != *joins => match realm.groups.find(id) {
+            Some(group) if *joins => admin.join_group(&actor, realm, user, group).await,
+            Some(group) => admin.leave_group(&actor, realm, user, group).await,
+            None => Ok(()),
+        },
+        _ => Ok(()),
+    }
+}

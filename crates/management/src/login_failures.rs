@@ -1,0 +1,162 @@
+//! Reads and clears the failed logins that brute force detection has counted.
+
+use keyraft_cluster::command::LoginFailures;
+use keyraft_core::{
+    Error, RealmView, UserRecord,
+    auth::attempts,
+    identity::actor::{Actor, Resource},
+};
+use keyraft_model::{EntityKind, Operation, ResourceType, UserId};
+use keyraft_realm::admin_roles::Permission;
+use keyraft_store::users::search::{Among, Restriction};
+
+use super::Administration;
+
+/// The most locked-out users among whom one search looks.
+pub const MAX_LOCKED_OUT: usize = 10_000;
+
+/// The users who are locked out now.
+#[derive(Clone, Debug)]
+pub struct LockedOut {
+    /// Limits a user search to them.
+    pub restriction: Box<Restriction>,
+    /// Whether there are more than [`MAX_LOCKED_OUT`], of whom these failed last.
+    pub is_truncated: bool,
+}
+
+/// The brute force status of one user.
+#[derive(Clone, Debug)]
+pub struct BruteForceStatus {
+    /// The counted failures.
+    pub failures: LoginFailures,
+    /// Whether the user is locked out now, temporarily or permanently.
+    pub is_locked_out: bool,
+}
+
+impl Administration<'_> {
+    /// Returns a user's brute force status. An unknown user has no failures.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn brute_force_status(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+    ) -> Result<BruteForceStatus, Error> {
+        let mut statuses = self.brute_force_statuses(actor, realm, std::slice::from_ref(user)).await?;
+        statuses.pop().ok_or(Error::NotFound(EntityKind::User))
+    }
+
+    /// Returns the brute force status of each user, in the same order.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn brute_force_statuses(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        users: &[UserId],
+    ) -> Result<Vec<BruteForceStatus>, Error> {
+        self.require_view_users(actor, realm, users).await?;
+        let view = self.sessions.view().await?;
+        let status = |user| {
+            let failures = view.failures(&realm.id, user).unwrap_or_default();
+            BruteForceStatus { is_locked_out: view.now() < failures.not_before, failures }
+        };
+        Ok(users.iter().map(status).collect())
+    }
+
+    /// Returns the users who are locked out, as a condition for [`Self::list_users`], which checks who may be viewed.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn locked_out(&self, actor: &Actor, realm: &RealmView) -> Result<LockedOut, Error> {
+        actor.require(realm, Permission::QueryUsers, Resource::AllUsers)?;
+        let view = self.sessions.view().await?;
+        let if_locked = |user: UserId| {
+            let failures = view.failures(&realm.id, &user)?;
+            (realm.brute_force_protected && view.now() < failures.not_before)
+                .then_some((failures.last_failure, user))
+        };
+        let mut locked: Vec<_> =
+            view.users_with_failures(&realm.id).into_iter().filter_map(if_locked).collect();
+        locked.sort_unstable();
+        let ids = locked.iter().rev().take(MAX_LOCKED_OUT).map(|(_, user)| user.to_string()).collect();
+        let restriction = Box::new(Restriction { among: Some(Among::Users(ids)), ..Restriction::default() });
+        Ok(LockedOut { restriction, is_truncated: locked.len() > MAX_LOCKED_OUT })
+    }
+
+    /// Clears the failed logins of one user, or of all whose permissions the caller has. As in Keycloak, a user without
+    /// failures causes no admin event.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], also if that one user has permissions that the caller lacks; [`Error::Unavailable`].
+    pub async fn clear_login_failures(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: Option<&UserId>,
+    ) -> Result<(), Error> {
+        let mut path = "attack-detection/brute-force/users".to_owned();
+        if let Some(user) = user {
+            if !self.check_clear_failures(actor, realm, user).await? {
+                return Ok(());
+            }
+            attempts::clear(&self.sessions, &realm.id, Some(user)).await?;
+            path = format!("{path}/{user}");
+        } else {
+            actor.require(realm, Permission::ManageUsers, Resource::AllUsers)?;
+            Box::pin(self.clear_all_failures(actor, realm)).await?;
+        }
+        self.write_audit(&actor.audit(realm, Operation::Delete, ResourceType::UserLoginFailure, path)).await
+    }
+
+    /// Checks that the actor may clear a user's failures, and returns whether there are any.
+    pub(crate) async fn check_clear_failures(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+    ) -> Result<bool, Error> {
+        self.require_user(actor, realm, Permission::ManageUsers, user).await?;
+        if self.sessions.view().await?.failures(&realm.id, user).is_none() {
+            return Ok(false);
+        }
+        if !self.may_clear_failures_of(actor, realm, user).await? {
+            return Err(Error::Denied("the user has permissions that the caller lacks"));
+        }
+        Ok(true)
+    }
+
+    /// Prevents privilege escalation: clearing a more privileged user's failures allows unlimited guesses at their password.
+    pub(crate) async fn may_clear_failures_of(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+    ) -> Result<bool, Error> {
+        Ok(actor.has(Permission::ManageRealm)
+            || self
+                .user(realm, user)
+                .await?
+                .is_none_or(|record| actor.has_all_permissions_of_user(realm, &record)))
+    }
+
+    /// Uses one command for the realm, unless a more privileged user may have failures.
+    async fn clear_all_failures(&self, actor: &Actor, realm: &RealmView) -> Result<(), Error> {
+        let view = self.sessions.view().await?;
+        let has_failures = |record: &UserRecord| view.failures(&realm.id, &record.user.id).is_some();
+        match self.require_control_of(actor, realm, &has_failures).await {
+            Ok(()) => return attempts::clear(&self.sessions, &realm.id, None).await,
+            Err(Error::Denied(_)) => {}
+            Err(error) => return Err(error),
+        }
+        for user in view.users_with_failures(&realm.id) {
+            if self.may_clear_failures_of(actor, realm, &user).await? {
+                attempts::clear(&self.sessions, &realm.id, Some(&user)).await?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,436 @@
+//! Protocol mappers of clients and client scopes.
+//!
+//! A mapper that puts a fixed role into tokens grants it to every user who signs in, so it may name only roles that its
+//! creator may grant.
+
+pub(crate) mod own_clients;
+mod sector;
+
+use std::collections::BTreeSet;
+
+use keyraft_core::{
+    Error, Field, RealmView,
+    identity::{
+        actor::{Actor, Resource},
+        audit::Audit,
+    },
+};
+use keyraft_model::{
+    Conflict, EntityKind, HookKind, JsonObject, Operation, ProtocolMapper, ResourceType,
+    setting::mapper_config,
+};
+use keyraft_realm::{
+    admin_roles::Permission,
+    mappers::{bounds, external, pairwise},
+    own_settings,
+    representation::{
+        input::{AttributesInput, Input},
+        merge::{fits, invalid},
+    },
+    settings::mappers::{MAPPERS, available, is_hook},
+};
+use serde::{Deserialize, Serialize};
+
+use super::Administration;
+
+/// The mapper types that a client registration policy can allow: all but hooks and scripts.
+pub fn registrable_types() -> BTreeSet<&'static str> {
+    MAPPERS.iter().map(|mapper| mapper.id).filter(|id| !is_hook(id)).collect()
+}
+
+/// The owner of a mapper.
+#[derive(Clone, Debug)]
+pub enum MapperOwner {
+    /// A client.
+    Client(keyraft_model::ClientUuid),
+    /// A client scope.
+    Scope(keyraft_model::ScopeId),
+}
+
+impl MapperOwner {
+    fn resource(&self) -> Resource<'_> {
+        match self {
+            Self::Client(id) => Resource::Client(id),
+            Self::Scope(id) => Resource::ClientScope(id),
+        }
+    }
+
+    /// The admin event for `path` below the owner's `protocol-mappers`.
+    fn audit(&self, actor: &Actor, realm: &RealmView, operation: Operation, path: &str) -> Audit {
+        let path = match self {
+            Self::Client(id) => format!("clients/{id}/protocol-mappers/{path}"),
+            Self::Scope(id) => format!("client-scopes/{id}/protocol-mappers/{path}"),
+        };
+        actor.audit(realm, operation, ResourceType::ProtocolMapper, path)
+    }
+}
+
+/// The input for creating or changing a protocol mapper.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct MapperInput {
+    /// The id. It is generated for a new mapper without one, and required in an update.
+    pub id: Option<String>,
+    /// The name, which is unique per protocol and may be empty.
+    pub name: Option<String>,
+    /// `openid-connect` or `saml`.
+    pub protocol: Option<String>,
+    /// The provider id, one of [`available`].
+    pub protocol_mapper: Option<String>,
+    /// The whole configuration. Empty values are dropped.
+    pub config: Option<AttributesInput>,
+    /// The fields that are only recorded in the admin event.
+    #[serde(flatten)]
+    pub extra: JsonObject,
+}
+
+impl Input for MapperInput {
+    const CLASS: &'static str = "ProtocolMapperRepresentation";
+}
+
+impl From<&ProtocolMapper> for MapperInput {
+    fn from(mapper: &ProtocolMapper) -> Self {
+        let config = mapper.config.iter().map(|(name, value)| (name.clone(), Some(value.clone())));
+        Self {
+            id: Some(mapper.id.clone()),
+            name: Some(mapper.name.clone()),
+            protocol: Some(mapper.protocol.clone()),
+            protocol_mapper: Some(mapper.protocol_mapper.clone()),
+            config: Some(AttributesInput(config.collect())),
+            extra: JsonObject::new(),
+        }
+    }
+}
+
+impl MapperInput {
+    /// The provider id, if it is one of [`available`].
+    fn known_type(&self, realm: &RealmView) -> Result<&str, Error> {
+        let known = self
+            .protocol_mapper
+            .as_deref()
+            .filter(|kind| available(realm.scripts).any(|known| known.id == *kind));
+        known.ok_or(Error::NotFound(EntityKind::ProtocolMapperProvider))
+    }
+
+    /// The mapper to store.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] without a name, a protocol or a type.
+    fn to_mapper(&self) -> Result<ProtocolMapper, Error> {
+        let missing =
+            |field: Field| Error::Invalid { rule: format!("Protocol mapper has no {field}"), field };
+        let filled = |value: &Option<String>| value.clone().filter(|value| !value.is_empty());
+        let mut mapper = ProtocolMapper {
+            id: filled(&self.id).unwrap_or_else(|| keyraft_model::ComponentId::random().to_string()),
+            name: self.name.clone().ok_or_else(|| missing(Field::Name))?,
+            protocol: filled(&self.protocol).ok_or_else(|| missing(Field::Protocol))?,
+            protocol_mapper: filled(&self.protocol_mapper).ok_or_else(|| missing("protocolMapper".into()))?,
+            ..ProtocolMapper::default()
+        };
+        fits(Field::Id, &mapper.id, 36)?;
+        fits(Field::Name, &mapper.name, 255)?;
+        self.replace_config(&mut mapper, None);
+        Ok(mapper)
+    }
+
+    /// Replaces a mapper's configuration. An omitted salt is kept: a new one would change every pairwise subject.
+    fn replace_config(&self, mapper: &mut ProtocolMapper, stored_salt: Option<&str>) {
+        mapper.config.clear();
+        if let Some(config) = &self.config {
+            config.merge_dropping_empty(&mut mapper.config);
+        }
+        if let Some(salt) = stored_salt.filter(|_| mapper.protocol_mapper == pairwise::KIND) {
+            mapper
+                .config
+                .entry(mapper_config::PAIRWISE_SALT.key.to_owned())
+                .or_insert_with(|| salt.to_owned());
+        }
+        pairwise::salt(mapper);
+    }
+}
+
+/// The mappers in the `protocolMappers` of a client or client scope. Their types need not be known.
+///
+/// # Errors
+/// [`Error::Invalid`]; [`Error::Conflict`] for two with the same name.
+fn mappers_of(inputs: &[MapperInput]) -> Result<Vec<ProtocolMapper>, Error> {
+    let mut mappers: Vec<ProtocolMapper> = Vec::with_capacity(inputs.len());
+    for input in inputs {
+        let mapper = input.to_mapper()?;
+        if mappers.iter().any(|other| is_same_name(other, &mapper)) {
+            return Err(Error::Conflict { what: Conflict::ProtocolMapper, name: mapper.name });
+        }
+        mappers.push(mapper);
+    }
+    Ok(mappers)
+}
+
+/// The mappers that replace a client's `stored` ones. One with a stored name keeps the id and the salt that it omits.
+///
+/// # Errors
+/// As [`mappers_of`].
+pub(crate) fn replaced_mappers(
+    stored: &[ProtocolMapper],
+    inputs: &[MapperInput],
+) -> Result<Vec<ProtocolMapper>, Error> {
+    let mut mappers = mappers_of(inputs)?;
+    for (mapper, input) in mappers.iter_mut().zip(inputs) {
+        let Some(was) = stored.iter().find(|was| is_same_name(was, mapper)) else { continue };
+        let is_id_free = inputs.iter().all(|other| other.id.as_ref() != Some(&was.id));
+        if is_id_free && input.id.as_deref().is_none_or(str::is_empty) {
+            mapper.id.clone_from(&was.id);
+        }
+        input.replace_config(mapper, was.config(mapper_config::PAIRWISE_SALT.key));
+    }
+    Ok(mappers)
+}
+
+/// The mappers of a new client or client scope. Keycloak copies `id.token.claim` to `userinfo.token.claim` for these,
+/// but not for a mapper that is added later.
+///
+/// # Errors
+/// As [`mappers_of`].
+pub(crate) fn initial_mappers_of(inputs: &[MapperInput]) -> Result<Vec<ProtocolMapper>, Error> {
+    let mut mappers = mappers_of(inputs)?;
+    for mapper in mappers.iter_mut().filter(|mapper| mapper.protocol_mapper.starts_with("oidc-")) {
+        if let Some(value) = mapper.config.get(mapper_config::ID_TOKEN_CLAIM.key).cloned() {
+            mapper.config.entry("userinfo.token.claim".to_owned()).or_insert(value);
+        }
+    }
+    Ok(mappers)
+}
+
+impl Administration<'_> {
+    /// Adds a mapper and returns its id.
+    ///
+    /// # Errors
+    /// As [`Administration::add_mappers`].
+    pub async fn add_mapper(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        owner: &MapperOwner,
+        input: &MapperInput,
+    ) -> Result<String, Error> {
+        actor.require(realm, Permission::ManageClients, owner.resource())?;
+        input.known_type(realm)?;
+        let mapper = input.to_mapper()?;
+        let audit = owner.audit(actor, realm, Operation::Create, "models").created(&mapper.id).input(input);
+        self.insert_mappers(actor, realm, owner, std::slice::from_ref(&mapper), &audit).await?;
+        Ok(mapper.id)
+    }
+
+    /// Adds mappers, all or none.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] for an unknown type, [`Error::Invalid`], [`Error::Conflict`] if a name is taken;
+    /// [`Error::Denied`], also for a role that the caller may not grant.
+    pub async fn add_mappers(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        owner: &MapperOwner,
+        inputs: &[MapperInput],
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageClients, owner.resource())?;
+        let added = inputs.iter().map(|input| input.known_type(realm).and_then(|_| input.to_mapper()));
+        let added = added.collect::<Result<Vec<_>, _>>()?;
+        let audit = owner
+            .audit(actor, realm, Operation::Create, "add-models")
+            .representation("[ProtocolMapperRepresentation]", || {
+                inputs.iter().map(Input::to_object).collect()
+            });
+        self.insert_mappers(actor, realm, owner, &added, &audit).await
+    }
+
+    async fn insert_mappers(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        owner: &MapperOwner,
+        added: &[ProtocolMapper],
+        audit: &Audit,
+    ) -> Result<(), Error> {
+        for mapper in added {
+            self.check_mapper(realm, mapper, actor).await?;
+        }
+        self.check_owner(realm, owner, added).await?;
+        self.change_mappers(actor, audit, realm, owner, |mappers| {
+            for mapper in added {
+                if mappers.iter().any(|other| is_same_name(other, mapper) || other.id == mapper.id) {
+                    return Err(Error::Conflict {
+                        what: Conflict::ProtocolMapper,
+                        name: mapper.name.clone(),
+                    });
+                }
+                mappers.push(mapper.clone());
+            }
+            Ok(())
+        })
+        .await
+    }
+
+    /// Replaces type and configuration of a mapper; name and protocol stay, as in Keycloak.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`], also for a change to an unknown type; [`Error::Invalid`] if the input has another id;
+    /// [`Error::Denied`], also for a role that the caller may not grant.
+    pub async fn update_mapper(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        owner: &MapperOwner,
+        id: &str,
+        input: &MapperInput,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageClients, owner.resource())?;
+        let mappers = self.mappers(realm, owner).await?;
+        let mut mapper = mappers
+            .into_iter()
+            .find(|mapper| mapper.id == id)
+            .ok_or(Error::NotFound(EntityKind::ProtocolMapper))?;
+        if input.protocol_mapper.as_ref() != Some(&mapper.protocol_mapper) {
+            input.known_type(realm)?.clone_into(&mut mapper.protocol_mapper);
+        }
+        if input.id.as_deref() != Some(id) {
+            return Err(invalid(Field::Id, "The mapper's id does not match the path"));
+        }
+        let salt = mapper.config(mapper_config::PAIRWISE_SALT.key).map(str::to_owned);
+        input.replace_config(&mut mapper, salt.as_deref());
+        self.check_mapper(realm, &mapper, actor).await?;
+        self.check_owner(realm, owner, std::slice::from_ref(&mapper)).await?;
+        let audit = owner.audit(actor, realm, Operation::Update, &format!("models/{id}")).input(input);
+        self.change_mappers(actor, &audit, realm, owner, |mappers| {
+            let stored = mappers.iter_mut().find(|stored| stored.id == id);
+            let stored = stored.ok_or(Error::NotFound(EntityKind::ProtocolMapper))?;
+            // Store type and configuration as they were checked together: with another type, the same configuration may
+            // grant a role.
+            stored.protocol_mapper.clone_from(&mapper.protocol_mapper);
+            stored.config.clone_from(&mapper.config);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Removes a mapper.
+    ///
+    /// # Errors
+    /// [`Error::Denied`].
+    pub async fn remove_mapper(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        owner: &MapperOwner,
+        id: &str,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageClients, owner.resource())?;
+        let audit = owner.audit(actor, realm, Operation::Delete, &format!("models/{id}"));
+        self.change_mappers(actor, &audit, realm, owner, |mappers| {
+            mappers.retain(|mapper| mapper.id != id);
+            Ok(())
+        })
+        .await
+    }
+
+    /// The mappers of a client or client scope.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`].
+    pub async fn mappers(
+        &self,
+        realm: &RealmView,
+        owner: &MapperOwner,
+    ) -> Result<Vec<ProtocolMapper>, Error> {
+        match owner {
+            MapperOwner::Client(id) => {
+                let client =
+                    self.client_by_id(realm, id).await?.ok_or(Error::NotFound(EntityKind::Client))?;
+                Ok(client.client.protocol_mappers.clone())
+            }
+            MapperOwner::Scope(id) => Ok(realm
+                .scopes
+                .get(id)
+                .ok_or(Error::NotFound(EntityKind::ClientScope))?
+                .protocol_mappers
+                .clone()),
+        }
+    }
+
+    /// Rejects a pairwise subject mapper for a client without a sector.
+    async fn check_owner(
+        &self,
+        realm: &RealmView,
+        owner: &MapperOwner,
+        mappers: &[ProtocolMapper],
+    ) -> Result<(), Error> {
+        let MapperOwner::Client(id) = owner else { return Ok(()) };
+        let client = self.client_by_id(realm, id).await?.ok_or(Error::NotFound(EntityKind::Client))?;
+        self.check_sector(&client.client, mappers).await
+    }
+
+    async fn change_mappers(
+        &self,
+        actor: &Actor,
+        audit: &Audit,
+        realm: &RealmView,
+        owner: &MapperOwner,
+        change: impl Fn(&mut Vec<ProtocolMapper>) -> Result<(), Error> + Send + Sync,
+    ) -> Result<(), Error> {
+        if let MapperOwner::Client(id) = owner {
+            self.require_changeable(realm, id).await?;
+        }
+        let before = self.mappers(realm, owner).await?;
+        let mut after = before.clone();
+        change(&mut after)?;
+        own_settings::check_mappers(&before, &after)?;
+        Box::pin(self.require_control_of_mappers(actor, realm, owner, &before, &after)).await?;
+        match owner {
+            MapperOwner::Client(id) => {
+                self.change_client(audit, realm, id, |client| change(&mut client.protocol_mappers)).await
+            }
+            MapperOwner::Scope(id) => {
+                self.change_client_scope(audit, realm, id, |scope| change(&mut scope.protocol_mappers)).await
+            }
+        }
+    }
+
+    /// Rejects a mapper that puts a role into tokens that the caller may not grant, or that cannot run.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Invalid`].
+    pub async fn check_mapper(
+        &self,
+        realm: &RealmView,
+        mapper: &ProtocolMapper,
+        actor: &Actor,
+    ) -> Result<(), Error> {
+        let has_hook = |name: &str| realm.hook(name, HookKind::Claims).is_some();
+        if let Some(defect) =
+            bounds::excess(mapper).or_else(|| external::defect(realm.scripts, mapper, has_hook))
+        {
+            return Err(invalid("config", format!("Protocol mapper {:?}: {defect}", mapper.name)));
+        }
+        for name in roles_named(mapper) {
+            if let Some(role) = self.role_by_qualified_name(realm, name).await?
+                && !actor.may_grant(realm, &role)
+            {
+                return Err(Error::Denied("a mapper gives a role with more authority than its maker has"));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the role names that a mapper puts into tokens: hardcoded roles and the targets of renamings.
+fn roles_named(mapper: &ProtocolMapper) -> impl Iterator<Item = &str> {
+    let member = match mapper.protocol_mapper.as_str() {
+        "oidc-hardcoded-role-mapper" | "saml-hardcode-role-mapper" => Some("role"),
+        "oidc-role-name-mapper" | "saml-role-name-mapper" => Some("new.role.name"),
+        _ => None,
+    };
+    member.and_then(|member| mapper.config(member)).into_iter()
+}
+
+fn is_same_name(a: &ProtocolMapper, b: &ProtocolMapper) -> bool {
+    a.name == b.name && a.protocol == b.protocol
+}

@@ -1,0 +1,52 @@
+//! Validates the sector of a client with pairwise subjects.
+
+use keyraft_core::{Error, services::outbound::UrlSource};
+use keyraft_model::{Client, ProtocolMapper, setting::mapper_config};
+use keyraft_realm::{
+    mappers::pairwise::{KIND, sector},
+    representation::merge::invalid,
+};
+
+use crate::Administration;
+
+impl Administration<'_> {
+    /// Rejects a client whose pairwise mappers have no unambiguous sector.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] with Keycloak's message.
+    pub(crate) async fn check_sector(
+        &self,
+        client: &Client,
+        mappers: &[ProtocolMapper],
+    ) -> Result<(), Error> {
+        for mapper in mappers.iter().filter(|mapper| mapper.protocol_mapper == KIND) {
+            let list = mapper.config(mapper_config::SECTOR_IDENTIFIER_URI.key);
+            let root = client.root_url.as_deref().filter(|root| !root.is_empty() && !root.contains("${"));
+            // If the root URL is the server's own, its host name does not matter here.
+            let found = sector(list, client, root.unwrap_or("http://localhost"));
+            found.map_err(|error| invalid(mapper_config::SECTOR_IDENTIFIER_URI.key, error.to_string()))?;
+            if let Some(list) = list {
+                self.check_list(client, list).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that the sector's document lists the client's redirect URIs (OpenID Connect Registration 5).
+    async fn check_list(&self, client: &Client, list: &str) -> Result<(), Error> {
+        let unread = || {
+            invalid(
+                mapper_config::SECTOR_IDENTIFIER_URI.key,
+                "Failed to get redirect URIs from the Sector Identifier URI.",
+            )
+        };
+        let text = self.outbound.get(list, UrlSource::of_client(client)).await.map_err(|_| unread())?;
+        let listed: Vec<String> = serde_json::from_slice(&text).map_err(|_| unread())?;
+        if client.redirect_uris.iter().all(|uri| listed.contains(uri)) {
+            return Ok(());
+        }
+        let rule =
+            "Client redirect URIs does not match redirect URIs fetched from the Sector Identifier URI.";
+        Err(invalid(mapper_config::SECTOR_IDENTIFIER_URI.key, rule))
+    }
+}

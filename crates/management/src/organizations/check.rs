@@ -1,0 +1,158 @@
+//! Validates organizations, with Keycloak's error messages.
+
+use keyraft_core::{Error, Field, RealmView};
+use keyraft_model::{Domain, JsonObject, Organization, OrganizationId};
+use keyraft_realm::representation::{
+    input::MultiAttributesInput,
+    merge::{fits, invalid},
+};
+
+use super::OrganizationInput;
+use crate::identity_providers::alias_error;
+
+/// Longest name, alias and domain.
+const MAX_NAME: usize = 255;
+/// Longest description.
+const MAX_DESCRIPTION: usize = 4_000;
+/// Longest redirect URL.
+const MAX_URL: usize = 2_048;
+/// Longest label of a domain (RFC 1035, section 2.3.4).
+const MAX_LABEL: usize = 63;
+
+/// Builds a new organization from a representation.
+///
+/// # Errors
+/// [`Error::Invalid`].
+pub(super) fn created(view: &RealmView, representation: &OrganizationInput) -> Result<Organization, Error> {
+    let name = representation.name.as_deref().filter(|name| !name.trim().is_empty());
+    let name = name.ok_or_else(|| invalid("name", "Name can not be null"))?;
+    redirect_url(representation)?;
+    let alias = representation.alias.as_deref().filter(|alias| !alias.trim().is_empty());
+    if let Some(fault) = alias_error(alias.unwrap_or(name)) {
+        return Err(match alias {
+            Some(_) => invalid(Field::ReservedAlias, fault),
+            None => invalid("name", format!("Name cannot be used as alias: {fault}")),
+        });
+    }
+    let alias = alias.unwrap_or(name);
+    fits("alias", alias, MAX_NAME)?;
+    let made =
+        Organization { id: OrganizationId::random(), alias: alias.to_owned(), ..Organization::default() };
+    filled(view, representation, &made)
+}
+
+/// Applies a representation to an organization. Its id and alias are kept.
+///
+/// # Errors
+/// [`Error::Invalid`].
+pub(super) fn filled(
+    view: &RealmView,
+    representation: &OrganizationInput,
+    was: &Organization,
+) -> Result<Organization, Error> {
+    let organization = Organization {
+        id: was.id.clone(),
+        alias: was.alias.clone(),
+        name: representation.name.clone().unwrap_or_default(),
+        enabled: representation.enabled.unwrap_or(true),
+        description: representation.description.clone(),
+        redirect_url: redirect_url(representation)?,
+        attributes: representation
+            .attributes
+            .as_ref()
+            .map(MultiAttributesInput::to_attributes)
+            .unwrap_or_default(),
+        domains: domains(view, representation, was)?,
+        extra: JsonObject::new(),
+    };
+    fits("name", &organization.name, MAX_NAME)?;
+    fits("description", organization.description.as_deref().unwrap_or_default(), MAX_DESCRIPTION)?;
+    Ok(organization)
+}
+
+/// Returns the validated redirect URL of a representation.
+fn redirect_url(representation: &OrganizationInput) -> Result<Option<String>, Error> {
+    let Some(url) = representation.redirect_url.as_deref().filter(|url| !url.is_empty()) else {
+        return Ok(None);
+    };
+    if !is_http_url(url) {
+        return Err(invalid("redirectUrl", "Organization redirect URL is not valid."));
+    }
+    fits("redirectUrl", url, MAX_URL)?;
+    Ok(Some(url.to_owned()))
+}
+
+/// The domains of a representation, each once, by name.
+fn domains(
+    view: &RealmView,
+    representation: &OrganizationInput,
+    of: &Organization,
+) -> Result<Vec<Domain>, Error> {
+    let mut domains: Vec<Domain> = Vec::new();
+    for representation in representation.domains.as_deref().unwrap_or_default() {
+        let name = representation.name.as_deref().unwrap_or_default();
+        if name.trim().is_empty() {
+            return Err(invalid("domains", "Domain name cannot be empty"));
+        }
+        let name = name.to_lowercase();
+        if !is_domain(&name) {
+            return Err(invalid("domains", format!("Invalid domain format: {name}")));
+        }
+        if let Some(other) = view.organizations.find_by_domain(&name).filter(|other| other.id != of.id) {
+            let (other, realm) = (&other.name, &view.name);
+            let taken = format!("Domain {name} is already linked to organization {other} in realm {realm}");
+            return Err(invalid("domains", taken));
+        }
+        if domains.iter().all(|known| known.name != name) {
+            domains.push(Domain { name, verified: representation.verified.unwrap_or(false) });
+        }
+    }
+    domains.sort_by(|a, b| a.name.cmp(&b.name));
+    Ok(domains)
+}
+
+/// Whether Keycloak accepts this as an HTTP or HTTPS URL. Its host may be a pattern.
+fn is_http_url(url: &str) -> bool {
+    let tail = ["http:", "https:"].iter().find_map(|scheme| url.strip_prefix(scheme));
+    let is_url_character = |character: char| {
+        !character.is_whitespace() && !character.is_control() && !"\"<>\\^`{|}".contains(character)
+    };
+    tail.is_some_and(|tail| !tail.trim_start_matches('/').is_empty() && tail.chars().all(is_url_character))
+}
+
+/// Whether a name consists of labels of letters and digits in any script, with inner hyphens. A leading `*.` matches
+/// any subdomain.
+fn is_domain(name: &str) -> bool {
+    let is_label = |label: &str| {
+        let fits = !label.is_empty() && label.chars().count() <= MAX_LABEL;
+        let inner = label.chars().all(|character| character.is_alphanumeric() || character == '-');
+        fits && inner && !label.starts_with('-') && !label.ends_with('-')
+    };
+    name.chars().count() <= MAX_NAME && name.strip_prefix("*.").unwrap_or(name).split('.').all(is_label)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn organization_domains_are_dot_separated_labels() {
+        for good in ["acme.test", "l", "*.m.test", "ü.test", "a-b.c1"] {
+            assert!(is_domain(good), "{good}");
+        }
+        for bad in ["", "a b", "a_b.test", "-a.test", "a-.test", "a..b", ".a", "a.", "*", "*.*.a", "a.*"] {
+            assert!(!is_domain(bad), "{bad}");
+        }
+        assert!(!is_domain(&"a".repeat(64)));
+    }
+
+    #[test]
+    fn organization_redirect_url_must_be_http() {
+        for good in ["http://x/*", "https://x/#f", "http:x", "http://x:99999/"] {
+            assert!(is_http_url(good), "{good}");
+        }
+        for bad in ["x", "/rel", "https://", "app://x", "javascript:alert(1)", "http://a b/", "HTTP://x/"] {
+            assert!(!is_http_url(bad), "{bad}");
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Deletes an organization of any size.
+
+use keyraft_core::{
+    Error, RealmView,
+    auth::removal::Removal,
+    identity::{
+        actor::{Actor, Resource},
+        fine_grained::{Deleted, schema::EntityType},
+    },
+};
+use keyraft_model::{EntityKind, GroupId, Operation, OrganizationId, ResourceType, UnixMs, UserId};
+use keyraft_realm::admin_roles::Permission;
+use keyraft_store::{
+    Tx,
+    dependents::{self, Cursor, Owner},
+    groups, identity_providers, organizations,
+};
+
+use crate::Administration;
+
+/// The point at which the next transaction continues.
+enum Step {
+    /// Invitations and the memberships of the organization's groups.
+    Dependents(Cursor),
+    /// Managed members after this user id.
+    Members(String),
+}
+
+impl Administration<'_> {
+    /// Deletes an organization with its managed members. Other members keep their accounts, and its identity providers
+    /// are unlinked. A large one takes several transactions; after a failure, calling it again continues the work.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`]; [`Error::Denied`], also if a managed member or a user of its providers has permissions that the caller lacks.
+    pub async fn delete_organization(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &OrganizationId,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageOrganizations, Resource::Organization(id))?;
+        self.require_managed_members(view, id, actor).await?;
+        Box::pin(self.require_control_of_organization(actor, view, id)).await?;
+        let audit = actor.audit(
+            view,
+            Operation::Delete,
+            ResourceType::Organization,
+            format_args!("organizations/{id}"),
+        );
+        let now = self.sessions.view().await?.now();
+        let mut next = Some(Step::Dependents(Cursor::default()));
+        while let Some(step) = next.take() {
+            let step = &step;
+            let (deleted, rest) =
+                self.write_audited(&audit, async |tx| run(&tx, view, id, step, now).await).await?;
+            self.finish_removal(actor, view, &deleted).await?;
+            next = rest;
+        }
+        let deleted = Deleted::groups(view, id.as_str()).and(EntityType::Organizations, [id]);
+        self.remove_admin_permissions(view, &deleted).await
+    }
+}
+
+/// Runs one transaction, and returns the users that it deleted and the next step.
+async fn run(
+    tx: &Tx,
+    view: &RealmView,
+    id: &OrganizationId,
+    step: &Step,
+    now: UnixMs,
+) -> Result<(Vec<UserId>, Option<Step>), Error> {
+    let realm = &view.id;
+    organizations::find(tx, realm, id).await?.ok_or(Error::NotFound(EntityKind::Organization))?;
+    let after = match step {
+        Step::Dependents(from) => {
+            match dependents::delete_batch(tx, realm, Owner::Organization(id), from).await? {
+                Some(next) => return Ok((Vec::new(), Some(Step::Dependents(next)))),
+                None => "",
+            }
+        }
+        Step::Members(after) => after.as_str(),
+    };
+    let (managed, next) = organizations::managed_after(tx, realm, id, after).await?;
+    for user in &managed {
+        Removal::Final.delete(tx, view, user, now).await?;
+    }
+    if next.is_none() {
+        identity_providers::unlink_all(tx, realm, id).await?;
+        // The organization's id is the parent of its top-level groups.
+        groups::delete(tx, realm, &GroupId::from(id.as_str())).await?;
+        organizations::delete(tx, realm, id).await?;
+    }
+    Ok((managed, next.map(Step::Members)))
+}

@@ -1,0 +1,342 @@
+//! Creates and deletes invitations to organizations.
+//!
+//! An invitation is stored when its email is sent. Its link is valid only while its row exists: deleting, replacing or
+//! accepting the invitation invalidates the link.
+
+use keyraft_core::{
+    Error, Field, RealmView,
+    auth::action_tokens::ActionToken,
+    identity::{
+        actor::{Actor, Resource},
+        audit::Audit,
+    },
+    services::mail::{
+        MailError,
+        content::{EmailContent, EmailContext, EmailLink},
+    },
+};
+use keyraft_model::{
+    Conflict, DurationMs, EntityKind, Invitation, InvitationId, Operation, Organization, OrganizationId,
+    ResourceType, User, UserId, text,
+};
+use keyraft_realm::{admin_roles::Permission, representation::merge::invalid, user_profile::is_email};
+use keyraft_store::{
+    invitations::{self, InvitationQuery},
+    organizations, users,
+};
+use serde_json::json;
+
+use crate::{
+    Administration,
+    emails::{ACCOUNT, action_url, issuer_of},
+    roles::taken,
+};
+
+/// The input for inviting an email address.
+#[derive(Clone, Debug, Default)]
+pub struct InvitationInput {
+    /// The email address, which is required.
+    pub email: Option<String>,
+    /// The first name. Names are used only if both are given and no user has the address.
+    pub first_name: Option<String>,
+    /// The last name.
+    pub last_name: Option<String>,
+}
+
+/// An invitation that is not stored yet.
+struct InvitationDraft {
+    invitation: Invitation,
+    /// The user who has the email address.
+    user: Option<User>,
+}
+
+/// The operation that sends an invitation.
+enum Origin<'a> {
+    Address,
+    User,
+    /// It replaces the invitation with this id.
+    Resend(&'a InvitationId),
+}
+
+impl Administration<'_> {
+    /// Emails an invitation to an address and stores it. A failed delivery is the inner error, and stores nothing.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`], also for a disabled organization; [`Error::Conflict`] if the address has a
+    /// `pending invitation` or an expired `invitation`, or belongs to an `invited member`.
+    pub async fn invite(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        input: &InvitationInput,
+        context: &dyn EmailContext,
+    ) -> Result<Result<(), MailError>, Error> {
+        require_inviter(actor, view, organization)?;
+        let names = (input.first_name.as_deref(), input.last_name.as_deref());
+        let email = input.email.as_deref().unwrap_or_default();
+        let asking = self.invitation_for(view, organization, email, names, None).await?;
+        self.send_invitation(actor, view, organization, (asking, Origin::Address), context).await
+    }
+
+    /// Like [`Self::invite`], for an existing user.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for a blank `id`, an unknown user or one without an email address; [`Error::Conflict`]
+    /// (`invitation`); [`Error::Denied`], also for an unknown user if the caller may not query users.
+    pub async fn invite_user(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        id: &UserId,
+        context: &dyn EmailContext,
+    ) -> Result<Result<(), MailError>, Error> {
+        require_inviter(actor, view, organization)?;
+        if id.as_str().trim().is_empty() {
+            return Err(invalid(Field::Id, "To invite a member you need to provide the user id"));
+        }
+        let Some(record) = self.user(view, id).await? else {
+            actor.require(view, Permission::QueryUsers, Resource::AllUsers)?;
+            return Err(invalid("user", "User does not exist"));
+        };
+        // The invitation would show the email address of a user whom the caller may not view.
+        if !actor.has(Permission::ManageOrganizations) {
+            actor.require(view, Permission::ViewUsers, Resource::UserRecord(&record))?;
+        }
+        let email = record.user.email.clone().filter(|email| !email.trim().is_empty());
+        let email = email.ok_or_else(|| invalid("email", "User does not have an email address"))?;
+        let known = invitations::find_by_email(&self.store, &view.id, &organization.id, &email).await?;
+        if known.is_some() {
+            return Err(Error::Conflict { what: Conflict::Invitation, name: email });
+        }
+        let user = Some(record.user.clone());
+        let asking =
+            self.draft_invitation(view, organization, text::lower(&email), (None, None), user).await?;
+        self.send_invitation(actor, view, organization, (asking, Origin::User), context).await
+    }
+
+    /// Replaces an invitation by a new one. The link of the old one stops working.
+    ///
+    /// # Errors
+    /// As [`Self::invite`]; [`Error::NotFound`] (`invitation`).
+    pub async fn resend_invitation(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        id: &InvitationId,
+        context: &dyn EmailContext,
+    ) -> Result<Result<(), MailError>, Error> {
+        require_inviter(actor, view, organization)?;
+        let former = self.find_invitation(actor, view, &organization.id, id).await?;
+        let names = (former.first_name.as_deref(), former.last_name.as_deref());
+        let asking = self.invitation_for(view, organization, &former.email, names, Some(id)).await?;
+        self.send_invitation(actor, view, organization, (asking, Origin::Resend(id)), context).await
+    }
+
+    /// Validates an email address and builds its invitation. `former` is the invitation that it replaces.
+    async fn invitation_for(
+        &self,
+        view: &RealmView,
+        organization: &Organization,
+        email: &str,
+        names: (Option<&str>, Option<&str>),
+        former: Option<&InvitationId>,
+    ) -> Result<InvitationDraft, Error> {
+        let (realm, email) = (&view.id, text::lower(email.trim()));
+        if email.is_empty() {
+            return Err(invalid("email", "Email is required to invite a member"));
+        }
+        if !is_email(&email) {
+            return Err(invalid("email", "Invalid email format"));
+        }
+        let conflict = |what| Err(Error::Conflict { what, name: email.clone() });
+        let now = self.sessions.view().await?.now();
+        let known = invitations::find_by_email(&self.store, realm, &organization.id, &email).await?;
+        let known = known.filter(|known| Some(&known.id) != former);
+        if known.as_ref().is_some_and(|known| !known.is_expired(now)) {
+            return conflict(Conflict::PendingInvitation);
+        }
+        let user = users::find_by_email(&self.store, realm, &email).await?.map(|found| found.value);
+        if user.as_ref().is_some_and(|user| user.membership(&organization.id).is_some()) {
+            return conflict(Conflict::InvitedMember);
+        }
+        if known.is_some() {
+            return conflict(Conflict::Invitation);
+        }
+        let names = match (&user, names) {
+            (None, (Some(first), Some(last))) => (Some(first.to_owned()), Some(last.to_owned())),
+            _ => (None, None),
+        };
+        self.draft_invitation(view, organization, email, names, user).await
+    }
+
+    async fn draft_invitation(
+        &self,
+        view: &RealmView,
+        organization: &Organization,
+        email: String,
+        (first, last): (Option<String>, Option<String>),
+        user: Option<User>,
+    ) -> Result<InvitationDraft, Error> {
+        let now = self.sessions.view().await?.now();
+        let lifespan = DurationMs::from_secs(view.action_token_generated_by_admin_lifespan);
+        let known = user.as_ref().map(|user| (user.first_name.clone(), user.last_name.clone()));
+        let (first_name, last_name) = known.unwrap_or((first, last));
+        let trimmed = |name: Option<String>| name.map(|name| name.trim().to_owned());
+        let invitation = Invitation {
+            id: InvitationId::random(),
+            organization: organization.id.clone(),
+            email,
+            first_name: trimmed(first_name),
+            last_name: trimmed(last_name),
+            sent: now,
+            expires: now.plus(lifespan),
+        };
+        Ok(InvitationDraft { invitation, user })
+    }
+
+    /// Emails an invitation, and stores it once the SMTP server has accepted the email.
+    async fn send_invitation(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &Organization,
+        (InvitationDraft { invitation, user }, origin): (InvitationDraft, Origin<'_>),
+        context: &dyn EmailContext,
+    ) -> Result<Result<(), MailError>, Error> {
+        let issuer = issuer_of(actor)?;
+        let account = format!("{issuer}/account/");
+        let target = organization.redirect_url.as_deref().filter(|url| !url.is_empty()).unwrap_or(&account);
+        let token = ActionToken::invitation(issuer, &invitation, user.as_ref(), ACCOUNT, target);
+        let key = token.sign(self, view).await?;
+        let href = if user.is_some() {
+            action_url(issuer, &key)
+        } else {
+            let registrations = format!("{issuer}/protocol/openid-connect/registrations");
+            format!("{registrations}?response_type=code&client_id={ACCOUNT}&token={key}")
+        };
+        let link = EmailLink { href: &href, lifespan: invitation.expires.since(invitation.sent) };
+        let content = EmailContent::Invitation(link, organization);
+        let message = context.render(&invitation.email, &user.unwrap_or_default(), content);
+        if let Err(error) = self.send_mail(view, context.base_url(), &message).await {
+            return Ok(Err(error));
+        }
+        let (subpath, former) = match origin {
+            Origin::Address => ("members/invite-user".to_owned(), None),
+            Origin::User => ("members/invite-existing-user".to_owned(), None),
+            Origin::Resend(former) => (format!("invitations/{former}/resend"), Some(former)),
+        };
+        let audit = audit_invitation(actor, view, Operation::Action, &invitation, &subpath);
+        self.save_invitation(&audit, view, &invitation, former).await.map(Ok)
+    }
+
+    /// Stores an invitation, and deletes the one that it replaces.
+    async fn save_invitation(
+        &self,
+        audit: &Audit,
+        view: &RealmView,
+        invitation: &Invitation,
+        former: Option<&InvitationId>,
+    ) -> Result<(), Error> {
+        let (realm, organization) = (&view.id, &invitation.organization);
+        let written = self
+            .write_audited(audit, async |tx| {
+                organizations::find(&tx, realm, organization)
+                    .await?
+                    .ok_or(Error::NotFound(EntityKind::Organization))?;
+                if let Some(former) = former
+                    && !invitations::delete(&tx, realm, organization, former).await?
+                {
+                    return Err(Error::NotFound(EntityKind::Invitation));
+                }
+                invitations::insert(&tx, realm, invitation).await?;
+                Ok(())
+            })
+            .await;
+        written.map_err(|error: Error| taken(error, Conflict::Invitation, &invitation.email))
+    }
+
+    /// Reads an invitation to one organization.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::NotFound`], also for an invitation to another organization.
+    pub async fn find_invitation(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        organization: &OrganizationId,
+        id: &InvitationId,
+    ) -> Result<Invitation, Error> {
+        actor.require(view, Permission::ManageOrganizations, Resource::Organization(organization))?;
+        let found = self.invitation(view, id).await?;
+        found
+            .filter(|found| found.organization == *organization)
+            .ok_or(Error::NotFound(EntityKind::Invitation))
+    }
+
+    /// Lists a page of an organization's invitations, by id.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn list_invitations(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        id: &OrganizationId,
+        query: &InvitationQuery,
+        (first, max): (i64, Option<i64>),
+    ) -> Result<Vec<Invitation>, Error> {
+        actor.require(view, Permission::ManageOrganizations, Resource::Organization(id))?;
+        let page = (first, max.unwrap_or(i64::MAX));
+        Ok(invitations::list(&self.store, &view.id, id, query, page).await?)
+    }
+
+    /// Deletes an invitation. Its link stops working.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn delete_invitation(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        invitation: &Invitation,
+    ) -> Result<(), Error> {
+        let (realm, organization, id) = (&view.id, &invitation.organization, &invitation.id);
+        actor.require(view, Permission::ManageOrganizations, Resource::Organization(organization))?;
+        let audit =
+            audit_invitation(actor, view, Operation::Delete, invitation, &format!("invitations/{id}"));
+        let deleted = self
+            .write_audited(&audit, async |tx| invitations::delete(&tx, realm, organization, id).await)
+            .await?;
+        if deleted { Ok(()) } else { Err(Error::NotFound(EntityKind::Invitation)) }
+    }
+}
+
+/// Checks that the caller may invite, and that the organization accepts new members.
+fn require_inviter(actor: &Actor, view: &RealmView, organization: &Organization) -> Result<(), Error> {
+    actor.require(view, Permission::ManageOrganizations, Resource::Organization(&organization.id))?;
+    if organization.enabled { Ok(()) } else { Err(invalid("organization", "Organization is disabled")) }
+}
+
+/// Describes a change to an invitation. As in Keycloak, the recorded times are 0.
+fn audit_invitation(
+    actor: &Actor,
+    view: &RealmView,
+    operation: Operation,
+    invitation: &Invitation,
+    subpath: &str,
+) -> Audit {
+    let Invitation { id, organization, email, .. } = invitation;
+    let recorded =
+        || json!({"id": id, "organizationId": organization, "email": email, "sentDate": 0, "expiresAt": 0});
+    actor
+        .audit(
+            view,
+            operation,
+            ResourceType::OrganizationMembership,
+            format_args!("organizations/{organization}/{subpath}"),
+        )
+        .representation("OrganizationInvitationRepresentation", recorded)
+}

@@ -1,0 +1,140 @@
+//! Creates the `admin-permissions` client.
+
+use std::sync::Arc;
+
+use keyraft_authz::PolicySet;
+use keyraft_core::{
+    Error, RealmView,
+    identity::{
+        actor::Actor,
+        audit::Audit,
+        fine_grained::schema::{self, CLIENT_FIELD, CLIENT_ID, EntityType, is_imported},
+    },
+};
+use keyraft_model::{Client, ClientUuid, EntityKind, Realm, UnixMs};
+use keyraft_realm::representation::merge::invalid;
+use keyraft_store::{clients, realms};
+use serde_json::json;
+
+use super::{
+    Administration,
+    clients::{ClientInput, requested_client, service_accounts},
+};
+
+/// Whether a resource server has the resource of each type, with its scopes.
+fn has_schema(set: &PolicySet) -> bool {
+    EntityType::ALL.into_iter().all(|kind| {
+        set.resource_by_name(None, kind.name()).is_some_and(|all| all.scopes.len() >= kind.scopes().len())
+    })
+}
+
+fn name_taken() -> Error {
+    invalid(
+        schema::SWITCH_FIELD,
+        format!("Admin permissions need the client ID {CLIENT_ID}, which a client has."),
+    )
+}
+
+/// Builds the client. As in Keycloak, it has no secret, so its service account gets no tokens.
+fn build_client(realm: &RealmView) -> Result<Client, Error> {
+    let input = ClientInput { client_id: Some(CLIENT_ID.to_owned()), ..ClientInput::default() };
+    let mut client = requested_client(realm, &input, UnixMs::default())?;
+    client.attributes.shift_remove(keyraft_model::client_attribute::SECRET_CREATION_TIME.key);
+    Ok(Client {
+        secret: None,
+        service_accounts_enabled: true,
+        full_scope_allowed: false,
+        node_re_registration_timeout: 0,
+        ..client
+    })
+}
+
+impl Administration<'_> {
+    /// Returns the realm, after giving it the `admin-permissions` client if version 2 is switched on and it lacks one.
+    ///
+    /// An import from the command line or an earlier release may have stored the switch alone. A failure is logged, and
+    /// leaves the administrators with what their roles give them.
+    pub async fn with_admin_permissions_client(&self, realm: Arc<RealmView>) -> Arc<RealmView> {
+        if !self.admin_permissions_enabled(&realm) {
+            return realm;
+        }
+        match Box::pin(self.complete_admin_permissions(&realm)).await {
+            Ok(completed) => completed.unwrap_or(realm),
+            Err(error) => {
+                tracing::warn!(realm = realm.name, %error, "failed to create the admin-permissions client");
+                realm
+            }
+        }
+    }
+
+    /// Refuses to switch version 2 on while an ordinary client has the client ID that it needs.
+    pub(crate) async fn check_admin_permissions_switch(
+        &self,
+        realm: &RealmView,
+        wanted: &Realm,
+    ) -> Result<(), Error> {
+        let is_switched_on = self.admin_permissions_enabled(wanted) && !self.admin_permissions_enabled(realm);
+        if is_switched_on && !is_imported(realm) && self.client(realm, CLIENT_ID).await?.is_some() {
+            return Err(name_taken());
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::with_admin_permissions_client`], for a realm that has just been written.
+    pub async fn prepare_admin_permissions(&self, name: &str) -> Result<(), Error> {
+        if let Some(realm) = self.realm(name).await? {
+            self.with_admin_permissions_client(realm).await;
+        }
+        Ok(())
+    }
+
+    /// Adds what is missing of the client and its schema. Returns the new version of the realm if anything was.
+    async fn complete_admin_permissions(&self, realm: &RealmView) -> Result<Option<Arc<RealmView>>, Error> {
+        let named = schema::client_of(realm);
+        let set = self.resource_server_of(realm, named.as_ref()).await?;
+        if set.is_some_and(|set| has_schema(&set)) || !self.features().authorization {
+            return Ok(None);
+        }
+        if !is_imported(realm) && self.client(realm, CLIENT_ID).await?.is_some() {
+            return Err(name_taken());
+        }
+        let client = self.link_admin_permissions_client(realm).await?;
+        let realm = self.realm_by_id(&realm.id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
+        self.ensure_resource_server(&realm, &client).await?;
+        self.edit_resource_server(&realm, &client, |edit| {
+            for kind in EntityType::ALL {
+                schema::ensure_resource(edit, kind, kind.name())?;
+            }
+            Ok(((), Audit::default()))
+        })
+        .await?;
+        Ok(Some(realm))
+    }
+
+    /// Finds or creates the client, and names it in the realm, in one transaction.
+    async fn link_admin_permissions_client(&self, realm: &RealmView) -> Result<ClientUuid, Error> {
+        let (of, new) = (&realm.id, &build_client(realm)?);
+        let now = self.sessions.view().await?.now();
+        self.write(async |tx| {
+            let mut found = realms::find(&tx, of).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
+            if let Some(named) = schema::client_of(&found.value)
+                && clients::find(&tx, of, &named).await?.is_some()
+            {
+                return Ok(named);
+            }
+            let id = match clients::find_by_client_id(&tx, of, CLIENT_ID).await? {
+                Some(stored) if is_imported(&found.value) => stored.value.id,
+                Some(_) => return Err(name_taken()),
+                None => {
+                    clients::insert(&tx, of, new).await?;
+                    service_accounts::add(&tx, &Actor::system(), realm, new, now).await?;
+                    new.id.clone()
+                }
+            };
+            found.value.extra.insert(CLIENT_FIELD.to_owned(), json!({"id": id, "clientId": CLIENT_ID}));
+            realms::update(&tx, &found.value, found.ver).await?;
+            Ok::<_, Error>(id)
+        })
+        .await
+    }
+}

@@ -1,0 +1,323 @@
+//! Configures, tests, previews and reconciles the provisioning of a client's application.
+
+use futures::future::BoxFuture;
+use keyraft_core::{
+    Error, RealmView,
+    auth::client_access::AccessList,
+    identity::{
+        actor::{Actor, Resource},
+        audit::Audit,
+    },
+    provisioning::{Preview, connection::Connection, reconcile, scope::Scope},
+};
+use keyraft_model::{
+    Client, ClientUuid, EntityKind, Operation, ResourceType, UnixMs,
+    secrets::{is_placeholder, names_vault},
+};
+use keyraft_realm::{
+    admin_roles::Permission,
+    provisioning::{Settings, Target, check_count},
+    representation::{input::Input, merge::invalid},
+};
+use keyraft_store::{
+    Tx, components,
+    provisioning::{self, Phase},
+    webhook_messages::Attempt,
+};
+use serde::{Deserialize, Serialize};
+
+use super::{Administration, endpoints::recorded};
+
+/// The input for configuring a target. `None` keeps a setting, and so does the mask for the secret.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[expect(missing_docs, reason = "the fields are those of Settings")]
+pub struct ProvisioningInput {
+    pub enabled: Option<bool>,
+    pub url: Option<String>,
+    pub secret: Option<String>,
+    pub token_url: Option<String>,
+    pub token_client_id: Option<String>,
+    pub token_scope: Option<String>,
+    pub groups: Option<bool>,
+    pub adopt: Option<bool>,
+    pub removal_limit: Option<i64>,
+}
+
+impl Input for ProvisioningInput {
+    const CLASS: &'static str = "ProvisioningRepresentation";
+}
+
+impl ProvisioningInput {
+    /// Returns the valid settings that `actor` gets by applying this to a target.
+    fn applied(&self, actor: &Actor, stored: Option<&Target>) -> Result<Settings, Error> {
+        let was = stored.map(|target| target.settings.clone()).unwrap_or_default();
+        let (input, kept) = (self.clone(), was.clone());
+        let secret = input.secret.filter(|secret| !is_placeholder(secret));
+        let keeps_secret = secret.is_none() && !was.secret.is_empty();
+        let settings = Settings {
+            enabled: input.enabled.unwrap_or(kept.enabled),
+            url: input.url.unwrap_or(kept.url),
+            secret: secret.unwrap_or(kept.secret),
+            token_url: input.token_url.unwrap_or(kept.token_url),
+            token_client_id: input.token_client_id.unwrap_or(kept.token_client_id),
+            token_scope: input.token_scope.unwrap_or(kept.token_scope),
+            groups: input.groups.unwrap_or(kept.groups),
+            adopt: input.adopt.unwrap_or(kept.adopt),
+            removal_limit: count("removalLimit", input.removal_limit)?.unwrap_or(kept.removal_limit),
+        };
+        settings.check()?;
+        // Both checks prevent exfiltration of a secret to a server of the caller's choice.
+        let is_moved = !settings.has_urls_of(&was);
+        if is_moved && keeps_secret {
+            return Err(invalid("secret", "secret must be entered again when a URL changes"));
+        }
+        if names_vault(&settings.secret)
+            && (is_moved || settings.secret != was.secret)
+            && !actor.has(Permission::ManageRealm)
+        {
+            return Err(Error::Denied("sending a vault entry to an application requires manage-realm"));
+        }
+        Ok(settings)
+    }
+}
+
+fn count(field: &str, number: Option<i64>) -> Result<Option<u32>, Error> {
+    let rule = |_| invalid(field, format!("{field} must be between 0 and {}", u32::MAX));
+    number.map(u32::try_from).transpose().map_err(rule)
+}
+
+/// The input for starting a reconciliation.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ReconciliationInput {
+    /// The number of removals that this run may make, if that exceeds the target's limit.
+    pub confirmed_removals: Option<i64>,
+    /// Whether unchanged users, groups and memberships are sent too.
+    pub resend: Option<bool>,
+}
+
+impl Input for ReconciliationInput {
+    const CLASS: &'static str = "ReconciliationRepresentation";
+}
+
+/// The state of a target's reconciliation.
+#[derive(Clone, Copy, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ReconciliationStatus {
+    /// Whether a run is due or in progress.
+    pub running: bool,
+    /// The number of removals that wait for a confirmation.
+    pub held_removals: u32,
+    /// The time at which the last run had queued all its messages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub finished: Option<UnixMs>,
+}
+
+/// Checks `permission` for the client, and that the actor may read every user.
+fn require(
+    actor: &Actor,
+    realm: &RealmView,
+    permission: Permission,
+    client: &ClientUuid,
+) -> Result<(), Error> {
+    actor.require(realm, permission, Resource::Client(client))?;
+    require_reader_of_users(actor, realm)
+}
+
+/// Prevents exfiltration of the realm's users by the administrator of one client.
+fn require_reader_of_users(actor: &Actor, realm: &RealmView) -> Result<(), Error> {
+    actor.require(realm, Permission::ViewUsers, Resource::Realm)
+}
+
+/// Checks that the actor may choose which users a provisioned client admits, because its application receives them.
+/// A new client has a target if it reuses the id of one that was just deleted.
+pub(crate) fn check_admission_change(
+    actor: &Actor,
+    realm: &RealmView,
+    stored: Option<&Client>,
+    changed: &Client,
+) -> Result<(), Error> {
+    let names = AccessList::ALL.map(AccessList::attribute);
+    let admits_same =
+        |stored: &Client| names.iter().all(|name| stored.attribute(name) == changed.attribute(name));
+    if realm.provisioning_of(&changed.id).is_none() || stored.is_some_and(admits_same) {
+        return Ok(());
+    }
+    require_reader_of_users(actor, realm)
+}
+
+/// Returns a client's target to an actor who has `permission` for the client, and may read every user.
+///
+/// # Errors
+/// [`Error::Denied`], [`Error::NotFound`].
+pub fn target<'a>(
+    actor: &Actor,
+    realm: &'a RealmView,
+    permission: Permission,
+    client: &ClientUuid,
+) -> Result<&'a Target, Error> {
+    require(actor, realm, permission, client)?;
+    realm.provisioning_of(client).ok_or(Error::NotFound(EntityKind::Provisioning))
+}
+
+/// Starts an admin event. `below` is empty or starts with a slash.
+pub(crate) fn audit(
+    actor: &Actor,
+    realm: &RealmView,
+    operation: Operation,
+    client: &ClientUuid,
+    below: &str,
+) -> Audit {
+    actor.audit(realm, operation, ResourceType::Custom, format!("clients/{client}/provisioning{below}"))
+}
+
+async fn store(
+    tx: &Tx,
+    actor: &Actor,
+    realm: &RealmView,
+    client: &ClientUuid,
+    input: &ProvisioningInput,
+) -> Result<(), Error> {
+    let all = components::list(tx, &realm.id).await?;
+    let targets: Vec<_> =
+        all.iter().filter_map(|it| Some((Target::from_component(&it.value)?, it.ver))).collect();
+    let stored = targets.iter().find(|(target, _)| target.client == *client);
+    let settings = input.applied(actor, stored.map(|(target, _)| target))?;
+    match stored {
+        Some((was, ver)) if was.settings.url == settings.url => {
+            let target = Target { settings, ..was.clone() };
+            components::update(tx, &realm.id, &target.to_component(), *ver).await?;
+            return Ok(provisioning::request_reconciliation(tx, &target.queue(realm)).await?);
+        }
+        // At another URL, the same remote ids may belong to other people. A new target has no links.
+        Some((was, _)) => {
+            components::delete_without_children(tx, &realm.id, &was.id.as_str().into()).await?;
+        }
+        None => check_count("url", targets.len() + 1)?,
+    }
+    components::insert(tx, &realm.id, &Target::new(client, settings).to_component()).await?;
+    Ok(())
+}
+
+impl Administration<'_> {
+    /// Creates or changes a client's target, which is then reconciled if it is enabled.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`], [`Error::Invalid`].
+    pub async fn configure_provisioning(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientUuid,
+        input: &ProvisioningInput,
+    ) -> Result<(), Error> {
+        require(actor, realm, Permission::ManageClients, client)?;
+        self.client_by_id(realm, client).await?.ok_or(Error::NotFound(EntityKind::Client))?;
+        if self.is_management(realm, client).await? {
+            return Err(Error::Denied("a client that holds admin roles is read-only"));
+        }
+        let audit = audit(actor, realm, Operation::Update, client, "").verbatim(|| recorded(input));
+        self.write_audited(&audit, async |tx| store(&tx, actor, realm, client, input).await).await
+    }
+
+    /// Deletes a client's target. The application keeps what it has, and background jobs delete the messages and links.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn delete_provisioning(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientUuid,
+    ) -> Result<(), Error> {
+        let id = &target(actor, realm, Permission::ManageClients, client)?.to_component().id;
+        let audit = audit(actor, realm, Operation::Delete, client, "");
+        self.write_audited(&audit, async |tx| components::delete_without_children(&tx, &realm.id, id).await)
+            .await
+            .map(drop)
+    }
+
+    /// Searches the application with the settings that `input` would give. It changes nothing on either side.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Invalid`]. A failed request is an attempt with an error.
+    pub async fn test_provisioning(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientUuid,
+        input: &ProvisioningInput,
+    ) -> Result<Attempt, Error> {
+        require(actor, realm, Permission::ManageClients, client)?;
+        let settings = &input.applied(actor, realm.provisioning_of(client))?;
+        Ok(Box::pin(Connection { core: self, realm, settings }.test()).await?.attempt)
+    }
+
+    /// Returns the changes that a reconciliation would make, also for a disabled target.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub fn preview_provisioning<'a>(
+        &'a self,
+        actor: &'a Actor,
+        realm: &'a RealmView,
+        client: &'a ClientUuid,
+    ) -> BoxFuture<'a, Result<Preview, Error>> {
+        Box::pin(async move {
+            let target = target(actor, realm, Permission::ViewClients, client)?;
+            Scope::load(self, realm, target).await?.preview().await
+        })
+    }
+
+    /// Returns the state of a target's reconciliation.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn provisioning_status(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientUuid,
+    ) -> Result<ReconciliationStatus, Error> {
+        let target = target(actor, realm, Permission::ViewClients, client)?;
+        let scope = Scope::load(self, realm, target).await?;
+        let (state, now) = (&scope.state, self.sessions.view().await?.now());
+        let has_work = state.phase != Phase::Idle || state.due <= now || state.versions != scope.versions();
+        Ok(ReconciliationStatus {
+            running: target.settings.enabled && has_work,
+            held_removals: state.held,
+            finished: state.finished,
+        })
+    }
+
+    /// Starts a reconciliation in the background, in place of one that is running.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`]; [`Error::Invalid`] if the target is disabled.
+    pub async fn reconcile_provisioning(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientUuid,
+        input: &ReconciliationInput,
+    ) -> Result<(), Error> {
+        let target = target(actor, realm, Permission::ManageClients, client)?;
+        if !target.settings.enabled {
+            return Err(invalid("enabled", "Provisioning is disabled"));
+        }
+        let confirmed = count("confirmedRemovals", input.confirmed_removals)?.unwrap_or(0);
+        let scope = Scope::load(self, realm, target).await?;
+        let (rules, versions) = (&scope.rules().await?, scope.versions());
+        let (queue, now) = (&target.queue(realm), self.sessions.view().await?.now());
+        let audit = audit(actor, realm, Operation::Action, client, "/reconciliation").input(input);
+        self.write_audited(&audit, async |tx| {
+            let mut state = provisioning::reconciliation(&tx, queue).await?;
+            reconcile::restart(&mut state, rules, confirmed, now);
+            state.versions = versions;
+            state.generation += u32::from(input.resend == Some(true));
+            provisioning::put_reconciliation(&tx, queue, &state).await
+        })
+        .await
+    }
+}

@@ -1,0 +1,332 @@
+//! Creates, updates and deletes realms.
+
+pub mod check;
+pub mod input;
+mod patch;
+pub mod settings;
+
+use check::{check, check_login_hook, no_reserved};
+use keyraft_cluster::{command::FenceScope, session::Kind};
+use keyraft_core::{
+    Error, Field, RealmView,
+    identity::{
+        actor::{Actor, Resource},
+        audit::Audit,
+        memberships::may_join,
+    },
+    references::{Names, Rename},
+    storage::{
+        images,
+        migration::{self, Migration},
+    },
+};
+use keyraft_model::{Client, Conflict, EntityKind, GroupId, Operation, Realm, ResourceType, UnixMs};
+use keyraft_realm::{
+    admin_roles::{MASTER, Permission},
+    branding, own_settings,
+    policies::password::PasswordPolicy,
+    representation::merge::{fits, invalid},
+};
+use keyraft_store::{Tx, clients, realms};
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+
+use self::settings::changed;
+use super::{Administration, roles::taken};
+pub use input::{RealmDocument, RealmInput, RealmPatch};
+pub use keyraft_model::secrets::MASKED;
+pub use settings::is_smtp_credential;
+
+/// Longest name of a realm.
+const MAX_NAME: usize = 255;
+
+/// A cache that an administrator can clear in Keycloak.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cache {
+    /// Realm settings, clients, roles and groups.
+    Realm,
+    /// Users.
+    User,
+    /// Public keys of clients and identity providers.
+    Keys,
+    /// Certificate revocation lists.
+    Crl,
+}
+
+impl Cache {
+    fn path(self) -> &'static str {
+        match self {
+            Self::Realm => "clear-realm-cache",
+            Self::User => "clear-user-cache",
+            Self::Keys => "clear-keys-cache",
+            Self::Crl => "clear-crl-cache",
+        }
+    }
+}
+
+/// Rejects a password policy that is invalid or names a blacklist file that cannot be used.
+pub async fn check_password_policy(line: Option<&str>) -> Result<(), Error> {
+    let Some(line) = line else { return Ok(()) };
+    let rejected = |message: String| invalid("passwordPolicy", message);
+    PasswordPolicy::parse(line).map_err(rejected)?.check_files().await.map_err(rejected)
+}
+
+impl Administration<'_> {
+    /// Changes the settings that the input has. Attributes are replaced as a whole.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the new name is taken; [`Error::Invalid`] with Keycloak's message; [`Error::Denied`], also
+    /// for a new default group that grants permissions that the caller lacks.
+    pub async fn update_realm(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        input: &RealmInput,
+    ) -> Result<(), Error> {
+        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
+        let audit = actor.audit(view, Operation::Update, ResourceType::Realm, "").input(input);
+        self.update_settings_with(actor, &audit, view, input, &|stored| changed(stored, input)).await
+    }
+
+    /// Validates and stores an update of single fields, and keeps the attributes that an update of the realm would
+    /// reset. The caller has checked the permission.
+    pub(crate) async fn update_settings(
+        &self,
+        actor: &Actor,
+        audit: &Audit,
+        view: &RealmView,
+        input: &RealmInput,
+    ) -> Result<(), Error> {
+        let change = |stored: &Realm| {
+            Ok(Realm {
+                attributes: stored.attributes.clone(),
+                oauth2_device_code_lifespan: stored.oauth2_device_code_lifespan,
+                oauth2_device_polling_interval: stored.oauth2_device_polling_interval,
+                ..changed(stored, input)?
+            })
+        };
+        self.update_settings_with(actor, audit, view, input, &change).await
+    }
+
+    /// Validates and stores the settings that `change` derives from the stored ones by applying `input`.
+    async fn update_settings_with(
+        &self,
+        actor: &Actor,
+        audit: &Audit,
+        view: &RealmView,
+        input: &RealmInput,
+        change: &(dyn Fn(&Realm) -> Result<Realm, Error> + Sync),
+    ) -> Result<(), Error> {
+        let name = input.realm.as_deref().unwrap_or(&view.name);
+        if name != view.name {
+            if view.name == MASTER {
+                return Err(invalid("realm", "Can't rename master realm"));
+            }
+            validate_name(name)?;
+            // Vault entries belong to a name, so a realm's administrator could take those of a deleted or future realm.
+            if self.vault.is_configured() && !actor.may_create_realms() {
+                return Err(Error::Denied(
+                    "with a vault, only a caller who may create realms can rename one",
+                ));
+            }
+            if self.realm(name).await?.is_some() {
+                return Err(Error::Conflict { what: Conflict::Realm, name: name.to_owned() });
+            }
+            // The same holds for a folder of keystores.
+            if !actor.may_create_realms() && self.keystores().has_folder(name).await {
+                return Err(Error::Denied(
+                    "only a caller who may create realms can take a name that has keystores",
+                ));
+            }
+        }
+        let mut wanted = change(&view.settings)?;
+        // Tools replay exports as updates, and an export carries images in attributes.
+        let has_images = !branding::take_images(&mut wanted)?.is_empty();
+        let now = if has_images { self.sessions.view().await?.now() } else { UnixMs::default() };
+        // Its administrators' tokens would stop working, so it could never be enabled again.
+        if view.name == MASTER && view.enabled && !wanted.enabled {
+            return Err(invalid("enabled", "Can't disable master realm"));
+        }
+        check(&wanted, view)?;
+        check_login_hook(&wanted, view)?;
+        own_settings::check_config(Some(&view.attributes), Some(&wanted.attributes))?;
+        self.check_admin_permissions_switch(view, &wanted).await?;
+        let policy = input.password_policy.as_deref();
+        let policy = policy.map(|line| keyraft_realm::pattern_settings::without_kept_patterns(line, view));
+        check_password_policy(policy.as_deref()).await?;
+        let default_groups = default_groups(view, input, actor)?;
+        let master = self.realm(MASTER).await?;
+        let id = &view.id;
+        let written = self
+            .write_audited(audit, async |tx| {
+                let found = realms::find(&tx, id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
+                let mut changed = change(&found.value)?;
+                // Two changes that are valid alone can be invalid together.
+                check(&changed, view)?;
+                for image in &branding::take_images(&mut changed)? {
+                    images::add(&tx, id, image, "", now).await?;
+                }
+                if let Some(groups) = &default_groups {
+                    changed.default_groups.clone_from(groups);
+                }
+                realms::update(&tx, &changed, found.ver).await?;
+                if changed.name != found.value.name {
+                    rename_clients(&tx, master.as_deref(), &found.value, &changed).await?;
+                }
+                Ok::<_, Error>(())
+            })
+            .await;
+        written.map_err(|error| taken(error, Conflict::Realm, name))?;
+        if self.admin_permissions_enabled(&wanted) {
+            self.prepare_admin_permissions(name).await?;
+        }
+        Ok(())
+    }
+
+    /// Drops everything that any node has cached of a realm. `cache` only decides the path of the admin event.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn clear_cache(&self, actor: &Actor, view: &RealmView, cache: Cache) -> Result<(), Error> {
+        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
+        let audit = actor.audit(view, Operation::Action, ResourceType::Realm, cache.path());
+        let id = &view.id;
+        self.write_audited(&audit, async |tx| {
+            realms::invalidate(&tx, id);
+            Ok::<_, Error>(())
+        })
+        .await?;
+        self.caches.drop_all(id);
+        Ok(())
+    }
+
+    /// Reads, changes and writes a realm's settings in one transaction.
+    pub(crate) async fn change_realm<T: Send + 'static>(
+        &self,
+        audit: &Audit,
+        view: &RealmView,
+        change: impl Fn(&mut Realm) -> Result<T, Error> + Send + Sync,
+    ) -> Result<T, Error> {
+        let (id, change) = (&view.id, &change);
+        self.write_audited(audit, async |tx| {
+            let mut found = realms::find(&tx, id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
+            let done = change(&mut found.value)?;
+            realms::update(&tx, &found.value, found.ver).await?;
+            Ok::<_, Error>(done)
+        })
+        .await
+    }
+
+    /// Deletes a realm and its management client in `master`, and ends its sessions. Its rows are removed in the
+    /// background. There is no admin event.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] for `master`; [`Error::NotFound`].
+    pub async fn delete_realm(&self, actor: &Actor, view: &RealmView) -> Result<(), Error> {
+        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
+        if view.name == MASTER {
+            return Err(invalid("realm", "Can't remove master realm"));
+        }
+        let master = self.realm(MASTER).await?.ok_or(Error::NotFound(EntityKind::MasterRealm))?;
+        let (id, management_client_id) = (&view.id, &view.master_admin_client);
+        let master = &master.id;
+        let was_there = self
+            .write(async |tx| {
+                if !management_client_id.is_empty() {
+                    clients::delete(&tx, master, management_client_id).await?;
+                }
+                realms::delete(&tx, id).await
+            })
+            .await?;
+        if !was_there {
+            return Err(Error::NotFound(EntityKind::Realm));
+        }
+        self.sessions.end_before(FenceScope::Realm(id.clone()), &[Kind::Online, Kind::Offline]).await
+    }
+
+    /// Returns the state of a realm's migration from Keycloak, if one wrote it.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn find_migration(&self, actor: &Actor, realm: &RealmView) -> Result<Option<Migration>, Error> {
+        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+        Ok(migration::find(&self.store, &realm.id).await?)
+    }
+}
+
+/// Resolves the default groups of an update, if it has any.
+fn default_groups(
+    view: &RealmView,
+    input: &RealmInput,
+    actor: &Actor,
+) -> Result<Option<Vec<GroupId>>, Error> {
+    let Some(paths) = &input.default_groups else { return Ok(None) };
+    let group = |path: &String| {
+        let group = view.groups.find_by_path(path).map(|group| group.id.clone());
+        let group = group.ok_or_else(|| invalid("defaultGroups", "Failed to update realm"))?;
+        if !view.default_groups.contains(&group) && !may_join(view, &group, actor) {
+            return Err(Error::Denied("the group carries more authority than its giver has"));
+        }
+        Ok(group)
+    };
+    paths.iter().map(group).collect::<Result<_, _>>().map(Some)
+}
+
+/// Validates a realm name.
+///
+/// # Errors
+/// [`Error::Invalid`] with Keycloak's message.
+pub fn validate_name(name: &str) -> Result<(), Error> {
+    if name.trim().is_empty() {
+        return Err(invalid("realm", "Realm name cannot be empty"));
+    }
+    no_reserved(Field::Name, name)?;
+    // An import rejects these, so a realm with such a name could not be restored from its backup.
+    let is_unfit = |character: char| character.is_control() || "%\"'<>".contains(character);
+    if name.chars().any(is_unfit) || name == "." || name == ".." {
+        return Err(invalid("realm", "Realm name has characters that are not allowed"));
+    }
+    fits("realm", name, MAX_NAME)
+}
+
+/// Updates the clients that contain the realm's name: its management client in `master`, and its own consoles.
+async fn rename_clients(tx: &Tx, master: Option<&RealmView>, was: &Realm, is: &Realm) -> Result<(), Error> {
+    if !is.master_admin_client.is_empty()
+        && let Some(master) = master
+        && let Some(mut found) = clients::find(tx, &master.id, &is.master_admin_client).await?
+    {
+        let from = Names::of_client(master, &found.value);
+        found.value.client_id = format!("{}-realm", is.name);
+        clients::update(tx, &master.id, &found.value, found.ver).await?;
+        let rename = Rename {
+            actor: &Actor::system(),
+            from,
+            to: Names::of_client(master, &found.value),
+            may_grant: true,
+        };
+        Box::pin(rename.follow(tx, master)).await?;
+    }
+    for client_id in ["account", "account-console", "security-admin-console"] {
+        if let Some(mut found) = clients::find_by_client_id(tx, &is.id, client_id).await? {
+            move_urls(&mut found.value, &was.name, &is.name);
+            clients::update(tx, &is.id, &found.value, found.ver).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Escapes a valid realm name for the URLs of the built-in clients.
+pub fn name_in_url(name: &str) -> String {
+    const ESCAPED: &AsciiSet = &CONTROLS.add(b' ').add(b'^').add(b'`').add(b'{').add(b'|').add(b'}');
+    utf8_percent_encode(name, ESCAPED).collect()
+}
+
+fn move_urls(client: &mut Client, was: &str, is: &str) {
+    for root in ["realms", "admin"] {
+        // A stored URL may have the name unescaped.
+        let [unescaped, was, is] =
+            [was.to_owned(), name_in_url(was), name_in_url(is)].map(|name| format!("/{root}/{name}/"));
+        for url in client.base_url.iter_mut().chain(&mut client.redirect_uris) {
+            *url = url.replace(&unescaped, &was).replace(&was, &is);
+        }
+    }
+}

@@ -1,0 +1,466 @@
+//! Merges a representation into a realm's settings.
+
+use std::hash::Hash;
+
+use indexmap::IndexSet;
+use keyraft_core::{Error, services::mail};
+use keyraft_model::{
+    Attributes, HasSettings as _, IdentityProvider, IdentityProviderMapper, JsonObject, Realm,
+    WebAuthnPolicy, WebAuthnPolicyKind, realm_attribute,
+    secrets::is_placeholder,
+    setting::{smtp_config, whole_number},
+};
+use keyraft_realm::{
+    pattern_settings::{check_client_profiles, without_kept_patterns},
+    policies::password::PasswordPolicy,
+    representation::{
+        input::Input as _,
+        merge::{invalid, merge},
+    },
+};
+use serde_json::{Value, json};
+
+use super::RealmInput;
+
+/// The compatible authenticator apps. They are derived from the OTP policy, regardless of the request.
+const APPS: &str = "otpSupportedApplications";
+
+/// The fields that are not merged: they are separate rows, are handled separately, or cannot be updated.
+pub(super) const UNMERGED_FIELDS: [&str; 45] = [
+    "id",
+    "attributes",
+    "browserSecurityHeaders",
+    APPS,
+    "smtpServer",
+    "passwordPolicy",
+    "roles",
+    "defaultRoles",
+    "defaultRole",
+    "defaultGroups",
+    "groups",
+    "users",
+    "federatedUsers",
+    "clients",
+    "clientScopes",
+    "clientTemplates",
+    "defaultDefaultClientScopes",
+    "defaultOptionalClientScopes",
+    "scopeMappings",
+    "clientScopeMappings",
+    "applicationScopeMappings",
+    "protocolMappers",
+    "components",
+    IdentityProvider::LIST,
+    IdentityProviderMapper::LIST,
+    "authenticationFlows",
+    "authenticatorConfig",
+    "requiredActions",
+    "userFederationProviders",
+    "userFederationMappers",
+    "organizations",
+    "applications",
+    "oauthClients",
+    "adminPermissionsClient",
+    "keycloakVersion",
+    "privateKey",
+    "publicKey",
+    "certificate",
+    "codeSecret",
+    "social",
+    "socialProviders",
+    Realm::LOCALIZATION_TEXTS,
+    "scimApiEnabled",
+    "verifiableCredentialsEnabled",
+    "passwordCredentialGrantAllowed",
+];
+
+/// The attributes that every realm has, with their defaults. An update that omits one resets it.
+const DEFAULT_ATTRIBUTES: [(&str, &str); 7] = [
+    (realm_attribute::CIBA_TOKEN_DELIVERY_MODE, "poll"),
+    (realm_attribute::CIBA_EXPIRES_IN.key, "120"),
+    (realm_attribute::CIBA_USER_HINT, "login_hint"),
+    (realm_attribute::DEVICE_CODE_LIFESPAN, "600"),
+    (realm_attribute::DEVICE_POLLING_INTERVAL, "5"),
+    (realm_attribute::PAR_REQUEST_URI_LIFESPAN.key, "60"),
+    (realm_attribute::CIBA_INTERVAL.key, "5"),
+];
+
+/// Applies an update to a stored realm.
+///
+/// # Errors
+/// [`Error::Invalid`] with Keycloak's message.
+pub fn changed(current: &Realm, input: &RealmInput) -> Result<Realm, Error> {
+    let mut fields = input.to_object();
+    normalize_policies(&mut fields, input);
+    keyraft_realm::settings::aliases::apply(&mut fields, Some(&current.attributes))?;
+    let mut realm: Realm = merge(current, &fields, &UNMERGED_FIELDS)?;
+    check_login_timeouts(current, &realm, &fields)?;
+    // These two have no default value, so a replaced policy that omits them must remove them.
+    let passwordless = |name: &str| format!("{}{name}", WebAuthnPolicyKind::Passwordless.prefix());
+    if fields.contains_key(&passwordless("RpEntityName")) {
+        let optional = ["PasskeysEnabled", "Mediation"].map(passwordless);
+        realm.extra.retain(|name, _| !optional.contains(name) || fields.contains_key(name));
+    }
+    // The input again, with the fields that its attributes stand for.
+    let input = &RealmInput::from_object(fields)?;
+    // The switch outlasts an update whose attributes leave it out.
+    realm.mirror_scim_switch();
+    update_attributes(&mut realm, input)?;
+    realm.mirror_scim_switch();
+    realm.normalize_event_settings();
+    normalize_lists(&mut realm);
+    if loses_flow(current, &realm) {
+        return Err(invalid("browserFlow", "A flow without a name is none"));
+    }
+    if input.otp_policy_type.is_some() {
+        derive_otp_apps(&mut realm);
+        realm.attributes.insert(
+            realm_attribute::REUSABLE_OTP_CODE.to_owned(),
+            realm.otp_policy_code_reusable.to_string(),
+        );
+    }
+    realm.extra.retain(|name, value| name != "requiredCredentials" || *value != json!([]));
+    // Omitted headers are kept.
+    for (name, value) in input.browser_security_headers.iter().flat_map(|headers| &headers.0) {
+        match value {
+            Some(value) => drop(realm.browser_security_headers.insert(name.clone(), value.clone())),
+            None => drop(realm.browser_security_headers.shift_remove(name)),
+        }
+    }
+    if let Some(server) = &input.smtp_server {
+        realm.smtp_server = unmasked(server.to_attributes(), &current.smtp_server)?;
+        if !realm.smtp_server.setting(smtp_config::AUTH) {
+            realm.smtp_server.retain(|name, _| !is_smtp_credential(name));
+        }
+    }
+    if let Some(line) = &input.password_policy {
+        PasswordPolicy::parse(&without_kept_patterns(line, current))
+            .map_err(|message| invalid("passwordPolicy", message))?;
+        realm.password_policy = Some(PasswordPolicy::canonical(line)).filter(|line| !line.is_empty());
+    }
+    check_client_profiles(&realm.client_profiles().unwrap_or_default(), current)?;
+    realm.ssl_required.make_ascii_lowercase();
+    resolve_email_settings(&mut realm, input);
+    Ok(realm)
+}
+
+/// Refuses a new login timeout of less than a second. As in Keycloak, only an update with both timeouts is checked.
+fn check_login_timeouts(current: &Realm, changed: &Realm, fields: &JsonObject) -> Result<(), Error> {
+    let timeouts = [
+        ("accessCodeLifespanLogin", current.access_code_lifespan_login, changed.access_code_lifespan_login),
+        (
+            "accessCodeLifespanUserAction",
+            current.access_code_lifespan_user_action,
+            changed.access_code_lifespan_user_action,
+        ),
+    ];
+    let has_both = timeouts.iter().all(|(name, ..)| fields.contains_key(*name));
+    match timeouts.into_iter().find(|(_, was, is)| has_both && is != was && *is < 1) {
+        Some((name, ..)) => {
+            Err(invalid(name, "AccessCodeLifespanLogin or AccessCodeLifespanUserAction cannot be 0"))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Whether an update drops this key of `smtpServer` if the server needs no authentication.
+pub fn is_smtp_credential(name: &str) -> bool {
+    matches!(name, "user" | "password" | "authType") || name.starts_with("authToken")
+}
+
+/// Replaces the masked secrets in SMTP settings with the stored ones.
+///
+/// This is rejected if the server changes. Otherwise an administrator could exfiltrate a password that they cannot
+/// read.
+fn unmasked(mut representation: Attributes, stored: &Attributes) -> Result<Attributes, Error> {
+    for name in Realm::SMTP_SECRETS {
+        if representation.get(name).is_none_or(|value| !is_placeholder(value)) {
+            continue;
+        }
+        representation.shift_remove(name);
+        if let Some(secret) = stored.get(name) {
+            if !mail::is_same_server(&representation, stored) {
+                // The secret of the other authentication type is dropped.
+                if name != mail::secret_in_use(&representation) {
+                    continue;
+                }
+                let rule = format!("The {name} must be given again when the mail server or its user changes");
+                return Err(invalid(&format!("smtpServer.{name}"), rule));
+            }
+            representation.insert(name.to_owned(), secret.clone());
+        }
+    }
+    Ok(representation)
+}
+
+/// Normalizes the policy fields of an update. A policy is replaced as a whole: omitted fields get their defaults, and
+/// all are ignored without the field that names the policy.
+///
+/// Omitted fields of the OTP policy are kept. Keycloak sets them to zero, which no OTP can match.
+fn normalize_policies(fields: &mut JsonObject, input: &RealmInput) {
+    if input.otp_policy_type.is_none() {
+        fields.retain(|name, _| !name.starts_with("otpPolicy"));
+    }
+    for kind in WebAuthnPolicyKind::ALL {
+        let policy = WebAuthnPolicy::from_fields(kind, fields);
+        if policy.rp_entity_name.is_empty() {
+            fields.retain(|name, _| WebAuthnPolicyKind::of_field(name) != Some(kind));
+        } else {
+            fields.extend(policy.to_fields(kind));
+        }
+    }
+}
+
+/// Replaces the attributes if the update has any. Those that every realm has are reset to their defaults, and fields
+/// that are backed by attributes follow them.
+fn update_attributes(realm: &mut Realm, input: &RealmInput) -> Result<(), Error> {
+    if let Some(attributes) = &input.attributes {
+        realm.attributes = attributes.to_attributes();
+        // Tools replay exports as updates. These would put the secrets of endpoints into the realm's representation.
+        realm.attributes.retain(|name, _| keyraft_realm::endpoints::attributes::prefix_of(name).is_none());
+        realm.attributes.retain(|name, _| !name.starts_with(keyraft_model::ScimToken::ATTRIBUTE_PREFIX));
+        realm
+            .attributes
+            .retain(|name, _| !name.starts_with(keyraft_model::user::RemovedUser::ATTRIBUTE_PREFIX));
+    }
+    for (name, first) in DEFAULT_ATTRIBUTES {
+        let submitted = input.attributes.as_ref().and_then(|attributes| attributes.0.get(name)?.as_deref());
+        // The device settings are set only through the fields below.
+        let submitted =
+            submitted.filter(|submitted| !submitted.is_empty() && !name.starts_with("oauth2Device"));
+        realm.attributes.insert(name.to_owned(), submitted.unwrap_or(first).to_owned());
+    }
+    let members = [
+        (
+            realm_attribute::DEVICE_CODE_LIFESPAN,
+            input.oauth2_device_code_lifespan,
+            &mut realm.oauth2_device_code_lifespan,
+        ),
+        (
+            realm_attribute::DEVICE_POLLING_INTERVAL,
+            input.oauth2_device_polling_interval,
+            &mut realm.oauth2_device_polling_interval,
+        ),
+        (
+            realm_attribute::CLIENT_SESSION_IDLE_TIMEOUT,
+            input.client_session_idle_timeout,
+            &mut realm.client_session_idle_timeout,
+        ),
+        (
+            realm_attribute::CLIENT_SESSION_MAX_LIFESPAN,
+            input.client_session_max_lifespan,
+            &mut realm.client_session_max_lifespan,
+        ),
+        (
+            realm_attribute::CLIENT_OFFLINE_SESSION_IDLE_TIMEOUT,
+            input.client_offline_session_idle_timeout,
+            &mut realm.client_offline_session_idle_timeout,
+        ),
+        (
+            realm_attribute::CLIENT_OFFLINE_SESSION_MAX_LIFESPAN,
+            input.client_offline_session_max_lifespan,
+            &mut realm.client_offline_session_max_lifespan,
+        ),
+    ];
+    for (name, submitted, value) in members {
+        if let Some(submitted) = submitted {
+            realm.attributes.insert(name.to_owned(), submitted.to_string());
+        }
+        *value = match realm.attributes.get(name).map(String::as_str).filter(|text| !text.is_empty()) {
+            Some(text) => {
+                whole_number(text).ok_or_else(|| invalid(name, format!("{name} is not a whole number")))?
+            }
+            // A realm that was created with the field has no such attribute.
+            None if input.attributes.is_none() => *value,
+            None => 0,
+        };
+    }
+    if let Some(submitted) = input.scim_api_enabled {
+        realm.attributes.insert(realm_attribute::SCIM_API_ENABLED.to_owned(), submitted.to_string());
+    }
+    Ok(())
+}
+
+/// Whether an update would clear a flow binding that was set.
+fn loses_flow(current: &Realm, changed: &Realm) -> bool {
+    let mut flows = current.bound_flows().into_iter().zip(changed.bound_flows());
+    flows.any(|(before, after)| after.is_empty() && !before.is_empty())
+}
+
+/// Removes duplicates from lists, and makes an absent list of policies empty.
+fn normalize_lists(realm: &mut Realm) {
+    fn distinct<T: Eq + Hash>(list: &mut Vec<T>) {
+        *list = std::mem::take(list).into_iter().collect::<IndexSet<_>>().into_iter().collect();
+    }
+    distinct(&mut realm.events_listeners);
+    realm.supported_locales.iter_mut().for_each(distinct);
+    realm.supported_locales.take_if(|locales| locales.is_empty());
+    for (name, list) in [("clientProfiles", "profiles"), ("clientPolicies", "policies")] {
+        if let Some(Value::Object(kept)) = realm.extra.get_mut(name) {
+            kept.entry(list).or_insert(json!([]));
+        }
+    }
+}
+
+/// Sets the authenticator apps that support the realm's OTP policy, as Keycloak lists them.
+pub fn derive_otp_apps(realm: &mut Realm) {
+    let is_plain = realm.otp_policy_digits == 6 && realm.otp_policy_algorithm == "HmacSHA1";
+    let is_totp = realm.otp_policy_type == "totp";
+    let mut apps = vec!["totpAppFreeOTPName"];
+    if !is_totp || realm.otp_policy_period == 30 {
+        apps.push("totpAppGoogleName");
+    }
+    if is_plain && is_totp && realm.otp_policy_period == 30 {
+        apps.push("totpAppMicrosoftAuthenticatorName");
+    }
+    realm.extra.insert(APPS.to_owned(), apps.into());
+}
+
+/// Resolves an update that asks for both shared email addresses and email logins as Keycloak does: sharing wins.
+fn resolve_email_settings(realm: &mut Realm, input: &RealmInput) {
+    let identifies = realm.login_with_email_allowed || realm.registration_email_as_username;
+    if identifies && input.duplicate_emails_allowed != Some(true) {
+        realm.duplicate_emails_allowed = false;
+    }
+    realm.restrict_shared_emails();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use keyraft_model::secrets::MASKED;
+
+    fn input(representation: &Value) -> RealmInput {
+        serde_json::from_value(representation.clone()).expect("an input")
+    }
+
+    fn updated(realm: &Realm, representation: &Value) -> Realm {
+        changed(realm, &input(representation)).expect("it is right")
+    }
+
+    #[test]
+    fn realm_attributes_are_replaced_except_for_the_defaults() {
+        let mut realm = Realm::default();
+        for (name, value) in [("cibaInterval", "5"), ("realmReusableOtpCode", "false")] {
+            realm.attributes.insert(name.to_owned(), value.to_owned());
+        }
+
+        let realm = updated(&realm, &json!({"attributes": {"x": "y"}}));
+
+        assert!(!realm.attributes.contains_key("realmReusableOtpCode"));
+        assert_eq!((realm.attributes["cibaInterval"].as_str(), realm.attributes["x"].as_str()), ("5", "y"));
+    }
+
+    #[test]
+    fn attribute_backed_fields_follow_their_attributes() {
+        let realm = updated(&Realm::default(), &json!({"clientSessionIdleTimeout": 60}));
+        assert_eq!(
+            (realm.client_session_idle_timeout, &*realm.attributes["clientSessionIdleTimeout"]),
+            (60, "60")
+        );
+
+        let realm = updated(&realm, &json!({"attributes": {"clientSessionMaxLifespan": "9"}}));
+        assert_eq!((realm.client_session_idle_timeout, realm.client_session_max_lifespan), (0, 9));
+    }
+
+    #[test]
+    fn device_settings_are_set_only_through_fields() {
+        let realm = updated(&Realm::default(), &json!({"oauth2DeviceCodeLifespan": 77}));
+        assert_eq!(realm.oauth2_device_code_lifespan, 77);
+
+        let representation =
+            json!({"attributes": {"oauth2DeviceCodeLifespan": "7", "parRequestUriLifespan": ""}});
+        let realm = updated(&realm, &representation);
+        let lifespans = (realm.oauth2_device_code_lifespan, &*realm.attributes["parRequestUriLifespan"]);
+        assert_eq!(lifespans, (600, "60"));
+    }
+
+    #[test]
+    fn flow_binding_cannot_be_cleared() {
+        let realm = Realm { browser_flow: "browser".to_owned(), ..Realm::default() };
+        let blank = |name: &str| changed(&realm, &input(&json!({name: ""})));
+
+        assert!(matches!(blank("browserFlow"), Err(Error::Invalid { .. })));
+        // It was empty before, so a representation that was read can be written back.
+        assert!(blank("dockerAuthenticationFlow").is_ok());
+    }
+
+    #[test]
+    fn duplicate_list_entries_are_removed() {
+        let realm = updated(
+            &Realm::default(),
+            &json!({"eventsListeners": ["b", "a", "b"], "supportedLocales": ["de", "de"]}),
+        );
+        assert_eq!(realm.events_listeners, ["b", "a"]);
+        assert_eq!(realm.supported_locales.as_deref(), Some(&["de".to_owned()][..]));
+    }
+
+    #[test]
+    fn realm_policy_is_updated_as_a_whole_or_not_at_all() {
+        let realm = Realm { otp_policy_digits: 6, otp_policy_period: 30, ..Realm::default() };
+
+        let same = updated(&realm, &json!({"otpPolicyDigits": 8, "webAuthnPolicyRpId": "x"}));
+        assert_eq!((same.otp_policy_digits, same.extra.get("webAuthnPolicyRpId")), (6, None));
+        let other = json!({"otpPolicyType": "hotp", "otpPolicyDigits": 8, "webAuthnPolicyRpEntityName": "n"});
+        let other = updated(&realm, &other);
+        assert_eq!((other.otp_policy_digits, other.otp_policy_period), (8, 30));
+        assert_eq!(other.extra["webAuthnPolicyResidentKey"], "not specified");
+        assert!(!other.extra.contains_key("webAuthnPolicyPasswordlessResidentKey"));
+
+        let (name, enabled) =
+            ("webAuthnPolicyPasswordlessRpEntityName", "webAuthnPolicyPasswordlessPasskeysEnabled");
+        let with_passkeys = updated(&realm, &json!({name: "n", enabled: true}));
+        assert!(
+            updated(&with_passkeys, &json!({"webAuthnPolicyRpEntityName": "n"})).extra.contains_key(enabled)
+        );
+        assert!(!updated(&with_passkeys, &json!({name: "n"})).extra.contains_key(enabled));
+    }
+
+    #[test]
+    fn masked_smtp_password_is_kept_only_for_the_same_server() {
+        let server = json!({"host": "h", "port": "25", "auth": "true", "user": "u", "password": "secret"});
+        let realm = updated(&Realm::default(), &json!({"smtpServer": server}));
+        let with = |name: &str, value: &str| {
+            let mut server = server.clone();
+            server["password"] = json!(MASKED);
+            server[name] = json!(value);
+            json!({"smtpServer": server})
+        };
+
+        let same = updated(&realm, &with("from", "a@b.test"));
+        assert_eq!((&*same.smtp_server["password"], &*same.smtp_server["from"]), ("secret", "a@b.test"));
+
+        for (name, value) in
+            [("host", "evil"), ("port", "26"), ("user", "v"), ("ssl", "true"), ("starttls", "true")]
+        {
+            let representation = with(name, value);
+            let refused = changed(&realm, &input(&representation));
+            assert!(
+                matches!(&refused, Err(Error::Invalid { field, .. }) if field.as_str() == "smtpServer.password"),
+                "{name}: {refused:?}"
+            );
+        }
+        let elsewhere = json!({"smtpServer": {"host": "i", "auth": "true", "password": "other"}});
+        assert_eq!(updated(&realm, &elsewhere).smtp_server["password"], "other");
+    }
+
+    #[test]
+    fn email_login_requires_unique_email_addresses() {
+        let realm = Realm { login_with_email_allowed: true, ..Realm::default() };
+
+        let shared = updated(&realm, &json!({"duplicateEmailsAllowed": true}));
+        assert!(shared.duplicate_emails_allowed && !shared.login_with_email_allowed);
+        let logins = updated(&shared, &json!({"loginWithEmailAllowed": true}));
+        assert!(!logins.duplicate_emails_allowed && logins.login_with_email_allowed);
+    }
+
+    #[test]
+    fn internal_realm_fields_cannot_be_set() {
+        let realm = Realm { default_role: "r".into(), ..Realm::default() };
+
+        let realm = updated(&realm, &json!({"_defaultRole": "x", "id": "y", "displayName": "D"}));
+
+        assert_eq!((realm.default_role.as_str(), realm.id.as_str()), ("r", ""));
+        assert_eq!(realm.display_name.as_deref(), Some("D"));
+    }
+}

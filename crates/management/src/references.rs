@@ -1,0 +1,21 @@
+//! Shows administrators what refers to a role, group, client, client scope or flow.
+
+use keyraft_core::{Error, RealmView, identity::actor::Actor};
+
+use super::Administration;
+pub use keyraft_core::references::{Names, Owner};
+
+impl Administration<'_> {
+    /// Lists the settings that name an entity, as far as the actor may view them.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn used_by(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        names: &Names,
+    ) -> Result<Vec<Owner>, Error> {
+        self.visible_referrers(actor, realm, names).await
+    }
+}

@@ -1,0 +1,141 @@
+//! Records and lists revisions: the changes made in the admin console.
+//!
+//! The console stages a revision on the [`Actor`], and the first audited write of the operation inserts it in its own
+//! transaction. Any administrator of the realm may read revisions here. The console must hide the contents of one
+//! whose form the caller may not open (`docs/internals/decisions/0042-console-revisions.md`).
+
+use keyraft_core::{
+    Error, RealmView,
+    identity::{
+        actor::{Actor, Resource},
+        audit::stage::{Staged, within_limits},
+    },
+};
+use keyraft_model::{AdminEvent, RealmId, UnixMs};
+use keyraft_realm::admin_roles::Permission;
+use keyraft_store::{Error as StoreError, admin_events, events::Cursor, revisions};
+
+use super::Administration;
+pub use keyraft_store::revisions::{Author, FieldChange, Number, Revision};
+
+/// The number of admin events in one read, and the number of reads for one page of a history.
+const EVENT_PAGE: i64 = 500;
+const EVENT_PAGES: usize = 10;
+
+/// The admin events of some resources, newest first.
+#[derive(Debug, Default)]
+pub struct ResourceEvents {
+    /// The events.
+    pub events: Vec<AdminEvent>,
+    /// The time at which the search stopped, if older events remain.
+    pub searched_to: Option<UnixMs>,
+}
+
+/// Whether an event is at or below a resource path. The empty path is the realm itself.
+fn concerns(event: &AdminEvent, resource: &str) -> bool {
+    let rest = event.resource_path.as_deref().unwrap_or_default().strip_prefix(resource);
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+impl Administration<'_> {
+    /// Stores the final form of a revision after its operation succeeded, whether or not a transaction wrote it.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn record_revision(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        revision: Revision,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::AnyAdmin, Resource::Realm)?;
+        let Staged { written, events, .. } = std::mem::take(&mut *actor.stage.lock());
+        let (of, revision) = (&realm.id, &Revision { events, ..within_limits(revision) });
+        match written {
+            Some(written) if written == *revision => Ok(()),
+            Some(_) => Ok(self.write(async |tx| revisions::update(&tx, of, revision).await).await?),
+            None => match self.insert_revision(of, revision).await {
+                // The change is stored, so it must be listed although another edit took its number.
+                Err(StoreError::Conflict { .. }) => {
+                    Ok(self.insert_revision(of, &Revision { number: None, ..revision.clone() }).await?)
+                }
+                inserted => Ok(inserted?),
+            },
+        }
+    }
+
+    async fn insert_revision(&self, realm: &RealmId, revision: &Revision) -> Result<(), StoreError> {
+        self.write(async |tx| revisions::insert(&tx, realm, revision).await).await
+    }
+
+    /// Returns the revision with that id.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn revision(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &str,
+    ) -> Result<Option<Revision>, Error> {
+        actor.require(realm, Permission::AnyAdmin, Resource::Realm)?;
+        Ok(revisions::find(&self.store, &realm.id, id).await?)
+    }
+
+    /// Returns the last edit of an object.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn last_edit(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        object: &str,
+    ) -> Result<Option<Revision>, Error> {
+        actor.require(realm, Permission::AnyAdmin, Resource::Realm)?;
+        Ok(revisions::last_edit(&self.store, &realm.id, object).await?)
+    }
+
+    /// Returns the newest revisions older than `before`: those at or below a console path, or all if it is empty.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn list_revisions(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        path: &str,
+        before: UnixMs,
+        limit: u8,
+    ) -> Result<Vec<Revision>, Error> {
+        actor.require(realm, Permission::AnyAdmin, Resource::Realm)?;
+        Ok(revisions::list(&self.store, &realm.id, path, before, limit.into()).await?)
+    }
+
+    /// Searches the 5,000 admin events before a time for those at or below some resource paths, until it has `wanted`.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn list_resource_events(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        resources: &[String],
+        before: UnixMs,
+        wanted: usize,
+    ) -> Result<ResourceEvents, Error> {
+        actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
+        let (mut found, mut after) = (ResourceEvents::default(), Cursor::start(false));
+        let times = (i64::MIN, before.0.saturating_sub(1));
+        for _ in 0..EVENT_PAGES {
+            let (page, next) =
+                admin_events::list(&self.store, &realm.id, times, false, &after, EVENT_PAGE).await?;
+            found.searched_to = next.as_ref().and(page.last()).map(|event| event.time);
+            let is_wanted = |event: &AdminEvent| resources.iter().any(|resource| concerns(event, resource));
+            found.events.extend(page.into_iter().filter(is_wanted));
+            let Some(next) = next.filter(|_| found.events.len() < wanted) else { break };
+            after = next;
+        }
+        Ok(found)
+    }
+}

@@ -1,0 +1,263 @@
+//! Grants and revokes roles: role mappings, scope mappings and composites.
+
+use keyraft_core::{
+    Error, RealmView,
+    directory::groups::Edit,
+    identity::{
+        actor::{Actor, Resource},
+        audit::Audit,
+    },
+};
+use keyraft_model::{ClientUuid, EntityKind, Operation, ResourceType, Role, RoleId};
+use keyraft_realm::{admin_roles::Permission, representation::input::Input};
+use keyraft_store::role_lists;
+
+use super::{
+    Administration,
+    groups::Tree,
+    roles::{self, RoleInput},
+};
+pub use keyraft_store::RolesOf;
+
+const BEYOND_CALLER: Error = Error::Denied("a role carries more authority than its giver has");
+
+/// A list of roles that the admin API changes as one resource.
+#[derive(Clone, Copy, Debug)]
+pub struct RoleList<'a> {
+    /// The owner of the role mappings, scope mappings or composites.
+    pub holder: RolesOf<'a>,
+    /// The client whose roles are mapped; `None` for realm roles. Composites can mix both, and ignore it.
+    pub client: Option<&'a ClientUuid>,
+}
+
+impl RoleList<'_> {
+    /// The role that a reference means, by the rules of Keycloak's endpoint for this kind of list.
+    fn resolve(self, realm: &RealmView, reference: &RoleInput) -> Result<RoleId, Error> {
+        let name = reference.name.as_deref();
+        let by_id = reference.id.as_deref().map(|id| realm.roles.find(&id.into()));
+        let by_name = |client: Option<&ClientUuid>| realm.roles.find_by_name(client, name?);
+        let is_listable = |role: &&Role| role.client.as_ref() == self.client;
+        let (found, kind) = match self.holder {
+            RolesOf::User(_) | RolesOf::Group(_) => {
+                let found = by_id.unwrap_or_else(|| by_name(self.client)).filter(is_listable);
+                (found.filter(|role| name.is_none_or(|name| role.name == name)), EntityKind::Role)
+            }
+            RolesOf::Client(_) | RolesOf::Scope(_) => {
+                (by_id.flatten().filter(is_listable).or_else(|| by_name(self.client)), EntityKind::Role)
+            }
+            RolesOf::Role(_) => {
+                let client = reference.container_id.as_deref().filter(|id| *id != realm.id.as_str());
+                let lacks_client = client.is_none() && reference.client_role == Some(true);
+                let named = || by_name(client.map(ClientUuid::from).as_ref()).filter(|_| !lacks_client);
+                (by_id.unwrap_or_else(named), EntityKind::CompositeRole)
+            }
+        };
+        found.map(|role| role.id.clone()).ok_or(Error::NotFound(kind))
+    }
+
+    fn audit(self, actor: &Actor, realm: &RealmView, operation: Operation) -> Result<Audit, Error> {
+        let role_mappings = (ResourceType::RealmRoleMapping, ResourceType::ClientRoleMapping);
+        let scope_mappings = (ResourceType::RealmScopeMapping, ResourceType::ClientScopeMapping);
+        let (path, (of_realm, of_client)) = match self.holder {
+            RolesOf::User(id) => (format!("users/{id}/role-mappings"), role_mappings),
+            RolesOf::Group(id) => {
+                (format!("{}/{id}/role-mappings", Tree::of(realm, Some(id)).path()), role_mappings)
+            }
+            RolesOf::Client(id) => (format!("clients/{id}/scope-mappings"), scope_mappings),
+            RolesOf::Scope(id) => (format!("client-scopes/{id}/scope-mappings"), scope_mappings),
+            RolesOf::Role(id) => {
+                let role = realm.roles.find(id).ok_or(Error::NotFound(EntityKind::Role))?;
+                let path = format!("{}/composites", roles::path(role));
+                return Ok(actor.audit(realm, operation, roles::resource_type(role), path));
+            }
+        };
+        Ok(match self.client {
+            Some(client) => actor.audit(realm, operation, of_client, format!("{path}/clients/{client}")),
+            None => actor.audit(realm, operation, of_realm, format!("{path}/realm")),
+        })
+    }
+
+    /// The referenced roles, which the actor must be allowed to grant, and the event that records the references.
+    fn prepare(
+        self,
+        actor: &Actor,
+        realm: &RealmView,
+        operation: Operation,
+        references: &[RoleInput],
+    ) -> Result<(Vec<RoleId>, Audit), Error> {
+        let roles = references.iter().map(|reference| self.resolve(realm, reference));
+        let roles = roles.collect::<Result<Vec<_>, _>>()?;
+        check_grants(realm, self.holder, &roles, actor)?;
+
+        let recorded = || references.iter().map(Input::to_object).collect();
+        Ok((roles, self.audit(actor, realm, operation)?.representation("[RoleRepresentation]", recorded)))
+    }
+}
+
+impl Administration<'_> {
+    /// Adds role mappings, scope mappings or composites.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`] for an unknown role; [`Error::Denied`], also for a role that the caller may not grant.
+    pub async fn grant_roles(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        list: RoleList<'_>,
+        roles: &[RoleInput],
+    ) -> Result<(), Error> {
+        self.require_manage_holder(actor, realm, list.holder).await?;
+        let (roles, audit) = list.prepare(actor, realm, Operation::Create, roles)?;
+        Box::pin(self.require_control_of_holders(actor, realm, list.holder, &roles)).await?;
+        self.change_directory_roles(actor, realm, list.holder, &roles, Edit::Add).await?;
+        let (of, roles) = (&realm.id, &roles);
+        self.write_audited(&audit, async |tx| role_lists::add(&tx, of, list.holder, roles).await).await
+    }
+
+    /// Removes role mappings, scope mappings or composites.
+    ///
+    /// # Errors
+    /// As [`Administration::grant_roles`].
+    pub async fn revoke_roles(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        list: RoleList<'_>,
+        roles: &[RoleInput],
+    ) -> Result<(), Error> {
+        self.require_manage_holder(actor, realm, list.holder).await?;
+        let (roles, audit) = list.prepare(actor, realm, Operation::Delete, roles)?;
+        Box::pin(self.require_control_of_holders(actor, realm, list.holder, &roles)).await?;
+        self.revoke_audited(actor, &audit, realm, list.holder, &roles).await
+    }
+
+    /// Removes all of the holder's realm roles, or all of its roles of one client.
+    ///
+    /// # Errors
+    /// As [`Administration::grant_roles`].
+    pub async fn take_all_roles(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        list: RoleList<'_>,
+    ) -> Result<(), Error> {
+        self.require_manage_holder(actor, realm, list.holder).await?;
+        let held = self.direct_roles(realm, list.holder).await?;
+        let held = held.iter().filter_map(|id| realm.roles.find(id));
+        let held: Vec<&Role> = held.filter(|role| role.client.as_ref() == list.client).collect();
+        let roles: Vec<RoleId> = held.iter().map(|role| role.id.clone()).collect();
+        check_grants(realm, list.holder, &roles, actor)?;
+        Box::pin(self.require_control_of_holders(actor, realm, list.holder, &roles)).await?;
+        let audit = list.audit(actor, realm, Operation::Delete)?;
+        let audit = audit.verbatim(|| roles::representation::roles(realm, held, true));
+        self.revoke_audited(actor, &audit, realm, list.holder, &roles).await
+    }
+
+    /// Removes realm and client roles together, for `ui-ext/role-mapping-delete`. Without grants it requires
+    /// `manage-realm` for every kind of holder. As in Keycloak, its admin event does not list the roles.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], also for a role that the caller may not grant.
+    pub async fn revoke_roles_by_id(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        holder: RolesOf<'_>,
+        roles: &[RoleId],
+    ) -> Result<(), Error> {
+        if actor.has_grants() && !actor.has(Permission::ManageRealm) {
+            self.require_manage_holder(actor, realm, holder).await?;
+        } else {
+            actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        }
+        if matches!(holder, RolesOf::Group(id) if realm.organization_groups.find(id).is_some()) {
+            return Err(Error::Denied("the group belongs to an organization"));
+        }
+        let is_allowed = |role: &RoleId| {
+            if actor.has(Permission::ManageRealm) {
+                actor.may_grant(realm, role)
+            } else {
+                actor.may_map(realm, holder, role)
+            }
+        };
+        if !roles.iter().all(is_allowed) {
+            return Err(BEYOND_CALLER);
+        }
+        Box::pin(self.require_control_of_holders(actor, realm, holder, roles)).await?;
+        let resource = match holder {
+            RolesOf::User(_) | RolesOf::Group(_) => ResourceType::RealmRoleMapping,
+            RolesOf::Client(_) | RolesOf::Scope(_) => ResourceType::ClientScopeMapping,
+            RolesOf::Role(_) => ResourceType::RealmRole,
+        };
+        let audit = actor.audit(realm, Operation::Delete, resource, "ui-ext/role-mapping-delete");
+        self.revoke_audited(actor, &audit, realm, holder, roles).await
+    }
+
+    async fn revoke_audited(
+        &self,
+        actor: &Actor,
+        audit: &Audit,
+        realm: &RealmView,
+        holder: RolesOf<'_>,
+        roles: &[RoleId],
+    ) -> Result<(), Error> {
+        self.change_directory_roles(actor, realm, holder, roles, Edit::Remove).await?;
+        let of = &realm.id;
+        self.write_audited(audit, async |tx| role_lists::remove(&tx, of, holder, roles).await).await
+    }
+
+    async fn require_manage_holder(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        holder: RolesOf<'_>,
+    ) -> Result<(), Error> {
+        match holder {
+            RolesOf::User(id) => self.require_user(actor, realm, Permission::MapRoles, id).await,
+            RolesOf::Group(id) => match Tree::of(realm, Some(id)) {
+                Tree::Realm => actor.require(realm, Permission::MapRoles, Resource::Group(id)),
+                Tree::Organization(organization) => actor.require(
+                    realm,
+                    Permission::ManageMembers,
+                    Resource::Organization(&organization.into()),
+                ),
+            },
+            RolesOf::Client(id) => self.require_manage_client(actor, realm, id).await,
+            RolesOf::Scope(id) => actor.require(realm, Permission::ManageClients, Resource::ClientScope(id)),
+            RolesOf::Role(id) => {
+                let client = realm.roles.find(id).and_then(|role| role.client.as_ref());
+                self.require_manage_roles(actor, realm, client, Resource::Role(id)).await
+            }
+        }
+    }
+
+    async fn direct_roles(&self, realm: &RealmView, holder: RolesOf<'_>) -> Result<Vec<RoleId>, Error> {
+        let (roles, kind) = match holder {
+            RolesOf::User(id) => {
+                (self.user(realm, id).await?.map(|user| user.roles.clone()), EntityKind::User)
+            }
+            RolesOf::Group(id) => {
+                (realm.tree_of(id).find(id).map(|group| group.roles.clone()), EntityKind::Group)
+            }
+            RolesOf::Client(id) => (
+                self.client_by_id(realm, id).await?.map(|client| client.scope_mappings.clone()),
+                EntityKind::Client,
+            ),
+            RolesOf::Scope(id) => {
+                (realm.scopes.get(id).map(|scope| scope.scope_mappings.clone()), EntityKind::ClientScope)
+            }
+            RolesOf::Role(id) => (realm.roles.find(id).map(|role| role.composites.clone()), EntityKind::Role),
+        };
+        roles.ok_or(Error::NotFound(kind))
+    }
+}
+
+/// Rejects roles that the caller may not map, or that grant a permission that the caller lacks.
+pub(crate) fn check_grants(
+    realm: &RealmView,
+    holder: RolesOf<'_>,
+    roles: &[RoleId],
+    actor: &Actor,
+) -> Result<(), Error> {
+    if roles.iter().all(|role| actor.may_map(realm, holder, role)) { Ok(()) } else { Err(BEYOND_CALLER) }
+}

@@ -1,0 +1,332 @@
+//! Creates, updates and deletes roles.
+
+pub mod representation;
+
+use indexmap::IndexMap;
+use keyraft_core::{
+    Error, Field, RealmView,
+    directory::groups::maps_roles,
+    identity::{
+        actor::{Actor, Resource},
+        audit::{Audit, IdPosition},
+        fine_grained::{Deleted, schema::EntityType},
+    },
+    references::{Names, Rename},
+};
+use keyraft_model::{
+    ClientUuid, Conflict, EntityKind, JsonObject, Operation, ResourceType, Role, RoleId, User,
+};
+use keyraft_realm::{
+    admin_roles::Permission,
+    representation::{
+        input::{Input, List, MultiAttributesInput},
+        merge::{fits, invalid},
+    },
+};
+use keyraft_store::{Tx, dependents::Owner, roles};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::Administration;
+
+/// Longest name of a role.
+const MAX_NAME: usize = 255;
+
+/// The input for creating or changing a role, or a reference to a role in a list.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct RoleInput {
+    /// In a reference, the role's id.
+    pub id: Option<String>,
+    /// The name, which creating and changing require.
+    pub name: Option<String>,
+    /// The description. As in Keycloak, an update without one removes it.
+    pub description: Option<String>,
+    /// Whether a new role gets `composites`.
+    pub composite: Option<bool>,
+    /// The roles that a new role includes.
+    pub composites: Option<CompositesInput>,
+    /// In a reference by name, whether it is a client role.
+    pub client_role: Option<bool>,
+    /// In a reference by name, the id of the role's client or realm.
+    pub container_id: Option<String>,
+    /// All attributes; `None` keeps the stored ones.
+    pub attributes: Option<MultiAttributesInput>,
+    /// The fields that are only recorded in the admin event.
+    #[serde(flatten)]
+    pub extra: JsonObject,
+}
+
+impl Input for RoleInput {
+    const CLASS: &'static str = "RoleRepresentation";
+}
+
+impl From<&Role> for RoleInput {
+    /// A reference to the role.
+    fn from(role: &Role) -> Self {
+        Self { id: Some(role.id.to_string()), name: Some(role.name.clone()), ..Self::default() }
+    }
+}
+
+/// The names of the roles that a new composite role includes.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CompositesInput {
+    /// The realm roles.
+    pub realm: Option<List<String>>,
+    /// The client roles, by `clientId`.
+    pub client: Option<IndexMap<String, Option<List<String>>>>,
+    /// The fields that are only recorded in the admin event.
+    #[serde(flatten)]
+    pub extra: JsonObject,
+}
+
+impl Administration<'_> {
+    /// Checks that the actor may change the roles of `client`, or the realm roles.
+    pub(crate) async fn require_manage_roles(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: Option<&ClientUuid>,
+        resource: Resource<'_>,
+    ) -> Result<(), Error> {
+        let Some(client) = client else { return actor.require(realm, Permission::ManageRealm, resource) };
+        actor.require(realm, Permission::ConfigureClients, Resource::Client(client))?;
+        self.require_changeable(realm, client).await
+    }
+
+    /// Creates a realm role, or a role of `client`.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the name is taken; [`Error::Invalid`], with the field `composites` for an included role
+    /// that does not exist; [`Error::Denied`], also for an included role that the caller may not grant.
+    pub async fn create_role(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: Option<&ClientUuid>,
+        input: &RoleInput,
+    ) -> Result<Role, Error> {
+        self.require_manage_roles(actor, realm, client, client.map_or(Resource::Realm, Resource::Client))
+            .await?;
+        let name = input.name.as_deref().ok_or_else(|| invalid(Field::Name, "role has no name"))?;
+        fits(Field::Name, name, MAX_NAME)?;
+        fits("description", input.description.as_deref().unwrap_or_default(), MAX_NAME)?;
+        let composites = self.named_composites(realm, input).await?;
+        if !composites.iter().all(|role| actor.may_include(realm, client, role)) {
+            return Err(Error::Denied("a composite role carries more authority than its giver has"));
+        }
+        let role = Role {
+            id: RoleId::random(),
+            name: name.to_owned(),
+            description: input.description.clone(),
+            client: client.cloned(),
+            attributes: input
+                .attributes
+                .as_ref()
+                .map(MultiAttributesInput::to_attributes)
+                .unwrap_or_default(),
+            composites,
+            ..Role::default()
+        };
+        if realm.roles.find_by_name(client, name).is_some() {
+            return Err(Error::Conflict { what: Conflict::Role, name: name.to_owned() });
+        }
+        let audit = actor.audit(realm, Operation::Create, resource_type(&role), container_path(&role));
+        let audit = audit.created(name).input_with_id(input, &role.id, IdPosition::First);
+        let (of, stored) = (&realm.id, &role);
+        let inserted = self
+            .write_audited(&audit, async |tx| {
+                roles::insert(&tx, of, stored).await?;
+                follow(&tx, actor, realm, None, stored).await
+            })
+            .await;
+        inserted.map_err(|error| taken(error, Conflict::Role, name))?;
+        Ok(role)
+    }
+
+    /// The roles that an input names in `composites`, if `composite` is set.
+    async fn named_composites(&self, realm: &RealmView, input: &RoleInput) -> Result<Vec<RoleId>, Error> {
+        let (Some(true), Some(named)) = (input.composite, &input.composites) else { return Ok(vec![]) };
+        let mut found = Vec::new();
+        let unknown = |of: &str, name: &str| {
+            invalid(Field::Composites, format!("{of} Role with name {name} does not exist"))
+        };
+        for name in named.realm.as_deref().unwrap_or_default() {
+            let role = realm.roles.find_by_name(None, name);
+            found.push(role.ok_or_else(|| unknown("Realm", name))?.id.clone());
+        }
+        let Some(clients) = &named.client else { return Ok(found) };
+        for (client_id, names) in clients {
+            // As in Keycloak, roles of an unknown client are ignored.
+            let Some(client) = self.client(realm, client_id).await? else { continue };
+            for name in names.as_deref().unwrap_or_default() {
+                let role = realm.roles.find_by_name(Some(&client.client.id), name);
+                found.push(role.ok_or_else(|| unknown("Client", name))?.id.clone());
+            }
+        }
+        Ok(found)
+    }
+
+    /// Replaces the name, description and attributes of a role.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the name is taken, [`Error::Invalid`]; [`Error::Denied`], also for renaming an admin role.
+    pub async fn update_role(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        role: &Role,
+        input: &RoleInput,
+    ) -> Result<(), Error> {
+        self.require_manage_roles(actor, realm, role.client.as_ref(), Resource::Role(&role.id)).await?;
+        let name = input.name.as_deref().filter(|name| !name.is_empty());
+        let name = name.ok_or_else(|| invalid(Field::Name, "role has no name"))?;
+        fits(Field::Name, name, MAX_NAME)?;
+        fits("description", input.description.as_deref().unwrap_or_default(), MAX_NAME)?;
+        if name != role.name && actor.is_admin_role(&role.id) {
+            return Err(Error::Denied("an admin role keeps its name"));
+        }
+        // Prevents privilege escalation: a directory gives a role to the members of its group of that name.
+        if name != role.name && maps_roles(realm) && !actor.may_grant(realm, &role.id) {
+            return Err(Error::Denied("the role carries permissions that the caller lacks"));
+        }
+        if name != role.name {
+            Box::pin(self.require_role_stays_mapped(actor, realm, role)).await?;
+        }
+        let audit = actor.audit(realm, Operation::Update, resource_type(role), path(role)).input(input);
+        let (of, id) = (&realm.id, &role.id);
+        self.write_audited(&audit, async |tx| {
+            let mut found = roles::find(&tx, of, id).await?.ok_or(Error::NotFound(EntityKind::Role))?;
+            let before = found.value.clone();
+            name.clone_into(&mut found.value.name);
+            found.value.description.clone_from(&input.description);
+            if let Some(attributes) = &input.attributes {
+                found.value.attributes = attributes.to_attributes();
+            }
+            roles::update(&tx, of, &found.value, found.ver).await?;
+            follow(&tx, actor, realm, Some(&before), &found.value).await
+        })
+        .await
+        .map_err(|error| taken(error, Conflict::RoleName, name))
+    }
+
+    /// Deletes a role.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for the realm's default role, [`Error::NotFound`]; [`Error::Denied`], also for a role that
+    /// the caller may not grant.
+    pub async fn delete_role(&self, actor: &Actor, realm: &RealmView, role: &Role) -> Result<(), Error> {
+        self.require_manage_roles(actor, realm, role.client.as_ref(), Resource::Role(&role.id)).await?;
+        let recorded = || json!({"id": role.id, "name": role.name, "description": role.description});
+        let audit = actor.audit(realm, Operation::Delete, resource_type(role), path(role));
+        self.delete_role_audited(actor, realm, role, &audit.representation(RoleInput::CLASS, recorded)).await
+    }
+
+    /// Like [`Administration::delete_role`], with the admin event of `roles-by-id`, which has no representation.
+    ///
+    /// # Errors
+    /// As [`Administration::delete_role`].
+    pub async fn delete_role_by_id(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        role: &Role,
+    ) -> Result<(), Error> {
+        self.require_manage_roles(actor, realm, role.client.as_ref(), Resource::Role(&role.id)).await?;
+        let audit =
+            actor.audit(realm, Operation::Delete, resource_type(role), format!("roles-by-id/{}", role.id));
+        self.delete_role_audited(actor, realm, role, &audit).await
+    }
+
+    async fn delete_role_audited(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        role: &Role,
+        audit: &Audit,
+    ) -> Result<(), Error> {
+        if role.id == realm.default_role {
+            let message = format!("{} is default role of the realm and cannot be removed.", role.name);
+            return Err(invalid(Field::Name, message));
+        }
+        // Also for a composite role: its holders would lose permissions, and could then be taken over.
+        if !actor.may_grant(realm, &role.id) {
+            return Err(Error::Denied("the role carries more authority than the caller has"));
+        }
+        Box::pin(self.require_control_of_roles(actor, realm, std::slice::from_ref(&role.id))).await?;
+        self.require_deletable(actor, realm, &Names::of_role(&self.store, realm, role).await?, &[]).await?;
+        let (of, id) = (&realm.id, &role.id);
+        let was_there = self
+            .delete_in_batches(audit, of, Owner::Role(id), async |tx| roles::delete(&tx, of, id).await)
+            .await?;
+        self.remove_admin_permissions(realm, &Deleted::of(EntityType::Roles, [id])).await?;
+        if was_there { Ok(()) } else { Err(Error::NotFound(EntityKind::Role)) }
+    }
+
+    /// A page of the users who hold a role directly.
+    ///
+    /// # Errors
+    /// [`Error::Denied`].
+    pub async fn list_role_members(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        role: &Role,
+        first: i64,
+        max: Option<i64>,
+    ) -> Result<Vec<User>, Error> {
+        let permission = if role.client.is_some() {
+            Permission::ViewClientRoleMembers
+        } else {
+            Permission::ViewRoleMembers
+        };
+        actor.require(realm, permission, Resource::Role(&role.id))?;
+        self.import_members(realm, keyraft_core::directory::groups::Mapped::Role(&role.id), first).await?;
+        if !actor.has(Permission::ViewUsers) {
+            let among = keyraft_store::users::search::Among::Role(role.id.clone());
+            return self.list_visible(actor, realm, among, first, max).await;
+        }
+        let found = roles::users_with(&self.store, &realm.id, &role.id, first, max.unwrap_or(i64::MAX));
+        Ok(found.await?.into_iter().map(|user| user.value).collect())
+    }
+}
+
+/// The resource type of a role's admin events.
+pub(crate) fn resource_type(role: &Role) -> ResourceType {
+    if role.client.is_some() { ResourceType::ClientRole } else { ResourceType::RealmRole }
+}
+
+/// The admin API's path of a role.
+pub(crate) fn path(role: &Role) -> String {
+    format!("{}/{}", container_path(role), role.name)
+}
+
+fn container_path(role: &Role) -> String {
+    role.client.as_ref().map_or_else(|| "roles".to_owned(), |client| format!("clients/{client}/roles"))
+}
+
+/// Converts a key conflict into a conflict that names the entity.
+pub(crate) fn taken(error: impl Into<Error>, what: Conflict, name: &str) -> Error {
+    match error.into() {
+        Error::Conflict { .. } => Error::Conflict { what, name: name.to_owned() },
+        other => other,
+    }
+}
+
+/// Updates the references to a role that is created, or renamed from `before`.
+async fn follow(
+    tx: &Tx,
+    actor: &Actor,
+    realm: &RealmView,
+    before: Option<&Role>,
+    role: &Role,
+) -> Result<(), Error> {
+    let from = match before {
+        Some(before) => Names::of_role(tx, realm, before).await?,
+        None => Names::default(),
+    };
+    let may_grant = actor.may_grant(realm, &role.id);
+    Box::pin(Rename { actor, from, to: Names::of_role(tx, realm, role).await?, may_grant }.follow(tx, realm))
+        .await
+}

@@ -1,0 +1,213 @@
+//! Issues, verifies and revokes the long-lived tokens of the SCIM server. `identity/actor/provisioner.rs` has their limits.
+
+use std::cmp::Reverse;
+
+use keyraft_core::{
+    Error, Field, RealmView,
+    identity::{
+        actor::{Actor, Resource},
+        audit::Audit,
+    },
+    references,
+};
+use keyraft_crypto::{Secret, digest::sha256_base64url, random};
+use keyraft_model::{DurationMs, EntityKind, Operation, OrganizationId, ResourceType, ScimToken, UnixMs};
+use keyraft_realm::{
+    admin_roles::Permission,
+    representation::{
+        input::Input,
+        merge::{fits, invalid},
+    },
+};
+use keyraft_store::scim_tokens;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::Administration;
+
+/// The start of every token, by which the server and secret scanners recognize one.
+pub const PREFIX: &str = "krscim_";
+/// The number of random letters and digits after the prefix, which makes 256 bits.
+const RANDOM_LENGTH: usize = 43;
+/// The most tokens of a realm, expired ones included.
+pub const MAX_TOKENS: u16 = 10_000;
+const MAX_NAME: usize = 100;
+const MAX_LIFESPAN_SECS: i64 = 3_650 * 86_400;
+/// The least time between two recorded uses of a token.
+const USE_INTERVAL: DurationMs = DurationMs::from_secs(3_600);
+
+/// The input for issuing a token.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct ScimTokenInput {
+    /// The name, which is required.
+    pub name: Option<String>,
+    /// The organization to confine it to.
+    pub organization_id: Option<OrganizationId>,
+    /// The lifespan in seconds; no limit if absent or 0.
+    pub expiration: Option<i64>,
+    /// See [`ScimToken::may_deactivate_administrators`].
+    pub may_deactivate_administrators: Option<bool>,
+}
+
+impl Input for ScimTokenInput {
+    const CLASS: &'static str = "ScimTokenRepresentation";
+}
+
+/// Returns a token as the admin API and admin events show it.
+pub fn representation(token: &ScimToken) -> Value {
+    let mut shown = json!(token);
+    if let Value::Object(fields) = &mut shown {
+        fields.shift_remove("digest");
+        fields.extend(token.last_used_at.map(|time| ("lastUsedAt".to_owned(), json!(time))));
+    }
+    shown
+}
+
+/// Whether a token's organization is disabled or gone, or the realm has organizations turned off.
+pub fn is_suspended(realm: &RealmView, token: &ScimToken) -> bool {
+    token.organization_id.as_ref().is_some_and(|id| {
+        !realm.organizations_enabled() || realm.organizations.find(id).is_none_or(|own| !own.enabled)
+    })
+}
+
+/// Validates the name of a SCIM token.
+pub fn check_name(name: &str) -> Result<(), Error> {
+    if name.trim().is_empty() || name.contains(char::is_control) {
+        return Err(invalid("name", "A token needs a name without control characters"));
+    }
+    fits("name", name, MAX_NAME)
+}
+
+/// Starts an admin event that names the token even if the realm records no representations.
+fn audit(actor: &Actor, realm: &RealmView, operation: Operation, path: &str, token: &ScimToken) -> Audit {
+    actor
+        .audit(realm, operation, ResourceType::Custom, path)
+        .detail("name", &token.name)
+        .verbatim(|| representation(token))
+}
+
+impl Administration<'_> {
+    /// Issues a token, and returns its stored state and the token itself.
+    ///
+    /// # Errors
+    /// [`Error::Denied`] without the roles `manage-realm` and `manage-users`, or without every permission for a token that
+    /// deactivates administrators; [`Error::Invalid`].
+    pub async fn create_scim_token(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &ScimTokenInput,
+    ) -> Result<(ScimToken, Secret), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        // Prevents privilege escalation. A fine-grained permission is not enough: its exceptions would not bind the token.
+        actor.require(realm, Permission::ManageUsers, Resource::Realm)?;
+        let may_deactivate_administrators = input.may_deactivate_administrators == Some(true);
+        if may_deactivate_administrators && !actor.has_every_permission() {
+            return Err(Error::Denied(
+                "the token could deactivate users who have permissions that the caller lacks",
+            ));
+        }
+        let name = input.name.as_deref().unwrap_or_default().trim();
+        check_name(name)?;
+        let lifespan = input.expiration.unwrap_or(0);
+        if !(0..=MAX_LIFESPAN_SECS).contains(&lifespan) {
+            return Err(invalid(Field::Expiration, "A token expires within 3,650 days, or never"));
+        }
+        let secret = Secret::new(format!("{PREFIX}{}", random::alphanumeric(RANDOM_LENGTH)));
+        let now = self.sessions.view().await?.now();
+        let token = ScimToken {
+            id: random::uuid(),
+            name: name.to_owned(),
+            digest: sha256_base64url(secret.expose().as_bytes()),
+            organization_id: input.organization_id.clone(),
+            may_deactivate_administrators,
+            created_at: now,
+            expires_at: (lifespan > 0).then(|| now.plus(DurationMs::from_secs(lifespan))),
+            last_used_at: None,
+        };
+        if is_suspended(realm, &token) {
+            return Err(invalid("organizationId", "The organization does not exist or is disabled"));
+        }
+        let audit = audit(actor, realm, Operation::Create, "scim-tokens", &token).created(&token.id);
+        let (of, new) = (&realm.id, &token);
+        self.write_audited(&audit, async |tx| {
+            if scim_tokens::count(&tx, of).await? >= i64::from(MAX_TOKENS) {
+                return Err(invalid(
+                    "name",
+                    format!("A realm has at most {MAX_TOKENS} SCIM tokens: revoke some"),
+                ));
+            }
+            Ok(scim_tokens::insert(&tx, of, new).await?)
+        })
+        .await?;
+        Ok((token, secret))
+    }
+
+    /// Lists a realm's tokens, newest first.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn list_scim_tokens(&self, actor: &Actor, realm: &RealmView) -> Result<Vec<ScimToken>, Error> {
+        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+        let mut tokens = scim_tokens::list(&self.store, &realm.id).await?;
+        tokens.sort_by_key(|token| Reverse(token.created_at));
+        Ok(tokens)
+    }
+
+    /// Returns the token with that id.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn scim_token(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<ScimToken, Error> {
+        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+        scim_tokens::find(&self.store, &realm.id, id).await?.ok_or(Error::NotFound(EntityKind::ScimToken))
+    }
+
+    /// Revokes a token. No node accepts it in a request that starts afterwards.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn revoke_scim_token(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let (of, token) = (&realm.id, self.scim_token(actor, realm, id).await?);
+        let audit = audit(actor, realm, Operation::Delete, &format!("scim-tokens/{id}"), &token);
+        self.write_audited(&audit, async |tx| {
+            if scim_tokens::delete(&tx, of, id).await? {
+                Ok(())
+            } else {
+                Err(Error::NotFound(EntityKind::ScimToken))
+            }
+        })
+        .await
+    }
+
+    /// Verifies a bearer token and records its use. Returns `None` unless it is a valid token of this enabled realm.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn scim_token_actor(&self, realm: &RealmView, bearer: &str) -> Result<Option<Actor>, Error> {
+        if !realm.enabled || bearer.strip_prefix(PREFIX).is_none_or(|rest| rest.len() != RANDOM_LENGTH) {
+            return Ok(None);
+        }
+        // The lookup's timing depends on the digest, which reveals nothing about a token.
+        let digest = sha256_base64url(bearer.as_bytes());
+        let found = scim_tokens::find_by_digest(&self.store, &realm.id, &digest).await?;
+        let now = self.sessions.view().await?.now();
+        let Some(token) = found.filter(|token| !token.is_expired(now) && !is_suspended(realm, token)) else {
+            return Ok(None);
+        };
+        self.record_scim_token_use(realm, &token, now).await;
+        Box::pin(self.provisioner(realm, token, references::sign_in_attributes(realm), now)).await.map(Some)
+    }
+
+    async fn record_scim_token_use(&self, realm: &RealmView, token: &ScimToken, now: UnixMs) {
+        let of = &realm.id;
+        if token.last_used_at.is_none_or(|last| now.since(last) >= USE_INTERVAL)
+            && let Err(error) =
+                self.write(async |tx| scim_tokens::record_use(&tx, of, token, now).await).await
+        {
+            tracing::warn!(token = token.id, %error, "failed to record the use of a SCIM token");
+        }
+    }
+}

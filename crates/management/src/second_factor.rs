@@ -1,0 +1,87 @@
+//! Shows administrators where a second factor is required, and whom a requirement would affect.
+
+use keyraft_core::{
+    Error, RealmView,
+    auth::second_factor::{CREDENTIALS, Requirement},
+    identity::actor::{Actor, Resource},
+};
+use keyraft_model::{Client, User};
+use keyraft_realm::admin_roles::Permission;
+use keyraft_store::{UserQuery, users};
+
+use super::{Administration, holders::stand_ins};
+
+/// The most users that a preview reads.
+pub const MAX_AFFECTED: u16 = 200;
+
+/// A user whom a requirement covers.
+#[derive(Clone, Debug)]
+pub struct AffectedUser {
+    /// The user.
+    pub user: User,
+    /// Whether they have a second factor already.
+    pub has_factor: bool,
+}
+
+impl Administration<'_> {
+    /// Lists at most [`MAX_AFFECTED`] users whom a requirement covers, and says whether there may be more.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn preview_second_factor(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        requirement: &Requirement<'_>,
+    ) -> Result<(Vec<AffectedUser>, bool), Error> {
+        actor.require(realm, Permission::ViewUsers, Resource::Realm)?;
+        let users = match requirement {
+            Requirement::Nobody => Vec::new(),
+            Requirement::Listed(lists) if self.unknown_name_in(realm, requirement).await?.is_none() => {
+                let mut covered = Vec::new();
+                for stand_in in stand_ins(realm) {
+                    if self.is_listed(realm, lists, &stand_in).await? {
+                        covered.push(stand_in);
+                    }
+                }
+                self.users_like(realm, &covered, MAX_AFFECTED).await?
+            }
+            Requirement::Listed(_) | Requirement::Everybody => {
+                let found = users::search::search(
+                    &self.store,
+                    &realm.id,
+                    &UserQuery::default(),
+                    0,
+                    MAX_AFFECTED.into(),
+                )
+                .await?;
+                found.into_iter().map(|user| user.value).collect()
+            }
+        };
+        let (mut affected, has_more) = (Vec::new(), users.len() >= MAX_AFFECTED.into());
+        for user in users {
+            if user.service_account_client.is_none() {
+                let held = self.credential_summaries_stored(&realm.id, &user.id).await?;
+                affected.push(AffectedUser {
+                    user,
+                    has_factor: held.iter().any(|held| CREDENTIALS.contains(&&*held.kind)),
+                });
+            }
+        }
+        Ok((affected, has_more))
+    }
+
+    /// Lists the clients that the actor may view and that require a second factor themselves.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn list_clients_with_second_factor(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+    ) -> Result<Vec<Client>, Error> {
+        let mut clients = self.clients_with_second_factor(realm).await?;
+        clients.retain(|client| actor.may(realm, Permission::ViewClients, Resource::Client(&client.id)));
+        Ok(clients)
+    }
+}

@@ -1,0 +1,236 @@
+//! The features and providers of this server, for `GET /admin/serverinfo` and the admin console.
+//!
+//! Providers are read from the registries that the server itself uses.
+
+use keyraft_crypto::{
+    jose::jwe::{ContentEncryption, KeyManagement},
+    keys::Algorithm,
+};
+use keyraft_model::{ProviderDescriptor, component::USER_PROFILE_PROVIDER, script, workflow};
+use keyraft_realm::{
+    client_policies,
+    features::{AdminPermissions, Features},
+    flows::{
+        catalog as steps,
+        providers::{self, Provider},
+    },
+    policies::password,
+    settings::{
+        directories::{DIRECTORIES, LDAP_MAPPERS},
+        key_providers::KEY_PROVIDERS,
+        mappers::MAPPERS,
+        registration_policies, required_actions, validators,
+    },
+};
+use keyraft_wire::oauth::token_request::GrantType;
+
+use crate::{components, events::settings::LISTENERS, identity_providers, workflows};
+
+/// The identity providers that Keycloak groups as "User-defined". The others are "Social".
+const USER_DEFINED: [&str; 6] =
+    ["jwt-authorization-grant", "keycloak-oidc", "kubernetes", "oauth2", "oidc", "saml"];
+
+/// One of Keycloak's features.
+#[derive(Debug)]
+pub struct Feature {
+    /// Whether Keyraft has it, and it is switched on.
+    pub is_enabled: bool,
+    /// Whether the operator can switch it.
+    pub is_switchable: bool,
+    /// Keycloak's name, such as `DEVICE_FLOW`.
+    pub name: &'static str,
+    /// Keycloak's type, such as `PREVIEW`.
+    pub kind: &'static str,
+    /// The features that it depends on.
+    pub dependencies: Vec<&'static str>,
+}
+
+const FEATURES: &str = include_str!("server_info/features.txt");
+
+/// Lists Keycloak's features.
+pub fn features(switches: Features) -> impl Iterator<Item = Feature> {
+    let providers: Vec<_> = providers().into_iter().flat_map(|spi| spi.providers).collect();
+    FEATURES.lines().filter(|line| !line.starts_with('#')).filter_map(move |line| {
+        let mut words = line.split(' ');
+        let (name, source, kind) = (words.next()?, words.next()?, words.next()?);
+        let is_enabled =
+            switch(switches, name).unwrap_or_else(|| source == "+" || providers.contains(&(source, true)));
+        let is_switchable = source == "switch";
+        Some(Feature { is_enabled, is_switchable, name, kind, dependencies: words.collect() })
+    })
+}
+
+/// The state of a feature that the operator can switch.
+fn switch(switches: Features, feature: &str) -> Option<bool> {
+    Some(match feature {
+        "AUTHORIZATION" => switches.authorization,
+        "ADMIN_FINE_GRAINED_AUTHZ" => switches.admin_permissions == Some(AdminPermissions::V1),
+        "ADMIN_FINE_GRAINED_AUTHZ_V2" => switches.admin_permissions == Some(AdminPermissions::V2),
+        "RESOURCE_INDICATORS" => switches.resource_indicators,
+        "TOKEN_EXCHANGE" => switches.legacy_token_exchange,
+        "TOKEN_EXCHANGE_STANDARD_V2" => switches.standard_token_exchange,
+        "JWT_AUTHORIZATION_GRANT" => switches.jwt_authorization_grant,
+        "CLIENT_AUTH_FEDERATED" => switches.federated_client_authentication,
+        "KUBERNETES_SERVICE_ACCOUNTS" => switches.kubernetes_service_accounts,
+        "CIBA" => switches.ciba,
+        "CIMD" => switches.client_id_metadata_documents,
+        "PARAMETERIZED_SCOPES" => switches.parameterized_scopes,
+        "SPIFFE" => switches.spiffe,
+        "ACCOUNT_V3" => switches.account,
+        "ACCOUNT_API" => switches.account_api,
+        "ADMIN_V2" => switches.admin,
+        "DEVICE_FLOW" => switches.device_flow,
+        "WORKFLOWS" => switches.workflows,
+        "SCIM_API" => switches.scim_api,
+        "SCRIPTS" => switches.scripts,
+        "IMPERSONATION" => switches.impersonation,
+        _ => return None,
+    })
+}
+
+/// Whether a provider is listed. As in Keycloak, those of an experimental feature are listed only while it is on.
+pub fn is_listed(switches: Features, provider_id: &str) -> bool {
+    match provider_id {
+        "client-id-metadata-document" | "client-id-uri" => switches.client_id_metadata_documents,
+        id if id.starts_with("oidc-parameterized-scope-") => switches.parameterized_scopes,
+        _ => true,
+    }
+}
+
+/// The providers of one of Keycloak's service provider interfaces.
+#[derive(Debug)]
+pub struct Spi {
+    /// Keycloak's name, such as `authenticator`.
+    pub name: &'static str,
+    /// Provider ids, each with whether it runs. The configuration of the others is only stored.
+    pub providers: Vec<(&'static str, bool)>,
+}
+
+impl Spi {
+    fn running(name: &'static str, ids: impl IntoIterator<Item = &'static str>) -> Self {
+        Self { name, providers: ids.into_iter().map(|id| (id, true)).collect() }
+    }
+
+    fn of<T: Copy + 'static>(
+        name: &'static str,
+        registry: impl IntoIterator<Item = &'static ProviderDescriptor<T>>,
+    ) -> Self {
+        Self { name, providers: registry.into_iter().map(|row| (row.id, row.runs())).collect() }
+    }
+}
+
+/// Lists the providers by SPI.
+///
+/// One that would refuse requests is left out, except for those that a stock realm contains or that the admin API
+/// manages: mappers, required actions, identity and storage providers.
+pub fn providers() -> Vec<Spi> {
+    let [authenticators, client_authenticators, form_actions] = steps::by_kind().map(running_steps);
+    let signatures = Algorithm::ALL.map(Algorithm::as_str);
+    let mut validators = Spi::of("validator", validators::VALIDATORS);
+    validators.providers.extend(validators::INTERNAL.iter().map(|(id, _)| (*id, true)));
+    vec![
+        Spi::of("authenticator", authenticators),
+        Spi::running("cekmanagement", KeyManagement::ALL.map(KeyManagement::as_str)),
+        Spi::running("ciba-auth-channel", ["ciba-http-auth-channel"]),
+        Spi::of("client-authenticator", client_authenticators),
+        Spi::running(
+            "client-description-converter",
+            ["keycloak", "openid-connect", "saml2-entity-descriptor"],
+        ),
+        Spi::running("client-policy-condition", client_policies::condition_ids()),
+        Spi::running("client-policy-executor", client_policies::executor_ids()),
+        Spi::running(
+            "client-registration",
+            ["default", "install", "openid-connect", "saml2-entity-descriptor"],
+        ),
+        Spi::of("client-registration-policy", registration_policies::POLICIES),
+        Spi::running("clientSignature", signatures),
+        Spi::running("contentencryption", ContentEncryption::ALL.map(ContentEncryption::as_str)),
+        Spi::running("eventsListener", LISTENERS),
+        Spi::of("form-action", form_actions),
+        Spi::of("form-authenticator", providers::FORMS),
+        Spi::of("identity-provider-mapper", identity_providers::mapper_types()),
+        Spi::of("identity_provider", identity_providers(false)),
+        Spi::of("keys", KEY_PROVIDERS.iter().filter(|provider| provider.runs())),
+        Spi::of("ldap-mapper", LDAP_MAPPERS),
+        Spi::running("login-protocol", ["openid-connect", "saml"]),
+        Spi::running("oauth2-grant-type", GrantType::ALL.map(GrantType::as_str)),
+        Spi::running("password-hashing", password::HASH_ALGORITHMS),
+        Spi::running("password-policy", password::NAMES),
+        Spi::of("protocol-mapper", MAPPERS),
+        Spi::of("required-action", required_actions::ACTIONS),
+        Spi::running("signature", signatures),
+        Spi::of("social", identity_providers(true)),
+        Spi::of("storage", DIRECTORIES),
+        Spi::of("userProfile", components::of_type(USER_PROFILE_PROVIDER).unwrap_or_default()),
+        validators,
+        Spi::running("workflow", [workflows::PROVIDER_ID]),
+        Spi::running("workflow-condition", workflow::ConditionKind::ALL.iter().map(|kind| kind.as_str())),
+        Spi::running("workflow-event", workflow::EventKind::ALL.iter().map(|kind| kind.as_str())),
+        Spi::running("workflow-step", workflow::StepKind::ALL.iter().map(|kind| kind.as_str())),
+    ]
+}
+
+/// Lists the providers by SPI, with the deployed scripts.
+pub fn providers_with(scripts: script::Catalog) -> Vec<Spi> {
+    let mut all = providers();
+    for script in scripts.all() {
+        let name = script.kind.spi();
+        match all.iter_mut().find(|spi| spi.name == name) {
+            Some(spi) => spi.providers.push((script.id.as_str(), true)),
+            None => all.push(Spi::running(name, [script.id.as_str()])),
+        }
+    }
+    all
+}
+
+/// Lists the social identity providers, or the others. As in a stock Keycloak, the preview type `spiffe` is left out.
+pub fn identity_providers(is_social: bool) -> impl Iterator<Item = &'static identity_providers::Provider> {
+    identity_providers::providers()
+        .iter()
+        .filter(|provider| provider.id != "spiffe")
+        .filter(move |provider| USER_DEFINED.contains(&provider.id) != is_social)
+}
+
+/// Leaves out the steps of flows that would refuse a login.
+pub fn running_steps(all: &'static [Provider]) -> impl Iterator<Item = &'static Provider> {
+    all.iter().filter(|provider| provider.runs())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn feature_state_follows_its_switch_or_its_provider() {
+        let switches = Features::default();
+        let sources =
+            FEATURES.lines().filter(|line| !line.starts_with('#')).map(|line| line.split(' ').nth(1));
+        let mut unbuilt = Vec::new();
+        for (feature, source) in features(switches).zip(sources) {
+            assert_eq!(
+                switch(switches, feature.name).is_some(),
+                source == Some("switch"),
+                "{}",
+                feature.name
+            );
+            if !feature.is_enabled && !matches!(source, Some("switch" | "-")) {
+                unbuilt.push(feature.name);
+            }
+        }
+
+        assert_eq!(
+            unbuilt,
+            ["DOCKER", "INSTAGRAM_BROKER", "PASSKEYS_CONDITIONAL_UI_AUTHENTICATOR", "TWITTER_BROKER"]
+        );
+        let mut switched = features(Features { device_flow: false, ..switches });
+        assert!(switched.any(|feature| feature.name == "DEVICE_FLOW" && !feature.is_enabled));
+    }
+
+    #[test]
+    fn only_unbuilt_providers_are_listed_as_not_run() {
+        let idle = providers().into_iter().flat_map(|spi| spi.providers).filter(|(_, runs)| !runs);
+
+        assert_eq!(idle.map(|(id, _)| id).collect::<Vec<_>>(), ["docker-v2-allow-all-mapper", "twitter"]);
+    }
+}

@@ -1,0 +1,260 @@
+//! Lists and counts sessions for administrators, and for users on their own account.
+
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
+
+use keyraft_cluster::{
+    backing::SessionOwner,
+    session::{Kind, UserSession},
+};
+use keyraft_core::{
+    Error, RealmView,
+    identity::actor::{Actor, Resource},
+};
+use keyraft_model::{ClientUuid, UnixMs, UserId};
+use keyraft_realm::admin_roles::Permission;
+use keyraft_store::sessions;
+
+use super::Administration;
+
+/// The maximum number of sessions that a search by IP address reads.
+pub const MAX_SEARCHED: usize = 10_000;
+
+/// The maximum number of sessions that a count reads from the database.
+const MAX_COUNTED: usize = 1_000;
+
+/// A number of sessions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SessionCount {
+    /// The number.
+    pub count: u64,
+    /// Whether it is exact, and not a lower bound.
+    pub is_exact: bool,
+}
+
+impl Administration<'_> {
+    /// Lists a user's sessions of these kinds.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn list_user_sessions(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        user: &UserId,
+        kinds: &[Kind],
+    ) -> Result<Vec<Arc<UserSession>>, Error> {
+        self.require_user_or_self(actor, realm, Permission::ViewUsers, user).await?;
+        self.sessions.of_user(&realm.id, user, kinds).await
+    }
+
+    /// Lists a page (offset and size) of a client's sessions.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn list_client_sessions(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientUuid,
+        kind: Kind,
+        page: (usize, usize),
+    ) -> Result<Vec<Arc<UserSession>>, Error> {
+        actor.require(realm, Permission::ViewClients, Resource::Client(client))?;
+        self.visible_page(actor, realm, &SessionOwner::Client(realm.id.clone(), client.clone()), kind, page)
+            .await
+    }
+
+    /// Lists a page (offset and size) of a realm's sessions, optionally only those of one client.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn list_realm_sessions(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: Option<&ClientUuid>,
+        kind: Kind,
+        page: (usize, usize),
+    ) -> Result<Vec<Arc<UserSession>>, Error> {
+        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+        let id = realm.id.clone();
+        let whose = match client {
+            Some(client) => SessionOwner::Client(id, client.clone()),
+            None => SessionOwner::Realm(id),
+        };
+        self.visible_page(actor, realm, &whose, kind, page).await
+    }
+
+    /// Counts a realm's sessions cheaply. Many sessions that are only in the database give a lower bound.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn count_realm_sessions(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        kind: Kind,
+    ) -> Result<SessionCount, Error> {
+        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+        let view = self.sessions.view().await?;
+        let (count, is_exact) =
+            (view.count_of_realm(&realm.id, kind), !view.may_be_stored_of_realm(&realm.id));
+        if is_exact || count >= MAX_COUNTED as u64 {
+            return Ok(SessionCount { count, is_exact });
+        }
+        let owner = SessionOwner::Realm(realm.id.clone());
+        let listed = self.sessions.page(&owner, kind, (0, MAX_COUNTED)).await?.len();
+        Ok(SessionCount { count: listed as u64, is_exact: listed < MAX_COUNTED })
+    }
+
+    /// Finds a session by id, for a caller who may list the sessions of the realm or of its users.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn find_session(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        sid: &str,
+        kind: Kind,
+    ) -> Result<Option<Arc<UserSession>>, Error> {
+        actor
+            .require(realm, Permission::ViewRealm, Resource::Realm)
+            .or_else(|_| actor.require(realm, Permission::ViewUsers, Resource::AllUsers))?;
+        let found = self.sessions.find(realm, sid, kind).await?;
+        if let Some(session) =
+            found.as_ref().filter(|_| !actor.has(Permission::ViewRealm) || actor.has_filtered_sessions())
+        {
+            self.require_user(actor, realm, Permission::ViewUsers, &session.user).await?;
+        }
+        Ok(found)
+    }
+
+    /// Lists the sessions whose id, user id or username is `text`, or whose IP address starts with it.
+    ///
+    /// IP addresses have no index, so only the first [`MAX_SEARCHED`] sessions are searched for them.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn search_sessions(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: Option<&ClientUuid>,
+        kind: Kind,
+        text: &str,
+    ) -> Result<Vec<Arc<UserSession>>, Error> {
+        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+        let mut found = Vec::from_iter(self.sessions.find(realm, text, kind).await?);
+        // A match by email address would reveal that address to a caller who may not view users.
+        let named = self.find_stored_user(realm, text).await?.filter(|named| {
+            actor.has(Permission::ViewUsers) || named.user.username == keyraft_model::text::lower(text)
+        });
+        for user in [named, self.user(realm, &text.into()).await?].into_iter().flatten() {
+            found.extend(self.sessions.of_user(&realm.id, &user.user.id, &[kind]).await?);
+        }
+        if text.contains(['.', ':']) && text.chars().all(|c| c.is_ascii_hexdigit() || matches!(c, '.' | ':'))
+        {
+            let first = self.list_realm_sessions(actor, realm, client, kind, (0, MAX_SEARCHED)).await?;
+            let prefix = text.to_ascii_lowercase();
+            found.extend(first.into_iter().filter(|session| session.ip_address.starts_with(&prefix)));
+        }
+        let mut seen = HashSet::new();
+        found.retain(|session| {
+            client.is_none_or(|client| session.clients.contains_key(client))
+                && seen.insert(session.sid.clone())
+        });
+        self.visible_sessions(actor, realm, found).await
+    }
+
+    /// Returns a page of the sessions whose users the actor may view. It is taken from the first [`MAX_SEARCHED`].
+    async fn visible_page(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        whose: &SessionOwner,
+        kind: Kind,
+        (first, max): (usize, usize),
+    ) -> Result<Vec<Arc<UserSession>>, Error> {
+        if !actor.has_filtered_sessions() {
+            return self.sessions.page(whose, kind, (first, max)).await;
+        }
+        let mut visible = Vec::new();
+        for some in self.sessions.page(whose, kind, (0, MAX_SEARCHED)).await?.chunks(100) {
+            if visible.len() >= first.saturating_add(max) {
+                break;
+            }
+            visible.extend(self.visible_sessions(actor, realm, some.to_vec()).await?);
+        }
+        Ok(visible.into_iter().skip(first).take(max).collect())
+    }
+
+    async fn visible_sessions(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        sessions: Vec<Arc<UserSession>>,
+    ) -> Result<Vec<Arc<UserSession>>, Error> {
+        if !actor.has_filtered_sessions() {
+            return Ok(sessions);
+        }
+        let mut visible = Vec::new();
+        for session in sessions {
+            match self.require_user(actor, realm, Permission::ViewUsers, &session.user).await {
+                Ok(()) => visible.push(session),
+                Err(Error::Denied(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(visible)
+    }
+
+    /// Counts a client's sessions.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn count_client_sessions(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        client: &ClientUuid,
+        kind: Kind,
+    ) -> Result<u64, Error> {
+        actor.require(realm, Permission::ViewClients, Resource::Client(client))?;
+        self.sessions.count_of_client(&realm.id, client, kind).await
+    }
+
+    /// Lists the visible clients that have sessions, each with its numbers of online and offline sessions.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn client_session_stats(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+    ) -> Result<Vec<(ClientUuid, u64, u64)>, Error> {
+        actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
+        let mut stats = self.sessions.client_session_stats(&realm.id).await?;
+        stats.retain(|(client, ..)| actor.sees_sessions_at(realm, client));
+        Ok(stats)
+    }
+}
+
+impl Administration<'_> {
+    /// The last sign-in of those of `users` who have signed in.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn last_sign_ins(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        users: &[UserId],
+    ) -> Result<HashMap<UserId, UnixMs>, Error> {
+        self.require_view_users(actor, realm, users).await?;
+        Ok(sessions::last_sign_ins(&self.store, &realm.id, users).await?)
+    }
+}

@@ -1,0 +1,174 @@
+//! Imports users and applies bulk actions as durable jobs (`docs/internals/decisions/0060-user-jobs.md`).
+//!
+//! `submit` stores a job with the rows that `plan` lists. The `worker` of any node claims it for a `turn`, in which each
+//! row goes through `import` or `bulk` to the operations of the admin API, with the current permissions of its `author`.
+
+pub(crate) mod author;
+mod bulk;
+mod import;
+mod input;
+mod passwords;
+mod plan;
+mod status;
+mod step;
+mod stored;
+mod submit;
+mod turn;
+mod uploads;
+pub mod worker;
+
+use std::time::Duration;
+
+use keyraft_core::{
+    Error, RealmView,
+    identity::{
+        actor::{Actor, Resource},
+        audit::Audit,
+    },
+};
+use keyraft_model::{DurationMs, EntityKind, Operation, ResourceType};
+use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
+use keyraft_store::user_jobs::{self, Key, Record};
+use tokio::time::Instant;
+
+use super::Administration;
+
+pub use keyraft_store::user_jobs::JobState;
+
+pub use self::{
+    input::{Existing, ImportRow, Invitation, JobAction, JobInput, Subjects, Submitter},
+    passwords::PasswordCounts,
+    status::{Counts, Outcome, Problem, RowResult, UserJob},
+    uploads::{MAX_UPLOAD, Upload},
+};
+
+/// The most rows in one job.
+pub const MAX_ROWS: usize = 100_000;
+/// The most jobs or results on one page.
+pub const MAX_PAGE: i64 = 1_000;
+/// The time for which the results of a job are kept after its end.
+const RETENTION: DurationMs = DurationMs::from_secs(7 * 86_400);
+/// The time for which a file or a finished dry run is kept. Both can hold passwords.
+const INPUT_RETENTION: DurationMs = DurationMs::from_secs(86_400);
+
+impl Administration<'_> {
+    /// Returns a job. A caller without the role `view-users` finds only their own.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn user_job(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<UserJob, Error> {
+        stored::status(&self.visible_job(actor, realm, id).await?)
+    }
+
+    /// Returns a job once it has ended, or as it is after `patience`.
+    ///
+    /// # Errors
+    /// As [`Self::user_job`].
+    pub async fn await_user_job(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &str,
+        patience: Duration,
+    ) -> Result<UserJob, Error> {
+        let (deadline, mut pause) = (Instant::now() + patience, Duration::from_millis(10));
+        loop {
+            let job = self.user_job(actor, realm, id).await?;
+            if job.state != JobState::Running || Instant::now() >= deadline {
+                return Ok(job);
+            }
+            tokio::time::sleep_until(deadline.min(Instant::now() + pause)).await;
+            pause = (pause * 2).min(Duration::from_millis(250));
+        }
+    }
+
+    /// Lists the jobs that the caller may view, newest first. `page` is an offset and a size.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] for a page above [`MAX_PAGE`].
+    pub async fn list_user_jobs(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        page: (i64, i64),
+    ) -> Result<Vec<UserJob>, Error> {
+        let author = visible_author(actor, realm)?;
+        let now = self.sessions.view().await?.now();
+        let found = user_jobs::newest(&self.store, &realm.id, author.as_deref(), now, checked(page)?).await?;
+        found.iter().map(stored::status).collect()
+    }
+
+    /// Lists the results of a job in the order of its rows. `page` is an offset and a size.
+    ///
+    /// # Errors
+    /// As [`Self::user_job`]; [`Error::Invalid`] for a page above [`MAX_PAGE`].
+    pub async fn user_job_rows(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &str,
+        outcome: Option<Outcome>,
+        page: (i64, i64),
+    ) -> Result<Vec<RowResult>, Error> {
+        let processed = self.user_job(actor, realm, id).await?.counts.processed();
+        let (key, outcome) = (key(realm, id), outcome.map(Outcome::as_str));
+        let found = user_jobs::rows::results(&self.store, &key, processed, outcome, checked(page)?).await?;
+        found.iter().map(|doc| stored::decode(doc)).collect()
+    }
+
+    /// Cancels a job after its current row. Nothing is undone.
+    ///
+    /// # Errors
+    /// As [`Self::user_job`]; [`Error::Denied`] for another author's job without the role `manage-users`;
+    /// [`Error::Invalid`] if the job has ended.
+    pub async fn cancel_user_job(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<(), Error> {
+        let caller = author::require_manager(actor, realm)?;
+        let Record { key, author, .. } = &self.visible_job(actor, realm, id).await?;
+        if *author != caller {
+            actor.require(realm, Permission::ManageUsers, Resource::Realm)?;
+        }
+        let expires = self.sessions.view().await?.now().plus(RETENTION);
+        self.write_audited(&audit(actor, realm, Operation::Action, &format!("/{id}/cancel")), async |tx| {
+            let was_running = user_jobs::cancel(&tx, key, expires).await?;
+            if was_running { Ok(()) } else { Err(invalid("", "This job has already ended.")) }
+        })
+        .await?;
+        Ok(user_jobs::rows::delete_input(&self.store, key).await?)
+    }
+
+    async fn visible_job(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<Record, Error> {
+        let author = visible_author(actor, realm)?;
+        let now = self.sessions.view().await?.now();
+        let found = user_jobs::find(&self.store, &key(realm, id), now).await?;
+        found
+            .filter(|job| job.state.is_some() && author.is_none_or(|author| author == job.author))
+            .ok_or(Error::NotFound(EntityKind::Job))
+    }
+}
+
+/// Returns the only author whose jobs the actor may view, or `None` for all.
+///
+/// Results name users, so they would otherwise show a delegated administrator the users beyond their grants.
+fn visible_author(actor: &Actor, realm: &RealmView) -> Result<Option<String>, Error> {
+    if actor.may(realm, Permission::ViewUsers, Resource::Realm) {
+        return Ok(None);
+    }
+    actor.require(realm, Permission::QueryUsers, Resource::AllUsers)?;
+    author::id_of(actor).map(Some)
+}
+
+fn checked((first, max): (i64, i64)) -> Result<(i64, i64), Error> {
+    if max > MAX_PAGE {
+        return Err(invalid("max", format!("A page has at most {MAX_PAGE} entries.")));
+    }
+    Ok((first.max(0), max.max(0)))
+}
+
+fn key(realm: &RealmView, id: &str) -> Key {
+    Key { realm: realm.id.clone(), id: id.to_owned() }
+}
+
+/// Starts the event about a job itself. `subpath` is empty or starts with a slash.
+fn audit(actor: &Actor, realm: &RealmView, operation: Operation, subpath: &str) -> Audit {
+    actor.audit(realm, operation, ResourceType::Custom, format!("user-jobs{subpath}"))
+}

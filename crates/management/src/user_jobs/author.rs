@@ -1,0 +1,144 @@
+//! The administrator in whose name a job or a workflow runs.
+//!
+//! A job stores who they are, never what they may do. Otherwise an administrator could keep their permissions after a
+//! dismissal by starting long jobs before it.
+
+use std::{collections::HashSet, sync::Arc};
+
+use keyraft_core::{
+    ClientView, Core, Error, RealmView,
+    auth::eligibility,
+    directory::Purpose,
+    identity::actor::{Actor, RequestInfo, Resource},
+};
+use keyraft_model::{Client, ClientUuid, RealmId, RoleId, UserId};
+use keyraft_realm::admin_roles::{Permission, Principal};
+use serde::{Deserialize, Serialize};
+
+use super::Submitter;
+
+/// The ids of a [`Principal`], and the facts of their request.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Author {
+    realm: RealmId,
+    user: UserId,
+    client: ClientUuid,
+    scopes: Vec<String>,
+    token_roles: Option<HashSet<RoleId>>,
+    /// Whether fine-grained permissions admitted them, and not the role `manage-users`.
+    is_delegated: bool,
+    ip: String,
+    issuer: Option<String>,
+    pub(crate) username: String,
+    pub(crate) base_url: String,
+}
+
+/// Returns the owner of the actor's jobs and files. User ids are unique only within a realm.
+pub(super) fn id_of(actor: &Actor) -> Result<String, Error> {
+    let details = actor.auth_details().ok_or(Error::Denied("only an administrator has jobs"))?;
+    Ok(format!("{}/{}", details.realm_id, details.user_id))
+}
+
+/// Checks that the actor may manage some users, and returns [`id_of`] them. Each row checks its own user.
+pub(super) fn require_manager(actor: &Actor, realm: &RealmView) -> Result<String, Error> {
+    let permission = if actor.has_grants() { Permission::QueryUsers } else { Permission::ManageUsers };
+    actor.require(realm, permission, Resource::AllUsers)?;
+    id_of(actor)
+}
+
+impl Author {
+    pub(crate) fn new(
+        actor: &Actor,
+        Submitter { principal, base_url }: Submitter<'_>,
+    ) -> Result<Self, Error> {
+        let details = actor
+            .auth_details()
+            .filter(|details| {
+                details.realm_id == principal.realm.id && details.user_id == principal.user.user.id
+            })
+            .ok_or(Error::Denied("a job runs in the name of its caller"))?;
+        Ok(Self {
+            realm: details.realm_id,
+            user: details.user_id,
+            client: details.client_id,
+            scopes: principal.scopes.clone(),
+            token_roles: principal.token_roles.clone(),
+            is_delegated: !actor.has(Permission::ManageUsers),
+            ip: details.ip_address,
+            issuer: actor.request().issuer.clone(),
+            username: principal.user.user.username.clone(),
+            base_url: base_url.to_owned(),
+        })
+    }
+
+    /// Returns the author with the permissions that they have now. The inner error says why their job must stop.
+    pub(super) async fn actor(
+        &self,
+        core: &Core,
+        target: &RealmView,
+    ) -> Result<Result<Actor, String>, Error> {
+        Ok(self.current(core, target, "job").await?.and_then(|actor| {
+            let lost_role = !self.is_delegated && !actor.has(Permission::ManageUsers);
+            if lost_role || require_manager(&actor, target).is_err() {
+                return Err("The author of this job may no longer manage users.".to_owned());
+            }
+            Ok(actor)
+        }))
+    }
+
+    /// Returns the author if they can still sign in. `work` names their job or workflow in the inner error.
+    pub(crate) async fn current(
+        &self,
+        core: &Core,
+        target: &RealmView,
+        work: &str,
+    ) -> Result<Result<Actor, String>, Error> {
+        let Some(principal) = self.principal(core).await? else {
+            return Ok(Err(format!("The account or the client that started this {work} was deleted.")));
+        };
+        if let Err(cause) = eligibility::check(&principal.realm, &principal.client, &principal.user) {
+            return Ok(Err(format!("The author of this {work} can no longer sign in: {cause}.")));
+        }
+        self.acting_as(core, &principal, target).await.map(Ok)
+    }
+
+    /// Returns a person who can still sign in with all their roles, whatever has become of the client that they used.
+    pub(crate) async fn in_person(&self, core: &Core, target: &RealmView) -> Result<Option<Actor>, Error> {
+        let Some(realm) = core.realm_by_id(&self.realm).await? else { return Ok(None) };
+        let Some(user) = core.current_user(&realm, &self.user, Purpose::Token).await? else {
+            return Ok(None);
+        };
+        let client =
+            Client { id: self.client.clone(), enabled: true, full_scope_allowed: true, ..Client::default() };
+        let client = Arc::new(ClientView { client, ver: 0, scope_mappings: Vec::new() });
+        if user.user.service_account_client.is_some() || eligibility::check(&realm, &client, &user).is_err() {
+            return Ok(None);
+        }
+        let principal = Principal { realm, user, client, scopes: Vec::new(), token_roles: None };
+        self.acting_as(core, &principal, target).await.map(Some)
+    }
+
+    /// Whether the author is that user of that realm.
+    pub(crate) fn is(&self, realm: &RealmId, user: &UserId) -> bool {
+        self.realm == *realm && self.user == *user
+    }
+
+    async fn acting_as(
+        &self,
+        core: &Core,
+        principal: &Principal,
+        target: &RealmView,
+    ) -> Result<Actor, Error> {
+        let request = RequestInfo { ip: self.ip.clone(), issuer: self.issuer.clone(), resource_path: None };
+        Ok(core.administrator(principal, target).await?.with_request(request))
+    }
+
+    async fn principal(&self, core: &Core) -> Result<Option<Principal>, Error> {
+        let Some(realm) = core.realm_by_id(&self.realm).await? else { return Ok(None) };
+        let user = core.current_user(&realm, &self.user, Purpose::Token).await?;
+        let client = core.client_by_id(&realm, &self.client).await?;
+        let (scopes, token_roles) = (self.scopes.clone(), self.token_roles.clone());
+        Ok(user.zip(client).map(|(user, client)| Principal { realm, user, client, scopes, token_roles }))
+    }
+}

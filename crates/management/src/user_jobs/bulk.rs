@@ -1,0 +1,80 @@
+//! Applies a bulk action to one user.
+
+use keyraft_core::{Error, directory::Purpose, identity::actor::Resource};
+use keyraft_model::{EntityKind, JsonObject, UserId};
+use keyraft_realm::{admin_roles::Permission, federation};
+
+use super::{
+    JobAction, Outcome,
+    step::{Report, Step, adding_actions},
+};
+use crate::users::Disabling;
+
+impl Step<'_> {
+    pub(super) async fn apply(&self, id: &UserId, report: &mut Report) -> Result<Outcome, Error> {
+        let Self { admin, actor, realm, job, .. } = self;
+        let found = admin.current_user(realm, id, Purpose::Administration).await?;
+        if found.is_none() && self.is_repeated && job.action == JobAction::Delete && !job.dry_run {
+            // The interrupted turn may have ended between the deletion and the logout.
+            admin.finish_removal(actor, realm, std::slice::from_ref(id)).await?;
+            return Ok(Outcome::Done);
+        }
+        // A hidden user fails like a missing one, so that a job discloses no name.
+        let record = &*found
+            .filter(|record| actor.may(realm, Permission::ViewUsers, Resource::UserRecord(record)))
+            .ok_or(Error::NotFound(EntityKind::User))?;
+        report.result.username.clone_from(&record.user.username);
+        report.result.user_id = Some(id.clone());
+        let require_manager = || actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record));
+        match &job.action {
+            JobAction::Enable => {
+                let enabled = ("enabled".to_owned(), true.into());
+                self.patch(record, JsonObject::from_iter([enabled])).await?;
+            }
+            JobAction::RequireAction { actions } => {
+                self.patch(record, JsonObject::from_iter([adding_actions(&record.user, actions)])).await?;
+            }
+            JobAction::AddToGroup { groups } => {
+                let groups: Option<Vec<_>> = groups.iter().map(|id| realm.groups.find(id)).collect();
+                let groups = groups.ok_or(Error::NotFound(EntityKind::Group))?;
+                self.check_groups(record, &groups).await?;
+                self.join(record, &groups).await?;
+            }
+            JobAction::Invite(invitation) => {
+                self.check_invitation(record, invitation).await?;
+                self.invite(record, invitation, report).await?;
+            }
+            JobAction::Unlock if job.dry_run => {
+                admin.check_clear_failures(actor, realm, id).await?;
+            }
+            JobAction::Unlock => admin.clear_login_failures(actor, realm, Some(id)).await?,
+            JobAction::SignOut if job.dry_run => require_manager()?,
+            JobAction::SignOut => admin.log_out_user(actor, realm, id).await?,
+            JobAction::Disable { .. } | JobAction::Delete if job.dry_run => {
+                require_manager()?;
+                actor.require_permissions_of_user(realm, record)?;
+            }
+            JobAction::Disable { end_sessions } => {
+                admin
+                    .disable_user(
+                        actor,
+                        realm,
+                        record,
+                        Disabling::by_administrator(*end_sessions == Some(true)),
+                    )
+                    .await?;
+            }
+            JobAction::Delete if federation::outlasts_deletion(realm, &record.user) => {
+                admin.disable_user(actor, realm, record, Disabling::by_administrator(true)).await?;
+            }
+            JobAction::Delete => {
+                admin.delete_user(actor, realm, &record.user).await?;
+                report.result.user_id = None;
+            }
+            JobAction::Import { .. } => {
+                return Err(Error::Internal("an import has an item without a row".into()));
+            }
+        }
+        Ok(Outcome::Done)
+    }
+}

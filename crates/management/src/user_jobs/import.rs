@@ -1,0 +1,180 @@
+//! Imports one row. All of its steps are checked before the first one writes, so a refused row leaves nothing behind.
+
+use std::sync::Arc;
+
+use keyraft_core::{Error, UserRecord, directory::Purpose, identity::actor::Resource};
+use keyraft_model::{ClientUuid, Conflict, EntityKind, Role, UserId};
+use keyraft_realm::{
+    admin_roles::Permission,
+    representation::{input::Input as _, merge::invalid},
+};
+use keyraft_store::{RolesOf, users};
+
+use super::{
+    Existing, ImportRow, Invitation, Outcome,
+    step::{Report, Step, adding_actions, require_known_actions},
+    stored::Item,
+};
+use crate::{
+    role_lists::{RoleList, check_grants},
+    roles::RoleInput,
+    users::{UserInput, group_at},
+};
+
+/// The fields that a row sets for an existing user.
+const UPDATED: [&str; 6] = ["email", "firstName", "lastName", "enabled", "emailVerified", "attributes"];
+
+impl Step<'_> {
+    pub(super) async fn import(
+        &self,
+        item: &Item,
+        row: &ImportRow,
+        existing: Existing,
+        invitation: Option<&Invitation>,
+        report: &mut Report,
+    ) -> Result<Outcome, Error> {
+        if !row.problems.is_empty() {
+            report.result.problems.clone_from(&row.problems);
+            return Ok(Outcome::Failed);
+        }
+        require_known_actions(self.realm, row.user.required_actions.as_deref().unwrap_or_default())?;
+        let found = users::find_by_username(&self.admin.store, &self.realm.id, &item.username).await?;
+        let Some(other) = found.filter(|found| found.value.id != item.id) else {
+            report.result.password = item.password.as_ref().map(|password| password.kind);
+            return self.create(&item.id, row, invitation, report).await.map(|()| Outcome::Created);
+        };
+        let record = self.record(&other.value.id).await?;
+        if !self.actor.may(self.realm, Permission::ViewUsers, Resource::UserRecord(&record)) {
+            return Err(Error::Conflict { what: Conflict::Username, name: item.username.clone() });
+        }
+        report.result.user_id = Some(other.value.id);
+        let outcome = match existing {
+            Existing::Skip => Outcome::Skipped,
+            Existing::Update => self.update(&record, row).await.map(|()| Outcome::Done)?,
+        };
+        Box::pin(self.correct_password(&record, item, existing)).await?;
+        Ok(outcome)
+    }
+
+    async fn create(
+        &self,
+        id: &UserId,
+        row: &ImportRow,
+        invitation: Option<&Invitation>,
+        report: &mut Report,
+    ) -> Result<(), Error> {
+        let Self { admin, actor, realm, job, .. } = self;
+        let input = UserInput { enabled: row.user.enabled.or(Some(true)), ..row.user.clone() };
+        let (roles, invitation) =
+            (self.roles(row).await?, invitation.filter(|_| input.enabled == Some(true)));
+        let has_later_steps = !roles.is_empty() || invitation.is_some();
+        if job.dry_run || has_later_steps {
+            let planned = admin.check_new_user(actor, realm, &input, id.clone()).await?;
+            self.check_roles(&planned, &roles)?;
+            if let Some(invitation) = invitation {
+                self.check_invitation(&planned, invitation).await?;
+            }
+        }
+        if job.dry_run {
+            return Ok(());
+        }
+        let id = self.create_once(id, &input).await?;
+        report.result.user_id = Some(id.clone());
+        if !has_later_steps {
+            return Ok(());
+        }
+        let later_steps = async {
+            let record = self.record(&id).await?;
+            self.grant(&record, &roles).await?;
+            let Some(invitation) = invitation else { return Ok(()) };
+            self.invite(&record, invitation, report).await
+        };
+        later_steps.await.inspect_err(|_| report.note("The user was created."))
+    }
+
+    /// Creates the row's user, unless an interrupted turn has. Returns their id, which a directory may have chosen.
+    async fn create_once(&self, id: &UserId, input: &UserInput) -> Result<UserId, Error> {
+        let Self { admin, actor, realm, .. } = self;
+        if self.is_repeated && users::find(&admin.store, &realm.id, id).await?.is_some() {
+            return Ok(id.clone());
+        }
+        match Box::pin(admin.create_user_with_id(actor, realm, input, id.clone())).await {
+            // The node that lost the lease may still have been writing.
+            Err(Error::Conflict { .. }) if users::find(&admin.store, &realm.id, id).await?.is_some() => {
+                Ok(id.clone())
+            }
+            created => Ok(created?.id),
+        }
+    }
+
+    async fn update(&self, record: &UserRecord, row: &ImportRow) -> Result<(), Error> {
+        let paths = row.user.groups.as_deref().unwrap_or_default();
+        let groups = paths.iter().map(|path| group_at(self.realm, path)).collect::<Result<Vec<_>, _>>()?;
+        let roles = self.roles(row).await?;
+        self.check_groups(record, &groups).await?;
+        self.check_roles(record, &roles)?;
+        let mut fields = row.user.to_object();
+        fields.retain(|name, _| UPDATED.contains(&name.as_str()));
+        fields.extend(
+            row.user.required_actions.as_deref().map(|actions| adding_actions(&record.user, actions)),
+        );
+        if !fields.is_empty() {
+            self.patch(record, fields).await?;
+        }
+        self.join(record, &groups).await?;
+        self.grant(record, &roles).await
+    }
+
+    async fn record(&self, id: &UserId) -> Result<Arc<UserRecord>, Error> {
+        self.admin
+            .current_user(self.realm, id, Purpose::Administration)
+            .await?
+            .ok_or(Error::NotFound(EntityKind::User))
+    }
+
+    /// Returns the roles that a row names, with those of one client together.
+    async fn roles(&self, row: &ImportRow) -> Result<Vec<&Role>, Error> {
+        let find = |client: Option<&ClientUuid>, name: &String| {
+            let found = self.realm.roles.find_by_name(client, name);
+            found.ok_or_else(|| invalid("roles", format!("The role {name} does not exist.")))
+        };
+        let mut roles = row.realm_roles.iter().map(|name| find(None, name)).collect::<Result<Vec<_>, _>>()?;
+        for (client_id, names) in &row.client_roles {
+            let client = self.admin.client(self.realm, client_id).await?;
+            let client =
+                client.ok_or_else(|| invalid("roles", format!("The client {client_id} does not exist.")))?;
+            for name in names {
+                roles.push(find(Some(&client.client.id), name)?);
+            }
+        }
+        Ok(roles)
+    }
+
+    fn check_roles(&self, record: &UserRecord, roles: &[&Role]) -> Result<(), Error> {
+        if roles.is_empty() {
+            return Ok(());
+        }
+        self.actor.require(self.realm, Permission::MapRoles, Resource::UserRecord(record))?;
+        let ids: Vec<_> = roles.iter().map(|role| role.id.clone()).collect();
+        check_grants(self.realm, RolesOf::User(&record.user.id), &ids, self.actor)
+    }
+
+    /// Grants those of the roles that the user lacks, with one operation for the realm and one for each client.
+    async fn grant(&self, record: &UserRecord, roles: &[&Role]) -> Result<(), Error> {
+        if self.job.dry_run {
+            return Ok(());
+        }
+        let missing: Vec<_> = roles.iter().filter(|role| !record.roles.contains(&role.id)).collect();
+        let lists: Vec<_> = missing.chunk_by(|one, other| one.client == other.client).collect();
+        for roles in lists {
+            let list = RoleList { holder: RolesOf::User(&record.user.id), client: roles[0].client.as_ref() };
+            let references: Vec<_> = roles.iter().map(|role| reference(role)).collect();
+            Box::pin(self.admin.grant_roles(self.actor, self.realm, list, &references)).await?;
+        }
+        Ok(())
+    }
+}
+
+fn reference(role: &Role) -> RoleInput {
+    RoleInput { id: Some(role.id.to_string()), name: Some(role.name.clone()), ..RoleInput::default() }
+}

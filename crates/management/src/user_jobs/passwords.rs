@@ -1,0 +1,128 @@
+//! Sorts the passwords of an import, and finds the users whom an earlier import gave a placeholder as their password.
+
+use keyraft_core::{Error, UserRecord, identity::actor::Resource};
+use keyraft_model::JsonObject;
+use keyraft_realm::{
+    admin_roles::Permission,
+    representation::{input::Input as _, merge::invalid, passwords::PasswordKind},
+};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::{Existing, ImportRow, Problem, step::Step, stored::Item};
+use crate::users::{CredentialInput, UserInput};
+
+/// The numbers of an import's rows, by what they have in the password's place.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct PasswordCounts {
+    /// Passwords in plain text.
+    pub plain: u32,
+    /// Hashes that are imported as hashes.
+    pub hashes: u32,
+    /// Masks and nulls, which set nothing.
+    pub placeholders: u32,
+    /// Hashes that cannot be verified, and set nothing.
+    pub unsupported_hashes: u32,
+    /// Whether several rows set a password, and all set the same.
+    pub all_equal: bool,
+}
+
+impl PasswordCounts {
+    /// Counts the rows; `None` if none has anything in the password's place.
+    pub(super) fn of(items: &[Item]) -> Option<Self> {
+        let mut counts = Self::default();
+        for password in items.iter().filter_map(|item| item.password.as_ref()) {
+            *match password.kind {
+                PasswordKind::Plain => &mut counts.plain,
+                PasswordKind::Hash => &mut counts.hashes,
+                PasswordKind::Placeholder => &mut counts.placeholders,
+                PasswordKind::UnsupportedHash => &mut counts.unsupported_hashes,
+            } += 1;
+        }
+        let mut secrets = items.iter().filter_map(|item| {
+            let password = password_of(&item.row.as_ref()?.user)?;
+            password.value.as_ref().or(password.secret_data.as_ref())
+        });
+        let first = secrets.next();
+        counts.all_equal = counts.plain + counts.hashes > 1 && secrets.all(|secret| Some(secret) == first);
+        (counts != Self::default()).then_some(counts)
+    }
+}
+
+/// The thing that a row had in the password's place.
+#[derive(Serialize, Deserialize)]
+pub(super) struct ListedPassword {
+    pub(super) kind: PasswordKind,
+    /// The text, unless it is a password.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    text: Option<String>,
+}
+
+fn kind_of(credential: &CredentialInput) -> Option<PasswordKind> {
+    let kind = PasswordKind::of_credential(&credential.to_object())?;
+    Some(credential.value.as_deref().filter(|text| !text.is_empty()).map_or(kind, PasswordKind::in_list))
+}
+
+fn password_of(user: &UserInput) -> Option<&CredentialInput> {
+    user.credentials.as_deref()?.iter().find(|credential| kind_of(credential).is_some())
+}
+
+/// Leaves only real credentials in a row. This precedes storing it, because a node of an earlier release may import it.
+pub(super) fn screen(row: &mut ImportRow) -> Option<ListedPassword> {
+    let listed = password_of(&row.user).and_then(|first| {
+        let kind = kind_of(first)?;
+        Some(ListedPassword { kind, text: first.value.clone().filter(|_| kind != PasswordKind::Plain) })
+    });
+    row.user.credentials.as_mut()?.0.retain_mut(|credential| {
+        let kind = kind_of(credential);
+        // A list's passwords are temporary because its readers know them, which they do not from a hash.
+        if kind == Some(PasswordKind::Hash) && credential.value.is_some() {
+            credential.temporary = None;
+        }
+        !matches!(kind, Some(PasswordKind::Placeholder | PasswordKind::UnsupportedHash))
+    });
+    match row.user.with_real_credentials() {
+        Ok(user) => row.user = user,
+        Err(error) => row.problems.push(Problem::at("password", error.to_string())),
+    }
+    listed
+}
+
+impl Step<'_> {
+    /// Handles an existing user whose password is the very placeholder or hash text of their row. An update gives them what
+    /// a new user would get, and otherwise the row fails, so that the results list them.
+    pub(super) async fn correct_password(
+        &self,
+        record: &UserRecord,
+        item: &Item,
+        existing: Existing,
+    ) -> Result<(), Error> {
+        let Self { admin, actor, realm, job, .. } = self;
+        let Some(text) = item.password.as_ref().and_then(|password| password.text.as_deref()) else {
+            return Ok(());
+        };
+        // Prevents password guessing by a caller who could not simply set this user's password.
+        if !actor.may(realm, Permission::ResetPassword, Resource::UserRecord(record))
+            || actor.require_permissions_of_user(realm, record).is_err()
+        {
+            return Ok(());
+        }
+        let id = &record.user.id;
+        let Some(stored) = admin.password_made_from(&realm.id, id, text, &actor.request().ip).await? else {
+            return Ok(());
+        };
+        if existing == Existing::Skip {
+            let rule = "An earlier import made this placeholder or hash text the user's password. Update the user to correct it.";
+            return Err(invalid("password", rule));
+        }
+        match item.row.as_ref().and_then(|row| password_of(&row.user)) {
+            _ if job.dry_run => Ok(()),
+            Some(hash) => {
+                let credentials = ("credentials".to_owned(), json!([hash.to_object()]));
+                self.patch(record, JsonObject::from_iter([credentials])).await
+            }
+            None => Box::pin(admin.delete_credential(actor, realm, id, &stored.id)).await,
+        }
+    }
+}

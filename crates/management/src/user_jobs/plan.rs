@@ -1,0 +1,197 @@
+//! Lists the rows of a new job. They are fixed from then on, so a job never meets a user who was not selected.
+
+use std::collections::{HashMap, HashSet};
+
+use keyraft_core::{Core, Error, RealmView, identity::actor::Actor, runtime};
+use keyraft_model::{
+    UserId, text,
+    user_attribute::{EMAIL, USERNAME},
+};
+use keyraft_realm::representation::merge::invalid;
+use keyraft_store::{UserQuery, users::search};
+
+use super::{
+    ImportRow, JobAction, MAX_ROWS, PasswordCounts, Problem, Subjects, passwords,
+    stored::{self, Item, PART_ROWS},
+};
+use crate::lists::visible::restrict;
+
+/// The maximum size of a row as JSON, in bytes.
+const MAX_ROW_BYTES: usize = 64 * 1024;
+/// The number of matching users that one statement reads.
+const PAGE: u16 = 5_000;
+
+/// The encoded rows of a job.
+pub(super) struct Plan {
+    pub(super) total: u32,
+    pub(super) parts: Vec<String>,
+    pub(super) passwords: Option<PasswordCounts>,
+}
+
+/// The realm's settings that decide whether two rows conflict.
+#[derive(Clone, Copy)]
+struct Naming {
+    email_as_username: bool,
+    unique_email: bool,
+    login_with_email: bool,
+}
+
+pub(super) async fn of(
+    core: &Core,
+    actor: &Actor,
+    realm: &RealmView,
+    action: &JobAction,
+    subjects: Subjects,
+) -> Result<Plan, Error> {
+    let mut users = match (matches!(action, JobAction::Import { .. }), subjects) {
+        (true, Subjects::Rows(rows)) => {
+            let naming = Naming {
+                email_as_username: realm.registration_email_as_username,
+                unique_email: !realm.duplicate_emails_allowed,
+                login_with_email: realm.login_with_email_allowed,
+            };
+            check_total(rows.len())?;
+            return encode(move || imported(rows, naming)).await;
+        }
+        (false, Subjects::Users(ids)) => {
+            check_total(ids.len())?;
+            let mut seen = HashSet::new();
+            let distinct = ids.into_iter().filter(|id| seen.insert(id.clone()));
+            distinct.map(|id| Item { id, username: String::new(), row: None, password: None }).collect()
+        }
+        (false, Subjects::Matching(query)) => matching(core, actor, realm, &query).await?,
+        _ => {
+            return Err(invalid(
+                "",
+                "An import takes rows, and any other action takes user ids or a filter.",
+            ));
+        }
+    };
+    // Disabling or deleting the author ends the job, so they come last.
+    let author = actor.auth_details().map(|details| details.user_id);
+    users.sort_by_key(|item| Some(&item.id) == author.as_ref());
+    encode(move || users).await
+}
+
+fn check_total(rows: usize) -> Result<u32, Error> {
+    match u32::try_from(rows) {
+        Ok(0) => Err(invalid("", "There is no user to work on.")),
+        Ok(total) if rows <= MAX_ROWS => Ok(total),
+        _ => Err(invalid("", format!("A job takes at most {MAX_ROWS} users. Nothing was changed."))),
+    }
+}
+
+/// Reads the matching users from one snapshot, in which no concurrent change shifts the pages. It stops above the limit.
+async fn matching(
+    core: &Core,
+    actor: &Actor,
+    realm: &RealmView,
+    query: &UserQuery,
+) -> Result<Vec<Item>, Error> {
+    let Some(query) = &restrict(actor, realm, query) else { return Ok(Vec::new()) };
+    core.store
+        .read(async |tx| {
+            let (mut items, mut first) = (Vec::new(), 0);
+            loop {
+                let page = search::search(&tx, &realm.id, query, first, PAGE.into()).await?;
+                let is_last = page.len() < PAGE.into();
+                // As in the count that the caller has confirmed, users who are not imported are left out.
+                let stored = page.into_iter().filter(|user| user.value.external_name().is_none());
+                items.extend(stored.map(|user| Item {
+                    id: user.value.id,
+                    username: user.value.username,
+                    row: None,
+                    password: None,
+                }));
+                if is_last || items.len() > MAX_ROWS {
+                    return Ok(items);
+                }
+                first += i64::from(PAGE);
+            }
+        })
+        .await
+}
+
+/// Numbers the rows, and fails those that repeat a name. A dry run would not find these, because it stores no user.
+fn imported(rows: Vec<ImportRow>, naming: Naming) -> Vec<Item> {
+    let mut lines = HashMap::new();
+    let item = |(position, mut row): (u32, ImportRow)| {
+        row.line = if row.line == 0 { position } else { row.line };
+        let folded = |name: &Option<String>| text::lower(name.as_deref().unwrap_or_default());
+        let email = folded(&row.user.email);
+        let username = if naming.email_as_username { email.clone() } else { folded(&row.user.username) };
+        // Where users sign in with either, usernames and addresses share one namespace.
+        let of_email = if naming.login_with_email { USERNAME } else { EMAIL };
+        let mut names = vec![(USERNAME, (USERNAME, username.clone()))];
+        names.extend(naming.unique_email.then_some((EMAIL, (of_email, email))));
+        names.retain(|(_, (_, name))| !name.is_empty());
+        match names.iter().find_map(|(field, name)| Some((field, &name.1, lines.get(name)?))) {
+            Some((field, name, line)) => {
+                row.problems
+                    .push(Problem::at(field, format!("Row {line} already has {}.", stored::shortened(name))));
+            }
+            None => lines.extend(names.into_iter().map(|(_, name)| (name, row.line))),
+        }
+        let password = passwords::screen(&mut row);
+        Item { id: UserId::random(), username, row: Some(Box::new(row)), password }
+    };
+    (1..).zip(rows).map(item).collect()
+}
+
+/// Builds and encodes the rows on a thread that serves no requests.
+async fn encode(items: impl FnOnce() -> Vec<Item> + Send + 'static) -> Result<Plan, Error> {
+    let work = move || {
+        let items = items();
+        let part = |items: &[Item]| {
+            Ok(format!("[{}]", items.iter().map(encode_item).collect::<Result<Vec<_>, Error>>()?.join(",")))
+        };
+        let total = check_total(items.len())?;
+        let parts = items.chunks(PART_ROWS as usize).map(part).collect::<Result<_, Error>>()?;
+        Ok(Plan { total, parts, passwords: PasswordCounts::of(&items) })
+    };
+    runtime::blocking(work).await?
+}
+
+/// Encodes a row, or one that fails in place of a row that is too large.
+fn encode_item(item: &Item) -> Result<String, Error> {
+    let doc = stored::encode(item)?;
+    if doc.len() <= MAX_ROW_BYTES {
+        return Ok(doc);
+    }
+    let line = item.row.as_ref().ok_or_else(|| invalid("userIds", "A user id is too long."))?.line;
+    let problems = vec![Problem::at("", format!("A row may have {} KiB.", MAX_ROW_BYTES >> 10))];
+    let row = Some(Box::new(ImportRow { line, problems, ..ImportRow::default() }));
+    stored::encode(&Item {
+        id: item.id.clone(),
+        username: stored::shortened(&item.username),
+        row,
+        password: None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn rows_conflict_as_their_users_would_in_the_realm() {
+        let users =
+            [("ann", "a@x"), ("ANN", "b@x"), ("bob", "A@x"), ("a@x", ""), ("c@x", "c@x"), ("dan", "")];
+        for (email_as_username, unique_email, login_with_email, expected) in [
+            (false, true, true, &[2, 3, 4][..]),
+            (false, true, false, &[2, 3]),
+            (false, false, false, &[2]),
+            (true, true, true, &[3]),
+        ] {
+            let rows = users.map(|(username, email)| json!({"user": {"username": username, "email": email}}));
+            let rows = serde_json::from_value(json!(rows)).expect("rows");
+
+            let items = imported(rows, Naming { email_as_username, unique_email, login_with_email });
+
+            let failed = items.into_iter().filter_map(|item| item.row).filter(|row| !row.problems.is_empty());
+            assert_eq!(failed.map(|row| row.line).collect::<Vec<_>>(), expected);
+        }
+    }
+}

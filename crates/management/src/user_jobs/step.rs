@@ -1,0 +1,172 @@
+//! Works on one row, and has the operations that imports and bulk actions share. In a dry run, each only checks.
+
+use keyraft_core::{
+    Error, RealmView, UserRecord,
+    identity::actor::Actor,
+    services::mail::{
+        MailError, Message,
+        content::{EmailContent, EmailContext},
+    },
+};
+use keyraft_model::{Client, Group, JsonObject, User};
+use keyraft_realm::representation::merge::invalid;
+use serde_json::{Value, json};
+
+use super::{
+    Invitation, JobAction, Outcome, Problem, RowResult,
+    stored::{self, Definition, Item},
+    worker::Texts,
+};
+use crate::{
+    Administration,
+    emails::{self, LinkAction, LinkOptions},
+    users::UserPatch,
+};
+
+/// The context of one row.
+pub(super) struct Step<'a> {
+    pub(super) admin: Administration<'a>,
+    pub(super) actor: &'a Actor,
+    pub(super) realm: &'a RealmView,
+    pub(super) job: &'a Definition,
+    pub(super) texts: Texts,
+    /// Whether an interrupted turn may have worked on this row.
+    pub(super) is_repeated: bool,
+}
+
+/// The things that are known about a row, also if it fails.
+pub(super) struct Report {
+    pub(super) result: RowResult,
+    /// Whether the mail server took the row's email, if there was one.
+    pub(super) mailed: Option<bool>,
+}
+
+impl Step<'_> {
+    /// Returns a row's result. An error is no fault of the row, which must then be repeated.
+    pub(super) async fn run(&self, position: u32, item: &Item) -> Result<Report, Error> {
+        let result = RowResult {
+            line: item.row.as_ref().map_or(position + 1, |row| row.line),
+            username: stored::shortened(&item.username),
+            user_id: None,
+            outcome: Outcome::Failed,
+            problems: Vec::new(),
+            password: None,
+        };
+        let mut report = Report { result, mailed: None };
+        let outcome = match (&self.job.action, &item.row) {
+            (JobAction::Import { existing, invitation }, Some(row)) => {
+                Box::pin(self.import(item, row, *existing, invitation.as_ref(), &mut report)).await
+            }
+            _ => Box::pin(self.apply(&item.id, &mut report)).await,
+        };
+        match outcome {
+            Ok(outcome) => report.result.outcome = outcome,
+            Err(error @ (Error::Busy | Error::RateLimited | Error::Unavailable(_)))
+                if !error.is_of_directory() =>
+            {
+                return Err(error);
+            }
+            Err(error) => report.result.problems.extend((self.texts.describe)(&error)),
+        }
+        Ok(report)
+    }
+
+    pub(super) async fn patch(&self, record: &UserRecord, fields: JsonObject) -> Result<(), Error> {
+        let Self { admin, actor, realm, .. } = self;
+        if self.job.dry_run {
+            admin.check_user_patch(actor, realm, record, &UserPatch(fields)).await
+        } else {
+            Box::pin(admin.patch_user(actor, realm, record, &UserPatch(fields))).await
+        }
+    }
+
+    pub(super) async fn check_groups(&self, record: &UserRecord, groups: &[&Group]) -> Result<(), Error> {
+        for group in groups {
+            self.admin.check_join_group(self.actor, self.realm, record, group).await?;
+        }
+        Ok(())
+    }
+
+    /// Adds a user to groups that [`Self::check_groups`] has passed.
+    pub(super) async fn join(&self, record: &UserRecord, groups: &[&Group]) -> Result<(), Error> {
+        for group in groups {
+            if !self.job.dry_run && !record.groups.contains(&group.id) {
+                Box::pin(self.admin.join_group(self.actor, self.realm, record, group)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn check_invitation(
+        &self,
+        record: &UserRecord,
+        invitation: &Invitation,
+    ) -> Result<(), Error> {
+        if record.user.email.as_deref().is_none_or(str::is_empty) {
+            return Err(invalid("email", "An invitation needs an email address."));
+        }
+        self.admin.check_action_email(self.actor, self.realm, record, &LinkOptions::default(), self).await?;
+        let Invitation { actions, lifespan } = invitation;
+        emails::check_actions(self.realm, &record.user, actions)?;
+        emails::require_control_of_link(self.actor, self.realm, record, actions, *lifespan)
+    }
+
+    /// Sends an invitation that [`Self::check_invitation`] has passed.
+    pub(super) async fn invite(
+        &self,
+        record: &UserRecord,
+        invitation: &Invitation,
+        report: &mut Report,
+    ) -> Result<(), Error> {
+        if self.job.dry_run {
+            return Ok(());
+        }
+        let options = LinkOptions { lifespan: invitation.lifespan, ..LinkOptions::default() };
+        let link = (LinkAction::Execute(invitation.actions.clone()), &options);
+        let sent = Box::pin(self.admin.send_action_email(self.actor, self.realm, record, link, self)).await?;
+        report.mailed = (!matches!(sent, Err(MailError::Recipient))).then_some(sent.is_ok());
+        sent.map_err(|error| match error {
+            MailError::Busy => Error::Busy,
+            error => {
+                let cause = error.advice().unwrap_or_else(|| error.to_string());
+                invalid("", format!("The invitation was not sent. {cause}"))
+            }
+        })
+    }
+}
+
+impl Report {
+    pub(super) fn note(&mut self, message: &str) {
+        self.result.problems.push(Problem::at("", message));
+    }
+}
+
+impl EmailContext for Step<'_> {
+    fn base_url(&self) -> &str {
+        &self.job.author.base_url
+    }
+
+    fn is_redirect_uri(&self, _: &Client, _: &str) -> bool {
+        false
+    }
+
+    fn render(&self, to: &str, reader: &User, content: EmailContent<'_>) -> Message {
+        (self.texts.email)(self.realm, self.base_url(), to, reader, content)
+    }
+}
+
+/// Refuses a required action that the realm lacks, which an operation on a user would drop silently.
+pub(super) fn require_known_actions(realm: &RealmView, actions: &[String]) -> Result<(), Error> {
+    match actions.iter().find(|alias| realm.required_actions.iter().all(|known| known.alias != **alias)) {
+        Some(alias) => {
+            Err(invalid("requiredActions", format!("The required action {alias} does not exist.")))
+        }
+        None => Ok(()),
+    }
+}
+
+/// Returns the field of a merge patch that adds required actions to the user's own.
+pub(super) fn adding_actions(user: &User, actions: &[String]) -> (String, Value) {
+    let added = actions.iter().filter(|action| !user.required_actions.contains(action));
+    ("requiredActions".to_owned(), json!(user.required_actions.iter().chain(added).collect::<Vec<_>>()))
+}

@@ -1,0 +1,113 @@
+//! The documents in which a job is stored.
+
+use keyraft_core::{Core, Error};
+use keyraft_model::{EntityKind, UnixMs, UserId};
+use keyraft_store::user_jobs::{self, Key, Record};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+
+use super::{
+    Counts, INPUT_RETENTION, ImportRow, JobAction, JobState, PasswordCounts, UserJob, author::Author,
+    passwords::ListedPassword,
+};
+
+/// The number of rows in each part of a job's input. Stored jobs depend on it.
+pub(super) const PART_ROWS: u32 = 100;
+/// The size after which a transaction takes no further part, so that other writers wait only briefly.
+const TRANSACTION_BYTES: usize = 512 * 1024;
+/// The maximum length of a label, a file name or a username in a result, in characters.
+const MAX_NAME: usize = 255;
+
+/// The part of a job that stays the same while it runs.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Definition {
+    pub(super) label: String,
+    pub(super) action: JobAction,
+    pub(super) dry_run: bool,
+    pub(super) total: u32,
+    pub(super) author: Author,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) passwords: Option<PasswordCounts>,
+}
+
+/// The part of a job that is written with its results.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(super) struct Progress {
+    pub(super) counts: Counts,
+    /// Whether a turn has written this without ending. The next turn then knows that it was interrupted.
+    pub(super) is_in_turn: bool,
+    /// The number of emails that have failed since one was sent.
+    pub(super) unsent: u32,
+    pub(super) error: Option<String>,
+}
+
+/// One row of a job.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Item {
+    /// The user of a bulk action, or the id that an imported user gets. A repeated row recognizes its own user by it.
+    pub(super) id: UserId,
+    pub(super) username: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) row: Option<Box<ImportRow>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) password: Option<ListedPassword>,
+}
+
+pub(super) fn encode(value: &impl Serialize) -> Result<String, Error> {
+    serde_json::to_string(value)
+        .map_err(|error| Error::Internal(format!("failed to encode a user job: {error}")))
+}
+
+pub(super) fn decode<T: DeserializeOwned>(doc: &str) -> Result<T, Error> {
+    // The parser's message can quote a value.
+    serde_json::from_str(doc).map_err(|error| {
+        Error::Internal(format!("a stored user job is malformed at byte {}", error.column()))
+    })
+}
+
+pub(super) fn shortened(name: &str) -> String {
+    name.chars().take(MAX_NAME).collect()
+}
+
+pub(super) fn status(record: &Record) -> Result<UserJob, Error> {
+    let state = record.state.ok_or(Error::NotFound(EntityKind::Job))?;
+    let Definition { label, action, dry_run, total, author, passwords } = decode(&record.doc)?;
+    let Progress { counts, error, .. } = decode(&record.progress)?;
+    Ok(UserJob {
+        id: record.key.id.clone(),
+        label,
+        action,
+        dry_run,
+        state,
+        author: author.username,
+        started: record.time,
+        expires: (state != JobState::Running).then_some(record.due),
+        total,
+        counts,
+        passwords,
+        error: error.filter(|_| state == JobState::Stopped),
+    })
+}
+
+/// Writes an input under a record that nobody can see, and that expires unless the caller replaces it.
+pub(super) async fn write_input(
+    core: &Core,
+    key: Key,
+    now: UnixMs,
+    parts: Vec<String>,
+) -> Result<Record, Error> {
+    let (author, doc, progress) = Default::default();
+    let draft = Record { key, state: None, author, time: now, due: now.plus(INPUT_RETENTION), doc, progress };
+    core.write(async |tx| user_jobs::put(&tx, &draft).await).await?;
+    let (mut parts, mut batch, mut bytes) = ((0..).zip(parts).peekable(), Vec::new(), 0);
+    while let Some((number, part)) = parts.next() {
+        bytes += part.len();
+        batch.push((number, part));
+        if bytes >= TRANSACTION_BYTES || parts.peek().is_none() {
+            core.write(async |tx| user_jobs::rows::insert_input(&tx, &draft.key, &batch).await).await?;
+            (batch, bytes) = (Vec::new(), 0);
+        }
+    }
+    Ok(draft)
+}

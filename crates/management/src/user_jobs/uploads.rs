@@ -1,0 +1,109 @@
+//! Keeps a file between its upload and its import, so that any node can serve the next step.
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use keyraft_core::{
+    Error, RealmView,
+    identity::actor::{Actor, Resource},
+};
+use keyraft_model::EntityKind;
+use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
+use keyraft_store::user_jobs::{self, Record};
+use serde::{Deserialize, Serialize};
+
+use super::{author, key, stored};
+use crate::Administration;
+
+/// The maximum size of a file, in bytes.
+pub const MAX_UPLOAD: usize = 32 << 20;
+/// The most files of one administrator in a realm. Another one replaces the oldest.
+const MAX_FILES: i64 = 5;
+const PART_BYTES: usize = 256 * 1024;
+const MISSING: Error = Error::NotFound(EntityKind::Upload);
+
+/// An uploaded file.
+#[derive(Clone, Default)]
+pub struct Upload {
+    /// Its name.
+    pub name: String,
+    /// Its contents, which can hold passwords.
+    pub bytes: Vec<u8>,
+}
+
+keyraft_model::redacted_debug!(Upload: name);
+
+#[derive(Serialize, Deserialize)]
+struct Description {
+    name: String,
+    size: usize,
+}
+
+impl Administration<'_> {
+    /// Keeps a file for the caller for a day, and returns its id.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] (`file`) above [`MAX_UPLOAD`].
+    pub async fn save_user_upload(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        upload: &Upload,
+    ) -> Result<String, Error> {
+        let author = require_importer(actor, realm)?;
+        if upload.bytes.len() > MAX_UPLOAD {
+            return Err(invalid("file", format!("A file may have {} MiB.", MAX_UPLOAD >> 20)));
+        }
+        for old in user_jobs::older_files(&self.store, &realm.id, &author, MAX_FILES - 1).await? {
+            user_jobs::delete(&self.store, &old).await?;
+        }
+        let (key, now) = (key(realm, &keyraft_crypto::random::uuid()), self.sessions.view().await?.now());
+        let draft = stored::write_input(self, key, now, parts(&upload.bytes)).await?;
+        let doc =
+            stored::encode(&Description { name: stored::shortened(&upload.name), size: upload.bytes.len() })?;
+        let record = Record { author, doc, ..draft };
+        self.write(async |tx| user_jobs::put(&tx, &record).await).await?;
+        Ok(record.key.id)
+    }
+
+    /// Returns one of the caller's files.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn user_upload(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<Upload, Error> {
+        let record = self.own_upload(actor, realm, id).await?.ok_or(MISSING)?;
+        let Description { name, size } = stored::decode(&record.doc)?;
+        let (mut bytes, mut number) = (Vec::with_capacity(size), 0);
+        while bytes.len() < size {
+            let part = user_jobs::rows::find_input(&self.store, &record.key, number).await?.ok_or(MISSING)?;
+            STANDARD
+                .decode_vec(part, &mut bytes)
+                .map_err(|_| Error::Internal("a stored file is malformed".into()))?;
+            number += 1;
+        }
+        Ok(Upload { name, bytes })
+    }
+
+    /// Deletes one of the caller's files, if it exists.
+    ///
+    /// # Errors
+    /// [`Error::Denied`].
+    pub async fn delete_user_upload(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<(), Error> {
+        let Some(record) = self.own_upload(actor, realm, id).await? else { return Ok(()) };
+        Ok(user_jobs::delete(&self.store, &record.key).await?)
+    }
+
+    async fn own_upload(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<Option<Record>, Error> {
+        let author = require_importer(actor, realm)?;
+        let now = self.sessions.view().await?.now();
+        let found = user_jobs::find(&self.store, &key(realm, id), now).await?;
+        Ok(found.filter(|record| record.state.is_none() && record.author == author))
+    }
+}
+
+fn parts(bytes: &[u8]) -> Vec<String> {
+    bytes.chunks(PART_BYTES).map(|part| STANDARD.encode(part)).collect()
+}
+
+fn require_importer(actor: &Actor, realm: &RealmView) -> Result<String, Error> {
+    actor.require(realm, Permission::CreateUsers, Resource::AllUsers)?;
+    author::id_of(actor)
+}

@@ -1,0 +1,81 @@
+//! Claims the jobs that no node is working on. Every node runs this task.
+
+use std::{sync::Arc, time::Duration};
+
+use futures::future::BoxFuture;
+use keyraft_core::{
+    Core, Error, RealmView,
+    runtime::supervised_tasks::TaskHeartbeat,
+    services::{
+        jobs::Job,
+        mail::{Message, content::EmailContent},
+    },
+};
+use keyraft_model::User;
+use keyraft_store::user_jobs;
+use tokio::task::JoinSet;
+
+use super::{Problem, turn::Turn};
+
+/// The most jobs on a node at a time. Each works on one row, which bounds what logins have to share with them.
+const CONCURRENT: usize = 2;
+/// The interval at which a node looks for the jobs of a dead node. A new job wakes its own node at once.
+const LOOK_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The functions that need the message bundles.
+#[derive(Clone, Copy, Debug)]
+pub struct Texts {
+    /// Renders an email from the realm, its base URL, the address, the reader and the content.
+    pub email: fn(&RealmView, &str, &str, &User, EmailContent<'_>) -> Message,
+    /// Describes an error to an administrator.
+    pub describe: fn(&Error) -> Vec<Problem>,
+}
+
+/// Works on jobs until the store is closed.
+pub fn run(core: Core, texts: Texts, heartbeat: TaskHeartbeat) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let mut turns = JoinSet::new();
+        while !core.store.is_closed() {
+            tokio::select! {
+                () = tokio::time::sleep(LOOK_INTERVAL) => {}
+                () = core.user_job_submitted.notified() => {}
+                Some(ended) = turns.join_next() => if ended.is_err() {
+                    tracing::error!("user job panicked; it continues when its lease expires");
+                },
+            }
+            if let Err(error) = claim(&core, texts, &mut turns).await {
+                tracing::debug!(%error, "failed to look for user jobs");
+            }
+            heartbeat.tick();
+        }
+    })
+}
+
+async fn claim(core: &Core, texts: Texts, turns: &mut JoinSet<()>) -> Result<(), Error> {
+    let now = core.sessions.view().await?.now();
+    for key in user_jobs::claimable(&core.store, now).await? {
+        if turns.len() >= CONCURRENT {
+            break;
+        }
+        if let Some(turn) = Turn::claim(core, texts, key).await? {
+            turns.spawn(turn.run());
+        }
+    }
+    Ok(())
+}
+
+/// Deletes the jobs and files whose retention has ended.
+pub(crate) async fn prune(core: Core) -> Result<(), Error> {
+    let now = core.sessions.view().await?.now();
+    Ok(user_jobs::prune(&core.store, now).await?)
+}
+
+/// Returns the job that deletes old user jobs.
+pub fn pruning_job() -> Job {
+    Job {
+        name: "old user jobs",
+        every: Duration::from_mins(10),
+        hurries: false,
+        round: Arc::new(|core| Box::pin(prune(core))),
+    }
+}

@@ -1,0 +1,66 @@
+//! Stores a realm's user profile as a component once it was changed.
+
+use keyraft_core::{
+    Error, RealmView,
+    identity::actor::{Actor, Resource},
+};
+use keyraft_model::{Component, ComponentId, Operation, ResourceType, component::USER_PROFILE_PROVIDER};
+use keyraft_realm::{
+    admin_roles::Permission,
+    representation::{input::Input, merge::invalid},
+    user_profile::{CONFIG, UserProfile, input::UserProfileInput},
+};
+use keyraft_store::components;
+
+use super::Administration;
+
+impl Administration<'_> {
+    /// Replaces a realm's user profile, and returns it as it is stored.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] with Keycloak's messages in brackets.
+    pub async fn set_user_profile(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &UserProfileInput,
+    ) -> Result<UserProfile, Error> {
+        actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+        let scopes: Vec<&str> = realm.scopes.values().map(|scope| scope.name.as_str()).collect();
+        let profile = UserProfile::parse(&input.to_object(), &scopes, realm.profile())
+            .map_err(|sentence| invalid("profile", sentence))?;
+        let text = serde_json::to_string(&profile)
+            .map_err(|error| Error::Internal(format!("failed to serialize the user profile: {error}")))?;
+        let (of, text) = (&realm.id, &text);
+        let audit =
+            actor.audit(realm, Operation::Update, ResourceType::UserProfile, "users/profile").input(input);
+        self.write_audited(&audit, async |tx| {
+            let listed = components::list(&tx, of).await?;
+            let stored =
+                listed.into_iter().find(|stored| stored.value.provider_type == USER_PROFILE_PROVIDER);
+            match stored {
+                Some(mut stored) => {
+                    stored.value.config.insert(CONFIG.to_owned(), vec![text.clone()]);
+                    components::update(&tx, of, &stored.value, stored.ver).await?;
+                }
+                None => {
+                    components::insert(&tx, of, &component(of.as_str(), text)).await?;
+                }
+            }
+            Ok::<_, keyraft_store::Error>(())
+        })
+        .await?;
+        Ok(profile)
+    }
+}
+
+fn component(realm: &str, text: &str) -> Component {
+    Component {
+        id: ComponentId::random(),
+        provider_id: "declarative-user-profile".to_owned(),
+        provider_type: USER_PROFILE_PROVIDER.to_owned(),
+        parent_id: realm.to_owned(),
+        config: [(CONFIG.to_owned(), vec![text.to_owned()])].into_iter().collect(),
+        ..Component::default()
+    }
+}

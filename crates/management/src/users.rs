@@ -1,0 +1,575 @@
+//! Creates, changes, finds and deletes users.
+//!
+//! A user's attributes pass through the realm's user profile, and their password through its policy; nothing is
+//! written if either refuses. To prevent privilege escalation, a caller who sets an account's password, email address or
+//! username must have all permissions of its owner. The same holds for enabling, disabling and deleting an account,
+//! which would let an administrator lock out a more privileged one.
+
+mod disabling;
+mod federated;
+mod input;
+mod patch;
+mod placeholders;
+mod removal;
+
+use std::borrow::Cow;
+
+use keyraft_core::{
+    Error, Field, RealmView, UserRecord,
+    auth::{
+        attempts, eligibility,
+        new_user::Origin,
+        passwords::{self, NewPassword, check_new},
+    },
+    identity::{
+        actor::{Actor, Resource},
+        audit::Audit,
+        memberships::may_join,
+        names::{self, SERVICE_ACCOUNT},
+    },
+};
+use keyraft_crypto::Secret;
+use keyraft_model::{
+    ClientUuid, Conflict, Credential, EntityKind, Group, GroupId, Membership, MultiAttributes, Operation,
+    ResourceType, UnixMs, User, UserId, action_id::UPDATE_PASSWORD, credential_type::PASSWORD, text as fold,
+    user_attribute,
+};
+use keyraft_realm::{
+    admin_roles::Permission,
+    federation,
+    policies::password::PasswordPolicy,
+    representation::{input::MultiAttributesInput, merge::invalid},
+    required_actions::Action,
+    user_profile::{self, Change, Editor},
+};
+use keyraft_store::{Source, credentials, users};
+
+use super::{
+    Administration, account_control::changes_sign_in, federated_identities::FederatedIdentityInput,
+    groups::MembershipChange,
+};
+
+pub use keyraft_store::{UserQuery, users::search};
+
+pub use self::{
+    disabling::Disabling,
+    input::{CredentialInput, UserInput, UserPatch},
+};
+
+/// A password or hash in a user's representation.
+struct NewCredential {
+    credential: Credential,
+    temporary: bool,
+}
+
+impl Administration<'_> {
+    /// Creates a user with their credentials, groups and federated identities.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] (`email`, `username`), [`Error::Profile`], [`Error::Password`]; [`Error::Invalid`] for an
+    /// unknown group; [`Error::Denied`], also if a group grants permissions that the caller lacks.
+    pub async fn create_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &UserInput,
+    ) -> Result<User, Error> {
+        self.create_user_with_id(actor, realm, input, UserId::random()).await
+    }
+
+    /// Checks a new user as [`Self::create_user`] does, without hashing or writing. Returns them with the realm's defaults.
+    pub(crate) async fn check_new_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &UserInput,
+        id: UserId,
+    ) -> Result<UserRecord, Error> {
+        let (user, groups, _) = self.build_user(actor, realm, input, id).await?;
+        let policy = PasswordPolicy::of(realm.password_policy.as_deref());
+        for credential in input.credentials() {
+            let Some(password) = credential.value.as_deref() else { continue };
+            check_new(&policy, &user, &Secret::new(password)).await.map_err(Error::Password)?;
+        }
+        let mut record = UserRecord { user, groups, ..UserRecord::default() };
+        Origin::apply_defaults(realm, &mut record);
+        actor.require_no_gain(realm, None, &record)?;
+        Ok(record)
+    }
+
+    /// Validates a new user except for their credentials. Returns them with their groups and the current time.
+    async fn build_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &UserInput,
+        id: UserId,
+    ) -> Result<(User, Vec<GroupId>, UnixMs), Error> {
+        require_creator(actor, realm, input)?;
+        let attributes = requested_attributes(input, None);
+        names::are_free_for_admin(&self.store, realm, &attributes, Some(&id)).await?;
+        let values = check(realm, &attributes, None, input)?;
+        let now = self.sessions.view().await?.now();
+        let mut user = User {
+            id,
+            email_verified: input.email_verified.unwrap_or(false),
+            enabled: input.enabled.unwrap_or(false),
+            created_timestamp: input.created_timestamp.unwrap_or(now.0),
+            required_actions: known_actions(realm, input.required_actions.as_deref().unwrap_or_default()),
+            ..User::default()
+        };
+        user.organizations
+            .extend(actor.organization().map(|id| Membership { id: id.clone(), managed: true }));
+        user_profile::set_values(&mut user, values);
+        let identities = input.federated_identities.as_deref().unwrap_or_default();
+        for identity in identities.iter().filter_map(FederatedIdentityInput::to_identity) {
+            user.add_federated_identity(&identity);
+        }
+        Ok((user, initial_groups(realm, input, actor)?, now))
+    }
+
+    /// As [`Self::create_user`], with an id that the server has chosen beforehand.
+    pub(crate) async fn create_user_with_id(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        input: &UserInput,
+        id: UserId,
+    ) -> Result<User, Error> {
+        let (mut user, groups, now) = self.build_user(actor, realm, input, id).await?;
+        let input = &input.with_real_credentials()?;
+        let new = self.new_credentials(realm, &user, input, now, &actor.request().ip).await?;
+        add_temporary(&mut user, &new);
+        let password = federated::plain_password(input).map(|new| new.password);
+        let credentials = new.into_iter().map(|new| new.credential).collect();
+        let audit =
+            actor.audit(realm, Operation::Create, ResourceType::User, "users").created(&user.id).input(input);
+        let record = UserRecord { user, groups, ..UserRecord::default() };
+        Box::pin(self.add_user(
+            realm,
+            Origin::Administrator(actor, &audit),
+            record,
+            credentials,
+            password.as_ref(),
+        ))
+        .await
+    }
+
+    /// Updates a user. As in Keycloak, an input with `attributes` replaces the whole profile; otherwise absent fields
+    /// keep their values.
+    ///
+    /// # Errors
+    /// As [`Administration::create_user`]; [`Error::Denied`] if the user has permissions that the caller lacks and would be taken
+    /// over, enabled or disabled; [`Error::Invalid`] for an ambiguous `enabled`, or credentials for a service account.
+    pub async fn update_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+        input: &UserInput,
+    ) -> Result<(), Error> {
+        self.edit_user(actor, realm, record, &|_| Ok(input.clone()), &[]).await
+    }
+
+    /// Updates a user with an input whose `attributes` may depend on the stored user.
+    async fn update_user_with(
+        &self,
+        actor: &Actor,
+        audit: &Audit,
+        realm: &RealmView,
+        (record, memberships): (&UserRecord, &[MembershipChange<'_>]),
+        build_update: &(dyn Fn(&User) -> Result<UserInput, Error> + Sync),
+    ) -> Result<(), Error> {
+        let (representation, ip) =
+            (&build_update(&record.user)?.with_real_credentials()?, &actor.request().ip);
+        if representation.credentials.is_some() {
+            // Hashing is expensive, so validate first.
+            validate_update(&self.store, realm, record, representation, actor).await?;
+            // After the permission check: the response reveals whether a password is the user's current one.
+            for new in representation.credentials() {
+                let Some(password) = new.value.as_deref() else { continue };
+                let checked = self.meets_policy(realm, &record.user, &Secret::new(password), ip).await?;
+                checked.map_err(Error::Password)?;
+            }
+        }
+        if !representation.credentials().is_empty() && !unlinks(representation) {
+            self.ask_store_before_move(realm, record).await?;
+        }
+        // A block without a record may be an administrator's, and its sessions a thief's.
+        if representation.is_authoritative && representation.enabled == Some(true) && !record.user.enabled {
+            Box::pin(self.end_all_sessions(actor, realm, &record.user.id)).await?;
+        }
+        let disabling = if representation.is_authoritative {
+            Disabling::by_scim(actor)
+        } else {
+            Disabling::by_administrator(false)
+        };
+        let now = self.sessions.view().await?.now();
+        let (local, for_directory) = federated::split_password(realm, &record.user, representation)?;
+        let new = self.new_credentials(realm, &record.user, &local, now, ip).await?;
+        let actions = representation.required_actions.as_deref().map(|actions| known_actions(realm, actions));
+        if federation::has_providers(realm) {
+            let values = validate_update(&self.store, realm, record, representation, actor).await?;
+            let mut changed = record.user.clone();
+            change(&mut changed, values, representation, actions.as_deref());
+            Box::pin(self.update_entry(realm, &record.user, &changed)).await?;
+        }
+        Box::pin(self.change_directory_groups(actor, realm, memberships)).await?;
+        let (of, id, unique_email) = (&realm.id, &record.user.id, !realm.duplicate_emails_allowed);
+        let policy = PasswordPolicy::of(realm.password_policy.as_deref());
+        let (new, actions, policy) = (&new, &actions, &policy);
+        let written = self
+            .write_audited(audit, async |tx| {
+                // Merge into the current row, so that concurrent changes to other fields are kept.
+                let found = users::load(&tx, of, id).await?.ok_or(Error::NotFound(EntityKind::User))?;
+                let representation = &build_update(&found.value.user)?;
+                let values = validate_update(&tx, realm, &found.value, representation, actor).await?;
+                let mut user = found.value.user;
+                if blocks(&user, representation) {
+                    user.block(disabling.by);
+                }
+                change(&mut user, values, representation, actions.as_deref());
+                add_temporary(&mut user, new);
+                users::update(&tx, of, &user, found.ver, unique_email).await?;
+                MembershipChange::write_all(&tx, realm, memberships).await?;
+                for new in new {
+                    if new.credential.kind == PASSWORD {
+                        passwords::replace(&tx, of, id, &new.credential, policy, now).await?;
+                    } else {
+                        credentials::insert(&tx, of, id, &new.credential).await?;
+                    }
+                }
+                Ok::<_, Error>(())
+            })
+            .await;
+        if let Err(Error::Conflict { .. }) = written {
+            // Two concurrent requests may both have found a name free. The store decides, and this finds which field
+            // conflicted.
+            validate_update(&self.store, realm, record, representation, actor).await?;
+            return Err(Error::Conflict { what: Conflict::User, name: record.user.username.clone() });
+        }
+        written?;
+        if representation.enabled == Some(true)
+            && attempts::policy(&realm.settings).is_some()
+            && self.may_clear_failures_of(actor, realm, id).await?
+        {
+            attempts::clear(&self.sessions, &realm.id, Some(id)).await?;
+        }
+        if representation.enabled == Some(false) {
+            Box::pin(self.finish_disabling(actor, realm, id, disabling)).await?;
+        }
+        // Last, because a directory's refusal must not keep the sessions of a user who is now disabled.
+        if let Some(password) = for_directory {
+            self.set_password_audited(audit, realm, id, password, ip).await?;
+        }
+        Ok(())
+    }
+
+    /// Sets a user's password. A temporary one must be changed at the next login.
+    ///
+    /// # Errors
+    /// [`Error::Password`]; [`Error::Invalid`] for a blank password (`password`) or a service account;
+    /// [`Error::Denied`], also if the user has permissions that the caller lacks.
+    pub async fn reset_password(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+        new: NewPassword,
+    ) -> Result<(), Error> {
+        let (user, ip) = (&record.user, &actor.request().ip);
+        actor.require(realm, Permission::ResetPassword, Resource::UserRecord(record))?;
+        if new.password.expose().trim().is_empty() {
+            return Err(invalid(Field::Password, "Empty password not allowed"));
+        }
+        may_have_credentials(user)?;
+        actor.require_permissions_of_user(realm, record)?;
+        if federation::edit_mode(realm, user) == Some(federation::EditMode::ReadOnly) {
+            return Err(invalid(Field::Password, "Can't reset password as account is read only"));
+        }
+        self.meets_policy(realm, user, &new.password, ip).await?.map_err(Error::Password)?;
+        self.ask_store_before_move(realm, record).await?;
+        let audit = actor.audit_user(realm, Operation::Action, &user.id, "/reset-password");
+        self.set_password_audited(&audit, realm, &user.id, new, ip).await
+    }
+
+    /// Builds the service account user of a client.
+    pub(crate) fn service_account_of(client: &ClientUuid, client_id: &str, now: UnixMs) -> User {
+        User {
+            id: UserId::random(),
+            username: fold::lower(&format!("{SERVICE_ACCOUNT}{client_id}")),
+            enabled: true,
+            created_timestamp: now.0,
+            service_account_client: Some(client.clone()),
+            ..User::default()
+        }
+    }
+
+    /// Reads the credentials of a representation. Passwords are validated and hashed; hashes are stored as they are.
+    async fn new_credentials(
+        &self,
+        realm: &RealmView,
+        user: &User,
+        representation: &UserInput,
+        now: UnixMs,
+        ip: &str,
+    ) -> Result<Vec<NewCredential>, Error> {
+        let policy = PasswordPolicy::of(realm.password_policy.as_deref());
+        let mut new = Vec::new();
+        for representation in representation.credentials() {
+            let representation = representation.in_current_format()?;
+            // Keycloak reads `temporary` only from a credential of type `password`.
+            let temporary =
+                representation.temporary == Some(true) && representation.kind.as_deref() == Some(PASSWORD);
+            let credential = match (
+                representation.value.as_deref(),
+                (representation.secret_data, representation.credential_data),
+            ) {
+                (Some(password), _) => {
+                    let password = Secret::new(password);
+                    check_new(&policy, user, &password).await.map_err(Error::Password)?;
+                    self.new_password(realm, password, now, ip).await?
+                }
+                (None, (Some(secret_data), Some(credential_data))) => Credential {
+                    id: keyraft_model::CredentialId::random(),
+                    kind: representation.kind.unwrap_or_else(|| PASSWORD.to_owned()),
+                    user_label: representation.user_label,
+                    created_date: representation.created_date.unwrap_or(now.0),
+                    secret_data,
+                    credential_data,
+                    ..Credential::default()
+                },
+                _ => return Err(invalid("credentials", "No password provided")),
+            };
+            new.push(NewCredential { credential, temporary });
+        }
+        Ok(new)
+    }
+}
+
+/// Refuses credentials for a service account, which authenticates through its client.
+fn may_have_credentials(user: &User) -> Result<(), Error> {
+    match user.service_account_client {
+        Some(_) => Err(invalid(Field::ServiceAccount, "You can not manage credentials for this user")),
+        None => Ok(()),
+    }
+}
+
+/// Checks that the actor may manage all users, or else the members of every group of the new user, who needs one.
+fn require_creator(actor: &Actor, realm: &RealmView, input: &UserInput) -> Result<(), Error> {
+    if actor.is_provisioner() {
+        return actor.require(realm, Permission::CreateUsers, Resource::AllUsers);
+    }
+    let paths = input.groups.as_deref().unwrap_or_default();
+    let takes_members = |path: &String| {
+        let group = realm.groups.find_by_path(path);
+        group.is_some_and(|group| actor.may(realm, Permission::CreateUsers, Resource::Group(&group.id)))
+    };
+    if !paths.is_empty() && paths.iter().all(takes_members) {
+        return Ok(());
+    }
+    actor.require(realm, Permission::ManageUsers, Resource::AllUsers)
+}
+
+/// Returns the group with a path that a representation names.
+pub(crate) fn group_at<'a>(realm: &'a RealmView, path: &str) -> Result<&'a Group, Error> {
+    let message = || format!("Unable to find group specified by path: {path}");
+    realm.groups.find_by_path(path).ok_or_else(|| invalid("groups", message()))
+}
+
+/// Returns the groups that the representation names by path.
+fn initial_groups(
+    realm: &RealmView,
+    representation: &UserInput,
+    actor: &Actor,
+) -> Result<Vec<GroupId>, Error> {
+    let mut groups = Vec::new();
+    for path in representation.groups.as_deref().unwrap_or_default() {
+        let group = group_at(realm, path)?;
+        actor.require(realm, Permission::ManageGroupMembership, Resource::Group(&group.id))?;
+        if !may_join(realm, &group.id, actor) {
+            return Err(Error::Denied("the group carries more authority than its giver has"));
+        }
+        if !groups.contains(&group.id) {
+            groups.push(group.id.clone());
+        }
+    }
+    Ok(groups)
+}
+
+/// Validates an update and returns the user's new attributes.
+async fn validate_update(
+    on: &impl Source,
+    realm: &RealmView,
+    record: &UserRecord,
+    representation: &UserInput,
+    actor: &Actor,
+) -> Result<MultiAttributes, Error> {
+    let stored = user_profile::values_of(&record.user);
+    let mut attributes = requested_attributes(representation, Some(&stored));
+    federated::keep_metadata(&record.user, &mut attributes);
+    let values = if representation.keeps_profile || representation.only_disables() {
+        stored.clone()
+    } else {
+        names::are_free_for_admin(on, realm, &attributes, Some(&record.user.id)).await?;
+        check(realm, &attributes, Some((&record.user, &stored)), representation)?
+    };
+    let mut after = record.clone();
+    let actions = representation.required_actions.as_deref().map(|actions| known_actions(realm, actions));
+    change(&mut after.user, values.clone(), representation, actions.as_deref());
+    actor.require_no_gain(realm, Some(record), &after)?;
+    // SCIM changes only users who are no longer administrators.
+    if !representation.is_authoritative {
+        disabling::require_report_kept(actor, &record.user, &after.user)?;
+    }
+    let enrolments = |user: &User| {
+        Action::ALL.map(|action| {
+            action.enrols().is_some() && user.required_actions.iter().any(|due| due == action.alias())
+        })
+    };
+    let changes_access = changes_sign_in(realm, &stored, &values)
+        || after.user.email_verified != record.user.email_verified
+        || enrolments(&after.user) != enrolments(&record.user)
+        || !representation.credentials().is_empty()
+        || representation.enabled.is_some_and(|enabled| enabled != record.user.enabled)
+        || (unlinks(representation) && federation::link(&record.user).is_some());
+    if !representation.credentials().is_empty() && actor.has_grants() {
+        actor.require(realm, Permission::ResetPassword, Resource::UserRecord(record))?;
+    }
+    if changes_access {
+        actor.require_permissions_of_user(realm, record)?;
+    }
+    if unlinks(representation) && record.user.external_name().is_some() {
+        return Err(invalid("federationLink", "A user who is not imported cannot be unlinked"));
+    }
+    keep_enabled(realm, &record.user, representation)?;
+    Ok(values)
+}
+
+/// Whether a representation makes the user a local one: its `federationLink` is blank.
+fn unlinks(representation: &UserInput) -> bool {
+    representation.federation_link.as_deref().is_some_and(|link| link.trim().is_empty())
+}
+
+/// Whether an update sets a block of its own. An administrator who saves a disabled user does not take theirs over.
+fn blocks(stored: &User, representation: &UserInput) -> bool {
+    representation.enabled == Some(false)
+        && (stored.enabled || representation.is_authoritative || representation.only_disables())
+}
+
+/// Protects the stored `enabled` from a read-modify-write.
+///
+/// A user whose organization or federation provider is disabled is shown with `enabled: false`. Storing that would keep
+/// the user disabled after the cause is gone, and ignoring it would drop a deliberate change. So it is refused, as Keycloak
+/// refuses it, unless it is the only field and thus cannot have come from a read.
+fn keep_enabled(realm: &RealmView, stored: &User, representation: &UserInput) -> Result<(), Error> {
+    let is_ambiguous = stored.enabled
+        && !representation.is_authoritative
+        && representation.enabled == Some(false)
+        && !representation.only_disables();
+    match eligibility::check_account(realm, stored) {
+        Err(cause) if is_ambiguous => Err(invalid(
+            "enabled",
+            format!("The user is shown as disabled because {cause}. Leave out 'enabled', or send it alone."),
+        )),
+        _ => Ok(()),
+    }
+}
+
+/// Applies a representation to a user. `actions` are its required actions.
+fn change(user: &mut User, values: MultiAttributes, representation: &UserInput, actions: Option<&[String]>) {
+    user_profile::set_values(user, values);
+    user.email_verified = representation.email_verified.unwrap_or(user.email_verified);
+    if let Some(actions) = actions {
+        user.required_actions = actions.to_vec();
+    }
+    if unlinks(representation) {
+        federation::unlink(user);
+    }
+    match representation.enabled {
+        Some(true) => user.unblock(),
+        Some(false) => user.enabled = false,
+        None => {}
+    }
+}
+
+fn check(
+    realm: &RealmView,
+    representation: &MultiAttributes,
+    stored: Option<(&User, &MultiAttributes)>,
+    input: &UserInput,
+) -> Result<MultiAttributes, Error> {
+    let is_person = stored.is_none_or(|(user, _)| user.service_account_client.is_none());
+    let email_as_username = realm.registration_email_as_username && is_person;
+    let change = Change {
+        editor: Editor::Admin,
+        stored: stored.map(|(_, values)| values),
+        submitted: representation,
+        // The username follows the email address, or the old address would remain a valid login.
+        username_editable: input.is_authoritative || realm.edit_username_allowed || email_as_username,
+        email_as_username,
+        scopes: &[],
+    };
+    let profile = stored.map_or_else(|| Cow::Borrowed(realm.profile()), |(user, _)| realm.profile_of(user));
+    let disables = input.enabled == Some(false) && stored.is_some_and(|(user, _)| user.enabled);
+    let checked = if input.is_authoritative || disables {
+        profile.check_changed(&change)
+    } else {
+        profile.check(&change)
+    };
+    checked.map_err(Error::Profile)
+}
+
+/// Returns the attributes of an update: the representation's, or else the stored ones, overridden by its username,
+/// email and name fields.
+fn requested_attributes(representation: &UserInput, stored: Option<&MultiAttributes>) -> MultiAttributes {
+    let own = representation.attributes.as_ref().map(MultiAttributesInput::to_attributes);
+    let mut attributes = match (own, stored) {
+        (Some(mut own), Some(stored)) => {
+            if !own.contains_key(user_attribute::USERNAME) {
+                own.extend(
+                    stored
+                        .get(user_attribute::USERNAME)
+                        .map(|name| (user_attribute::USERNAME.to_owned(), name.clone())),
+                );
+            }
+            own
+        }
+        (Some(own), None) => own,
+        (None, stored) => stored.cloned().unwrap_or_default(),
+    };
+    for (name, value) in [
+        (user_attribute::USERNAME, &representation.username),
+        (user_attribute::EMAIL, &representation.email),
+        (user_attribute::FIRST_NAME, &representation.first_name),
+        (user_attribute::LAST_NAME, &representation.last_name),
+    ] {
+        if let Some(value) = value.as_deref() {
+            // A name that consists only of spaces is empty.
+            let is_none = matches!(name, user_attribute::FIRST_NAME | user_attribute::LAST_NAME)
+                && value.trim_matches(' ').is_empty();
+            attributes.insert(name.to_owned(), vec![if is_none { String::new() } else { value.to_owned() }]);
+        }
+    }
+    attributes
+}
+
+/// Keeps the required actions that the realm has. Keycloak silently drops others.
+fn known_actions(realm: &RealmView, wanted: &[String]) -> Vec<String> {
+    let mut known: Vec<String> = Vec::new();
+    for action in wanted {
+        if realm.required_actions.iter().any(|registered| registered.alias == *action)
+            && !known.contains(action)
+        {
+            known.push(action.clone());
+        }
+    }
+    known
+}
+
+fn add_temporary(user: &mut User, new: &[NewCredential]) {
+    let temporary = new.iter().any(|new| new.temporary);
+    if temporary && !user.required_actions.iter().any(|action| action == UPDATE_PASSWORD) {
+        user.required_actions.push(UPDATE_PASSWORD.to_owned());
+    }
+}

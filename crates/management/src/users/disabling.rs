@@ -1,0 +1,178 @@
+//! Disables a user, whatever the origin, and reports the administrators whom a SCIM client may not disable.
+//!
+//! An update that has `enabled: false` among other fields writes the same block, and ends sessions in the same way.
+
+use futures::future::BoxFuture;
+use keyraft_core::{
+    Error, RealmView, UserRecord,
+    identity::actor::{Actor, Resource},
+};
+use keyraft_model::{
+    EntityKind, Operation, User, UserId, user::Blocker, user_attribute::OFFBOARDING_REFUSED,
+};
+use keyraft_realm::admin_roles::Permission;
+use keyraft_store::users;
+
+use super::{UserInput, UserQuery};
+use crate::{Administration, workflow_runs::lockout};
+
+/// The origin of a block, and its effect on sessions.
+#[derive(Clone, Copy, Debug)]
+pub struct Disabling {
+    /// The party that sets the block.
+    pub by: Blocker,
+    /// Whether all online and offline sessions end. Otherwise only the online ones with a back-channel logout do.
+    pub ends_all_sessions: bool,
+}
+
+impl Disabling {
+    /// The block that replaces a workflow's deletion of a user whose directory entry stays.
+    pub(crate) const WORKFLOW_DELETION: Self =
+        Self { by: Blocker::WorkflowDeletion, ends_all_sessions: true };
+
+    /// The block of an administrator.
+    pub fn by_administrator(ends_all_sessions: bool) -> Self {
+        Self { by: Blocker::Administrator, ends_all_sessions }
+    }
+
+    /// The block of a workflow's step.
+    pub(crate) fn by_workflow(ends_all_sessions: bool) -> Self {
+        Self { by: Blocker::Workflow, ends_all_sessions }
+    }
+
+    /// The block of a SCIM client.
+    pub fn by_scim(actor: &Actor) -> Self {
+        let by = if actor.organization().is_some() { Blocker::OrganizationScim } else { Blocker::Scim };
+        Self { by, ends_all_sessions: true }
+    }
+}
+
+impl Administration<'_> {
+    /// Disables a user. Their profile is not validated, so that an invalid one keeps no account open.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], also if the user has permissions that the caller lacks; [`Error::Invalid`] if a SCIM token
+    /// would disable the last administrator. After an error of the user's directory, they may be disabled here.
+    pub fn disable_user<'a>(
+        &'a self,
+        actor: &'a Actor,
+        realm: &'a RealmView,
+        record: &'a UserRecord,
+        disabling: Disabling,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            require_may_disable(actor, realm, record)?;
+            let id = &record.user.id;
+            let kept_role =
+                if actor.is_provisioner() { lockout::admin_role(self, realm).await? } else { None };
+            let kept_role = kept_role.as_ref();
+            // Also before the transaction, because a write to the directory cannot be rolled back.
+            lockout::require_other_holder(&self.store, realm, id, kept_role).await?;
+            let [before, after] = [true, false].map(|enabled| User { enabled, ..record.user.clone() });
+            let in_directory = if disabling.by.reaches_directory() {
+                Box::pin(self.update_entry(realm, &before, &after)).await
+            } else {
+                Ok(())
+            };
+            // A workflow repeats only a step that has written nothing.
+            if in_directory.is_err() && disabling.by == Blocker::Workflow {
+                return in_directory;
+            }
+            let input = UserInput { enabled: Some(false), ..UserInput::default() };
+            let audit = actor.audit_user(realm, Operation::Update, id, "").input(&input);
+            self.write_audited(&audit, async |tx| {
+                let mut found =
+                    users::load(&tx, &realm.id, id).await?.ok_or(Error::NotFound(EntityKind::User))?;
+                require_may_disable(actor, realm, &found.value)?;
+                lockout::require_other_holder(&tx, realm, id, kept_role).await?;
+                found.value.user.block(disabling.by);
+                users::update(&tx, &realm.id, &found.value.user, found.ver, !realm.duplicate_emails_allowed)
+                    .await?;
+                Ok::<_, Error>(())
+            })
+            .await?;
+            self.finish_disabling(actor, realm, id, disabling).await?;
+            in_directory
+        })
+    }
+
+    /// Ends the sessions of a user whose block is stored.
+    pub(super) async fn finish_disabling(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &UserId,
+        disabling: Disabling,
+    ) -> Result<(), Error> {
+        if !disabling.ends_all_sessions {
+            return self.log_out_disabled_user(actor, realm, id).await;
+        }
+        let ended = self.end_all_sessions(actor, realm, id).await?;
+        self.log_out_upstream(realm, self.issuers.resolve(actor, realm).as_deref(), &ended).await;
+        Ok(())
+    }
+
+    /// Signs out an administrator whom a SCIM client may not disable, and marks them for the console's home page.
+    ///
+    /// # Errors
+    /// [`Error::Denied`] unless the caller could manage the user if they were no administrator.
+    pub async fn report_refused_offboarding(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+    ) -> Result<(), Error> {
+        let permission = if actor.is_provisioner() { Permission::ViewUsers } else { Permission::ManageUsers };
+        actor.require(realm, permission, Resource::UserRecord(record))?;
+        let id = &record.user.id;
+        // Prevents a lockout by a stolen token: a full administrator is signed out once, and can then revoke it.
+        if record.user.attribute(OFFBOARDING_REFUSED).is_some()
+            && lockout::admin_role(self, realm)
+                .await?
+                .is_some_and(|role| lockout::holds(realm, record, &role))
+        {
+            return Ok(());
+        }
+        Box::pin(self.end_all_sessions(actor, realm, id)).await?;
+        let audit = actor.audit_user(realm, Operation::Action, id, "/logout");
+        let mark = |user: &mut User| {
+            user.attributes.insert(OFFBOARDING_REFUSED.into(), vec!["true".into()]);
+        };
+        Box::pin(self.change_user_audited(&audit, realm, id, mark)).await
+    }
+
+    /// Lists the first enabled users whom [`Self::report_refused_offboarding`] has marked.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn list_refused_offboardings(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        max: i64,
+    ) -> Result<Vec<User>, Error> {
+        actor.require(realm, Permission::ViewUsers, Resource::Realm)?;
+        let attributes = vec![(OFFBOARDING_REFUSED.to_owned(), "true".to_owned())];
+        let query = UserQuery { attributes, enabled: Some(true), ..UserQuery::default() };
+        let found = users::search::search(&self.store, &realm.id, &query, 0, max).await?;
+        Ok(found.into_iter().map(|found| found.value).collect())
+    }
+}
+
+/// Prevents a reported leaver from hiding the report. One who has every permission may be the only administrator.
+pub(super) fn require_report_kept(actor: &Actor, before: &User, after: &User) -> Result<(), Error> {
+    let is_changed = before.attributes.get(OFFBOARDING_REFUSED) != after.attributes.get(OFFBOARDING_REFUSED);
+    if is_changed && before.enabled && !actor.has_every_permission() {
+        return Err(Error::Denied("dismissing a refused offboarding needs every permission"));
+    }
+    Ok(())
+}
+
+/// Prevents locking out a more privileged user. A token's option is exempt, because its issuer had every permission.
+fn require_may_disable(actor: &Actor, realm: &RealmView, record: &UserRecord) -> Result<(), Error> {
+    if actor.may_offboard(realm, &record.user) {
+        return Ok(());
+    }
+    actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
+    actor.require_permissions_of_user(realm, record)
+}

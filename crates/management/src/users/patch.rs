@@ -1,0 +1,105 @@
+//! Applies a JSON Merge Patch, or another change that depends on the stored user.
+
+use keyraft_core::{
+    Error, RealmView, UserRecord,
+    identity::actor::{Actor, Resource},
+};
+use keyraft_model::{JsonObject, Operation, User};
+use keyraft_realm::{
+    admin_roles::Permission,
+    representation::{
+        input::Input,
+        merge_patch::{fields, merge, removed, require_kept},
+    },
+    user_profile::{self, Editor, ROOT},
+};
+use serde_json::{Value, json};
+
+use super::{UserInput, UserPatch, may_have_credentials, validate_update};
+use crate::{Administration, groups::MembershipChange};
+
+impl Administration<'_> {
+    /// Applies a JSON Merge Patch (RFC 7396) to a user as stored when the transaction runs.
+    ///
+    /// # Errors
+    /// As [`Administration::update_user`].
+    pub async fn patch_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+        UserPatch(patch): &UserPatch,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
+        if patch.get("credentials").and_then(Value::as_array).is_some_and(|new| !new.is_empty()) {
+            may_have_credentials(&record.user)?;
+        }
+        require_kept(patch, "username")?;
+        let audit =
+            actor.audit_user(realm, Operation::Update, &record.user.id, "").patch(UserInput::CLASS, patch);
+        self.update_user_with(actor, &audit, realm, (record, &[]), &|stored| as_update(stored, patch)).await
+    }
+
+    /// Updates a user and their memberships in one transaction. `edit` builds the input from the user as stored when it runs.
+    ///
+    /// # Errors
+    /// As [`Administration::update_user`] and [`Administration::join_group`], or the error of `edit`.
+    pub async fn edit_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+        edit: &(dyn Fn(&User) -> Result<UserInput, Error> + Sync),
+        memberships: &[MembershipChange<'_>],
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
+        let mut input = edit(&record.user)?;
+        if !input.credentials().is_empty() {
+            may_have_credentials(&record.user)?;
+        }
+        // Prevents disclosure: a directory's input repeats the stored attributes, also those that administrators may not view.
+        if let Some(attributes) = input.attributes.as_mut().filter(|_| input.is_authoritative) {
+            attributes.0.retain(|name, _| realm.profile().may_view(name, Editor::Admin));
+        }
+        let audit = actor.audit_user(realm, Operation::Update, &record.user.id, "").input(&input);
+        let audit = self.check_memberships(actor, realm, Some(audit), memberships).await?;
+        Box::pin(self.update_user_with(actor, &audit, realm, (record, memberships), edit)).await
+    }
+
+    /// Checks a patch without credentials as [`Self::patch_user`] does, and writes nothing.
+    pub(crate) async fn check_user_patch(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+        UserPatch(patch): &UserPatch,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageUsers, Resource::UserRecord(record))?;
+        validate_update(&self.store, realm, record, &as_update(&record.user, patch)?, actor).await.map(drop)
+    }
+}
+
+/// The input whose update has the effect of the patch.
+fn as_update(stored: &User, patch: &JsonObject) -> Result<UserInput, Error> {
+    let mut update = patch.clone();
+    update.retain(|_, value| !value.is_null());
+    for name in removed(patch) {
+        let empty = match name {
+            "firstName" | "lastName" | "email" | "federationLink" => json!(""),
+            "enabled" | "emailVerified" => json!(false),
+            "requiredActions" => json!([]),
+            _ => continue,
+        };
+        update.insert(name.to_owned(), empty);
+    }
+    // An update that has `attributes` replaces the whole profile, including the names and the email address.
+    if let Some(changes) = patch.get("attributes") {
+        let mut profile = fields(&user_profile::values_of(stored))?;
+        match changes {
+            Value::Object(changes) => merge(&mut profile, changes),
+            _ => profile.retain(|name, _| ROOT.contains(&name.as_str())),
+        }
+        update.insert("attributes".to_owned(), profile.into());
+    }
+    UserInput::from_object(update)
+}

@@ -1,0 +1,39 @@
+//! Keeps placeholders and hash texts in a user's representation from becoming passwords.
+
+use keyraft_core::Error;
+use keyraft_realm::representation::{
+    input::{Input as _, List},
+    merge::invalid,
+    passwords::{PasswordKind, is_masked_factor, move_hash},
+};
+
+use super::{CredentialInput, UserInput};
+
+impl UserInput {
+    /// Returns the input without placeholders among its credentials, and with hashes as hashes.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for a hash that cannot be verified, or a second factor with a placeholder.
+    pub(crate) fn with_real_credentials(&self) -> Result<Self, Error> {
+        let mut real = Vec::new();
+        for credential in self.credentials() {
+            let mut fields = credential.to_object();
+            if is_masked_factor(&fields) {
+                return Err(invalid("credentials", "The secret of a second factor is a mask or a null"));
+            }
+            match PasswordKind::of_credential(&fields) {
+                Some(PasswordKind::Placeholder) => continue,
+                Some(PasswordKind::UnsupportedHash) => {
+                    return Err(invalid(
+                        "credentials",
+                        "The password is a hash that is unsupported, damaged or too costly",
+                    ));
+                }
+                Some(PasswordKind::Hash) => move_hash(&mut fields),
+                Some(PasswordKind::Plain) | None => {}
+            }
+            real.push(CredentialInput::from_object(fields)?);
+        }
+        Ok(Self { credentials: self.credentials.is_some().then_some(List(real)), ..self.clone() })
+    }
+}

@@ -1,0 +1,79 @@
+//! Deletes a user, and manages the markers that keep a legacy user store from creating them again.
+
+use keyraft_core::{
+    Error, RealmView,
+    auth::removal::Removal,
+    identity::actor::{Actor, Resource},
+    storage::read::is_unstorable,
+};
+use keyraft_model::{EntityKind, Operation, ResourceType, User, UserId, text::lower, user::RemovedUser};
+use keyraft_realm::{admin_roles::Permission, representation::input::Input as _};
+use keyraft_store::removed_users;
+use serde_json::json;
+
+use super::UserInput;
+use crate::Administration;
+
+/// The most markers in one page.
+const MAX_PAGE: i64 = 1_000;
+
+impl Administration<'_> {
+    /// Deletes a user with all their data, and ends their online and offline sessions.
+    ///
+    /// # Errors
+    /// [`Error::NotFound`]; [`Error::Denied`], also if the user has permissions that the caller lacks.
+    pub async fn delete_user(&self, actor: &Actor, realm: &RealmView, user: &User) -> Result<(), Error> {
+        self.require_user(actor, realm, Permission::ManageUsers, &user.id).await?;
+        let audit = actor
+            .audit_user(realm, Operation::Delete, &user.id, "")
+            .representation(UserInput::CLASS, || json!({"id": user.id, "username": user.username}));
+        Box::pin(self.delete_entry_as(actor, realm, &user.id)).await?;
+        self.remove_user(actor, &audit, realm, &user.id, Removal::Final).await
+    }
+
+    /// Lists a page of the markers of deleted users by username. `search` is a whole id, username or email address.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::Unavailable`].
+    pub async fn list_removed_users(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        search: Option<&str>,
+        first: i64,
+        max: i64,
+    ) -> Result<Vec<RemovedUser>, Error> {
+        actor.require(realm, Permission::ViewUsers, Resource::Realm)?;
+        let max = max.min(MAX_PAGE);
+        match search {
+            None => Ok(removed_users::list(&self.store, &realm.id, first, max).await?),
+            Some(text) if is_unstorable(text) => Ok(Vec::new()),
+            Some(text) => {
+                let name = lower(text);
+                let found = removed_users::matching(&self.store, &realm.id, text, &name, &name).await?;
+                let [first, max] = [first, max].map(|number| usize::try_from(number).unwrap_or_default());
+                Ok(found.into_iter().skip(first).take(max).collect())
+            }
+        }
+    }
+
+    /// Deletes the marker of a deleted user, so that a legacy user store can create them again.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn forget_removed_user(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &UserId,
+    ) -> Result<(), Error> {
+        actor.require(realm, Permission::ManageUsers, Resource::Realm)?;
+        let audit =
+            actor.audit(realm, Operation::Delete, ResourceType::Custom, format_args!("removed-users/{id}"));
+        self.write_audited(&audit, async |tx| {
+            let existed = !is_unstorable(id.as_str()) && removed_users::delete(&tx, &realm.id, id).await?;
+            if existed { Ok(()) } else { Err(Error::NotFound(EntityKind::User)) }
+        })
+        .await
+    }
+}

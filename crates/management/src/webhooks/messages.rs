@@ -1,0 +1,220 @@
+//! Reads an endpoint's delivery log, resends messages and sends test messages.
+
+use keyraft_core::{
+    Error, RealmView,
+    identity::{
+        actor::{Actor, Resource},
+        audit::Audit,
+    },
+    services::webhooks::{self, request, retention},
+    storage::read::is_unstorable,
+};
+use keyraft_model::{ClientUuid, EntityKind, Operation};
+use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
+use keyraft_store::webhook_messages::{self, Queue};
+use serde_json::{Value, json};
+
+use super::{audit, find, queue};
+use crate::{Administration, provisioning};
+pub use keyraft_store::webhook_messages::{Attempt, Message, State as MessageState};
+
+/// The deepest row that paging reaches.
+const MAX_LISTED: usize = 10_100;
+/// The number of messages that one transaction makes pending again.
+const REQUEUE_BATCH: i64 = 500;
+
+/// The owner of a queue and its delivery log.
+#[derive(Clone, Debug)]
+pub enum Outbox {
+    /// The webhook with this id.
+    Webhook(String),
+    /// The provisioning target of this client.
+    Provisioning(ClientUuid),
+}
+
+impl Outbox {
+    /// Checks that the actor may read or change the messages, and returns their queue.
+    fn open(&self, actor: &Actor, realm: &RealmView, writes: bool) -> Result<Queue, Error> {
+        match self {
+            Self::Webhook(id) => {
+                let permission = if writes { Permission::ManageEvents } else { Permission::ViewEvents };
+                actor.require(realm, permission, Resource::Realm)?;
+                Ok(queue(realm, find(realm, id)?))
+            }
+            Self::Provisioning(client) => {
+                let permission = if writes { Permission::ManageClients } else { Permission::ViewClients };
+                Ok(provisioning::target(actor, realm, permission, client)?.queue(realm))
+            }
+        }
+    }
+
+    fn audit(&self, actor: &Actor, realm: &RealmView, below: &str) -> Audit {
+        match self {
+            Self::Webhook(id) => audit(actor, realm, Operation::Action, &format!("{id}{below}")),
+            Self::Provisioning(client) => provisioning::audit(actor, realm, Operation::Action, client, below),
+        }
+    }
+}
+
+/// Returns a message as the admin API shows it. Only a message that was read by its id has a payload.
+pub fn represent_message(message: &Message) -> Value {
+    let mut shown = json!({
+        "id": message.id,
+        "type": message.kind,
+        "state": message.state.as_str(),
+        "time": message.time,
+        "attempts": message.progress.attempts,
+    });
+    if let Some(due) = message.due {
+        shown["nextAttempt"] = due.0.into();
+    }
+    if let Ok(payload) = serde_json::from_str::<Value>(&message.payload) {
+        shown["payload"] = payload;
+    }
+    shown
+}
+
+impl Administration<'_> {
+    /// A page of an endpoint's messages in one state or in all, newest first and without their payloads.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`]; [`Error::Invalid`] for a page that is too deep.
+    pub async fn list_webhook_messages(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        outbox: &Outbox,
+        state: Option<MessageState>,
+        (first, max): (usize, usize),
+    ) -> Result<Vec<Message>, Error> {
+        let queue = outbox.open(actor, realm, false)?;
+        let end = first.saturating_add(max);
+        let Some(limit) = i64::try_from(end).ok().filter(|_| end <= MAX_LISTED) else {
+            return Err(invalid("first", format!("first plus max must not exceed {MAX_LISTED}")));
+        };
+        self.events_written().await;
+        let mut found = Vec::new();
+        for one in MessageState::ALL {
+            if state.is_none_or(|state| state == one) {
+                found.extend(webhook_messages::newest(&self.store, &queue, one, limit).await?);
+            }
+        }
+        found.sort_by(|a, b| (b.time, &b.id).cmp(&(a.time, &a.id)));
+        // A message may have changed its state between the reads.
+        found.dedup_by(|a, b| a.id == b.id);
+        Ok(found.into_iter().skip(first).take(max).collect())
+    }
+
+    /// Counts an endpoint's messages in a state, up to the number that is kept.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn count_webhook_messages(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        outbox: &Outbox,
+        state: MessageState,
+    ) -> Result<i64, Error> {
+        let queue = outbox.open(actor, realm, false)?;
+        Ok(webhook_messages::count(&self.store, &queue, state, retention::kept(state)).await?)
+    }
+
+    /// Returns a message with its payload.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn webhook_message(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        outbox: &Outbox,
+        message: &str,
+    ) -> Result<Message, Error> {
+        let queue = outbox.open(actor, realm, false)?;
+        if is_unstorable(message) {
+            return Err(Error::NotFound(EntityKind::Message));
+        }
+        webhook_messages::find(&self.store, &queue, message)
+            .await?
+            .ok_or(Error::NotFound(EntityKind::Message))
+    }
+
+    /// Makes a message due now, with the same id and payload and a new series of attempts.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn resend_webhook_message(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        outbox: &Outbox,
+        message: &str,
+    ) -> Result<(), Error> {
+        let queue = &outbox.open(actor, realm, true)?;
+        if is_unstorable(message) {
+            return Err(Error::NotFound(EntityKind::Message));
+        }
+        let now = self.sessions.view().await?.now();
+        let audit = outbox.audit(actor, realm, &format!("/messages/{message}/resend"));
+        self.write_audited(&audit, async |tx| {
+            let mut found = webhook_messages::find(&tx, queue, message)
+                .await?
+                .ok_or(Error::NotFound(EntityKind::Message))?;
+            let was_due = found.due.replace(now);
+            (found.state, found.progress.failures) = (MessageState::Pending, 0);
+            webhook_messages::update(&tx, &found, was_due).await?;
+            Ok::<_, Error>(())
+        })
+        .await
+    }
+
+    /// Makes all failed messages of an endpoint due now, and returns their number.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn resend_failed_webhook_messages(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        outbox: &Outbox,
+    ) -> Result<u64, Error> {
+        let queue = &outbox.open(actor, realm, true)?;
+        let now = self.sessions.view().await?.now();
+        let audit = outbox.audit(actor, realm, "/resend-failed");
+        let mut total = 0;
+        // Bounded, because messages can fail again while this runs.
+        for _ in 0..retention::kept(MessageState::Failed) / REQUEUE_BATCH {
+            let count = self
+                .write_audited(&audit, async |tx| {
+                    webhook_messages::requeue_failed(&tx, queue, now, REQUEUE_BATCH).await
+                })
+                .await?;
+            total += count;
+            if count < REQUEUE_BATCH.unsigned_abs() {
+                break;
+            }
+        }
+        Ok(total)
+    }
+
+    /// Sends one message of the type `webhook.test` now, even to a disabled endpoint, and logs it. It is not retried.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`]. A failed request is a message in the state `failed`.
+    pub async fn test_webhook(&self, actor: &Actor, realm: &RealmView, id: &str) -> Result<Message, Error> {
+        actor.require(realm, Permission::ManageEvents, Resource::Realm)?;
+        let webhook = find(realm, id)?;
+        let now = self.sessions.view().await?.now();
+        let event = keyraft_crypto::random::uuid();
+        let data = json!({"id": event, "time": now, "realmId": realm.id});
+        let of = (&realm.id, realm.name.as_str());
+        let mut message = webhooks::message(of, webhook, (event.as_str(), now), "webhook.test", &data);
+        let outcome = request::send(self, realm, webhook, &message, now).await;
+        request::settle(&mut message, outcome, false, request::ATTEMPTS);
+        let audit = audit(actor, realm, Operation::Action, &format!("{id}/test"));
+        let logged = std::slice::from_ref(&message);
+        self.write_audited(&audit, async |tx| webhook_messages::insert(&tx, logged).await).await?;
+        Ok(message)
+    }
+}

@@ -1,0 +1,291 @@
+//! Runs workflows, and lets administrators see and steer the runs (`docs/internals/decisions/0065-workflows.md`).
+//!
+//! The [`runner`] of any node takes a turn in a realm. It applies the queued events (`triggers`), continues schedules
+//! (`search`) and performs the due steps (`attempt`) with the operations of the admin API (`changes`), as the author
+//! whom the `approval` names. `commit` advances a run in the transaction of its step, unless that causes a `lockout`.
+
+mod approval;
+mod attempt;
+mod changes;
+mod commit;
+mod health;
+pub(crate) mod lockout;
+mod notify;
+pub mod runner;
+mod search;
+mod triggers;
+
+use keyraft_core::{
+    Error, RealmView,
+    identity::{
+        actor::{Actor, Resource},
+        audit::Audit,
+        workflows::Resolved,
+    },
+};
+use keyraft_model::{
+    ComponentId, DurationMs, Operation, ResourceType, UnixMs,
+    workflow::{Reaction, ResourceKind, Step, Trigger, Workflow, parse_duration},
+};
+use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
+use keyraft_store::workflows::{NEVER, runs};
+
+use super::Administration;
+pub use keyraft_store::workflows::runs::{Run, StepCount};
+
+pub use self::approval::approve_imported;
+pub(crate) use self::approval::asks_for_author;
+pub use self::{
+    health::WorkflowHealth,
+    search::{Affected, Preview},
+};
+
+/// The most runs on one page.
+const MAX_PAGE: i64 = 1_000;
+
+/// Checks that the actor has every permission in the realm, which Keycloak also requires for workflows.
+///
+/// # Errors
+/// [`Error::Denied`].
+pub fn require_workflow_admin(actor: &Actor, realm: &RealmView) -> Result<(), Error> {
+    actor.require(realm, Permission::ManageRealm, Resource::Realm)?;
+    // Prevents privilege escalation: whoever starts a run borrows the permissions of the workflow's author.
+    if actor.has_every_permission() {
+        Ok(())
+    } else {
+        Err(Error::Denied("workflows require every admin role of the realm"))
+    }
+}
+
+/// Returns a run that reaches a step at `now`, and waits for the step's delay.
+fn run_at(workflow: &Workflow, step: &Step, resource: &str, now: UnixMs) -> Run {
+    let run =
+        Run::waiting(workflow.id.clone(), resource.to_owned(), step.id.clone(), now.plus(step.after), now);
+    Run { is_delayed: step.after > DurationMs::ZERO, ..run }
+}
+
+fn first_run(workflow: &Workflow, resource: &str, now: UnixMs) -> Run {
+    run_at(workflow, &workflow.steps[0], resource, now)
+}
+
+fn audit(actor: &Actor, realm: &RealmView, path: &str) -> Audit {
+    actor.audit(realm, Operation::Action, ResourceType::Workflow, format_args!("workflows/{path}"))
+}
+
+fn find_step<'a>(realm: &'a RealmView, id: &ComponentId) -> Result<(&'a Workflow, &'a Step), Error> {
+    let found = realm.workflows.iter().find_map(|workflow| Some((workflow, workflow.step(id)?)));
+    found.ok_or_else(|| invalid("id", format!("Not a valid workflow resource: {id}")))
+}
+
+impl Administration<'_> {
+    /// Starts a run without an event. `not_before` is a duration that replaces the delay of the first step.
+    ///
+    /// A run in progress follows the workflow's concurrency settings. Returns whether anything changed.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] for an unknown or unsupported resource (`id`), or an invalid duration.
+    pub async fn activate_workflow(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        workflow: &Workflow,
+        kind: ResourceKind,
+        resource: &str,
+        not_before: Option<&str>,
+    ) -> Result<bool, Error> {
+        require_workflow_admin(actor, realm)?;
+        self.require_resource(realm, kind, resource).await?;
+        let Workflow { id, supports, .. } = workflow;
+        if kind != *supports {
+            let rule =
+                format!("Resource Type '{kind}' is not supported for this workflow (supports {supports})");
+            return Err(invalid("id", rule));
+        }
+        let delay = parse_duration(not_before.filter(|text| !text.trim().is_empty()).unwrap_or("0"))
+            .ok_or_else(|| invalid("notBefore", "'notBefore' must be a duration, such as 90, 5m or 30d."))?;
+        let is_met = Resolved::of(self, realm, workflow).await?.admits_stored(&self.store, resource).await?;
+        let current = runs::of_resource(&self.store, &realm.id, resource).await?;
+        let is_in_progress = current.iter().any(|run| run.workflow == *id);
+        let Some(reaction) = workflow.react(Trigger::Activation, is_in_progress, is_met) else {
+            return Ok(false);
+        };
+        let now = self.sessions.view().await?.now();
+        let mut run = first_run(workflow, resource, now);
+        if delay > DurationMs::ZERO && !is_in_progress {
+            (run.due, run.is_delayed) = (now.plus(delay), true);
+        }
+        let (audit, run) = (audit(actor, realm, &format!("{id}/activate/{kind}/{resource}")), &run);
+        self.write_audited(&audit, async |tx| match reaction {
+            Reaction::Start if is_in_progress => runs::put(&tx, &realm.id, run).await,
+            Reaction::Start => runs::insert(&tx, &realm.id, std::slice::from_ref(run)).await,
+            Reaction::Cancel => runs::delete(&tx, &realm.id, id, resource).await,
+        })
+        .await?;
+        self.workflow_watcher.has_work.notify_one();
+        Ok(true)
+    }
+
+    /// Ends the run of a user or client. It succeeds if there is none.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] for an unknown resource (`id`).
+    pub async fn deactivate_workflow(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        workflow: &Workflow,
+        kind: ResourceKind,
+        resource: &str,
+    ) -> Result<(), Error> {
+        require_workflow_admin(actor, realm)?;
+        self.require_resource(realm, kind, resource).await?;
+        let audit = audit(actor, realm, &format!("{}/deactivate/{kind}/{resource}", workflow.id));
+        self.write_audited(&audit, async |tx| runs::delete(&tx, &realm.id, &workflow.id, resource).await)
+            .await
+    }
+
+    /// Moves the runs that wait for one step to another, whose delay begins anew.
+    ///
+    /// They move in batches, so after a failure the same call moves the rest.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] for an unknown step (`id`), or if the other workflow does not admit them all.
+    pub async fn migrate_workflow_runs(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        from: &ComponentId,
+        to: &ComponentId,
+    ) -> Result<(), Error> {
+        require_workflow_admin(actor, realm)?;
+        if from == to {
+            return Ok(());
+        }
+        let ((source, _), (target, step)) = (find_step(realm, from)?, find_step(realm, to)?);
+        if source.id != target.id {
+            self.check_migration(realm, (source, from), target).await?;
+        }
+        let audit = audit(actor, realm, "migrate").detail("from", from.as_str()).detail("to", to.as_str());
+        let now = self.sessions.view().await?.now();
+        let mut next = Some(String::new());
+        while let Some(after) = next {
+            let after = after.as_str();
+            let batch = self.write_audited(&audit, async |tx| {
+                let mut page = runs::at_step(&tx, &realm.id, &source.id, from, after).await?;
+                for run in &page {
+                    if runs::claim(&tx, &realm.id, run).await? {
+                        runs::put(&tx, &realm.id, &run_at(target, step, &run.resource, now)).await?;
+                    }
+                }
+                Ok::<_, Error>(page.pop().map(|run| run.resource))
+            });
+            next = batch.await?;
+        }
+        self.workflow_watcher.has_work.notify_one();
+        Ok(())
+    }
+
+    async fn check_migration(
+        &self,
+        realm: &RealmView,
+        (source, step): (&Workflow, &ComponentId),
+        target: &Workflow,
+    ) -> Result<(), Error> {
+        if source.supports != target.supports {
+            let rule =
+                "Cannot migrate scheduled resources between workflows that support different resource types.";
+            return Err(invalid("to", rule));
+        }
+        let resolved = Resolved::of(self, realm, target).await?;
+        let mut next = target.condition.is_some().then(String::new);
+        while let Some(after) = next.take() {
+            for Run { resource, .. } in
+                runs::at_step(&self.store, &realm.id, &source.id, step, &after).await?
+            {
+                if !resolved.admits_stored(&self.store, &resource).await? {
+                    let rule = format!(
+                        "Cannot migrate resource {resource} to workflow {} as it does not satisfy the workflow's \
+                         activation conditions.",
+                        target.name
+                    );
+                    return Err(invalid("to", rule));
+                }
+                next = Some(resource);
+            }
+        }
+        Ok(())
+    }
+
+    /// Lists the runs of a user or client.
+    ///
+    /// # Errors
+    /// [`Error::Denied`].
+    pub async fn workflow_runs_of(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        resource: &str,
+    ) -> Result<Vec<Run>, Error> {
+        require_workflow_admin(actor, realm)?;
+        let mut found = runs::of_resource(&self.store, &realm.id, resource).await?;
+        found.retain(|run| realm.workflow(&run.workflow).is_some());
+        Ok(found)
+    }
+
+    /// Lists at most 1,000 of a workflow's runs, the earliest first, each with its username or client id.
+    ///
+    /// # Errors
+    /// [`Error::Denied`].
+    pub async fn list_workflow_runs(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        workflow: &Workflow,
+        first: i64,
+        max: i64,
+    ) -> Result<Vec<(Run, String)>, Error> {
+        require_workflow_admin(actor, realm)?;
+        let (page, mut named) = ((first.max(0), max.clamp(0, MAX_PAGE)), Vec::new());
+        for run in runs::due_by(&self.store, &realm.id, &workflow.id, NEVER, page).await? {
+            let name = self.resource_name(realm, workflow.supports, &run.resource).await?;
+            let name = name.unwrap_or_else(|| run.resource.clone());
+            named.push((run, name));
+        }
+        Ok(named)
+    }
+
+    /// Counts a workflow's runs at each step that has any.
+    ///
+    /// # Errors
+    /// [`Error::Denied`].
+    pub async fn count_workflow_runs(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        workflow: &Workflow,
+    ) -> Result<Vec<StepCount>, Error> {
+        require_workflow_admin(actor, realm)?;
+        Ok(runs::count(&self.store, &realm.id, &workflow.id).await?)
+    }
+
+    async fn require_resource(&self, realm: &RealmView, kind: ResourceKind, id: &str) -> Result<(), Error> {
+        let name = self.resource_name(realm, kind, id).await?;
+        name.map(drop).ok_or_else(|| invalid("id", format!("Resource with id {id} not found")))
+    }
+
+    async fn resource_name(
+        &self,
+        realm: &RealmView,
+        kind: ResourceKind,
+        id: &str,
+    ) -> Result<Option<String>, Error> {
+        Ok(match kind {
+            ResourceKind::Users => {
+                self.user(realm, &id.into()).await?.map(|found| found.user.username.clone())
+            }
+            ResourceKind::Clients => {
+                self.client_by_id(realm, &id.into()).await?.map(|found| found.client.client_id.clone())
+            }
+        })
+    }
+}

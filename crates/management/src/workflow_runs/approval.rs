@@ -1,0 +1,194 @@
+//! Binds a workflow's definition to the administrator who saved it, or to the import that created its realm.
+//!
+//! The approval is sealed and is no part of the components. A definition that is written in any other way has none, so
+//! nobody can put steps under another administrator's name.
+
+use std::sync::Arc;
+
+use keyraft_core::{
+    Core, Error, RealmView,
+    identity::{actor::Actor, workflows::Resolved},
+};
+use keyraft_crypto::digest::sha256_base64url;
+use keyraft_model::{
+    Component, ComponentId, RealmId, UnixMs, UserId,
+    workflow::{MAX_WORKFLOWS, WORKFLOW_PROVIDER, Workflow},
+};
+use keyraft_realm::admin_roles::{MASTER, Permission};
+use keyraft_store::{
+    Tx, realm_parts,
+    workflows::{self, Approval, NEVER, State},
+};
+use serde::{Deserialize, Serialize};
+
+use super::require_workflow_admin;
+use crate::{
+    Administration,
+    user_jobs::{Submitter, author::Author},
+};
+
+pub(super) const NOT_APPROVED: &str =
+    "This workflow has no author in its current form. It runs once an administrator saves it.";
+
+const TAKE_OVER: &str = "Save it to take it over from";
+
+/// Whether one of a workflow's errors ends when an administrator saves it.
+pub(crate) fn asks_for_author(error: &str) -> bool {
+    error == NOT_APPROVED || error.contains(TAKE_OVER)
+}
+
+/// The permissions with which a workflow's steps run.
+pub(super) struct Mandate {
+    pub(super) actor: Actor,
+    /// The reason why the author no longer counts. The actor is then the realm itself, and only removes access.
+    pub(super) lapse: Option<String>,
+}
+
+/// The sealed document of an approval.
+#[derive(Serialize, Deserialize)]
+struct Document {
+    /// `None` for an import.
+    author: Option<Author>,
+    /// The SHA-256 of [`Workflow::outline`].
+    digest: String,
+    /// Each of [`Workflow::names`] with its id. One of the two must still match, so that a rename stops nothing.
+    names: Vec<(String, Option<String>)>,
+}
+
+impl Document {
+    fn of(state: &State) -> Option<Self> {
+        serde_json::from_str(state.approval.as_deref()?).ok()
+    }
+}
+
+/// A workflow that is as its author saved it.
+pub(super) struct Approved<'a> {
+    pub(super) resolved: Resolved<'a>,
+    pub(super) author: Option<Author>,
+}
+
+impl<'a> Approved<'a> {
+    pub(super) async fn of(core: &Core, realm: &'a RealmView, state: &State) -> Result<Option<Self>, Error> {
+        let saved = Document::of(state);
+        let Some((workflow, saved)) = realm.workflow(&state.id).zip(saved) else { return Ok(None) };
+        let resolved = Resolved::of(core, realm, workflow).await?;
+        let is_same = saved.digest == sha256_base64url(workflow.outline.as_bytes())
+            && saved.names.iter().zip(names(&resolved)).all(|((saved_name, saved_id), (name, id))| {
+                *saved_name == name || (id.is_some() && *saved_id == id)
+            });
+        Ok(is_same.then_some(Self { resolved, author: saved.author }))
+    }
+
+    /// Returns the author with their current permissions. The inner error says why the workflow is stopped.
+    pub(super) async fn mandate(&self, core: &Core) -> Result<Result<Mandate, String>, Error> {
+        if let Some(defect) = self.resolved.defect() {
+            return Ok(Err(defect.to_owned()));
+        }
+        let realm = self.resolved.realm;
+        let full = |actor| Ok(Ok(Mandate { actor, lapse: None }));
+        let suffices = |actor: &Actor| require_workflow_admin(actor, realm).is_ok();
+        let Some(author) = &self.author else { return full(core.importer(realm).await?) };
+        let reason = match author.current(core, realm, "workflow").await? {
+            Ok(actor) if suffices(&actor) => return full(actor),
+            Ok(_) => "The author of this workflow has lost an admin role.".to_owned(),
+            Err(reason) => reason,
+        };
+        // Otherwise a caller who manages clients could stop the workflow, by changing the one through which it was saved.
+        if let Some(actor) = Box::pin(author.in_person(core, realm)).await?.filter(suffices) {
+            return full(actor);
+        }
+        let reason = format!("{reason} {TAKE_OVER} {}.", author.username);
+        if !self.resolved.workflow.steps.iter().any(|step| step.kind.removes_access()) {
+            return Ok(Err(reason));
+        }
+        let lapse = Some(format!("{reason} Until then it only removes access."));
+        Ok(Ok(Mandate { actor: core.importer(realm).await?, lapse }))
+    }
+}
+
+fn names(resolved: &Resolved<'_>) -> Vec<(String, Option<String>)> {
+    resolved
+        .workflow
+        .names
+        .iter()
+        .zip(&resolved.ids)
+        .map(|((_, name), id)| (name.clone(), id.clone()))
+        .collect()
+}
+
+fn approval(resolved: &Resolved<'_>, author: Option<Author>, now: UnixMs) -> Result<Approval, Error> {
+    let workflow = resolved.workflow;
+    let document =
+        Document { author, digest: sha256_base64url(workflow.outline.as_bytes()), names: names(resolved) };
+    Ok(Approval {
+        workflow: workflow.id.clone(),
+        doc: serde_json::to_string(&document).map_err(|error| Error::Internal(error.to_string()))?,
+        search_at: workflow.schedule.map_or(NEVER, |schedule| now.plus(schedule.every)),
+    })
+}
+
+/// Approves the workflows of a whole realm from a file, which could grant any of the realm's roles directly.
+///
+/// Call it after the users are written, who must cause no events.
+pub async fn approve_imported(
+    tx: &Tx,
+    realm: &RealmId,
+    components: &[Component],
+    now: UnixMs,
+) -> Result<(), Error> {
+    if components.iter().any(|component| component.provider_type == WORKFLOW_PROVIDER)
+        && let Some(parts) = realm_parts::load(tx, realm).await?
+    {
+        let view = Box::new(RealmView::of(parts));
+        for workflow in view.workflows.iter().take(MAX_WORKFLOWS) {
+            let approval = approval(&Resolved::within(tx, &view, workflow).await?, None, now)?;
+            workflows::approve(tx, realm, &approval).await?;
+        }
+    }
+    Ok(())
+}
+
+impl Administration<'_> {
+    /// Returns the approval with which a workflow acts as the caller, to be stored with its components.
+    pub(crate) async fn approve_workflow(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        submitter: Submitter<'_>,
+        workflow: &Workflow,
+    ) -> Result<Approval, Error> {
+        require_workflow_admin(actor, realm)?;
+        let now = self.sessions.view().await?.now();
+        approval(&Resolved::of(self, realm, workflow).await?, Some(Author::new(actor, submitter)?), now)
+    }
+
+    /// Lists the workflows that run in a user's name, in the realms in which the actor has every admin role.
+    ///
+    /// # Errors
+    /// [`Error::Denied`] unless the actor may manage the user.
+    pub async fn workflows_of_author(
+        &self,
+        actor: &Actor,
+        home: &RealmView,
+        user: &UserId,
+    ) -> Result<Vec<(Arc<RealmView>, ComponentId)>, Error> {
+        self.require_user(actor, home, Permission::ManageUsers, user).await?;
+        let mut realms =
+            if home.name == MASTER { workflows::realms(&self.store).await? } else { vec![home.id.clone()] };
+        realms.retain(|realm| actor.has_in(realm, Permission::RealmAdmin));
+        let mut found = Vec::new();
+        for id in &realms {
+            for state in workflows::list(&self.store, id).await? {
+                if Document::of(&state)
+                    .and_then(|saved| saved.author)
+                    .is_some_and(|author| author.is(&home.id, user))
+                    && let Some(realm) = self.realm_by_id(id).await?
+                    && Approved::of(self, &realm, &state).await?.is_some()
+                {
+                    found.push((Arc::clone(&realm), state.id));
+                }
+            }
+        }
+        Ok(found)
+    }
+}

@@ -1,0 +1,291 @@
+//! Makes one attempt at the due step of a run.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use keyraft_core::{
+    Core, Error, RealmView, UserRecord,
+    identity::{actor::Actor, workflows::Lending},
+};
+use keyraft_model::{
+    DurationMs, UnixMs, UserId,
+    workflow::{Reaction, ResourceKind, Step, StepKind, key},
+};
+use keyraft_realm::representation::merge::invalid;
+use keyraft_store::{
+    sessions::last_sign_ins,
+    users,
+    workflows::runs::{self, Run},
+};
+
+use super::{
+    approval::Approved,
+    changes,
+    commit::Advance,
+    first_run, health,
+    lockout::{self, Loss, Risk},
+    run_at,
+};
+use crate::{AdministrationExt as _, clients::ClientPatch, user_jobs::worker::Texts};
+
+/// The delay from which a step begins a new chain of runs. A cycle that slow is a routine, such as a yearly review.
+const NEW_CHAIN: DurationMs = DurationMs::from_secs(3_600);
+/// The lateness from which a run that has not begun must meet the condition again.
+const LATE: DurationMs = DurationMs::from_secs(60);
+/// The least time that a `restart` step takes, which bounds the rate of its loop.
+const MIN_RESTART: DurationMs = DurationMs::from_secs(1);
+/// The most by which a stored sign-in time can follow the time of its event, which another node may have read.
+const CLOCK_TOLERANCE: DurationMs = DurationMs::from_secs(1);
+/// The most characters in the stored reason of a failure.
+const MAX_REASON: usize = 500;
+
+/// A due run, with everything that its step needs.
+pub(super) struct Attempt<'a> {
+    pub(super) core: &'a Core,
+    pub(super) texts: Texts,
+    pub(super) base_url: &'a str,
+    pub(super) realm: &'a Arc<RealmView>,
+    pub(super) approved: &'a Approved<'a>,
+    pub(super) actor: &'a Actor,
+    /// The reason why the actor only stands in for the author.
+    pub(super) lapse: Option<String>,
+    /// The state of the step's guard, if it leads to admin access.
+    pub(super) lending: Option<Lending>,
+    pub(super) now: UnixMs,
+    /// The run as it was last stored.
+    pub(super) run: Run,
+}
+
+/// The label `outcome` of the metric.
+pub(super) type Outcome = &'static str;
+pub(super) const DONE: Outcome = "done";
+pub(super) const SKIPPED: Outcome = "skipped";
+const FAILED: Outcome = "failed";
+
+impl Attempt<'_> {
+    /// Performs the step. If it fails, the run keeps the reason and waits for another attempt.
+    pub(super) async fn make(mut self) -> Result<(), Error> {
+        let workflow = self.approved.resolved.workflow;
+        let Some(step) = workflow.step(&self.run.step) else { return self.advance(None).await.map(drop) };
+        if step.after >= NEW_CHAIN {
+            self.run.chain = 0;
+        }
+        let attempts = self.run.attempts;
+        let outcome = match Box::pin(self.perform(step)).await {
+            Ok(outcome) => outcome,
+            Err(error) => {
+                let messages: Vec<_> =
+                    (self.texts.describe)(&error).into_iter().map(|problem| problem.message).collect();
+                let error: String =
+                    messages.join(" ").chars().filter(|c| !c.is_control()).take(MAX_REASON).collect();
+                self.warn(step, &error);
+                self.advance(Some(Run { error, ..self.postponed(attempts) })).await?;
+                FAILED
+            }
+        };
+        metrics::counter!("keyraft_workflow_steps_total", "step" => step.kind.as_str(), "outcome" => outcome)
+            .increment(1);
+        Ok(())
+    }
+
+    fn warn(&self, step: &Step, reason: &str) {
+        let (realm, workflow) = (&self.realm.name, &self.approved.resolved.workflow.name);
+        tracing::warn!(realm, workflow, step = %step.kind, resource = self.run.resource, reason, "workflow step failed");
+    }
+
+    async fn perform(&mut self, step: &Step) -> Result<Outcome, Error> {
+        let resolved = &self.approved.resolved;
+        if resolved.workflow.supports == ResourceKind::Clients {
+            return self.change_client(step).await;
+        }
+        let id = UserId::from(self.run.resource.as_str());
+        let record = users::load(&self.core.store, &self.realm.id, &id).await?.map(|found| found.value);
+        // Only before the first change, because the run's own changes may have made the condition false afterwards.
+        let starts_late = self.is_untried() && self.now.since(self.run.due) > LATE;
+        if (self.run.is_delayed || starts_late) && !resolved.admits(record.as_ref()) {
+            return self.skip_to(None).await;
+        }
+        if let Some((reaction, at)) = self.missed_sign_in(id).await? {
+            let restarted = first_run(resolved.workflow, &self.run.resource, at);
+            return self.skip_to((reaction == Reaction::Start).then_some(restarted)).await;
+        }
+        // Prevents privilege escalation: any user who registers or edits their profile would become an administrator.
+        if self.lending == Some(Lending::Withheld) {
+            return self.give_up(step, &health::withheld()).await;
+        }
+        if let Some(reason) = self.lapse.clone().filter(|_| self.needs_author(step)) {
+            return self.wait_or_give_up(step, reason).await;
+        }
+        match (step.kind, record) {
+            (StepKind::NotifyUser, record) => self.notify(step, &record.unwrap_or_default().user).await,
+            (_, Some(record)) => self.change_user(step, &record).await,
+            (_, None) => self.skip_to(None).await,
+        }
+    }
+
+    /// Whether a step could serve an author who has left, by giving access or by emailing a user's data to them.
+    fn needs_author(&self, step: &Step) -> bool {
+        match step.kind {
+            StepKind::Restart => false,
+            StepKind::NotifyUser => step.value(key::TO).is_some(),
+            kind => !kind.removes_access() || self.lending.is_some(),
+        }
+    }
+
+    /// Fails a step that cannot run until an administrator acts, or skips it if the user would keep access meanwhile.
+    async fn wait_or_give_up(&mut self, step: &Step, reason: String) -> Result<Outcome, Error> {
+        if self.approved.resolved.workflow.precedes_removal(step) {
+            self.give_up(step, &reason).await
+        } else {
+            Err(invalid("with", reason))
+        }
+    }
+
+    /// Continues the run without this step.
+    pub(super) async fn give_up(&mut self, step: &Step, reason: &str) -> Result<Outcome, Error> {
+        self.warn(step, reason);
+        self.advance(self.next(step)).await.map(|_| FAILED)
+    }
+
+    /// Finds a sign-in whose event was lost, because its node crashed or runs an earlier release.
+    async fn missed_sign_in(&self, user: UserId) -> Result<Option<(Reaction, UnixMs)>, Error> {
+        let Some(reaction) = self.approved.resolved.workflow.react_to_any_sign_in() else { return Ok(None) };
+        let last = last_sign_ins(&self.core.store, &self.realm.id, &[user]).await?.into_values().next();
+        Ok(last.filter(|at| *at > self.run.seen.plus(CLOCK_TOLERANCE)).map(|at| (reaction, at)))
+    }
+
+    async fn change_user(&mut self, step: &Step, record: &UserRecord) -> Result<Outcome, Error> {
+        let Self { core, realm, approved, actor, .. } = *self;
+        let changes = match changes::plan(&approved.resolved, step, record) {
+            Ok(changes) => changes,
+            Err(reason) => return self.wait_or_give_up(step, reason).await,
+        };
+        if changes.is_empty() {
+            return self.skip_to(self.next(step)).await;
+        }
+        for (done, change) in changes.iter().enumerate() {
+            let to = if done + 1 < changes.len() { Some(self.begun()) } else { self.next(step) };
+            let loss = change.loss().map(|loss| (record.user.id.clone(), loss));
+            self.advance_with(to, loss, Box::pin(change.make(core.admin(), actor, realm, record))).await?;
+        }
+        Ok(DONE)
+    }
+
+    async fn change_client(&mut self, step: &Step) -> Result<Outcome, Error> {
+        let Self { core, realm, actor, .. } = *self;
+        let Some(view) = core.client_by_id(realm, &self.run.resource.as_str().into()).await? else {
+            return self.skip_to(None).await;
+        };
+        let (admin, client) = (core.admin(), &view.client);
+        if step.kind == StepKind::Restart || (step.kind == StepKind::DisableClient && !client.enabled) {
+            return self.skip_to(self.next(step)).await;
+        }
+        if lockout::is_needed(core, realm, &client.id, &client.client_id).await? {
+            return Err(invalid("clientId", "The administration of the realm needs this client."));
+        }
+        let loss = core
+            .service_account(realm, &client.id)
+            .await?
+            .map(|account| (account.user.id.clone(), Loss::Access));
+        if step.kind == StepKind::DeleteClient {
+            // The deletion can take several transactions, so the run stays until the last is over.
+            self.advance_with(Some(self.begun()), loss, Box::pin(admin.delete_client(actor, realm, &view)))
+                .await?;
+            self.advance(None).await?;
+        } else {
+            let patch = ClientPatch(changes::patch_of("enabled", false.into()));
+            self.advance_with(
+                self.next(step),
+                loss,
+                Box::pin(admin.patch_client(actor, realm, &view, &patch)),
+            )
+            .await?;
+        }
+        Ok(DONE)
+    }
+
+    /// The run after this step; `None` after the last.
+    pub(super) fn next(&self, step: &Step) -> Option<Run> {
+        let workflow = self.approved.resolved.workflow;
+        let next = workflow.step_after(step)?;
+        let mut run = Run {
+            seen: self.run.seen,
+            chain: self.run.chain,
+            ..run_at(workflow, next, &self.run.resource, self.now)
+        };
+
+        if step.kind == StepKind::Restart {
+            run.due = run.due.max(self.now.plus(MIN_RESTART));
+        }
+        Some(run)
+    }
+
+    /// Whether the run is at its first step, and has neither failed nor changed anything.
+    fn is_untried(&self) -> bool {
+        self.run.attempts == 0 && self.run.step == self.approved.resolved.workflow.steps[0].id
+    }
+
+    /// The run in the middle of this step, whose own changes may have made the condition false.
+    fn begun(&self) -> Run {
+        Run { is_delayed: false, attempts: self.run.attempts.max(1), ..self.run.renewed() }
+    }
+
+    /// The run after a failure, which waits a minute at first and twice as long each time, up to 12 hours.
+    pub(super) fn postponed(&self, earlier_attempts: i64) -> Run {
+        let delay = DurationMs::from_secs((60_i64 << earlier_attempts.clamp(0, 10)).min(12 * 3_600));
+        let is_delayed = self.run.is_delayed || self.is_untried();
+        Run { due: self.now.plus(delay), attempts: earlier_attempts + 1, is_delayed, ..self.run.renewed() }
+    }
+
+    pub(super) async fn skip_to(&mut self, to: Option<Run>) -> Result<Outcome, Error> {
+        self.advance(to).await.map(|_| SKIPPED)
+    }
+
+    /// Replaces or ends the run. Returns `false` if it has changed since it was read.
+    pub(super) async fn advance(&mut self, to: Option<Run>) -> Result<bool, Error> {
+        let (of, from, next) = (&self.realm.id, &self.run, to.as_slice());
+        let write = self.core.write(async |tx| {
+            let is_claimed = runs::claim(&tx, of, from).await?;
+            if is_claimed {
+                runs::insert(&tx, of, next).await?;
+            }
+            Ok::<_, Error>(is_claimed)
+        });
+        let is_claimed = write.await?;
+        self.remember(to);
+        Ok(is_claimed)
+    }
+
+    /// Replaces or ends the run in the transaction of an operation of the actor.
+    pub(super) async fn advance_with(
+        &mut self,
+        to: Option<Run>,
+        loss: Option<(UserId, Loss)>,
+        operation: BoxFuture<'_, Result<(), Error>>,
+    ) -> Result<(), Error> {
+        let role = lockout::admin_role(self.core, self.realm).await?;
+        let risk = loss.zip(role).map(|((user, loss), role)| Risk { user, loss, role });
+        if let Some(risk) = &risk {
+            // Also here, because an operation changes a directory before its transaction begins.
+            risk.check(&self.core.store, self.realm).await?;
+        }
+
+        let advance = Advance { realm: Arc::clone(self.realm), from: self.run.clone(), to: to.clone(), risk };
+        self.actor.stage.lock().companion = Some(Arc::new(advance));
+        let result = operation.await;
+        let is_committed = self.actor.stage.lock().companion.take().is_none();
+        if is_committed {
+            self.remember(to);
+        } else if result.is_ok() {
+            self.advance(to).await?;
+        }
+        result
+    }
+
+    /// Keeps the stored state while it is at this step. A late failure must not reschedule the next step.
+    fn remember(&mut self, stored: Option<Run>) {
+        if let Some(run) = stored.filter(|run| run.step == self.run.step) {
+            self.run = run;
+        }
+    }
+}

@@ -1,0 +1,182 @@
+//! Turns a step into operations of the admin API. Those that would change nothing are left out.
+
+use keyraft_core::{
+    Error, RealmView, RolesOf, UserRecord,
+    identity::{actor::Actor, workflows::Resolved},
+};
+use keyraft_model::{
+    Group, JsonObject, MultiAttributes, Operation, Role, User,
+    workflow::{Step, StepKind, key, names_action},
+};
+use keyraft_realm::{
+    federation,
+    user_profile::{self, Editor},
+};
+use serde_json::{Value, json};
+
+use super::lockout::Loss;
+use crate::{
+    Administration,
+    role_lists::RoleList,
+    roles::RoleInput,
+    users::{Disabling, UserPatch},
+};
+
+/// One operation on a user, which is one transaction.
+pub(super) enum Change<'a> {
+    /// A field of a merge patch.
+    Patch(&'static str, Value),
+    /// Sets attributes that the user profile does not offer to administrators, as Keycloak's step does. No value removes one.
+    Unmanaged(MultiAttributes),
+    Disable(Disabling),
+    Grant(&'a Role),
+    Revoke(&'a Role),
+    Join(&'a Group),
+    Leave(&'a Group),
+    Unlink(String),
+    Delete,
+}
+
+/// Returns the changes that a step has yet to make to a user, or the reason why it cannot.
+pub(super) fn plan<'a>(
+    resolved: &Resolved<'a>,
+    step: &Step,
+    record: &UserRecord,
+) -> Result<Vec<Change<'a>>, String> {
+    if let Some(name) = step.kind.required_key().filter(|name| step.value(name).is_none()) {
+        return Err(format!("The step needs '{name}' under 'with'."));
+    }
+    let (realm, user) = (resolved.realm, &record.user);
+    let roles = step.values(key::ROLE).iter().map(|name| resolved.role(name));
+    let groups = step.values(key::GROUP).iter().map(|path| resolved.group(path));
+    let has_role = |role: &&Role| record.roles.contains(&role.id);
+    let has_group = |group: &&Group| record.groups.contains(&group.id);
+    Ok(match step.kind {
+        StepKind::GrantRole => {
+            let roles = roles.collect::<Result<Vec<_>, _>>()?;
+            roles.into_iter().filter(|role| !has_role(role)).map(Change::Grant).collect()
+        }
+        StepKind::JoinGroup => {
+            let groups = groups.collect::<Result<Vec<_>, _>>()?;
+            groups.into_iter().filter(|group| !has_group(group)).map(Change::Join).collect()
+        }
+        StepKind::RevokeRole => roles.flatten().filter(has_role).map(Change::Revoke).collect(),
+        StepKind::LeaveGroup => groups.flatten().filter(has_group).map(Change::Leave).collect(),
+        StepKind::AddRequiredAction | StepKind::RemoveRequiredAction => {
+            Vec::from_iter(actions(realm, step, user)?)
+        }
+        StepKind::SetUserAttribute | StepKind::RemoveUserAttribute => attributes(realm, step, user),
+        StepKind::UnlinkUser => {
+            let is_named = |alias: &String| {
+                step.values(key::IDP).iter().any(|name| ["*", alias.as_str()].contains(&name.trim()))
+            };
+            user.federated_identities()
+                .map(|link| link.identity_provider)
+                .filter(is_named)
+                .map(Change::Unlink)
+                .collect()
+        }
+        StepKind::DisableUser => {
+            let ends_sessions =
+                step.value(key::END_SESSIONS).is_some_and(|flag| flag.eq_ignore_ascii_case("true"));
+            let change = Change::Disable(Disabling::by_workflow(ends_sessions));
+            Vec::from_iter((user.enabled || ends_sessions).then_some(change))
+        }
+        StepKind::DeleteUser => {
+            let propagates = step.value(key::PROPAGATE).is_some_and(|flag| flag.eq_ignore_ascii_case("true"));
+            let keeps_entry = federation::outlasts_deletion(realm, user)
+                || (!propagates && federation::is_from_directory(realm, user));
+            vec![if keeps_entry { Change::Disable(Disabling::WORKFLOW_DELETION) } else { Change::Delete }]
+        }
+        StepKind::NotifyUser | StepKind::Restart | StepKind::DisableClient | StepKind::DeleteClient => {
+            Vec::new()
+        }
+    })
+}
+
+fn actions(realm: &RealmView, step: &Step, user: &User) -> Result<Option<Change<'static>>, String> {
+    let mut due = user.required_actions.clone();
+    for name in step.values(key::ACTION) {
+        let is_named = |alias: &str| names_action(name, alias);
+        if step.kind == StepKind::RemoveRequiredAction {
+            due.retain(|alias| !is_named(alias));
+        } else if !due.iter().any(|alias| is_named(alias)) {
+            let action =
+                realm.required_actions.iter().find(|action| action.enabled && is_named(&action.alias));
+            due.push(
+                action.ok_or_else(|| format!("The required action '{name}' is not enabled."))?.alias.clone(),
+            );
+        }
+    }
+    Ok((due != user.required_actions).then(|| Change::Patch("requiredActions", json!(due))))
+}
+
+fn attributes(realm: &RealmView, step: &Step, user: &User) -> Vec<Change<'static>> {
+    let (stored, profile) = (user_profile::values_of(user), realm.profile_of(user));
+    let mut wanted = step.attributes();
+    wanted.retain(|name, values| stored.get(name).map_or(!values.is_empty(), |held| *held != *values));
+    let (declared, hidden): (MultiAttributes, MultiAttributes) = wanted.into_iter().partition(|(name, _)| {
+        user_profile::ROOT.contains(&name.as_str())
+            || profile.attribute(name).is_some_and(|attribute| attribute.may_edit(Editor::Admin))
+    });
+    let patch = (!declared.is_empty()).then(|| Change::Patch("attributes", json!(declared)));
+    patch.into_iter().chain((!hidden.is_empty()).then_some(Change::Unmanaged(hidden))).collect()
+}
+
+/// Returns a merge patch of one field.
+pub(super) fn patch_of(field: &str, value: Value) -> JsonObject {
+    JsonObject::from_iter([(field.to_owned(), value)])
+}
+
+impl Change<'_> {
+    pub(super) fn loss(&self) -> Option<Loss> {
+        match self {
+            Self::Disable(_) | Self::Unlink(_) | Self::Delete => Some(Loss::Access),
+            Self::Revoke(role) => Some(Loss::Role(role.id.clone())),
+            Self::Leave(group) => Some(Loss::Group(group.id.clone())),
+            Self::Patch(..) | Self::Unmanaged(_) | Self::Grant(_) | Self::Join(_) => None,
+        }
+    }
+
+    pub(super) async fn make(
+        &self,
+        admin: Administration<'_>,
+        actor: &Actor,
+        realm: &RealmView,
+        record: &UserRecord,
+    ) -> Result<(), Error> {
+        let id = &record.user.id;
+        match self {
+            Self::Patch(field, value) => {
+                admin.patch_user(actor, realm, record, &UserPatch(patch_of(field, value.clone()))).await
+            }
+            Self::Unmanaged(attributes) => {
+                let change = |user: &mut User| {
+                    user.attributes.extend(attributes.clone());
+                    user.attributes.retain(|_, values| !values.is_empty());
+                };
+                let audit = actor.audit_user(realm, Operation::Update, id, "");
+                let audit = audit.verbatim(|| json!({"attributes": attributes}));
+                admin.change_user_audited(&audit, realm, id, change).await
+            }
+            Self::Disable(disabling) => admin.disable_user(actor, realm, record, *disabling).await,
+            Self::Grant(role) | Self::Revoke(role) => {
+                let list = RoleList { holder: RolesOf::User(id), client: role.client.as_ref() };
+                let roles = [RoleInput {
+                    id: Some(role.id.to_string()),
+                    name: Some(role.name.clone()),
+                    ..RoleInput::default()
+                }];
+                if matches!(self, Self::Grant(_)) {
+                    admin.grant_roles(actor, realm, list, &roles).await
+                } else {
+                    admin.revoke_roles(actor, realm, list, &roles).await
+                }
+            }
+            Self::Join(group) => admin.join_group(actor, realm, record, group).await,
+            Self::Leave(group) => admin.leave_group(actor, realm, record, group).await,
+            Self::Unlink(alias) => admin.remove_federated_identity(actor, realm, record, alias).await,
+            Self::Delete => admin.delete_user(actor, realm, &record.user).await,
+        }
+    }
+}

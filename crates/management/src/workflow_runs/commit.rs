@@ -1,0 +1,53 @@
+//! Advances a run in the transaction that makes its step's change, so that the step takes effect once.
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use keyraft_core::{RealmView, identity::audit::stage::Companion};
+use keyraft_store::{
+    Error as StoreError, Tx,
+    workflows::{
+        events::{self, Cause},
+        runs::{self, Run},
+    },
+};
+
+use super::lockout::Risk;
+
+/// The replacement of a run by its next state.
+pub(super) struct Advance {
+    pub(super) realm: Arc<RealmView>,
+    pub(super) from: Run,
+    /// `None` ends the run.
+    pub(super) to: Option<Run>,
+    pub(super) risk: Option<Risk>,
+}
+
+keyraft_model::redacted_debug!(Advance: from, to);
+
+impl Companion for Advance {
+    fn detail(&self) -> (&'static str, &str) {
+        (
+            keyraft_model::workflow::EVENT_DETAIL,
+            self.realm.workflow(&self.from.workflow).map_or("", |workflow| workflow.name.as_str()),
+        )
+    }
+
+    fn before<'a>(&'a self, tx: &'a Tx) -> BoxFuture<'a, Result<(), StoreError>> {
+        Box::pin(async move {
+            if !runs::claim(tx, &self.realm.id, &self.from).await? {
+                return Err(StoreError::Invalid("The run was advanced, restarted or cancelled meanwhile."));
+            }
+            if let Some(risk) = &self.risk {
+                risk.check(tx, &self.realm).await?;
+            }
+            events::set_cause(tx, Cause { workflow: self.from.workflow.clone(), chain: self.from.chain + 1 });
+            Ok(())
+        })
+    }
+
+    // After the change, because deleting a user deletes their runs, and a later step may report the deletion.
+    fn after<'a>(&'a self, tx: &'a Tx) -> BoxFuture<'a, Result<(), StoreError>> {
+        Box::pin(runs::insert(tx, &self.realm.id, self.to.as_slice()))
+    }
+}

@@ -1,0 +1,113 @@
+//! Reports the ways in which a workflow does not run as it is written.
+
+use indexmap::IndexSet;
+use keyraft_core::{
+    Core, Error, RealmView,
+    identity::{
+        actor::Actor,
+        workflows::{Lending, PrivilegedSteps, Resolved},
+    },
+};
+use keyraft_model::{
+    Component, ComponentId,
+    workflow::{Impact, LENDS_ADMIN_ACCESS, Workflow},
+};
+use keyraft_store::workflows::{self, State};
+
+use super::{
+    approval::{Approved, NOT_APPROVED},
+    require_workflow_admin,
+};
+use crate::Administration;
+
+/// The problems of a stored workflow, as sentences for an administrator.
+#[derive(Clone, Debug, Default)]
+pub struct WorkflowHealth {
+    /// Whether it performs no steps even if it is enabled.
+    pub is_stopped: bool,
+    /// The reasons why some or all of it does not run.
+    pub errors: IndexSet<String>,
+    /// Its ignored fields, and its waiver.
+    pub warnings: IndexSet<String>,
+    /// The state of its guard, if it gives admin access.
+    pub lending: Option<Lending>,
+}
+
+impl WorkflowHealth {
+    /// Whether saving it would let more of it run.
+    pub fn needs_author(&self) -> bool {
+        self.errors.iter().any(|error| super::asks_for_author(error))
+    }
+
+    fn stop(&mut self, reason: String) {
+        self.is_stopped = true;
+        self.errors.insert(reason);
+    }
+
+    async fn of(
+        core: &Core,
+        realm: &RealmView,
+        component: &Component,
+        state: Option<&State>,
+        privileged: &PrivilegedSteps,
+    ) -> Result<Self, Error> {
+        let mut health = Self::default();
+        let Some(workflow) = realm.workflow(&component.id) else {
+            health.stop(Workflow::parse(component, &realm.components).err().unwrap_or_default());
+            return Ok(health);
+        };
+        if let Some(state) = state
+            && let Some(approved) = Approved::of(core, realm, state).await?
+        {
+            match Box::pin(approved.mandate(core)).await? {
+                Ok(mandate) => health.errors.extend(mandate.lapse),
+                Err(reason) => health.stop(reason),
+            }
+        } else {
+            health.stop(NOT_APPROVED.to_owned());
+        }
+        for flaw in Resolved::of(core, realm, workflow).await?.flaws() {
+            let list = if flaw.impact == Impact::Ignored { &mut health.warnings } else { &mut health.errors };
+            list.insert(flaw.message);
+        }
+        health.lending = workflow.steps.iter().find_map(|step| privileged.get(&step.id).copied());
+        health.errors.extend((health.lending == Some(Lending::Withheld)).then(withheld));
+        health
+            .warnings
+            .extend((health.lending == Some(Lending::Waived)).then(|| LENDS_ADMIN_ACCESS.help.to_owned()));
+        Ok(health)
+    }
+}
+
+/// The reason why a step is [`Lending::Withheld`].
+pub(super) fn withheld() -> String {
+    format!(
+        "Anybody could trigger this workflow, so its steps that lead to admin access are skipped. Make it depend on a role, a \
+         group or an attribute that users cannot edit, or accept the risk with '{}: true'.",
+        LENDS_ADMIN_ACCESS.key
+    )
+}
+
+impl Administration<'_> {
+    /// Examines the workflows with these ids, and returns the results in their order.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn examine_workflows(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        ids: &[ComponentId],
+    ) -> Result<Vec<WorkflowHealth>, Error> {
+        require_workflow_admin(actor, realm)?;
+        let states = workflows::list(&self.store, &realm.id).await?;
+        let privileged = Box::pin(self.privileged_workflow_steps(realm)).await?;
+        let mut all = Vec::new();
+        for id in ids {
+            let component = crate::workflows::find(&realm.components, id)?;
+            let state = states.iter().find(|state| state.id == *id);
+            all.push(WorkflowHealth::of(self, realm, component, state, &privileged).await?);
+        }
+        Ok(all)
+    }
+}

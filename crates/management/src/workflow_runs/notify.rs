@@ -1,0 +1,73 @@
+//! Sends the email of a `notify-user` step.
+//!
+//! An email cannot be part of a transaction. The attempt is stored first, so only one node sends it, and the run advances
+//! afterwards, so a crash in between sends it again.
+
+use keyraft_core::{
+    Error,
+    services::mail::{MailError, content::EmailContent},
+};
+use keyraft_model::{
+    Operation, User,
+    workflow::{MessagePart, Notification, Step, key},
+};
+use keyraft_realm::{representation::merge::invalid, user_profile};
+
+use super::attempt::{Attempt, DONE, Outcome, SKIPPED};
+
+/// The attempts after which the run continues without the email, so that a mail outage keeps no account open.
+const MAX_ATTEMPTS: i64 = 3;
+
+impl Attempt<'_> {
+    pub(super) async fn notify(&mut self, step: &Step, user: &User) -> Result<Outcome, Error> {
+        let Self { core, realm, base_url, actor, .. } = *self;
+        let Some(to) =
+            step.value(key::TO).or(user.email.as_deref()).filter(|_| self.run.attempts < MAX_ATTEMPTS)
+        else {
+            return self.skip_to(self.next(step)).await;
+        };
+        if !self.advance(Some(self.postponed(self.run.attempts))).await? {
+            return Ok(SKIPPED);
+        }
+        let notification = self.notification(step, user);
+        let message =
+            (self.texts.email)(realm, base_url, to.trim(), user, EmailContent::Workflow(&notification));
+        match core.send_mail(realm, base_url, &message).await {
+            Ok(()) => {
+                let id = self.run.resource.as_str().into();
+                let record = async {
+                    core.write_audit(&actor.audit_user(realm, Operation::Action, &id, "/notify")).await
+                };
+                self.advance_with(self.next(step), None, Box::pin(record)).await.map(|()| DONE)
+            }
+            Err(error @ (MailError::Busy | MailError::Token | MailError::Transport(_)))
+                if self.run.attempts < MAX_ATTEMPTS =>
+            {
+                Err(invalid("email", error.to_string()))
+            }
+            Err(error) => self.give_up(step, &error.to_string()).await,
+        }
+    }
+
+    fn notification<'s>(&self, step: &'s Step, user: &User) -> Notification<'s> {
+        let (workflow, values) = (self.approved.resolved.workflow, user_profile::values_of(user));
+        let next = workflow.step_after(step);
+        let delay = next.map(|next| next.after).unwrap_or_default();
+        let days = delay.secs() / 86_400;
+        let value_of = |name: &str| match name {
+            "realm.name" => Some(self.realm.name.clone()),
+            "realm.displayName" => Some(self.realm.title().to_owned()),
+            "workflow.daysUntilNextStep" => Some(days.to_string()),
+            _ => values.get(name.strip_prefix("user.")?)?.first().cloned(),
+        };
+        Notification {
+            subject: step.value(key::SUBJECT),
+            message: step.value(key::MESSAGE).map(|text| MessagePart::split(text, &value_of)),
+            reason: step.value(key::REASON),
+            next_step: next.map(|next| next.kind),
+            at: self.now.plus(delay),
+            days,
+            sign_in_helps: user.enabled && delay.0 > 0 && workflow.react_to_any_sign_in().is_some(),
+        }
+    }
+}

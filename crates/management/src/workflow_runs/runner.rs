@@ -1,0 +1,283 @@
+//! Looks for realms whose workflows have work, and takes turns in them. Every node runs this task.
+//!
+//! A lease keeps the nodes from trying the same work. No write relies on it: each checks the row that it is based on.
+
+use std::{collections::HashMap, sync::Arc, time::Duration};
+
+use futures::future::BoxFuture;
+use keyraft_core::{
+    Core, Error, RealmView,
+    identity::{actor::RequestInfo, workflows::PrivilegedSteps},
+    runtime::supervised_tasks::TaskHeartbeat,
+};
+use keyraft_model::{DurationMs, RealmId, UnixMs};
+use keyraft_realm::error::chain;
+use keyraft_store::{
+    leases,
+    workflows::{
+        self, State,
+        events::{self, Watcher},
+        runs,
+    },
+};
+use tokio::{sync::Semaphore, task::JoinSet, time::Instant};
+
+use super::{
+    approval::{Approved, Mandate, NOT_APPROVED},
+    attempt::Attempt,
+    search, triggers,
+};
+use crate::user_jobs::worker::Texts;
+
+/// The most realms in which a node works at a time, each on one transaction.
+const CONCURRENT: usize = 4;
+/// The time after which another node takes over from a dead one.
+const LEASE: DurationMs = DurationMs::from_secs(6);
+/// The time after which a workflow yields to the others in its realm, and a realm to the other realms.
+const SLICE: Duration = Duration::from_secs(1);
+/// The number of due runs that are read together.
+const PAGE: i64 = 100;
+/// The time after which a stopped workflow is looked at again.
+const PAUSE: DurationMs = DurationMs::from_secs(60);
+
+/// The parts of the runner that the binary provides.
+#[derive(Debug)]
+pub struct Settings {
+    /// The functions that need the message bundles.
+    pub texts: Texts,
+    /// The interval at which a node looks for due steps, up to a minute. An event wakes its own node at once.
+    pub interval: Duration,
+    /// The server's base URL, if it is configured.
+    pub public_url: Option<String>,
+    /// Escapes a realm's name in its issuer.
+    pub segment: fn(&str) -> String,
+}
+
+/// Makes this node's transactions record events for workflows. Call it before requests are served.
+pub fn record_events(core: &Core) {
+    let watcher: Arc<dyn Watcher> = core.workflow_watcher.clone();
+    core.store.watch_workflows(&watcher);
+}
+
+/// Runs workflows until the store is closed.
+pub fn run(core: Core, settings: Arc<Settings>, heartbeat: TaskHeartbeat) -> BoxFuture<'static, ()> {
+    let interval = settings.interval.clamp(Duration::from_millis(100), Duration::from_mins(1));
+    Box::pin(async move {
+        let (mut turns, mut busy, permits) = (
+            JoinSet::<bool>::new(),
+            HashMap::<RealmId, tokio::task::Id>::new(),
+            Arc::new(Semaphore::new(CONCURRENT)),
+        );
+        let mut ticks = tokio::time::interval(interval);
+        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        while !core.store.is_closed() {
+            tokio::select! {
+                _ = ticks.tick() => {}
+                () = core.workflow_watcher.has_work.notified() => {}
+                Some(ended) = turns.join_next_with_id() => {
+                    let (task, has_worked) = ended.unwrap_or_else(|panic| (panic.id(), false));
+                    busy.retain(|_, running| *running != task);
+                    if !has_worked {
+                        continue;
+                    }
+                }
+            }
+            if core.cluster.is_suspended() {
+                heartbeat.tick();
+                continue;
+            }
+            let found = workflows::busy_realms(&core.store, core.workflow_watcher.now()).await;
+            let found =
+                found.inspect_err(|error| tracing::debug!(%error, "failed to look for workflow steps"));
+            for realm in found.unwrap_or_default() {
+                let turn = Turn { core: core.clone(), settings: Arc::clone(&settings), realm: realm.clone() };
+                busy.entry(realm).or_insert_with(|| turns.spawn(turn.take(Arc::clone(&permits))).id());
+            }
+            heartbeat.tick();
+        }
+    })
+}
+
+/// A short spell of work in one realm. Its methods return whether they made progress.
+struct Turn {
+    core: Core,
+    settings: Arc<Settings>,
+    realm: RealmId,
+}
+
+impl Turn {
+    async fn take(self, permits: Arc<Semaphore>) -> bool {
+        let _permit = permits.acquire().await;
+        let (db, name, holder) =
+            (&self.core.store, format!("workflows/{}", self.realm), keyraft_crypto::random::uuid());
+        if !matches!(leases::take(db, &name, &holder, LEASE.0).await, Ok(Some(_))) {
+            return false;
+        }
+        let renew = async {
+            loop {
+                tokio::time::sleep(LEASE.to_std() / 3).await;
+                let _ = leases::take(db, &name, &holder, LEASE.0).await;
+            }
+        };
+        let result = tokio::select! {
+            result = Box::pin(self.rounds()) => result,
+            never = renew => never,
+        };
+        // A lease that stays behind expires.
+        let _ = leases::delete(db, &name, &holder).await;
+        result.unwrap_or_else(|error| {
+            tracing::debug!(realm = %self.realm, %error, "failed to run workflows; will retry");
+            false
+        })
+    }
+
+    async fn rounds(&self) -> Result<bool, Error> {
+        let (end, mut has_worked) = (Instant::now() + SLICE, false);
+        while Instant::now() < end && self.round().await? {
+            has_worked = true;
+        }
+        Ok(has_worked)
+    }
+
+    async fn round(&self) -> Result<bool, Error> {
+        let core = &self.core;
+        let resources = events::waiting_resources(&core.store, &self.realm).await?;
+        let realm = core.realm_by_id(&self.realm).await?;
+        let states = workflows::list(&core.store, &self.realm).await?;
+        // A view that lacks the latest change would take a new workflow for a deleted one.
+        if states.iter().any(|state| state.realm_ver > realm.as_ref().map_or(0, |view| view.ver)) {
+            return Ok(false);
+        }
+        let Some(realm) = &realm else {
+            for state in &states {
+                self.purge(state).await?;
+            }
+            return Ok(!states.is_empty());
+        };
+        let mut approved = Vec::new();
+        for state in &states {
+            approved.extend(Approved::of(core, realm, state).await?);
+        }
+        let mut has_worked = false;
+        for resource in &resources {
+            if !self.is_current(realm).await? {
+                return Ok(true);
+            }
+            match triggers::apply(core, realm, &approved, resource).await {
+                Ok(()) => has_worked = true,
+                Err(error) if !core.store.is_healthy() => return Err(error),
+                // One unreadable user must not stop the workflows of their realm.
+                Err(error) => tracing::warn!(
+                    realm = realm.name,
+                    resource,
+                    error = chain(&error),
+                    "failed to apply workflow events"
+                ),
+            }
+        }
+
+        let privileged = Box::pin(core.privileged_workflow_steps(realm)).await?;
+        for state in &states {
+            if realm.components.iter().any(|component| component.id == state.id) {
+                let own = approved.iter().find(|approved| approved.resolved.workflow.id == state.id);
+                has_worked |= self.attend(realm, state, own, &privileged).await?;
+            } else {
+                self.purge(state).await?;
+                has_worked = true;
+            }
+        }
+        Ok(has_worked)
+    }
+
+    /// Performs the due steps of one workflow, and continues its schedule.
+    async fn attend(
+        &self,
+        realm: &Arc<RealmView>,
+        state: &State,
+        approved: Option<&Approved<'_>>,
+        privileged: &PrivilegedSteps,
+    ) -> Result<bool, Error> {
+        let (core, now, end) = (&self.core, self.now().await?, Instant::now() + SLICE);
+        if state.paused_until > now {
+            return Ok(false);
+        }
+        let due = runs::due_by(&core.store, &realm.id, &state.id, now, (0, PAGE)).await?;
+        let mut has_worked = state.search.at <= now;
+        if due.is_empty() && !has_worked {
+            return Ok(false);
+        }
+        if realm.workflow(&state.id).is_some_and(|workflow| !workflow.enabled) {
+            return self.pause(state).await;
+        }
+        let Some(approved) = approved else { return self.stop(state, NOT_APPROVED).await };
+        if has_worked {
+            search::proceed(core, &approved.resolved, state, now).await?;
+        }
+        let workflow = approved.resolved.workflow;
+        let (base_url, request) = self.request(approved);
+        for run in due {
+            if (has_worked && Instant::now() > end) || !self.is_current(realm).await? {
+                return Ok(true);
+            }
+            let Mandate { actor, lapse } = match Box::pin(approved.mandate(core)).await? {
+                Ok(mandate) => mandate,
+                Err(reason) => return self.stop(state, &reason).await,
+            };
+            // A waiting event may restart or cancel the run.
+            if !(workflow.is_interruptible() && events::exist(&core.store, &realm.id, &run.resource).await?) {
+                Attempt {
+                    core,
+                    texts: self.settings.texts,
+                    base_url,
+                    realm,
+                    approved,
+                    actor: &actor.with_request(request.clone()),
+                    lapse,
+                    lending: privileged.get(&run.step).copied(),
+                    now: self.now().await?,
+                    run,
+                }
+                .make()
+                .await?;
+            }
+            has_worked = true;
+        }
+        Ok(has_worked)
+    }
+
+    /// Returns the base URL for emails, and the issuer for logout notifications. Without a known URL, both are empty.
+    fn request<'a>(&'a self, approved: &'a Approved<'_>) -> (&'a str, RequestInfo) {
+        let (realm, of_author) =
+            (approved.resolved.realm, approved.author.as_ref().map(|author| author.base_url.as_str()));
+        let base_url = realm
+            .frontend_url()
+            .or(self.settings.public_url.as_deref())
+            .or(of_author)
+            .map(|url| url.trim_end_matches('/'));
+        let issuer = base_url.map(|url| format!("{url}/realms/{}", (self.settings.segment)(&realm.name)));
+        (base_url.unwrap_or_default(), RequestInfo { issuer, ..RequestInfo::default() })
+    }
+
+    async fn stop(&self, state: &State, reason: &str) -> Result<bool, Error> {
+        metrics::counter!("keyraft_workflow_stops_total").increment(1);
+        tracing::warn!(realm = %self.realm, workflow = %state.id, reason, "workflow is stopped");
+        self.pause(state).await
+    }
+
+    async fn pause(&self, state: &State) -> Result<bool, Error> {
+        workflows::pause(&self.core.store, &self.realm, state, self.now().await?.plus(PAUSE)).await?;
+        Ok(false)
+    }
+
+    async fn purge(&self, state: &State) -> Result<(), Error> {
+        Ok(self.core.write(async |tx| workflows::purge(&tx, &self.realm, state).await).await?)
+    }
+
+    async fn is_current(&self, realm: &RealmView) -> Result<bool, Error> {
+        Ok(self.core.realm_by_id(&self.realm).await?.is_some_and(|view| view.ver == realm.ver))
+    }
+
+    async fn now(&self) -> Result<UnixMs, Error> {
+        Ok(self.core.sessions.view().await?.now())
+    }
+}

@@ -1,0 +1,170 @@
+//! Finds the users or clients that a workflow applies to, for its schedule and for a preview.
+
+use keyraft_core::{
+    Core, Error, RealmView,
+    identity::{actor::Actor, workflows::Resolved},
+};
+use keyraft_model::{
+    UnixMs, User, UserId,
+    workflow::{NameKind, StepKind, Workflow},
+};
+use keyraft_store::{
+    sessions::last_sign_ins,
+    users::holdings,
+    workflows::{
+        self, NEVER, Search, State,
+        candidates::{self, Candidate},
+        runs,
+    },
+};
+
+use super::{first_run, lockout, require_workflow_admin};
+use crate::Administration;
+
+/// The most users or clients that a preview examines.
+const MAX_EXAMINED: usize = 10_000;
+/// The most that it names.
+const MAX_NAMED: usize = 20;
+
+/// The users or clients that meet a workflow's condition.
+#[derive(Clone, Debug, Default)]
+pub struct Preview {
+    /// Their number.
+    pub count: usize,
+    /// Whether the whole realm was examined, and not only its first 10,000 names.
+    pub is_complete: bool,
+    /// The first 20 by name.
+    pub first: Vec<Affected>,
+    /// The names in the workflow that nothing in the realm has.
+    pub missing: Vec<(NameKind, String)>,
+}
+
+/// A user or client in a [`Preview`].
+#[derive(Clone, Debug)]
+pub struct Affected {
+    /// The id.
+    pub id: String,
+    /// The username or client id.
+    pub name: String,
+    /// The time of a user's last sign-in.
+    pub last_sign_in: Option<UnixMs>,
+    /// Whether a user has the role `realm-admin`, or `admin` in `master`.
+    pub is_administrator: bool,
+}
+
+/// Examines the next page of a schedule's search, and starts its runs.
+///
+/// The next search continues after a full batch, so that those who complete the workflow do not crowd out the others.
+pub(super) async fn proceed(
+    core: &Core,
+    resolved: &Resolved<'_>,
+    state: &State,
+    now: UnixMs,
+) -> Result<(), Error> {
+    let (of, workflow, from) = (&resolved.realm.id, resolved.workflow, &state.search);
+    let (mut to, mut new) = (Search { at: NEVER, after: String::new(), found: 0 }, Vec::new());
+    if let Some(schedule) = workflow.schedule {
+        let mut page = candidates::after(&core.store, of, workflow, &from.after).await?;
+        let (mut last, mut found) = (page.last().map(|candidate| candidate.name.clone()), from.found);
+        page.retain(|candidate| !candidate.is_in_progress);
+        for candidate in eligible(core, resolved, page).await? {
+            if found >= schedule.batch_size {
+                break;
+            }
+            new.push(first_run(workflow, &candidate.id, now));
+            found += 1;
+            if found == schedule.batch_size {
+                last = Some(candidate.name);
+            }
+        }
+        to = match last {
+            Some(after) if found < schedule.batch_size => Search { at: from.at, after, found },
+            after => Search { at: now.plus(schedule.every), after: after.unwrap_or_default(), found: 0 },
+        };
+    }
+    let (to, new) = (&to, &new);
+    core.write(async |tx| {
+        if workflows::advance_search(&tx, of, state, to).await? {
+            runs::insert(&tx, of, new).await?;
+        }
+        Ok(())
+    })
+    .await
+}
+
+async fn eligible(
+    core: &Core,
+    resolved: &Resolved<'_>,
+    page: Vec<Candidate>,
+) -> Result<Vec<Candidate>, Error> {
+    let (realm, workflow, mut kept) = (resolved.realm, resolved.workflow, Vec::new());
+    for candidate in page {
+        let is_exempt = match &candidate.user {
+            Some(user) => is_exempt(workflow, user),
+            None => lockout::is_needed(core, realm, &candidate.id.as_str().into(), &candidate.name).await?,
+        };
+        if !is_exempt {
+            kept.push(candidate);
+        }
+    }
+    if workflow.condition.is_some() {
+        let users: Vec<_> = kept.iter().filter_map(|candidate| candidate.user.clone()).collect();
+        let mut records = holdings::records(&core.store, &realm.id, users).await?.into_iter();
+        kept.retain(|_| resolved.admits(records.next().as_ref()));
+    }
+    Ok(kept)
+}
+
+/// A service account never signs in, and so always looks inactive. A disabled user needs no more warnings of it.
+fn is_exempt(workflow: &Workflow, user: &User) -> bool {
+    let changes = workflow.steps.iter().map(|step| step.kind).filter(|kind| *kind != StepKind::NotifyUser);
+    user.service_account_client.is_some() || (!user.enabled && changes.eq([StepKind::DisableUser]))
+}
+
+impl Administration<'_> {
+    /// Finds the users or clients that a schedule of this workflow would reach. The workflow need not be saved.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] for a mistake with which it could not be saved.
+    pub async fn preview_workflow(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        workflow: &Workflow,
+    ) -> Result<Preview, Error> {
+        require_workflow_admin(actor, realm)?;
+        self.require_no_new_mistake(realm, workflow).await?;
+        let resolved = Resolved::of(self, realm, workflow).await?;
+        let (mut preview, mut after, mut left) = (Preview::default(), String::new(), MAX_EXAMINED);
+        for (name, id) in workflow.names.iter().zip(&resolved.ids) {
+            if id.is_none() && !preview.missing.contains(name) {
+                preview.missing.push(name.clone());
+            }
+        }
+        loop {
+            let mut page = candidates::after(&self.store, &realm.id, workflow, &after).await?;
+            preview.is_complete = page.is_empty();
+            page.truncate(left);
+            let Some(last) = page.last() else { return Ok(preview) };
+            (after, left) = (last.name.clone(), left - page.len());
+            for candidate in eligible(self, &resolved, page).await? {
+                preview.count += 1;
+                if preview.first.len() < MAX_NAMED {
+                    preview.first.push(describe(self, realm, candidate).await?);
+                }
+            }
+        }
+    }
+}
+
+async fn describe(
+    core: &Core,
+    realm: &RealmView,
+    Candidate { id, name, .. }: Candidate,
+) -> Result<Affected, Error> {
+    let user = UserId::from(id.as_str());
+    let held = core.user(realm, &user).await?.zip(lockout::admin_role(core, realm).await?);
+    let is_administrator = held.is_some_and(|(record, role)| lockout::holds(realm, &record, &role));
+    let last_sign_in = last_sign_ins(&core.store, &realm.id, &[user]).await?.into_values().next();
+    Ok(Affected { id, name, last_sign_in, is_administrator })
+}

@@ -1,0 +1,94 @@
+//! Starts, restarts and cancels runs for the queued events of one user or client.
+
+use keyraft_core::{Core, Error, RealmView, UserRecord, identity::workflows::Resolved};
+use keyraft_model::workflow::{EventKind, Reaction, ResourceKind, Trigger};
+use keyraft_store::{
+    clients, users,
+    workflows::{
+        events::{self, Event},
+        runs::{self, Run},
+    },
+};
+
+use super::{approval::Approved, first_run};
+
+/// The most runs in a row that each start the next by an event of their steps.
+const MAX_CHAIN: i64 = 10;
+
+/// Consumes the events in the transaction that stores their effects.
+pub(super) async fn apply(
+    core: &Core,
+    realm: &RealmView,
+    workflows: &[Approved<'_>],
+    resource: &str,
+) -> Result<(), Error> {
+    let of = &realm.id;
+    let applied = core.write(async |tx| {
+        let (events, mut looping) = (events::take(&tx, of, resource).await?, Vec::new());
+        let user = users::load(&tx, of, &resource.into()).await?.map(|found| found.value);
+        let current = runs::of_resource(&tx, of, resource).await?;
+        for Approved { resolved, .. } in workflows {
+            let workflow = resolved.workflow;
+            let before = current.iter().find(|run| run.workflow == workflow.id);
+            let mut effect = Effect { run: before.cloned(), is_loop: false };
+            for event in &events {
+                effect.add(resolved, resource, user.as_ref(), event);
+            }
+            if effect.is_loop {
+                looping.push(workflow.name.clone());
+            }
+            if effect.run.as_ref() == before {
+                continue;
+            }
+            let exists = match workflow.supports {
+                ResourceKind::Users => user.is_some(),
+                ResourceKind::Clients => clients::find(&tx, of, &resource.into()).await?.is_some(),
+            };
+            match effect.run.filter(|_| exists) {
+                Some(run) => runs::put(&tx, of, &run).await?,
+                None => runs::delete(&tx, of, &workflow.id, resource).await?,
+            }
+        }
+        Ok::<_, Error>(looping)
+    });
+    for workflow in applied.await? {
+        metrics::counter!("keyraft_workflow_loops_total").increment(1);
+        tracing::warn!(
+            realm = realm.name,
+            workflow,
+            resource,
+            "workflows start each other in a loop; ending it"
+        );
+    }
+    Ok(())
+}
+
+/// The state of one run after some events.
+struct Effect {
+    run: Option<Run>,
+    /// Whether an event would have started it beyond [`MAX_CHAIN`].
+    is_loop: bool,
+}
+
+impl Effect {
+    fn add(&mut self, resolved: &Resolved<'_>, resource: &str, user: Option<&UserRecord>, event: &Event) {
+        let (workflow, is_in_progress, chain) = (resolved.workflow, self.run.is_some(), event.cause.chain);
+        if event.cause.workflow == workflow.id || !workflow.listens_to(event.kind) {
+            return;
+        }
+        // A sign-in must postpone a step also while the condition names something that is missing.
+        let is_met = resolved.admits(user) || (is_in_progress && resolved.defect().is_some());
+        let is_named = |parameter: &str| resolved.names_subject(parameter, event);
+        match workflow.react(Trigger::Event(event.kind, &is_named), is_in_progress, is_met) {
+            Some(Reaction::Start) if chain >= MAX_CHAIN => self.is_loop = true,
+            Some(Reaction::Start) => {
+                self.run = Some(Run { chain, ..first_run(workflow, resource, event.at) });
+            }
+            Some(Reaction::Cancel) => self.run = None,
+            None if event.kind == EventKind::UserAuthenticated && workflow.is_interruptible() => {
+                self.run = self.run.as_ref().map(|run| Run { seen: event.at, ..run.renewed() });
+            }
+            None => {}
+        }
+    }
+}

@@ -1,0 +1,305 @@
+//! Creates, reads, updates and deletes workflows. [`super::workflow_runs`] runs them.
+//!
+//! As in Keycloak, a workflow is a component with a subcomponent for each step. Saving one makes the caller its author.
+
+mod definition;
+mod text;
+
+use futures::future::BoxFuture;
+use keyraft_core::{
+    Error, RealmView,
+    identity::{actor::Actor, workflows::Resolved},
+};
+use keyraft_model::{
+    Component, ComponentId, Conflict, EntityKind, Operation, RealmId, ResourceType,
+    workflow::{
+        Flaw, Impact, LENDS_ADMIN_ACCESS, MAX_WORKFLOWS, STEP_PROVIDER, WORKFLOW_PROVIDER, Workflow, key,
+        steps_of,
+    },
+};
+use keyraft_realm::representation::merge::invalid;
+use keyraft_store::{Tx, components, workflows};
+
+use super::{Administration, user_jobs::Submitter, workflow_runs::require_workflow_admin};
+
+pub use self::{
+    definition::{Concurrency, Definition, Schedule, State, Status, Step},
+    text::Unreadable,
+};
+
+/// The `providerId` of every workflow.
+pub const PROVIDER_ID: &str = "default";
+
+/// The field that the errors of a definition name.
+pub const DEFINITION: &str = "definition";
+
+/// Whether components of this type are workflows or their steps, which the components API neither shows nor changes.
+pub fn is_internal(provider_type: &str) -> bool {
+    [WORKFLOW_PROVIDER, STEP_PROVIDER].contains(&provider_type)
+}
+
+/// Returns the workflows among components, valid or not.
+pub fn among(all: &[Component]) -> impl Iterator<Item = &Component> {
+    all.iter().filter(|component| component.provider_type == WORKFLOW_PROVIDER)
+}
+
+/// Finds a workflow among components.
+///
+/// # Errors
+/// [`Error::NotFound`].
+pub fn find<'a>(all: &'a [Component], id: &ComponentId) -> Result<&'a Component, Error> {
+    among(all).find(|workflow| workflow.id == *id).ok_or(Error::NotFound(EntityKind::Workflow))
+}
+
+/// Returns the name of a workflow, or its id if an import left it without one.
+pub fn name_of(workflow: &Component) -> &str {
+    workflow.config(key::NAME).or(workflow.name.as_deref()).unwrap_or(workflow.id.as_str())
+}
+
+/// A valid definition with the components that would store it.
+#[derive(Debug)]
+pub struct Draft {
+    /// The workflow as it would run.
+    pub workflow: Workflow,
+    component: Component,
+    steps: Vec<Component>,
+}
+
+impl Draft {
+    /// Validates a definition for the workflow with this id, which need not exist.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] with Keycloak's message.
+    pub fn new(realm: &RealmView, id: &ComponentId, definition: &Definition) -> Result<Self, Error> {
+        let (mut component, mut steps) = definition.components(&realm.id, id);
+        require_unique_name(&component, &realm.components)?;
+        let stored = steps_of(&component, &realm.components);
+        // Scheduled steps refer to these ids.
+        if stored.iter().map(|step| &step.provider_id).eq(steps.iter().map(|step| &step.provider_id)) {
+            for (step, stored) in steps.iter_mut().zip(stored) {
+                step.id.clone_from(&stored.id);
+            }
+        }
+        let parse = |component: &Component| {
+            Workflow::parse(component, &steps).map_err(|rule| invalid(DEFINITION, rule))
+        };
+        if !component.config.contains_key(LENDS_ADMIN_ACCESS.key)
+            && !predates_guard(realm, &parse(&component)?)
+        {
+            component.config.insert(LENDS_ADMIN_ACCESS.key.to_owned(), vec![false.to_string()]);
+        }
+        let mut workflow = parse(&component)?;
+        // Once it is stored, a misspelled field of `set-user-attribute` looks like an attribute.
+        for (written, step) in definition.steps.iter().zip(&workflow.steps) {
+            let flaws = written.extra.keys().filter_map(|name| Flaw::of_step_field(step.kind, name));
+            workflow.unknown_fields.extend(flaws.filter(|flaw| flaw.is_mistake));
+        }
+        component.config.insert(key::SUPPORTS.to_owned(), vec![workflow.supports.to_string()]);
+        Ok(Self { workflow, component, steps })
+    }
+
+    /// Inserts or replaces the components, after the checks that concurrent changes could invalidate.
+    async fn store(&self, tx: &Tx, realm: &RealmId, operation: Operation) -> Result<(), Error> {
+        let all: Vec<_> = components::list(tx, realm).await?.into_iter().map(|found| found.value).collect();
+        require_unique_name(&self.component, &all)?;
+        let id = &self.component.id;
+        if operation == Operation::Update {
+            let stored = find(&all, id)?;
+            if workflows::runs::exist(tx, realm, id).await? {
+                self.require_same_course(stored, &all)?;
+            }
+            components::delete(tx, realm, id).await?;
+        } else if among(&all).count() >= MAX_WORKFLOWS {
+            return Err(invalid(DEFINITION, format!("A realm has at most {MAX_WORKFLOWS} workflows.")));
+        } else if all.iter().any(|other| other.id == *id || other.parent_id == id.as_str()) {
+            // With the id of a parent, such as the realm, deleting the workflow would delete that parent's components.
+            return Err(Error::Conflict { what: Conflict::Component, name: id.to_string() });
+        }
+        components::insert(tx, realm, &self.component).await?;
+        for step in &self.steps {
+            components::insert(tx, realm, step).await?;
+        }
+        Ok(())
+    }
+
+    /// Refuses the changes that Keycloak refuses while steps are scheduled.
+    fn require_same_course(&self, stored: &Component, all: &[Component]) -> Result<(), Error> {
+        let change = if stored.config(key::ON) != self.component.config(key::ON) {
+            "update 'on' configuration"
+        } else if steps_of(stored, all).iter().map(|step| &step.id).ne(self.steps.iter().map(|step| &step.id))
+        {
+            "change the number or order of steps"
+        } else {
+            return Ok(());
+        };
+        Err(invalid(
+            DEFINITION,
+            format!("Cannot {change} when there are scheduled resources for the workflow."),
+        ))
+    }
+}
+
+/// Whether a workflow is stored without [`LENDS_ADMIN_ACCESS`], and its new version has the same steps and names.
+fn predates_guard(realm: &RealmView, new: &Workflow) -> bool {
+    let is_alike = |stored: &Workflow| {
+        stored.names == new.names
+            && stored.steps.iter().map(|step| step.kind).eq(new.steps.iter().map(|step| step.kind))
+    };
+    find(&realm.components, &new.id).is_ok_and(|stored| !stored.config.contains_key(LENDS_ADMIN_ACCESS.key))
+        && realm.workflow(&new.id).is_some_and(is_alike)
+}
+
+fn require_unique_name(workflow: &Component, all: &[Component]) -> Result<(), Error> {
+    let name = name_of(workflow);
+    if among(all).any(|other| other.id != workflow.id && name_of(other) == name) {
+        let rule = format!("Workflow name must be unique. A workflow with name '{name}' already exists.");
+        return Err(invalid(DEFINITION, rule));
+    }
+    Ok(())
+}
+
+/// Returns the id that a new workflow asks for, or a random one.
+fn new_id(definition: &Definition) -> Result<ComponentId, Error> {
+    let Some(id) = definition.id.as_deref().filter(|id| !id.is_empty()) else {
+        return Ok(ComponentId::random());
+    };
+    let is_plain = id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+    if !is_plain || id.len() > 36 || id == "new" {
+        return Err(invalid(
+            DEFINITION,
+            "A workflow's id has up to 36 letters, digits, - or _, and is not 'new'.",
+        ));
+    }
+    Ok(id.into())
+}
+
+impl Administration<'_> {
+    /// Returns the workflows with these ids, each with its state.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn read_workflows(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        ids: &[ComponentId],
+    ) -> Result<Vec<Definition>, Error> {
+        let all = &realm.components;
+        let examined = ids.iter().zip(self.examine_workflows(actor, realm, ids).await?);
+        examined
+            .map(|(id, health)| {
+                Ok(Definition { state: State::of(health), ..Definition::of(find(all, id)?, all) })
+            })
+            .collect()
+    }
+
+    /// Creates a workflow, and returns its id.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Invalid`] with Keycloak's message; [`Error::Conflict`] if the id is taken.
+    pub async fn create_workflow(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        author: Submitter<'_>,
+        definition: &Definition,
+    ) -> Result<ComponentId, Error> {
+        require_workflow_admin(actor, realm)?;
+        let draft = Draft::new(realm, &new_id(definition)?, definition)?;
+        self.save_workflow(actor, realm, author, &draft, Operation::Create).await?;
+        Ok(draft.component.id)
+    }
+
+    /// Replaces a workflow. While steps are scheduled, its events and the sequence of its steps are fixed.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`]; [`Error::Invalid`] with Keycloak's message.
+    pub async fn update_workflow(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        author: Submitter<'_>,
+        id: &ComponentId,
+        definition: &Definition,
+    ) -> Result<(), Error> {
+        require_workflow_admin(actor, realm)?;
+        self.save_workflow(actor, realm, author, &Draft::new(realm, id, definition)?, Operation::Update).await
+    }
+
+    /// Deletes a workflow, and cancels its scheduled steps.
+    ///
+    /// # Errors
+    /// [`Error::Denied`], [`Error::NotFound`].
+    pub async fn delete_workflow(
+        &self,
+        actor: &Actor,
+        realm: &RealmView,
+        id: &ComponentId,
+    ) -> Result<(), Error> {
+        require_workflow_admin(actor, realm)?;
+        let stored = Definition::of(find(&realm.components, id)?, &realm.components);
+        let audit = actor.audit(realm, Operation::Delete, ResourceType::Workflow, format!("workflows/{id}"));
+        let (audit, of) = (audit.verbatim(|| stored.to_json()), &realm.id);
+        self.write_audited(&audit, async |tx| {
+            if !components::delete(&tx, of, id).await? {
+                return Err(Error::NotFound(EntityKind::Workflow));
+            }
+            workflows::retire(&tx, of, id).await?;
+            Ok(())
+        })
+        .await
+    }
+
+    /// Refuses the mistakes that a definition adds. Those that are stored can be saved back, for example to disable it.
+    pub(crate) async fn require_no_new_mistake(
+        &self,
+        realm: &RealmView,
+        workflow: &Workflow,
+    ) -> Result<(), Error> {
+        let known = match realm.workflow(&workflow.id) {
+            Some(stored) => Resolved::of(self, realm, stored).await?.flaws(),
+            None => Vec::new(),
+        };
+        let flaws = Resolved::of(self, realm, workflow).await?.flaws();
+        let new = flaws.into_iter().find(|flaw| flaw.is_mistake && !known.contains(flaw));
+        new.map_or(Ok(()), |flaw| Err(invalid(DEFINITION, flaw.message)))
+    }
+
+    fn save_workflow<'a>(
+        &'a self,
+        actor: &'a Actor,
+        realm: &'a RealmView,
+        author: Submitter<'a>,
+        draft: &'a Draft,
+        operation: Operation,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            self.require_no_new_mistake(realm, &draft.workflow).await?;
+            let Workflow { name, unknown_fields, .. } = &draft.workflow;
+            if let Some(flaw) = unknown_fields.iter().find(|flaw| flaw.impact == Impact::Ignored) {
+                tracing::warn!(
+                    realm = realm.name,
+                    workflow = name,
+                    reason = flaw.message,
+                    "workflow has an ignored field"
+                );
+            }
+            let now = self.sessions.view().await?.now();
+            let approval = &self.approve_workflow(actor, realm, author, &draft.workflow).await?;
+            let (id, of) = (&draft.component.id, &realm.id);
+            let audit = if operation == Operation::Create {
+                actor.audit(realm, operation, ResourceType::Workflow, "workflows").created(id)
+            } else {
+                actor.audit(realm, operation, ResourceType::Workflow, format!("workflows/{id}"))
+            };
+            let audit = audit.verbatim(|| Definition::of(&draft.component, &draft.steps).to_json());
+            self.write_audited(&audit, |tx| async move {
+                draft.store(&tx, of, operation).await?;
+                workflows::approve(&tx, of, approval).await?;
+                workflows::runs::retry_failed(&tx, of, id, now).await?;
+                Ok::<_, Error>(())
+            })
+            .await
+        })
+    }
+}

@@ -1,0 +1,88 @@
+//! Reads a workflow from JSON or YAML.
+
+use keyraft_realm::representation::{
+    json::{
+        self,
+        file::{self, Dialect},
+        shape::Shape,
+    },
+    yaml,
+};
+use serde_json::Value;
+
+use super::Definition;
+
+/// The largest text, in KiB.
+const MAX_KIB: usize = 256;
+
+/// The reason why a text is no workflow, with its line where there is one.
+#[derive(Debug, thiserror::Error)]
+pub enum Unreadable {
+    /// Invalid syntax, or an exceeded limit.
+    #[error("{0}")]
+    Syntax(String),
+    /// A value of the wrong type.
+    #[error("{0}")]
+    Mismatch(String),
+}
+
+impl Definition {
+    /// Reads JSON of at most 256 KiB.
+    ///
+    /// # Errors
+    /// The first fault.
+    pub fn from_json(bytes: &[u8]) -> Result<Self, Unreadable> {
+        read(bounded(bytes)?, 1, false)
+    }
+
+    /// Reads one YAML document of at most 256 KiB.
+    ///
+    /// # Errors
+    /// The first fault.
+    pub fn from_yaml(bytes: &[u8]) -> Result<Self, Unreadable> {
+        let documents = yaml::to_json(bounded(bytes)?, yaml::Source::Request).map_err(|fault| {
+            Unreadable::Syntax(format!("Line {}: {}", fault.line.unwrap_or(1), fault.cause))
+        })?;
+        match documents.as_slice() {
+            [(line, json)] => read(json.as_bytes(), *line, true),
+            all => Err(Unreadable::Syntax(format!("Expected one YAML document, but found {}", all.len()))),
+        }
+    }
+}
+
+fn bounded(bytes: &[u8]) -> Result<&[u8], Unreadable> {
+    if bytes.len() > MAX_KIB << 10 {
+        return Err(Unreadable::Syntax(format!("A workflow has at most {MAX_KIB} KiB")));
+    }
+    Ok(json::without_bom(bytes))
+}
+
+fn read(bytes: &[u8], first_line: usize, is_yaml: bool) -> Result<Definition, Unreadable> {
+    let (shape, dialect) = (Shape::Class("WorkflowRepresentation"), Dialect { is_yaml, substitute: None });
+    let mut value = file::read(bytes, 0, &shape, dialect).map_err(|fault| {
+        let line = first_line + bytes.iter().take(fault.at).filter(|byte| **byte == b'\n').count();
+        Unreadable::Mismatch(format!("Line {line}: {}: {}", file::path("$", &fault.path), fault.cause))
+    })?;
+    if let Some(fields) = value.as_object_mut() {
+        json::strip_nulls(fields);
+        // Keycloak ignores it, whatever its type. Its entries count as unknown fields, so that an `if` there is not lost.
+        if let Some(Value::Object(mut with)) = fields.shift_remove("with") {
+            with.retain(|name, _| !fields.contains_key(name));
+            fields.extend(with.into_iter().map(|(name, value)| (format!("with.{name}"), value)));
+        }
+    }
+    let definition: Definition =
+        serde_json::from_value(value).map_err(|error| Unreadable::Mismatch(error.to_string()))?;
+    let is_nested = |value: &Value| {
+        value.is_object() || value.as_array().is_some_and(|items| items.iter().any(Value::is_object))
+    };
+    let mut others = definition.extra.iter().chain(definition.steps.iter().flat_map(|step| &step.extra));
+    // Text from a web page may be indented with no-break spaces, which would turn `after` into an ignored field.
+    if let Some((name, _)) = others.find(|(name, value)| is_nested(value) || name.contains('\u{a0}')) {
+        return Err(Unreadable::Mismatch(format!(
+            "unknown field `{}`",
+            name.replace('\u{a0}', "<no-break space>")
+        )));
+    }
+    Ok(definition)
+}

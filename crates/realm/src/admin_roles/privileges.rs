@@ -1,0 +1,133 @@
+//! The privileges that a caller holds over all realms.
+
+use std::{
+    collections::{HashMap, HashSet, VecDeque},
+    sync::{Arc, Mutex, PoisonError},
+};
+
+use keyraft_model::{RealmId, RoleId};
+
+use super::{AdminRole, AdminRoles, Permission, Principal};
+use crate::{ClientView, UserRecord};
+
+/// The number of callers whose permissions a realm remembers.
+const CALLERS: usize = 16;
+
+/// The meaning of one admin role.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Privilege {
+    /// An admin role over a realm.
+    Over(RealmId, AdminRole),
+    /// `create-realm` in `master`.
+    CreateRealm,
+    /// `admin` in `master`: every permission in every present and future realm.
+    Everything,
+}
+
+/// A caller's privileges over every realm. Cheap to clone.
+#[derive(Clone, Debug, Default)]
+pub struct Privileges {
+    by_realm: Arc<HashMap<RealmId, AdminRoles>>,
+    /// The realm over which the caller counts as `realm-admin` because they have all its other roles.
+    complete: Option<RealmId>,
+    may_create_realms: bool,
+    has_everything: bool,
+}
+
+impl FromIterator<Privilege> for Privileges {
+    fn from_iter<T: IntoIterator<Item = Privilege>>(privileges: T) -> Self {
+        let (mut all, mut by_realm) = (Self::default(), HashMap::<RealmId, AdminRoles>::new());
+        for privilege in privileges {
+            match privilege {
+                Privilege::Over(realm, role) => by_realm.entry(realm).or_default().insert(role),
+                Privilege::CreateRealm => all.may_create_realms = true,
+                Privilege::Everything => all.has_everything = true,
+            }
+        }
+        Self { by_realm: Arc::new(by_realm), ..all }
+    }
+}
+
+impl Privileges {
+    /// Whether the caller has `permission` in a realm.
+    pub fn allows(&self, realm: &RealmId, permission: Permission) -> bool {
+        permission.allows(self.clone().in_realm(realm).roles(realm))
+    }
+
+    /// Whether the caller has `permission` in any realm.
+    pub fn allows_anywhere(&self, permission: Permission) -> bool {
+        self.by_realm.keys().any(|realm| self.allows(realm, permission))
+    }
+
+    /// The permissions for a request to `realm`. `<realm>-realm` in `master` has no `realm-admin`, so holding all its
+    /// roles stands for it.
+    pub fn in_realm(self, realm: &RealmId) -> Self {
+        Self { complete: self.roles(realm).is_complete().then(|| realm.clone()), ..self }
+    }
+
+    /// The admin roles for one realm.
+    pub fn roles(&self, realm: &RealmId) -> AdminRoles {
+        let mut roles = self.by_realm.get(realm).copied().unwrap_or_default();
+        if self.complete.as_ref() == Some(realm) {
+            roles.insert(AdminRole::RealmAdmin);
+        }
+        roles
+    }
+
+    /// Whether they include `create-realm`.
+    pub fn may_create_realms(&self) -> bool {
+        self.may_create_realms
+    }
+
+    /// Whether they include this one.
+    pub fn has(&self, privilege: &Privilege) -> bool {
+        self.has_everything
+            || match privilege {
+                Privilege::Over(realm, role) => self.roles(realm).has(*role),
+                Privilege::CreateRealm => self.may_create_realms,
+                Privilege::Everything => false,
+            }
+    }
+}
+
+/// The permissions of the latest callers from one version of a realm. In `master`, `admin` includes 21 roles per realm,
+/// which are too many to resolve for each request.
+#[derive(Debug, Default)]
+pub struct Recent(Mutex<VecDeque<Caller>>);
+
+#[derive(Debug)]
+struct Caller {
+    user: Arc<UserRecord>,
+    client: Arc<ClientView>,
+    scopes: Vec<String>,
+    token_roles: Option<HashSet<RoleId>>,
+    permissions: Privileges,
+}
+
+impl Recent {
+    /// The remembered permissions of a caller, or those that `resolve` finds.
+    pub fn get_or(&self, principal: &Principal, resolve: impl FnOnce() -> Privileges) -> Privileges {
+        let callers = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        // Prevents stale permissions: a user or client that has changed is another allocation.
+        let is_same = |known: &&Caller| {
+            Arc::ptr_eq(&known.user, &principal.user)
+                && Arc::ptr_eq(&known.client, &principal.client)
+                && known.scopes == principal.scopes
+                && known.token_roles == principal.token_roles
+        };
+        if let Some(known) = callers().iter().find(is_same) {
+            return known.permissions.clone();
+        }
+        let permissions = resolve();
+        let mut callers = callers();
+        callers.truncate(CALLERS - 1);
+        callers.push_front(Caller {
+            user: Arc::clone(&principal.user),
+            client: Arc::clone(&principal.client),
+            scopes: principal.scopes.clone(),
+            token_roles: principal.token_roles.clone(),
+            permissions: permissions.clone(),
+        });
+        permissions
+    }
+}

@@ -1,0 +1,41 @@
+//! `client-access-type`: the client is confidential, public or bearer-only. An update matches by the stored or the
+//! proposed type.
+
+use keyraft_model::{Setting, setting::Kind, settings};
+
+use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::{Context, Event};
+
+const TYPE: Setting =
+    Setting::text("type", "").kind(Kind::MultivaluedList).options(&["confidential", "public", "bearer-only"]);
+
+pub(super) const PROVIDER: Row =
+    Row::with("client-access-type", |config| Ok(Box::new(AccessTypes(config.list(TYPE.key)?))))
+        .help("Matches confidential, public or bearer-only clients.")
+        .settings(settings![TYPE, NEGATIVE_LOGIC]);
+
+/// Keycloak's name for a client's access type.
+pub(crate) fn access_type(is_public: bool, is_bearer_only: bool) -> &'static str {
+    match (is_public, is_bearer_only) {
+        (true, _) => "public",
+        (false, true) => "bearer-only",
+        (false, false) => "confidential",
+    }
+}
+
+#[derive(Debug)]
+struct AccessTypes(Vec<String>);
+
+impl Condition for AccessTypes {
+    fn vote(&self, cx: &Context<'_>) -> Vote {
+        let is_listed = |kind: &str| self.0.iter().any(|listed| listed == kind);
+        let stored = cx.client_for_conditions();
+        let stored = stored.map(|client| is_listed(access_type(client.public_client, client.bearer_only)));
+        match cx.event {
+            Event::Register(change) | Event::Update(change) => {
+                Some(stored == Some(true) || is_listed(change.access_type)).into()
+            }
+            _ => stored.into(),
+        }
+    }
+}

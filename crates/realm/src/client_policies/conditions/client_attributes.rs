@@ -1,0 +1,43 @@
+//! `client-attributes`: the client has all of the given attribute values.
+
+use keyraft_model::{Setting, setting::Kind, settings};
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::{Context, Event, provider::InvalidValue};
+
+const KEY: Setting = Setting::text("attributes", "")
+    .help("A JSON list such as [{\"key\": \"tier\", \"value\": \"gold\"}].")
+    .kind(Kind::Map);
+
+pub(super) const PROVIDER: Row = Row::with("client-attributes", |config| {
+    // Keycloak stores the list as JSON text.
+    let pairs = config.value(KEY.key).map(|value| match value {
+        Value::String(text) => serde_json::from_str(text),
+        list => Vec::<Pair>::deserialize(list),
+    });
+    Ok(Box::new(Attributes(pairs.transpose().map_err(|_| InvalidValue(KEY.key))?)))
+})
+.help("Matches clients that have all of some attributes.")
+.settings(settings![KEY, NEGATIVE_LOGIC]);
+
+#[derive(Debug, Deserialize)]
+struct Pair {
+    key: String,
+    value: String,
+}
+
+/// Without a list no client matches; with an empty one, all do.
+#[derive(Debug)]
+struct Attributes(Option<Vec<Pair>>);
+
+impl Condition for Attributes {
+    fn vote(&self, cx: &Context<'_>) -> Vote {
+        let is_early = matches!(cx.event, Event::PreAuthorization(_));
+        let client = if is_early { cx.client } else { cx.client_for_conditions() };
+        let Some(client) = client else { return Vote::Abstain };
+        let has = |pair: &Pair| client.attributes.get(&pair.key) == Some(&pair.value);
+        Some(self.0.as_ref().is_some_and(|pairs| pairs.iter().all(has))).into()
+    }
+}

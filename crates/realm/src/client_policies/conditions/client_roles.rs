@@ -1,0 +1,25 @@
+//! `client-roles`: the client defines a role with one of the given names.
+
+use keyraft_model::{Setting, setting::Kind, settings};
+
+use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::{Context, Event};
+
+const ROLES: Setting = Setting::text("roles", "").kind(Kind::MultivaluedString);
+
+pub(super) const PROVIDER: Row =
+    Row::with("client-roles", |config| Ok(Box::new(ClientRoles(config.list(ROLES.key)?))))
+        .help("Matches clients that define one of some roles.")
+        .settings(settings![ROLES, NEGATIVE_LOGIC]);
+
+#[derive(Debug)]
+struct ClientRoles(Vec<String>);
+
+impl Condition for ClientRoles {
+    fn vote(&self, cx: &Context<'_>) -> Vote {
+        let is_early = matches!(cx.event, Event::PreAuthorization(_));
+        let client = if is_early { cx.client } else { cx.client_for_conditions() };
+        let Some(client) = client else { return Vote::Abstain };
+        Some(self.0.iter().any(|name| cx.realm.roles.find_by_name(Some(&client.id), name).is_some())).into()
+    }
+}

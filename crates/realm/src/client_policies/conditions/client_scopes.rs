@@ -1,0 +1,67 @@
+//! `client-scopes`: one of the given scopes is a default scope of the client, or an optional one that is requested.
+
+use keyraft_model::{
+    ClientScope, Setting,
+    setting::{Effect, Kind, Target},
+    settings,
+};
+
+use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::{Context, Event, provider::InvalidValue};
+
+const SCOPES: Setting = Setting::text("scopes", "")
+    .kind(Kind::MultivaluedString)
+    .refers_to(Target::ClientScope, Effect::Restricts);
+const TYPE: Setting = Setting::text("type", "").kind(Kind::List).options(&["Default", "Optional", "Any"]);
+
+pub(super) const PROVIDER: Row = Row::with("client-scopes", |config| {
+    let (default, optional) = match config.text(TYPE.key)?.as_deref() {
+        Some("Default") => (true, false),
+        Some("Optional") | None => (false, true),
+        Some("Any") => (true, true),
+        Some(_) => return Err(InvalidValue(TYPE.key)),
+    };
+    Ok(Box::new(ClientScopes { names: config.list(SCOPES.key)?, default, optional }))
+})
+.help("Matches requests with one of some client scopes.")
+.settings(settings![SCOPES, TYPE, NEGATIVE_LOGIC]);
+
+#[derive(Debug)]
+struct ClientScopes {
+    names: Vec<String>,
+    default: bool,
+    optional: bool,
+}
+
+impl Condition for ClientScopes {
+    fn vote(&self, cx: &Context<'_>) -> Vote {
+        let has_scope = matches!(
+            cx.event,
+            Event::Authorization(_)
+                | Event::PushedAuthorization(_)
+                | Event::BackchannelAuthentication(_)
+                | Event::BackchannelGrant
+                | Event::CodeGrant
+                | Event::ClientCredentialsGrant
+                | Event::TokenResponse
+                | Event::PasswordGrant
+                | Event::Refresh
+                | Event::RefreshResponse
+                | Event::TokenExchange
+                | Event::JwtGrant(_)
+                | Event::Userinfo
+        );
+        let Some(client) = cx.client.filter(|_| has_scope) else { return Vote::Abstain };
+        let listed = |ids| cx.realm.scopes_of(ids).filter(|scope| self.names.contains(&scope.name));
+        let is_requested = |scope: &ClientScope| {
+            let rules = cx.realm.scope_parameters.get(&scope.id);
+            let mut words = cx.scope.unwrap_or_default().split_whitespace();
+            words.any(|word| {
+                word == scope.name || rules.is_some_and(|rules| rules.value_in(scope, word).is_some())
+            })
+        };
+        let by_default = self.default && listed(&client.default_client_scopes).next().is_some();
+        let by_request = self.optional && listed(&client.optional_client_scopes).any(is_requested);
+        Some(by_default || by_request).into()
+    }
+}

@@ -1,0 +1,48 @@
+//! `grant-type`: the request uses one of the given grants. As in Keycloak, `authorization_code` is decided at the
+//! authorization endpoint, not when the code is redeemed.
+
+use keyraft_model::{Setting, setting::Kind, settings};
+
+use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::{Context, Event};
+
+const GRANT_TYPES: Setting = Setting::text("grant_types", "").kind(Kind::MultivaluedList).options(&[
+    "authorization_code",
+    "implicit",
+    "refresh_token",
+    "password",
+    "client_credentials",
+    "urn:ietf:params:oauth:grant-type:token-exchange",
+    "urn:ietf:params:oauth:grant-type:device_code",
+    "urn:ietf:params:oauth:grant-type:jwt-bearer",
+]);
+
+pub(super) const PROVIDER: Row =
+    Row::with("grant-type", |config| Ok(Box::new(GrantTypes(config.list(GRANT_TYPES.key)?))))
+        .help("Matches requests with one of some grant types.")
+        .settings(settings![GRANT_TYPES, NEGATIVE_LOGIC]);
+
+#[derive(Debug)]
+struct GrantTypes(Vec<String>);
+
+impl Condition for GrantTypes {
+    fn vote(&self, cx: &Context<'_>) -> Vote {
+        let grant = match cx.event {
+            Event::Authorization(request) if request.response_type.code => "authorization_code",
+            Event::Authorization(request)
+                if request.response_type.id_token || request.response_type.token =>
+            {
+                "implicit"
+            }
+            Event::Authorization(_) => return Vote::No,
+            Event::Refresh => "refresh_token",
+            Event::PasswordGrant => "password",
+            Event::ClientCredentialsGrant => "client_credentials",
+            Event::TokenExchange => "urn:ietf:params:oauth:grant-type:token-exchange",
+            Event::JwtGrant(_) => "urn:ietf:params:oauth:grant-type:jwt-bearer",
+            Event::DeviceGrant => "urn:ietf:params:oauth:grant-type:device_code",
+            _ => return Vote::Abstain,
+        };
+        Some(self.0.iter().any(|listed| listed == grant)).into()
+    }
+}

@@ -1,0 +1,73 @@
+//! Conditions on the caller who creates or updates a client: how they authenticated, their groups and their roles.
+
+use keyraft_model::{
+    Setting,
+    setting::{Effect, Kind, Target},
+    settings,
+};
+
+use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::Context;
+
+const UPDATE_CLIENT_SOURCE: Setting = Setting::text("update-client-source", "")
+    .kind(Kind::MultivaluedList)
+    .options(&["ByAuthenticatedUser", "ByAnonymous", "ByInitialAccessToken", "ByRegistrationAccessToken"]);
+const GROUP_NAMES: Setting =
+    Setting::text("groups", "").kind(Kind::MultivaluedString).refers_to(Target::GroupName, Effect::Restricts);
+const ROLE_NAMES: Setting =
+    Setting::text("roles", "").kind(Kind::MultivaluedString).refers_to(Target::Role, Effect::Restricts);
+
+pub(super) const CONTEXT: Row = Row::with("client-updater-context", |config| {
+    Ok(Box::new(Caller::Sources(config.list(UPDATE_CLIENT_SOURCE.key)?)))
+})
+.help("Matches by the way in which a client is created or updated.")
+.settings(settings![UPDATE_CLIENT_SOURCE, NEGATIVE_LOGIC]);
+
+pub(super) const GROUPS: Row = Row::with("client-updater-source-groups", |config| {
+    Ok(Box::new(Caller::Groups {
+        names: config.list(GROUP_NAMES.key)?,
+        exempts: config.flag(NEGATIVE_LOGIC)?,
+    }))
+})
+.help("Matches by the groups of the user who creates or updates a client.")
+.settings(settings![GROUP_NAMES, NEGATIVE_LOGIC]);
+
+pub(super) const ROLES: Row = Row::with("client-updater-source-roles", |config| {
+    Ok(Box::new(Caller::Roles(config.list(ROLE_NAMES.key)?)))
+})
+.help("Matches by the roles of the user who creates or updates a client.")
+.settings(settings![ROLE_NAMES, NEGATIVE_LOGIC]);
+
+/// The caller must match one of the listed names.
+#[derive(Debug)]
+enum Caller {
+    Sources(Vec<String>),
+    Groups {
+        names: Vec<String>,
+        /// Whether members are exempt from the policy, by negative logic.
+        exempts: bool,
+    },
+    Roles(Vec<String>),
+}
+
+impl Condition for Caller {
+    fn vote(&self, cx: &Context<'_>) -> Vote {
+        let is_met = cx.updater().map(|updater| match self {
+            Self::Sources(names) => names.iter().any(|name| name == updater.source),
+            Self::Groups { names, exempts } => {
+                // Prevents evading a policy through another group of the same name: an ambiguous name exempts nobody.
+                let is_ambiguous = |name: &str| cx.realm.groups.named(name).len() > 1;
+                names.iter().any(|name| updater.groups.contains(name) && !(*exempts && is_ambiguous(name)))
+            }
+            Self::Roles(names) => names.iter().any(|name| updater.roles.contains(name)),
+        });
+        is_met.into()
+    }
+
+    fn roles(&self) -> &[String] {
+        match self {
+            Self::Roles(names) => names,
+            Self::Sources(_) | Self::Groups { .. } => &[],
+        }
+    }
+}

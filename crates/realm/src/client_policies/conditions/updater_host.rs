@@ -1,0 +1,28 @@
+//! `client-updater-source-host`: the request that creates or updates a client comes from one of the given hosts.
+
+use keyraft_model::{Setting, setting::Kind, settings};
+
+use super::{Condition, NEGATIVE_LOGIC, Row, Vote};
+use crate::client_policies::Context;
+
+const TRUSTED_HOSTS: Setting = Setting::text("trusted-hosts", "").kind(Kind::MultivaluedString);
+
+pub(super) const PROVIDER: Row = Row::with("client-updater-source-host", |config| {
+    Ok(Box::new(SourceHost(config.list(TRUSTED_HOSTS.key)?)))
+})
+.help("Matches by the host that creates or updates a client.")
+.settings(settings![TRUSTED_HOSTS, NEGATIVE_LOGIC]);
+
+/// IP addresses, host names and domains such as `*.example.com`.
+#[derive(Debug)]
+struct SourceHost(Vec<String>);
+
+impl Condition for SourceHost {
+    fn vote(&self, cx: &Context<'_>) -> Vote {
+        cx.updater().map(|updater| self.0.iter().any(|host| updater.hosts.contains(host))).into()
+    }
+
+    fn hosts(&self) -> &[String] {
+        &self.0
+    }
+}

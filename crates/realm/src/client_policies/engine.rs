@@ -1,0 +1,237 @@
+//! Compiles a realm's enabled policies once, and runs them on events.
+
+use std::{collections::HashMap, sync::Arc};
+
+use keyraft_crypto::digest;
+use keyraft_model::{
+    ClientProfile, Realm,
+    client_policy::{PolicyCondition, PolicyList, ProfileExecutor},
+};
+
+use super::{
+    Context, Effects, Violation,
+    conditions::{self, Condition, Vote, Voter},
+    executors::{self, DocumentRules, Executor},
+    proposal::Proposal,
+    provider::Config,
+    stored::{self, GLOBAL_PROFILES, Mode},
+    violation::Verdict,
+};
+
+/// The enabled client policies of a realm.
+#[derive(Debug)]
+pub struct ClientPolicies {
+    /// The error explains why the stored policies do not parse.
+    policies: Result<Vec<Policy>, String>,
+    fingerprint: [u8; 8],
+}
+
+/// A provider, or the reason why it cannot be run.
+type Compiled<T> = Result<T, String>;
+
+#[derive(Debug)]
+struct Policy {
+    name: String,
+    is_strict: bool,
+    conditions: Vec<Compiled<Voter>>,
+    profiles: Vec<Arc<Profile>>,
+}
+
+#[derive(Debug)]
+struct Profile {
+    executors: Vec<Compiled<Box<dyn Executor>>>,
+}
+
+impl ClientPolicies {
+    /// Compiles the policies that `realm` stores.
+    pub fn of(realm: &Realm) -> Self {
+        let lists = [PolicyList::Policies, PolicyList::Profiles];
+        let mut stored = serde_json::json!(lists.map(|list| realm.stored_policy_list(list)));
+        stored.sort_all_objects();
+        let hash = digest::sha256(stored.to_string().as_bytes());
+        Self { policies: compile(realm), fingerprint: hash.first_chunk().copied().unwrap_or_default() }
+    }
+
+    /// A value that changes with the policies and profiles, and is the same on every node; `None` if none is enabled.
+    pub fn fingerprint(&self) -> Option<[u8; 8]> {
+        (!self.is_empty()).then_some(self.fingerprint)
+    }
+
+    /// Whether there is nothing to run, so that the caller need not build a [`Context`].
+    pub fn is_empty(&self) -> bool {
+        self.policies.as_ref().is_ok_and(Vec::is_empty)
+    }
+
+    /// Runs the policies on an event and adds what their executors ask for to `effects`.
+    ///
+    /// # Errors
+    /// The first [`Violation`].
+    pub fn run(&self, cx: &Context<'_>, effects: &mut Effects) -> Result<(), Violation> {
+        self.for_each_executor(cx, |executor| executor.on_event(cx, effects))
+    }
+
+    /// As [`Self::run`], for the events that propose a client. Executors may change the proposal.
+    pub(super) fn run_on_proposal(
+        &self,
+        cx: &Context<'_>,
+        proposal: &mut Proposal<'_>,
+        effects: &mut Effects,
+    ) -> Verdict {
+        self.for_each_executor(cx, |executor| {
+            executor.on_event(cx, effects)?;
+            executor.on_proposal(proposal)
+        })
+    }
+
+    /// The rules for client ID metadata documents in the policies that apply to an authorization request.
+    pub fn document_rules(&self, cx: &Context<'_>) -> Result<Vec<DocumentRules>, Violation> {
+        let mut rules = Vec::new();
+        self.for_each_executor(cx, |executor| {
+            rules.extend(executor.document_rules().cloned());
+            Ok(())
+        })?;
+        Ok(rules)
+    }
+
+    /// The effects that an event would have if it violated nothing; `None` if a policy cannot be run.
+    pub fn effects(&self, cx: &Context<'_>) -> Option<Effects> {
+        let mut effects = Effects::default();
+        let run = self.for_each_executor(cx, |executor| executor.on_event(cx, &mut effects).or(Ok(())));
+        run.ok().map(|()| effects)
+    }
+
+    /// The last browser flow, with its level, that a policy selects which applies or may apply.
+    pub(super) fn browser_flow(&self, cx: &Context<'_>) -> Option<(&str, Option<i64>)> {
+        self.policies.iter().flatten().rev().find_map(|policy| {
+            let executors = policy.profiles.iter().flat_map(|profile| &profile.executors).flatten();
+            executors
+                .rev()
+                .find_map(|executor| executor.browser_flow())
+                .filter(|_| policy.applies(cx).unwrap_or(true))
+        })
+    }
+
+    /// The conditions of all policies.
+    pub fn conditions(&self) -> impl Iterator<Item = &(dyn Condition + 'static)> {
+        let voters = self.policies.iter().flatten().flat_map(|policy| policy.conditions.iter().flatten());
+        voters.map(Voter::condition)
+    }
+
+    fn for_each_executor(&self, cx: &Context<'_>, mut run: impl FnMut(&dyn Executor) -> Verdict) -> Verdict {
+        let unreadable = |why: &String| Violation::request(format!("Client policies cannot be run: {why}"));
+        for policy in self.policies.as_ref().map_err(unreadable)? {
+            if !policy.applies(cx)? {
+                continue;
+            }
+            for executor in policy.profiles.iter().flat_map(|profile| &profile.executors) {
+                let executor = executor.as_ref().map_err(|why| policy.cannot_run(why))?;
+                run(executor.as_ref())?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Policy {
+    /// Counts the votes. A condition that cannot vote refuses the request, unless another one rules the policy out.
+    fn applies(&self, cx: &Context<'_>) -> Result<bool, Violation> {
+        let (mut applies, mut undecided) = (false, None);
+        for condition in &self.conditions {
+            match condition.as_ref().map(|voter| voter.vote(cx)) {
+                Ok(Vote::Yes) => applies = true,
+                Ok(Vote::Abstain) if !self.is_strict => {}
+                Ok(Vote::No | Vote::Abstain) => return Ok(false),
+                Err(why) => undecided = Some(self.cannot_run(why)),
+            }
+        }
+        undecided.map_or(Ok(applies), Err)
+    }
+
+    fn cannot_run(&self, why: &str) -> Violation {
+        Violation::request(format!("The client policy '{}' cannot be run: {why}", self.name))
+    }
+
+    /// Everything in this policy that refuses requests instead of running.
+    fn problems(&self) -> Vec<String> {
+        let mut problems: Vec<String> =
+            self.conditions.iter().filter_map(|condition| condition.as_ref().err().cloned()).collect();
+        for profile in &self.profiles {
+            problems.extend(profile.executors.iter().filter_map(|executor| executor.as_ref().err().cloned()));
+        }
+        problems
+    }
+}
+
+fn compile(realm: &Realm) -> Result<Vec<Policy>, String> {
+    let mut enabled = stored::policies(realm)?;
+    enabled.retain(|policy| policy.enabled == Some(true));
+    if enabled.is_empty() {
+        return Ok(Vec::new());
+    }
+    let own = stored::profiles(realm);
+    let mut profiles: HashMap<&str, Arc<Profile>> = HashMap::new();
+    let mut policies = Vec::new();
+    for policy in &enabled {
+        let mode =
+            policy.mode.as_deref().map_or(Some(Mode::Default), |mode| Mode::parse(&mode.to_uppercase()));
+        let mode = mode.ok_or_else(|| format!("the policy '{}' has an invalid mode", policy.name))?;
+        let names = policy.profiles.as_deref().unwrap_or_default();
+        let conditions = policy.conditions.as_deref().unwrap_or_default();
+        if mode == Mode::Permissive || names.is_empty() || conditions.is_empty() {
+            continue;
+        }
+        let used = names.iter().map(|name| {
+            Arc::clone(profiles.entry(name).or_insert_with(|| Arc::new(profile(own.as_deref(), name))))
+        });
+        policies.push(Policy {
+            name: policy.name.clone(),
+            is_strict: mode == Mode::Strict,
+            conditions: conditions.iter().map(condition).collect(),
+            profiles: used.collect(),
+        });
+    }
+    Ok(policies)
+}
+
+fn condition(reference: &PolicyCondition) -> Compiled<Voter> {
+    let id = &reference.id;
+    let provider = conditions::find(id).ok_or_else(|| format!("the condition '{id}' is unknown"))?;
+    Voter::new(provider, Config::new(reference.configuration.as_ref()))
+        .map_err(|invalid| format!("in the condition '{id}', {invalid}"))
+}
+
+fn profile(own: Result<&[ClientProfile], &String>, name: &str) -> Profile {
+    let is_own = own.is_ok_and(|own| own.iter().any(|profile| profile.name == name));
+    let additions = if is_own { Vec::new() } else { executors::additions(name) };
+    let found = own.map_err(String::clone).and_then(|own| {
+        let found = own.iter().chain(GLOBAL_PROFILES.iter()).find(|profile| profile.name == name);
+        found.ok_or_else(|| format!("the profile '{name}' does not exist"))
+    });
+    let references = match found {
+        Ok(profile) => profile.executors.as_deref().unwrap_or_default(),
+        Err(why) => return Profile { executors: vec![Err(why)] },
+    };
+
+    let executors = references.iter().map(|ProfileExecutor { id, configuration }| {
+        let provider = executors::find(id).ok_or_else(|| format!("the executor '{id}' is unknown"))?;
+        let config = Config::new(configuration.as_ref());
+
+        (provider.detail)(config).map_err(|invalid| format!("in the executor '{id}', {invalid}"))
+    });
+    Profile { executors: executors.chain(additions.into_iter().map(Ok)).collect() }
+}
+
+/// One line for each part of the realm's enabled policies that refuses requests instead of running.
+pub fn unenforced(realm: &Realm) -> Vec<String> {
+    let lines = |policy: &Policy| -> Vec<String> {
+        policy
+            .problems()
+            .iter()
+            .map(|problem| format!("client policy {:?}: {problem}", policy.name))
+            .collect()
+    };
+    match compile(realm) {
+        Ok(policies) => policies.iter().flat_map(lines).collect(),
+        Err(why) => vec![format!("client policies: {why}; every client is refused")],
+    }
+}

@@ -1,0 +1,87 @@
+//! `auth-flow-enforcer`: selects the browser flow of an authorization request, and the level that the flow reaches.
+
+use keyraft_model::{
+    Client, Realm, Setting, client_attribute,
+    setting::{Effect, Target},
+    settings,
+};
+
+use super::{Executor, Row};
+use crate::{
+    RealmView,
+    client_policies::{
+        Authorization, Context, Effects, Event, Parameters, ResponseType, Violation, stored,
+        violation::Verdict,
+    },
+};
+
+const AUTH_FLOW_ALIAS: Setting =
+    Setting::text("auth-flow-alias", "").refers_to(Target::Flow, Effect::Describes);
+const AUTH_FLOW_LOA: Setting<Option<i64>> = Setting::number("auth-flow-loa", "Level of authentication");
+
+pub(super) const PROVIDER: Row = Row::with("auth-flow-enforcer", |config| {
+    let level = config.number(AUTH_FLOW_LOA)?;
+    Ok(Box::new(AuthFlow { alias: config.text(AUTH_FLOW_ALIAS.key)?, level }))
+})
+.help("Selects the authentication flow.")
+.settings(settings![AUTH_FLOW_ALIAS, AUTH_FLOW_LOA]);
+
+/// The aliases of the flows that any profile of the realm selects.
+pub fn selected_flows(realm: &Realm) -> Vec<String> {
+    let profiles = stored::profiles(realm).unwrap_or_default();
+    let executors = profiles.into_iter().flat_map(|profile| profile.executors.unwrap_or_default());
+    let configs =
+        executors.filter(|executor| executor.id == PROVIDER.id).filter_map(|executor| executor.configuration);
+    configs.filter_map(|config| Some(config.get(AUTH_FLOW_ALIAS.key)?.as_str()?.to_owned())).collect()
+}
+
+/// The flow and level for a browser login without an authorization request: that of a device or a SAML client.
+pub fn enforced_flow(
+    realm: &RealmView,
+    client: &Client,
+    scope: Option<&str>,
+) -> Option<(String, Option<i64>)> {
+    let minimum = client.attribute(client_attribute::MINIMUM_ACR_VALUE).map(str::to_owned);
+    let request = Authorization {
+        effective: Parameters(&[]),
+        request_object: None,
+        is_encrypted: false,
+        response_type: ResponseType { code: false, id_token: false, token: false },
+        redirect_uri: "",
+        acr_values: minimum.as_slice(),
+        now: 0,
+    };
+    let mut events =
+        [Event::Authorization(&request)].into_iter().chain((!client.is_saml()).then_some(Event::DeviceGrant));
+    let (alias, level) = events.find_map(|event| {
+        realm.client_policies().browser_flow(&Context { scope, ..Context::new(realm, event, Some(client)) })
+    })?;
+    Some((alias.to_owned(), level))
+}
+
+#[derive(Debug)]
+struct AuthFlow {
+    alias: Option<String>,
+    level: Option<i64>,
+}
+
+impl Executor for AuthFlow {
+    fn browser_flow(&self) -> Option<(&str, Option<i64>)> {
+        Some((self.alias.as_deref()?, self.level))
+    }
+
+    fn on_event(&self, cx: &Context<'_>, effects: &mut Effects) -> Verdict {
+        if !matches!(cx.event, Event::Authorization(_)) {
+            return Ok(());
+        }
+        let Some(alias) = &self.alias else { return Ok(()) };
+        if !cx.realm.flows.iter().any(|flow| flow.alias == *alias) {
+            return Err(Violation::request(format!(
+                "The flow '{alias}' of auth-flow-enforcer does not exist"
+            )));
+        }
+        // The level belongs to the flow: a later executor that selects another flow must not inherit it.
+        (effects.browser_flow, effects.browser_flow_level) = (Some(alias.clone()), self.level);
+        Ok(())
+    }
+}

@@ -1,0 +1,57 @@
+//! `secure-client-authenticator`: confidential clients use one of the allowed client authenticators.
+
+use keyraft_model::{Setting, setting::Kind, settings};
+
+use super::{Executor, Row};
+use crate::client_policies::{
+    Context, Effects,
+    proposal::Proposal,
+    violation::{Verdict, require},
+};
+
+const ALLOWED_CLIENT_AUTHENTICATORS: Setting = Setting::text("allowed-client-authenticators", "")
+    .kind(Kind::MultivaluedList)
+    .options(&["client-jwt", "client-secret", "federated-jwt", "client-x509", "client-secret-jwt"]);
+const DEFAULT_CLIENT_AUTHENTICATOR: Setting = Setting::text("default-client-authenticator", "")
+    .kind(Kind::List)
+    .options(&["client-jwt", "client-secret", "federated-jwt", "client-x509", "client-secret-jwt"]);
+
+pub(super) const PROVIDER: Row = Row::with("secure-client-authenticator", |config| {
+    Ok(Box::new(ClientAuthenticator {
+        allowed: config.list(ALLOWED_CLIENT_AUTHENTICATORS.key)?,
+        default: config.text(DEFAULT_CLIENT_AUTHENTICATOR.key)?,
+    }))
+})
+.help("Allows only some client authenticators.")
+.settings(settings![ALLOWED_CLIENT_AUTHENTICATORS, DEFAULT_CLIENT_AUTHENTICATOR]);
+
+const FIELD: &str = "clientAuthenticatorType";
+
+#[derive(Debug)]
+struct ClientAuthenticator {
+    allowed: Vec<String>,
+    default: Option<String>,
+}
+
+impl Executor for ClientAuthenticator {
+    fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
+        if let Some(default) = self.default.as_deref().filter(|_| proposal.text(FIELD).is_none()) {
+            proposal.set(FIELD, default);
+        }
+        let is_allowed = self.allowed.iter().any(|allowed| proposal.text(FIELD) == Some(allowed));
+        require(
+            is_allowed || proposal.flag("publicClient") == Some(true),
+            "invalid_client_metadata",
+            "Invalid client metadata: token_endpoint_auth_method",
+        )
+    }
+
+    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+        let client = cx.confidential_client().filter(|_| super::checks_client_authentication(cx.event));
+        require(
+            client.is_none_or(|client| self.allowed.contains(&client.client_authenticator_type)),
+            "invalid_request",
+            "Configured client authentication method not allowed for client",
+        )
+    }
+}

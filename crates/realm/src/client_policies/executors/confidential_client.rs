@@ -1,0 +1,23 @@
+//! `confidential-client`: only confidential clients get authorization codes and redeem them.
+
+use super::{Executor, Row};
+use crate::client_policies::{
+    Context, Effects, Event,
+    violation::{Verdict, require},
+};
+
+pub(super) const PROVIDER: Row =
+    Row::with("confidential-client", |_| Ok(Box::new(Confidential))).help("Refuses public clients.");
+
+#[derive(Debug)]
+struct Confidential;
+
+impl Executor for Confidential {
+    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+        let applies =
+            matches!(cx.event, Event::Authorization(_) | Event::CodeGrant | Event::ClientCredentialsGrant);
+        let Some(client) = cx.client.filter(|_| applies) else { return Ok(()) };
+        require(!client.public_client, "invalid_client", "invalid client access type: public")?;
+        require(!client.bearer_only, "invalid_client", "invalid client access type: bearer only")
+    }
+}

@@ -1,0 +1,71 @@
+//! `intent-client-bind-checker`: an authorization request names an Open Banking intent that belongs to its client.
+//!
+//! The executor reads the intent from the `claims` parameter. The endpoint then asks the configured service.
+
+use keyraft_model::{Setting, settings};
+use serde_json::Value;
+
+use super::{Executor, Row};
+use crate::client_policies::{
+    Context, Effects, Event, Violation,
+    violation::{Verdict, require},
+};
+
+const ENDPOINT: Setting = Setting::text("intent-client-bind-check-endpoint", "URL of the service");
+const NAME: Setting = Setting::text("intent-name", "Name of the intent's claim");
+
+pub(super) const PROVIDER: Row = Row::with("intent-client-bind-checker", |config| {
+    Ok(Box::new(Intent { endpoint: config.text(ENDPOINT.key)?, name: config.text(NAME.key)? }))
+})
+.help("Asks a service whether the Open Banking intent in a request belongs to its client.")
+.settings(settings![ENDPOINT, NAME]);
+
+#[derive(Debug)]
+struct Intent {
+    endpoint: Option<String>,
+    name: Option<String>,
+}
+
+impl Executor for Intent {
+    fn on_event(&self, cx: &Context<'_>, effects: &mut Effects) -> Verdict {
+        let Event::Authorization(request) = cx.event else { return Ok(()) };
+        let is_http = |url: &String| url.starts_with("https://") || url.starts_with("http://");
+        let endpoint = self.endpoint.clone().filter(is_http).ok_or_else(|| {
+            Violation::new("server_error", "invalid Intent Client Bind Check Endpoint setting")
+        })?;
+        let check = IntentCheck { endpoint, intent: self.read(request.effective.get("claims"))? };
+        if !effects.intent_checks.contains(&check) {
+            effects.intent_checks.push(check);
+        }
+        Ok(())
+    }
+}
+
+impl Intent {
+    /// Returns the value that the `claims` parameter demands for the intent's claim in the ID token.
+    fn read(&self, claims: Option<&str>) -> Result<String, Violation> {
+        let claims = claims
+            .filter(|claims| !claims.is_empty())
+            .ok_or_else(|| Violation::request("no claim for an intent value in an authorization request"))?;
+        let name = self.name.as_deref().ok_or_else(|| Violation::request("invalid intent name setting"))?;
+        let claims: Value = serde_json::from_str(claims)
+            .map_err(|_| Violation::request("invalid claim for an intent value"))?;
+        let claim = &claims["id_token"][name];
+        require(!claim.is_null(), "invalid_request", "no claim for an intent value for ID token")?;
+        require(
+            claim["essential"] == true,
+            "invalid_request",
+            "not specifying a claim for an intent as essential claim",
+        )?;
+        claim["value"].as_str().map(str::to_owned).ok_or_else(|| Violation::request("invalid intent value"))
+    }
+}
+
+/// An intent that a service must confirm before the login begins.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct IntentCheck {
+    /// The URL of the service that knows the intents.
+    pub endpoint: String,
+    /// The id of the intent.
+    pub intent: String,
+}

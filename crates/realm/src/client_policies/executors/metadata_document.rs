@@ -1,0 +1,203 @@
+//! `client-id-metadata-document`: the client ID is the URL of the client's metadata
+//! (draft-ietf-oauth-client-id-metadata-document).
+//!
+//! This module has the rules. `admin::client_registration::documents` fetches the document and stores the client.
+
+use keyraft_model::{JsonObject, Setting, setting::Kind, settings};
+use keyraft_wire::oauth::RedirectUris;
+use percent_encoding::percent_decode_str;
+use serde_json::Value;
+
+use super::{Executor, Row};
+use crate::{
+    client_policies::{
+        Violation,
+        domains::{TrustedDomains, host},
+        violation::Verdict,
+    },
+    representation::merge::{text, texts},
+};
+
+const DOMAINS: Setting = Setting::text("cimd-allow-permitted-domains", "Trusted domains")
+    .help(
+        "For the client ID and every URL in the document. A host name, or *.example.org for a \
+         domain and its subdomains. An empty list trusts nothing.",
+    )
+    .kind(Kind::MultivaluedString);
+const SAME_DOMAIN: Setting<bool> = Setting::flag("cimd-restrict-same-domain", "Restrict same domain")
+    .trimmed()
+    .help("The client ID and the redirect URI must be under the same trusted domain.");
+const REQUIRED: Setting = Setting::text("cimd-required-properties", "Required properties")
+    .help("Such as client_name.")
+    .kind(Kind::MultivaluedString);
+const CONFIDENTIAL: Setting<bool> =
+    Setting::flag("only-allow-confidential-client", "Only allow confidential clients").trimmed();
+const ALLOW_HTTP: Setting<bool> =
+    Setting::flag("cimd-allow-http-scheme", "Allow http").trimmed().help("For development only.");
+
+pub(super) const PROVIDER: Row = Row::with("client-id-metadata-document", |config| {
+    Ok(Box::new(DocumentRules {
+        allows_http: config.flag(ALLOW_HTTP)?,
+        domains: TrustedDomains::new(config.list(DOMAINS.key)?),
+        needs_same_domain: config.flag(SAME_DOMAIN)?,
+        required: config.list(REQUIRED.key)?,
+        needs_confidential: config.flag(CONFIDENTIAL)?,
+    }))
+})
+.help(
+    "Creates a client from the metadata document that its client ID points to. It needs \
+         the feature cimd.",
+)
+.settings(settings![DOMAINS, SAME_DOMAIN, REQUIRED, CONFIDENTIAL, ALLOW_HTTP]);
+
+/// The longest client ID that can be stored, in bytes.
+const MAX_CLIENT_ID: usize = 255;
+
+/// The URL fields that `cimd-restrict-same-domain` applies to.
+const OWN_URLS: [&str; 6] = ["client_id", "client_uri", "logo_uri", "tos_uri", "policy_uri", "jwks_uri"];
+
+/// The other fields with URLs that the server or a browser would contact.
+const OTHER_URLS: [&str; 7] = [
+    "redirect_uris",
+    "post_logout_redirect_uris",
+    "request_uris",
+    "frontchannel_logout_uri",
+    "backchannel_logout_uri",
+    "backchannel_client_notification_endpoint",
+    "sector_identifier_uri",
+];
+
+/// The authentication methods of confidential clients that need no shared secret.
+const KEY_METHODS: [&str; 2] = ["private_key_jwt", "tls_client_auth"];
+
+const UNTRUSTED: &str = "Invalid Client ID: domain not allowed.";
+
+/// The configuration of one executor.
+#[derive(Clone, Debug)]
+pub struct DocumentRules {
+    allows_http: bool,
+    domains: TrustedDomains,
+    needs_same_domain: bool,
+    required: Vec<String>,
+    needs_confidential: bool,
+}
+
+impl Executor for DocumentRules {
+    fn document_rules(&self) -> Option<&DocumentRules> {
+        Some(self)
+    }
+}
+
+fn of_id(holds: bool, rule: &str) -> Verdict {
+    if holds { Ok(()) } else { Err(Violation::request(format!("Invalid Client ID: {rule}"))) }
+}
+
+fn of_metadata(holds: bool, rule: &str) -> Verdict {
+    if holds { Ok(()) } else { Err(Violation::request(format!("Invalid Client Metadata: {rule}"))) }
+}
+
+impl DocumentRules {
+    /// Checks that a client ID may be fetched. It is read as text, because a URL parser would resolve dot segments.
+    pub fn check_client_id(&self, client_id: &str) -> Result<(), Violation> {
+        let is_legal = |byte: u8| byte.is_ascii_graphic() && !b"\"<>\\^`{|}".contains(&byte);
+        of_id(client_id.len() <= MAX_CLIENT_ID && client_id.bytes().all(is_legal), "malformed URL.")?;
+        let (scheme, rest) = client_id.split_once("://").unwrap_or_default();
+        of_id(scheme == "https" || (scheme == "http" && self.allows_http), "invalid scheme.")?;
+        let hierarchy = rest.split(['?', '#']).next().unwrap_or_default();
+        of_id(hierarchy.contains('/'), "empty path.")?;
+        let (authority, path) = hierarchy.split_once('/').unwrap_or_default();
+        let path = percent_decode_str(path).decode_utf8_lossy();
+        let has_dots = path.split(['/', '\\']).any(|segment| matches!(segment, "." | ".."));
+        of_id(!has_dots, "path traverse segment included.")?;
+        of_id(!rest.contains('#'), "fragment included.")?;
+        of_id(!authority.contains('@'), "userinfo included.")?;
+        of_id(!rest.contains('?'), "query included.")?;
+        // The consent page shows the host, so no other spelling of it may be fetched.
+        of_id(!authority.is_empty() && !authority.contains('%'), "malformed URL.")?;
+        self.check_host(client_id)
+    }
+
+    /// Checks the document at `client_id`, for a request with this redirect URI.
+    pub fn check_document(
+        &self,
+        client_id: &str,
+        redirect_uri: &str,
+        document: &JsonObject,
+    ) -> Result<(), Violation> {
+        let has = |name: &str| document.get(name).is_some_and(|value| !value.is_null());
+        of_metadata(has("client_id"), "no client_id.")?;
+        of_metadata(
+            text(document, "client_id") == Some(client_id),
+            "client_id property does not exactly match client_id parameter.",
+        )?;
+        let method = text(document, "token_endpoint_auth_method").unwrap_or("none");
+        of_metadata(
+            method == "none" || KEY_METHODS.contains(&method),
+            "token_endpoint_auth_method property in client metadata is not-allowed authentication method..",
+        )?;
+        of_metadata(
+            !has("client_secret") && !has("client_secret_expires_at"),
+            "client_secret or client_secret_expires_at property in client metadata is must not included.",
+        )?;
+        let patterns = values(document, "redirect_uris");
+        of_metadata(
+            RedirectUris { patterns: &patterns, root_url: "" }.allow_redirect(redirect_uri),
+            "redirect_uri parameter does not exactly match the one of redirect_uris property in client metadata.",
+        )?;
+        for url in OWN_URLS.into_iter().chain(OTHER_URLS).flat_map(|name| values(document, name)) {
+            // The stored lists are split at this separator, and the host of a later part would go unchecked.
+            of_metadata(!url.contains("##"), "malformed URL.")?;
+            self.check_host(&url)?;
+        }
+        // Keys that travel in clear text could be replaced on the way.
+        let keys_url = text(document, "jwks_uri");
+        of_metadata(
+            self.allows_http || keys_url.is_none_or(|url| url.starts_with("https://")),
+            "malformed URL.",
+        )?;
+        self.check_same_domain(client_id, redirect_uri, document)?;
+        of_metadata(
+            self.required.iter().all(|name| name.trim().is_empty() || has(name)),
+            "it does not include all required properties.",
+        )?;
+        of_metadata(!self.needs_confidential || method != "none", "confidential client is only allowed.")?;
+        let needs_keys = self.needs_confidential || method == "private_key_jwt";
+        of_metadata(
+            if has("jwks") { !has("jwks_uri") } else { has("jwks_uri") || !needs_keys },
+            "ether jwks or jwks_uri property is required.",
+        )
+    }
+
+    /// Checks that the redirect URI is under the same trusted domain as the client ID, if that is required.
+    pub fn check_redirect_uri(&self, client_id: &str, redirect_uri: &str) -> Result<(), Violation> {
+        of_metadata(
+            !self.needs_same_domain || self.domains.cover(&[client_id, redirect_uri]),
+            "client_id parameter, redirect_uri parameter and at least one of redirect_uris properties in client \
+             metadata should be under the same domain.",
+        )
+    }
+
+    fn check_same_domain(&self, client_id: &str, redirect_uri: &str, document: &JsonObject) -> Verdict {
+        self.check_redirect_uri(client_id, redirect_uri)?;
+        let mut urls = OWN_URLS.into_iter().filter_map(|name| text(document, name));
+        of_metadata(
+            !self.needs_same_domain || urls.all(|url| self.domains.cover(&[url, redirect_uri])),
+            "some uri property is not under the same permitted domain",
+        )
+    }
+
+    fn check_host(&self, url: &str) -> Verdict {
+        if host(url).is_none() {
+            return Err(Violation::request("Invalid Client ID / Metadata: host unresolved."));
+        }
+        if self.domains.cover(&[url]) { Ok(()) } else { Err(Violation::request(UNTRUSTED)) }
+    }
+}
+
+/// The values of a string field or a list field.
+fn values(document: &JsonObject, name: &str) -> Vec<String> {
+    match document.get(name) {
+        Some(Value::String(value)) => vec![value.clone()],
+        _ => texts(document, name).unwrap_or_default(),
+    }
+}

@@ -1,0 +1,105 @@
+//! The executors for mutual TLS (RFC 8705): `holder-of-key-enforcer` and `tls-client-auth-ca-subject-dn`.
+
+use keyraft_crypto::client_certificate::DistinguishedName;
+use keyraft_model::{Setting, client_attribute, settings};
+
+use super::{AUTO_CONFIGURE, Executor, Row};
+use crate::client_policies::{
+    Context, Effects, Event, Violation,
+    proposal::Proposal,
+    provider::InvalidValue,
+    violation::{Verdict, require},
+};
+
+const AUTHENTICATOR: &str = "client-x509";
+const NOT_HOLDER: &str = "Client certificate missing, or its thumbprint and one in the token did NOT match";
+
+const CA: Setting = Setting::text("ca-subject-dn", "");
+const ENFORCED: Setting<bool> = Setting::flag("enforced", "").trimmed();
+
+pub(super) const HOLDER_OF_KEY: Row = Row::with("holder-of-key-enforcer", |config| {
+    Ok(Box::new(HolderOfKey { auto_configure: config.flag(AUTO_CONFIGURE)? }))
+})
+.help(
+    "Configures clients, then refuses their authorization, token, revocation, userinfo and \
+         logout requests.",
+)
+.settings(settings![AUTO_CONFIGURE]);
+
+pub(super) const CA_SUBJECT_DN: Row = Row::with("tls-client-auth-ca-subject-dn", |config| {
+    let name = config.text(CA.key)?;
+    if name.as_deref().is_some_and(|name| DistinguishedName::parse(name).is_none()) {
+        return Err(InvalidValue(CA.key));
+    }
+    Ok(Box::new(CaSubject { name, is_enforced: config.flag(ENFORCED)? }))
+})
+.help("Sets or enforces the CA of clients that authenticate with a certificate.")
+.settings(settings![CA, ENFORCED]);
+
+/// Requires certificate-bound tokens.
+#[derive(Debug)]
+struct HolderOfKey {
+    auto_configure: bool,
+}
+
+impl Executor for HolderOfKey {
+    fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
+        let name = client_attribute::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS.key;
+        let is_on = proposal.ensure_attribute(name, "true", self.auto_configure);
+        require(is_on, "invalid_client_metadata", "Invalid client metadata: MTLS token in disabled")
+    }
+
+    fn on_event(&self, cx: &Context<'_>, effects: &mut Effects) -> Verdict {
+        // An unreadable token is left to the endpoint, which refuses it.
+        let is_holder = cx.token_certificate.is_none_or(|bound| Some(bound) == cx.certificate);
+        // This also binds the tokens of a client from before the policy, which could not use unbound ones.
+        effects.bind_to_certificate = true;
+        match cx.event {
+            Event::CodeGrant | Event::ClientCredentialsGrant | Event::BackchannelGrant => require(
+                cx.certificate.is_some(),
+                "invalid_request",
+                "Client Certification missing for MTLS HoK Token Binding",
+            ),
+            Event::Refresh => require(is_holder, "invalid_grant", NOT_HOLDER),
+            Event::Revocation | Event::Userinfo | Event::Logout => {
+                require(is_holder, "not_allowed", NOT_HOLDER)
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Sets, and may enforce, the CA of clients that authenticate with a certificate.
+#[derive(Debug)]
+struct CaSubject {
+    name: Option<String>,
+    is_enforced: bool,
+}
+
+impl Executor for CaSubject {
+    fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
+        let (stored, attribute) = (proposal.stored, client_attribute::X509_CASUBJECTDN.key);
+        let authenticator = stored.map(|client| client.client_authenticator_type.as_str());
+        let uses_certificate =
+            proposal.text("clientAuthenticatorType").or(authenticator) == Some(AUTHENTICATOR);
+        let own = proposal.attribute(attribute).or(stored.and_then(|client| client.attribute(attribute)));
+        let has_none = own.is_none_or(|name| name.trim().is_empty());
+        if let Some(name) = self.name.as_deref().filter(|_| uses_certificate && has_none) {
+            proposal.set_attribute(attribute, name);
+        }
+        Ok(())
+    }
+
+    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+        let is_stored = matches!(cx.event, Event::Registered(_) | Event::Updated(_));
+        let client =
+            cx.client.filter(|client| is_stored && client.client_authenticator_type == AUTHENTICATOR);
+        let Some(client) = client.filter(|_| self.is_enforced) else { return Ok(()) };
+        let name = self.name.as_deref().unwrap_or_default();
+        let own = client.attribute(client_attribute::X509_CASUBJECTDN).and_then(DistinguishedName::parse);
+        if own == DistinguishedName::parse(name) {
+            return Ok(());
+        }
+        Err(Violation::request(format!("Certificate Authority subject DN must be {name}")))
+    }
+}

@@ -1,0 +1,161 @@
+//! `secure-redirect-uris-enforcer`: restricts the redirect URIs that a client registers and requests.
+
+use std::net::IpAddr;
+
+use keyraft_authz::pattern::Pattern;
+use keyraft_model::{Setting, client_attribute, setting::Kind, settings};
+use url::Url;
+
+use super::{Executor, Row};
+use crate::client_policies::{
+    Context, Effects, Event, Violation,
+    proposal::Proposal,
+    violation::{Verdict, require},
+};
+
+const INVALID: &str = "Invalid Redirect Uri: invalid uri";
+const INVALID_LOOPBACK: &str = "Invalid Redirect Uri: invalid loopback address";
+const INVALID_SCHEME: &str = "Invalid Redirect Uri: invalid private use scheme";
+
+const ALLOW_IPV4_LOOPBACK_ADDRESS: Setting<bool> = Setting::flag("allow-ipv4-loopback-address", "").trimmed();
+const ALLOW_IPV6_LOOPBACK_ADDRESS: Setting<bool> = Setting::flag("allow-ipv6-loopback-address", "").trimmed();
+const ALLOW_PRIVATE_USE_URI_SCHEME: Setting<bool> =
+    Setting::flag("allow-private-use-uri-scheme", "").trimmed();
+const ALLOW_HTTP_SCHEME: Setting<bool> = Setting::flag("allow-http-scheme", "").trimmed();
+const ALLOW_WILDCARD_CONTEXT_PATH: Setting<bool> = Setting::flag("allow-wildcard-context-path", "").trimmed();
+pub(super) const ALLOW_PERMITTED_DOMAINS: Setting =
+    Setting::text("allow-permitted-domains", "Permitted domains")
+        .help("One regular expression on each line.")
+        .kind(Kind::MultivaluedString);
+const OAUTH_2_0_COMPLIANT: Setting<bool> =
+    Setting::flag("oauth-2-0-compliant", "OAuth 2.0 compliant").trimmed();
+const OAUTH_2_1_COMPLIANT: Setting<bool> =
+    Setting::flag("oauth-2-1-compliant", "OAuth 2.1 compliant").trimmed();
+const ALLOW_OPEN_REDIRECT: Setting<bool> = Setting::flag("allow-open-redirect", "").trimmed();
+
+pub(super) const PROVIDER: Row = Row::with("secure-redirect-uris-enforcer", |config| {
+    Ok(Box::new(RedirectUris {
+        ipv4_loopback: config.flag(ALLOW_IPV4_LOOPBACK_ADDRESS)?,
+        ipv6_loopback: config.flag(ALLOW_IPV6_LOOPBACK_ADDRESS)?,
+        private_use_scheme: config.flag(ALLOW_PRIVATE_USE_URI_SCHEME)?,
+        http: config.flag(ALLOW_HTTP_SCHEME)?,
+        wildcard: config.flag(ALLOW_WILDCARD_CONTEXT_PATH)?,
+        domains: config.patterns(ALLOW_PERMITTED_DOMAINS.key)?,
+        oauth_2_0: config.flag(OAUTH_2_0_COMPLIANT)?,
+        oauth_2_1: config.flag(OAUTH_2_1_COMPLIANT)?,
+        open_redirect: config.flag(ALLOW_OPEN_REDIRECT)?,
+    }))
+})
+.help("Restricts the form of redirect URIs.")
+.settings(settings![
+    ALLOW_IPV4_LOOPBACK_ADDRESS,
+    ALLOW_IPV6_LOOPBACK_ADDRESS,
+    ALLOW_PRIVATE_USE_URI_SCHEME,
+    ALLOW_HTTP_SCHEME,
+    ALLOW_WILDCARD_CONTEXT_PATH,
+    ALLOW_PERMITTED_DOMAINS,
+    OAUTH_2_0_COMPLIANT,
+    OAUTH_2_1_COMPLIANT,
+    ALLOW_OPEN_REDIRECT
+]);
+
+#[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "one for each configuration key")]
+struct RedirectUris {
+    ipv4_loopback: bool,
+    ipv6_loopback: bool,
+    private_use_scheme: bool,
+    http: bool,
+    wildcard: bool,
+    /// Any domain is permitted if this is empty. A pattern that does not compile permits none.
+    domains: Vec<Option<Pattern>>,
+    oauth_2_0: bool,
+    oauth_2_1: bool,
+    open_redirect: bool,
+}
+
+/// Whether a URI is being registered or requested.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Use {
+    Registered,
+    Requested,
+}
+
+impl Executor for RedirectUris {
+    fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
+        let is_implicit =
+            proposal.effective_flag("implicitFlowEnabled", |client| client.implicit_flow_enabled);
+        if proposal.flag("standardFlowEnabled") == Some(false) && is_implicit != Some(true) {
+            return Ok(());
+        }
+        let mut uris = proposal.redirect_uris();
+        require(!uris.is_empty(), "invalid_request", INVALID)?;
+        if self.open_redirect {
+            return Ok(());
+        }
+        let after_logout = proposal.attribute_values(client_attribute::POST_LOGOUT_REDIRECT_URIS.key);
+        let after_logout = after_logout.iter().filter(|uri| !matches!(uri.as_str(), "+" | "-"));
+        uris.extend(after_logout.map(|uri| proposal.absolute(uri)));
+        uris.iter().try_for_each(|uri| self.check(uri, Use::Registered))
+    }
+
+    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+        let uri = match cx.event {
+            Event::PreAuthorization(_) => cx.parameters.get("redirect_uri"),
+            Event::Authorization(request) => Some(request.redirect_uri),
+            _ => None,
+        };
+        let redirects =
+            cx.client.is_some_and(|client| client.standard_flow_enabled || client.implicit_flow_enabled);
+        uri.filter(|_| redirects).map_or(Ok(()), |uri| self.check(uri, Use::Requested))
+    }
+}
+
+impl RedirectUris {
+    fn check(&self, uri: &str, usage: Use) -> Verdict {
+        // The URL parser would repair these characters, and so check another URI than the one that is used.
+        let is_illegal = |c: char| c.is_whitespace() || c.is_control() || "\"<>\\^`{|}".contains(c);
+        let url = Url::parse(uri).ok().filter(|_| !uri.contains(is_illegal));
+        let url = url.ok_or_else(|| Violation::request(INVALID))?;
+        let host = url.host_str().unwrap_or_default().to_ascii_lowercase();
+        let is_http = url.scheme() == "http";
+        let is_well_formed = (self.http || !is_http) && self.allows_wildcard_and_fragment(uri, &url);
+
+        let is_localhost = host.trim_end_matches('.').rsplit('.').next() == Some("localhost");
+        let ip = host.trim_matches(['[', ']']).parse::<IpAddr>().ok().map(|ip| ip.to_canonical());
+        if is_localhost || ip.is_some_and(|ip| ip.is_loopback()) {
+            let is_allowed =
+                if ip.is_some_and(|ip| ip.is_ipv6()) { self.ipv6_loopback } else { self.ipv4_loopback };
+            // OAuth 2.1 section 8.4.2: a loopback URI is registered without a port and requested with one.
+            let fits_oauth_2_1 = !is_localhost && has_port(uri) == (usage == Use::Requested);
+            let is_valid = is_allowed && is_well_formed && (!self.oauth_2_1 || fits_oauth_2_1);
+            return require(is_valid, "invalid_request", INVALID_LOOPBACK);
+        }
+        if !is_http && url.scheme() != "https" {
+            let is_valid =
+                self.private_use_scheme && is_well_formed && (!self.oauth_2_1 || url.scheme().contains('.'));
+            return require(is_valid, "invalid_request", INVALID_SCHEME);
+        }
+        let is_permitted = self.domains.is_empty()
+            || (!host.contains('*') && self.domains.iter().flatten().any(|domain| domain.matches(&host)));
+        require(is_well_formed && is_permitted && !(self.oauth_2_1 && is_http), "invalid_request", INVALID)
+    }
+
+    fn allows_wildcard_and_fragment(&self, uri: &str, url: &Url) -> bool {
+        if self.oauth_2_0 || self.oauth_2_1 {
+            return !uri.contains(['*', '#']);
+        }
+        match uri.matches('*').count() {
+            0 => true,
+            1 => self.wildcard,
+            _ => self.wildcard && !url.path().starts_with("/*"),
+        }
+    }
+}
+
+/// Whether the URI spells out a port; [`Url::port`] hides the scheme's default one.
+fn has_port(uri: &str) -> bool {
+    let authority = uri.split_once("://").and_then(|(_, rest)| rest.split(['/', '?', '#']).next());
+    let port = authority.and_then(|authority| authority.rsplit_once(':'));
+    port.is_some_and(|(_, port)| port.parse::<u16>().is_ok())
+}

@@ -1,0 +1,129 @@
+//! `secure-request-object`: authorization requests come in a request object as FAPI 1.0 Advanced defines it.
+
+use keyraft_model::{
+    Setting,
+    setting::{Kind, Literal},
+    settings,
+};
+use serde_json::Value;
+
+use super::{Executor, Row};
+use crate::client_policies::{
+    Context, Effects, Event, Parameters, Violation,
+    violation::{Verdict, require},
+};
+
+const VERIFY_NBF: Setting<bool> =
+    Setting::flag("verify-nbf", "Verify nbf").trimmed().on_by_default().initial_json(Literal::Bool(true));
+const AVAILABLE_PERIOD: Setting<i64> =
+    Setting::number("available-period", "").help("In seconds.").kind(Kind::String).initial("3600").or(3600);
+const ENCRYPTION_REQUIRED: Setting<bool> = Setting::flag("encryption-required", "").trimmed();
+const ALLOWED_CLOCK_SKEW: Setting<i64> =
+    Setting::number("allowed-clock-skew", "").help("In seconds.").kind(Kind::String).initial("15").or(15);
+
+pub(super) const PROVIDER: Row = Row::with("secure-request-object", |config| {
+    Ok(Box::new(RequestObject {
+        verifies_nbf: config.flag(VERIFY_NBF)?,
+        available_secs: config.number(AVAILABLE_PERIOD)?,
+        skew_secs: config.number(ALLOWED_CLOCK_SKEW)?,
+        requires_encryption: config.flag(ENCRYPTION_REQUIRED)?,
+    }))
+})
+.help("Requires a request object that conforms to FAPI.")
+.settings(settings![VERIFY_NBF, AVAILABLE_PERIOD, ENCRYPTION_REQUIRED, ALLOWED_CLOCK_SKEW]);
+
+/// The parameters that must have the same value inside the object if they also appear outside it.
+const COMPARED: [&str; 22] = [
+    "client_id",
+    "response_type",
+    "response_mode",
+    "redirect_uri",
+    "state",
+    "scope",
+    "resource",
+    "login_hint",
+    "prompt",
+    "kc_idp_hint",
+    "kc_action",
+    "nonce",
+    "max_age",
+    "ui_locales",
+    "claims",
+    "acr_values",
+    "code_challenge",
+    "code_challenge_method",
+    "dpop_jkt",
+    "client_assertion_type",
+    "client_assertion",
+    "client_secret",
+];
+
+#[derive(Debug)]
+struct RequestObject {
+    verifies_nbf: bool,
+    available_secs: i64,
+    skew_secs: i64,
+    requires_encryption: bool,
+}
+
+impl Executor for RequestObject {
+    fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
+        let Event::Authorization(request) = cx.event else { return Ok(()) };
+        let outside = cx.parameters;
+        let is_by_reference = outside.get("request_uri").is_some();
+        let is_sent = is_by_reference || outside.get("request").is_some();
+        require(is_sent, "invalid_request", "Missing parameter: 'request' or 'request_uri'")?;
+        let object = request.request_object.filter(|object| !object.0.is_empty());
+        let object =
+            object.ok_or_else(|| Violation::request("Invalid parameter: : 'request' or 'request_uri'"))?;
+        require(
+            outside.get("scope").or(object.get("scope")).is_some(),
+            "invalid_request",
+            "Parameter 'scope' missing in the request parameters or in 'request' object",
+        )?;
+
+        let error = if is_by_reference { "invalid_request_uri" } else { "invalid_request_object" };
+        self.check_times(object, request.now, error)?;
+        let audience = object.get("aud").ok_or_else(|| missing(error, "aud"))?;
+        let is_for_issuer = audience == cx.issuer
+            || serde_json::from_str::<Vec<Value>>(audience)
+                .is_ok_and(|list| list.iter().any(|aud| aud == cx.issuer));
+        require(is_for_issuer, error, "Invalid parameter in the 'request' object: aud")?;
+
+        require(
+            COMPARED.iter().all(|name| outside.get(name).is_none_or(|value| object.get(name) == Some(value))),
+            "invalid_request",
+            "Invalid parameter. Parameters in 'request' object not matching with request parameters",
+        )?;
+        require(
+            request.is_encrypted || !self.requires_encryption,
+            "invalid_request_object",
+            "Request object not encrypted",
+        )
+    }
+}
+
+impl RequestObject {
+    fn check_times(&self, object: Parameters<'_>, now: i64, error: &'static str) -> Verdict {
+        // Whole seconds; a claim that is not a number counts as 0.
+        let time = |name| object.get(name).map(|text| text.split('.').next()?.parse::<i64>().ok());
+        let time = |name| time(name).map(Option::unwrap_or_default);
+        let has_begun = |start: i64| now >= start.saturating_sub(self.skew_secs);
+        let expiry = time("exp").ok_or_else(|| missing(error, "exp"))?;
+        require(now <= expiry, "invalid_request_object", "Request Expired")?;
+        if self.verifies_nbf {
+            let start = time("nbf").ok_or_else(|| missing(error, "nbf"))?;
+            require(has_begun(start), error, "Request not yet being processed")?;
+            require(
+                expiry.saturating_sub(start) <= self.available_secs,
+                error,
+                "Request's available period is long",
+            )?;
+        }
+        require(time("iat").is_none_or(has_begun), error, "Request issued in the future")
+    }
+}
+
+fn missing(error: &'static str, claim: &str) -> Violation {
+    Violation::new(error, format!("Missing parameter in the 'request' object: {claim}"))
+}

@@ -1,0 +1,51 @@
+//! `secret-rotation`: secrets expire, and a replaced secret stays valid for a grace period.
+
+use keyraft_model::{
+    Client, Setting,
+    setting::{Kind, Literal},
+    settings,
+};
+
+use super::{Executor, Row};
+use crate::{
+    client_policies::{Context, Effects, Event, provider::InvalidValue, violation::Verdict},
+    client_secrets::Rotation,
+};
+
+const fn period(key: &'static str, label: &'static str, days: i64) -> Setting<i64> {
+    let secs = days * 86_400;
+    Setting::number(key, label).kind(Kind::String).initial_json(Literal::Number(secs)).or(secs)
+}
+
+const LIFESPAN: Setting<i64> = period("expiration-period", "Secret lifespan", 29)
+    .help("In seconds. Neither of the other periods may be longer.");
+const GRACE: Setting<i64> = period("rotated-expiration-period", "Grace period", 2)
+    .help("The seconds for which a replaced secret stays valid. With 0, it stops at once.");
+const RENEWAL: Setting<i64> = period("remaining-rotation-period", "Renewal period", 10)
+    .help("A client that updates its registration within this many seconds of the expiry gets a new secret.");
+
+pub(super) const PROVIDER: Row = Row::with("secret-rotation", |config| {
+    let lifespan = config.number(LIFESPAN)?;
+    if lifespan <= 0 {
+        return Err(InvalidValue(LIFESPAN.key));
+    }
+    let part = |setting: Setting<i64>| match config.number(setting)? {
+        secs if secs > lifespan => Err(InvalidValue(setting.key)),
+        secs => Ok(secs.max(0)),
+    };
+    Ok(Box::new(Rotation { lifespan, grace: part(GRACE)?, renewal: part(RENEWAL)? }))
+})
+.help("Makes client secrets expire, and keeps a replaced secret valid for a grace period.")
+.settings(settings![LIFESPAN, GRACE, RENEWAL]);
+
+impl Executor for Rotation {
+    fn on_event(&self, cx: &Context<'_>, effects: &mut Effects) -> Verdict {
+        if matches!(cx.event, Event::Registered(_) | Event::Updated(_) | Event::CodeGrant)
+            && cx.client.is_some_and(Client::is_confidential)
+        {
+            // Of several executors, the one with the shortest lifespan applies.
+            effects.secret_rotation = effects.secret_rotation.into_iter().chain([*self]).min();
+        }
+        Ok(())
+    }
+}

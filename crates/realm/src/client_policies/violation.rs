@@ -1,0 +1,46 @@
+//! The error with which a client policy refuses a request.
+
+/// The result of a check by an executor.
+pub(super) type Verdict = Result<(), Violation>;
+
+/// A request that a client policy refuses. Each endpoint chooses the status and the form of its response.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{description}")]
+pub struct Violation {
+    /// Keycloak's error code.
+    pub error: &'static str,
+    /// Keycloak's error description.
+    pub description: String,
+}
+
+impl Violation {
+    /// A violation with this error code.
+    pub fn new(error: &'static str, description: impl Into<String>) -> Self {
+        Self { error, description: description.into() }
+    }
+
+    /// A violation with the error `invalid_request`.
+    pub fn request(description: impl Into<String>) -> Self {
+        Self::new("invalid_request", description)
+    }
+
+    pub(super) fn metadata(description: impl Into<String>) -> Self {
+        Self::new("invalid_client_metadata", description)
+    }
+
+    /// The details of the error event.
+    pub fn details(&self) -> impl Iterator<Item = (String, String)> {
+        [
+            ("reason", "client_policy_error"),
+            ("client_policy_error", self.error),
+            ("client_policy_error_detail", self.description.as_str()),
+        ]
+        .into_iter()
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+    }
+}
+
+/// Passes if `holds`; otherwise refuses with this error code and description.
+pub fn require(holds: bool, error: &'static str, description: &str) -> Verdict {
+    if holds { Ok(()) } else { Err(Violation::new(error, description)) }
+}

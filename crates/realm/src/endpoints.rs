@@ -1,0 +1,151 @@
+//! The stored form and the checks that webhooks and hooks share.
+//!
+//! An endpoint is stored as a component without a parent. Every release therefore seals its secret, caches it and
+//! deletes it with its realm, and none exports it among the components, whose types Keycloak must know.
+
+pub mod attributes;
+pub mod secrets;
+
+use keyraft_model::{Attributes, Component, ComponentId, Conflict, EntityKind};
+use serde_json::Value;
+use url::Url;
+
+use super::{hooks::Hook, provisioning::Target, webhooks::Webhook};
+use crate::{
+    Error,
+    representation::merge::{fits, invalid},
+};
+
+pub use self::secrets::SigningSecrets;
+
+/// The maximum number of webhooks, and of hooks, in a realm.
+pub const MAX_ENDPOINTS: usize = 20;
+
+const MAX_URL: usize = 2_000;
+
+/// A URL of a realm that receives signed requests.
+pub trait Endpoint: Sized + Send + Sync + 'static {
+    /// The name of the type in messages.
+    const ENTITY: EntityKind;
+    /// The conflict of an id that is taken.
+    const CONFLICT: Conflict;
+    /// The `providerType` of its component.
+    const PROVIDER_TYPE: &'static str;
+    /// The start of its attributes' names in a realm file.
+    const PREFIX: &'static str;
+    /// The start of its component's id, which lets a hook and a webhook have the same id.
+    const ID_PREFIX: &'static str;
+    /// Its settings that are `true` or `false`.
+    const FLAGS: &'static [&'static str];
+    /// Its other settings, without those of the secrets.
+    const TEXTS: &'static [&'static str];
+
+    /// Its id in URLs and realm files.
+    fn id(&self) -> &str;
+
+    /// Its name in the console.
+    fn name(&self) -> &str;
+
+    /// Its signing secrets.
+    fn secrets(&self) -> &SigningSecrets;
+
+    /// Its signing secrets, for a change.
+    fn secrets_mut(&mut self) -> &mut SigningSecrets;
+
+    /// Its representation in the admin API, with the secret masked.
+    fn representation(&self) -> Value;
+
+    /// Validates the settings.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`].
+    fn check(&self) -> Result<(), Error>;
+
+    /// The settings as strings.
+    fn to_settings(&self) -> Attributes;
+
+    /// Reads the result of [`Self::to_settings`].
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for a setting that does not parse.
+    fn from_settings(id: &str, settings: &Attributes) -> Result<Self, Error>;
+
+    /// Whether a component is the stored form of such an endpoint.
+    fn is_stored_as(component: &Component) -> bool {
+        component.provider_type == Self::PROVIDER_TYPE && component.parent_id.is_empty()
+    }
+
+    /// Reads the stored form; `None` for any other component.
+    fn from_component(component: &Component) -> Option<Self> {
+        let id =
+            component.id.as_str().strip_prefix(Self::ID_PREFIX).filter(|_| Self::is_stored_as(component))?;
+        let settings = component.config.iter().map(|(name, values)| (name.clone(), values.concat()));
+        Self::from_settings(id, &settings.collect()).ok()
+    }
+
+    /// The id of the stored form.
+    fn component_id(&self) -> ComponentId {
+        [Self::ID_PREFIX, self.id()].concat().as_str().into()
+    }
+
+    /// Returns the stored form.
+    fn to_component(&self) -> Component {
+        Component {
+            id: self.component_id(),
+            name: Some(self.name().to_owned()),
+            provider_id: "standard-webhooks".to_owned(),
+            provider_type: Self::PROVIDER_TYPE.to_owned(),
+            config: self.to_settings().into_iter().map(|(name, value)| (name, vec![value])).collect(),
+            ..Component::default()
+        }
+    }
+}
+
+/// Returns the endpoint with an id.
+///
+/// # Errors
+/// [`Error::NotFound`].
+pub fn find<'a, E: Endpoint>(endpoints: &'a [E], id: &str) -> Result<&'a E, Error> {
+    endpoints.iter().find(|endpoint| endpoint.id() == id).ok_or(Error::NotFound(E::ENTITY))
+}
+
+/// Whether a component is the stored form of a webhook, a hook or a provisioning target.
+pub fn is_endpoint(component: &Component) -> bool {
+    Webhook::is_stored_as(component) || Hook::is_stored_as(component) || Target::is_stored_as(component)
+}
+
+/// Collects the settings that are not empty.
+pub(crate) fn filled(settings: impl Iterator<Item = (&'static str, String)>) -> Attributes {
+    settings.filter(|(_, value)| !value.is_empty()).map(|(name, value)| (name.to_owned(), value)).collect()
+}
+
+/// Checks that an id needs no encoding in a URL or in the name of an attribute.
+pub(crate) fn check_id(field: &str, id: &str, max: usize) -> Result<(), Error> {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
+    // The console's page `new` would hide an endpoint with that id.
+    if !(1..=max).contains(&id.len()) || !id.bytes().all(is_plain) || id == "new" {
+        return Err(invalid(
+            field,
+            format!("{field} must have 1 to {max} letters, digits, - or _, and must not be new"),
+        ));
+    }
+    Ok(())
+}
+
+/// Checks the form of a URL. The outbound guard checks its address at every attempt.
+pub fn check_url(text: &str) -> Result<(), Error> {
+    check_url_in("url", text)
+}
+
+/// Like [`check_url`], for a field of any name.
+pub(crate) fn check_url_in(field: &str, text: &str) -> Result<(), Error> {
+    fits(field, text, MAX_URL)?;
+    let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+    let url = url.filter(|_| text.parse::<http::Uri>().is_ok_and(|uri| uri.host().is_some()));
+    let url = url.ok_or_else(|| invalid(field, format!("{field} must be an http or https URL")))?;
+    // The URL is neither sealed nor masked.
+    if !url.username().is_empty() || url.password().is_some() {
+        return Err(invalid(field, format!("{field} must not contain a username or password")));
+    }
+    Ok(())
+}

@@ -1,0 +1,284 @@
+//! The rules for users who are linked to a user federation provider, as far as they need no directory.
+//!
+//! [`crate::directory`] contacts the providers.
+
+mod legacy;
+
+use std::borrow::Cow;
+
+use keyraft_model::{
+    Component, Credential, HasSettings as _, Realm, User,
+    credential_type::PASSWORD,
+    setting::{directory_config, user_store_config},
+    user_attribute::{ACCOUNT_EXPIRED, NAME_IN_STORE},
+};
+
+use crate::RealmView;
+
+/// `providerType` of user federation providers.
+pub const USER_STORAGE: &str = "org.keycloak.storage.UserStorageProvider";
+
+/// The provider id of a legacy user store behind a hook.
+pub const HOOK_STORE: &str = "keyraft-user-store";
+
+/// The provider id of a legacy user store with the REST contract of the extension `keycloak-user-migration`.
+pub const REST_STORE: &str = "User migration using a REST client";
+
+/// The internal field that records what was last copied to a user from a legacy user store.
+pub const LAST_COPY: &str = "_lastCopy";
+
+/// The user attribute with the id of the user's entry.
+pub const LDAP_ID: &str = "LDAP_ID";
+
+/// The user attribute with the name of the user's entry.
+pub const LDAP_ENTRY_DN: &str = "LDAP_ENTRY_DN";
+
+/// The internal field of a user whose entry the directory no longer shows.
+pub const ENTRY_MISSING: &str = "_entryMissing";
+
+/// The internal field with a random value that changes whenever this server sets the user's password in the directory.
+pub const PASSWORD_VERSION: &str = "_passwordVersion";
+
+/// The field of a credential that names the provider which checks it.
+pub const CREDENTIAL_LINK: &str = "federationLink";
+
+/// The maximum size in bytes of all values of a mapped attribute, such as a photo in base64.
+pub const MAX_MAPPED: usize = 1_000_000;
+
+/// The type of a provider.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// An LDAP directory.
+    Ldap,
+    /// A Kerberos realm without a directory.
+    Kerberos,
+    /// A legacy user store, whose users move here as they sign in.
+    Store,
+    /// A Java extension of Keycloak, which does not run here.
+    Other,
+}
+
+/// The destination of changes to a provider's users.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EditMode {
+    /// Changes to the profile and the password are refused.
+    ReadOnly,
+    /// Changes go to the directory.
+    Writable,
+    /// Changes are stored here only.
+    Unsynced,
+}
+
+/// The settings of a provider that apply without its directory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Provider {
+    /// The type of the provider.
+    pub kind: Kind,
+    /// Whether the provider is enabled.
+    pub enabled: bool,
+    /// Where changes of its users are written.
+    pub edit_mode: EditMode,
+    /// Whether it checks passwords.
+    has_passwords: bool,
+}
+
+impl Provider {
+    /// Applies Keycloak's defaults. An unknown edit mode is read-only.
+    pub fn of(component: &Component) -> Self {
+        let kind = match component.provider_id.as_str() {
+            "ldap" => Kind::Ldap,
+            "kerberos" => Kind::Kerberos,
+            HOOK_STORE | REST_STORE => Kind::Store,
+            _ => Kind::Other,
+        };
+        let edit_mode = match (component.config(directory_config::EDIT_MODE.key), kind) {
+            (_, Kind::Store) | (Some("UNSYNCED"), _) | (None | Some("WRITABLE"), Kind::Kerberos) => {
+                EditMode::Unsynced
+            }
+            (Some("WRITABLE"), _) => EditMode::Writable,
+            _ => EditMode::ReadOnly,
+        };
+        let has_passwords =
+            kind != Kind::Kerberos || component.setting(directory_config::ALLOW_PASSWORD_AUTHENTICATION);
+        Self { kind, enabled: component.setting(directory_config::ENABLED), edit_mode, has_passwords }
+    }
+}
+
+/// The id of the provider that a user is linked to. A blank link is none.
+pub fn link(user: &User) -> Option<&str> {
+    user.federation_link.as_deref().filter(|link| !link.trim().is_empty())
+}
+
+/// Makes a linked user a local one, without the attributes that name their entry.
+///
+/// A user whom the provider refuses is disabled, because its refusal ends with the link.
+pub fn unlink(user: &mut User) {
+    if user.federation_link.take().is_some() {
+        user.attributes.retain(|name, _| name != LDAP_ID && name != LDAP_ENTRY_DN);
+        user.extra.shift_remove(LAST_COPY);
+        for refusal in [ENTRY_MISSING, ACCOUNT_EXPIRED] {
+            user.enabled &= user.extra.shift_remove(refusal).is_none();
+        }
+    }
+}
+
+/// The username by which a legacy user store would know a user, who may have been renamed here.
+pub fn name_in_store(user: &User) -> &str {
+    user.attribute(NAME_IN_STORE).unwrap_or(&user.username)
+}
+
+fn components_in<'a>(
+    realm: &'a Realm,
+    components: &'a [Component],
+) -> impl Iterator<Item = Cow<'a, Component>> {
+    let current = components.iter().filter(|component| component.provider_type == USER_STORAGE);
+    current.map(Cow::Borrowed).chain(legacy::providers(realm).map(Cow::Owned))
+}
+
+/// The realm's LDAP providers, including the disabled ones.
+pub fn ldap_providers(realm: &RealmView) -> Vec<Cow<'_, Component>> {
+    components_in(&realm.settings, &realm.components).filter(|component| is_ldap(component)).collect()
+}
+
+/// Whether the realm has a provider.
+pub fn has_providers(realm: &RealmView) -> bool {
+    components_in(&realm.settings, &realm.components).next().is_some()
+}
+
+/// The realm's enabled providers, in the order in which they are asked.
+pub fn enabled_providers(realm: &RealmView) -> Vec<Cow<'_, Component>> {
+    let all = components_in(&realm.settings, &realm.components);
+    let mut enabled: Vec<_> = all.filter(|component| Provider::of(component).enabled).collect();
+    enabled.sort_by_key(|component| component.setting(directory_config::PRIORITY));
+    enabled
+}
+
+/// The component of the realm's provider with that id.
+pub fn component<'a>(realm: &'a RealmView, id: &str) -> Option<Cow<'a, Component>> {
+    components_in(&realm.settings, &realm.components).find(|component| component.id.as_str() == id)
+}
+
+/// The mappers of the provider with that id.
+pub fn mappers<'a>(realm: &'a RealmView, id: &'a str) -> impl Iterator<Item = Cow<'a, Component>> {
+    let current = realm.components.iter().filter(move |component| component.parent_id == id);
+    current.map(Cow::Borrowed).chain(legacy::mappers(&realm.settings, id).map(Cow::Owned))
+}
+
+/// The realm's provider with that id.
+pub fn provider(realm: &RealmView, id: &str) -> Option<Provider> {
+    provider_in(&realm.settings, &realm.components, id)
+}
+
+/// As [`provider`], for a realm that is being imported.
+pub fn provider_in(realm: &Realm, components: &[Component], id: &str) -> Option<Provider> {
+    components_in(realm, components).find(|of| of.id.as_str() == id).map(|found| Provider::of(&found))
+}
+
+/// The provider that can be asked about a user.
+///
+/// Some linked users have none: their provider does not run here, or they lack an `LDAP_ID`. Nothing shows whether a
+/// directory has disabled such a user, so they sign in only with a password that is already stored. Neither a mailbox nor
+/// a session can create one.
+pub fn owner(realm: &RealmView, user: &User) -> Option<Provider> {
+    provider(realm, link(user)?).filter(|provider| match provider.kind {
+        Kind::Ldap => user.attribute(LDAP_ID).or_else(|| user.external_name()).is_some(),
+        Kind::Kerberos | Kind::Store => true,
+        Kind::Other => false,
+    })
+}
+
+/// The edit mode of a user who has an entry in a directory or a Kerberos realm. A disabled provider is read-only.
+pub fn edit_mode(realm: &RealmView, user: &User) -> Option<EditMode> {
+    owner(realm, user).map(|provider| if provider.enabled { provider.edit_mode } else { EditMode::ReadOnly })
+}
+
+/// Whether a `READ_ONLY` provider owns the user's profile and password, so that the user cannot change them.
+pub fn is_read_only(realm: &RealmView, user: &User) -> bool {
+    link(user).is_some_and(|id| provider(realm, id).is_none_or(|of| of.edit_mode == EditMode::ReadOnly))
+}
+
+/// Whether the user is a copy from an LDAP directory or a Kerberos realm, which a login would make again.
+pub fn is_from_directory(realm: &RealmView, user: &User) -> bool {
+    link(user)
+        .and_then(|id| provider(realm, id))
+        .is_some_and(|of| matches!(of.kind, Kind::Ldap | Kind::Kerberos))
+}
+
+/// Whether the user's directory would keep their entry if they were deleted, and supply them again at their next login.
+pub fn outlasts_deletion(realm: &RealmView, user: &User) -> bool {
+    is_from_directory(realm, user) && edit_mode(realm, user) != Some(EditMode::Writable)
+}
+
+/// Whether an emailed link may set the user's password.
+pub fn may_reset_password(realm: &RealmView, user: &User) -> bool {
+    link(user).is_none() || edit_mode(realm, user).is_some_and(|mode| mode != EditMode::ReadOnly)
+}
+
+/// Whether the user's provider no longer shows their entry, and the user was kept.
+pub fn is_entry_missing(user: &User) -> bool {
+    link(user).is_some() && user.extra.contains_key(ENTRY_MISSING)
+}
+
+/// Describes the password that a user's provider checks. Its date is unknown, which Keycloak writes as -1.
+pub fn password_credential(realm: &RealmView, user: &User) -> Option<Credential> {
+    owner(realm, user).filter(|provider| provider.has_passwords)?;
+    let version = user.extra.get(PASSWORD_VERSION).and_then(|version| version.as_str());
+    Some(Credential {
+        id: version.unwrap_or("federated").into(),
+        kind: PASSWORD.into(),
+        created_date: -1,
+        extra: [(CREDENTIAL_LINK.to_owned(), link(user)?.into())].into_iter().collect(),
+        ..Credential::default()
+    })
+}
+
+/// `providerType` of the mappers of an LDAP provider.
+pub const LDAP_MAPPER: &str = "org.keycloak.storage.ldap.mappers.LDAPStorageMapper";
+
+/// Whether a component is an LDAP provider.
+pub fn is_ldap(component: &Component) -> bool {
+    component.provider_type == USER_STORAGE && component.provider_id == "ldap"
+}
+
+/// Whether a component is a legacy user store.
+pub fn is_store(component: &Component) -> bool {
+    component.provider_type == USER_STORAGE && Provider::of(component).kind == Kind::Store
+}
+
+/// Whether the realm has a legacy user store.
+pub fn has_stores(realm: &RealmView) -> bool {
+    realm.components.iter().any(is_store)
+}
+
+/// The enabled legacy user store that still answers for a user, given whether a password is stored here.
+pub fn store_of<'a>(realm: &'a RealmView, user: &User, has_password: bool) -> Option<Cow<'a, Component>> {
+    let store = component(realm, link(user)?).filter(|of| is_store(of) && Provider::of(of).enabled)?;
+    (!has_password || !store.setting(user_store_config::UNLINKS)).then_some(store)
+}
+
+/// Completes the move of a legacy store's user whose password is now stored here, unless the store keeps its links.
+///
+/// A user whom the store refuses stays linked, so that setting a password does not enable their account.
+pub fn leave_store(realm: &RealmView, user: &mut User) {
+    if !is_entry_missing(user)
+        && store_of(realm, user, false).is_some_and(|store| store.setting(user_store_config::UNLINKS))
+    {
+        unlink(user);
+    }
+}
+
+/// A setting without surrounding white space; `None` if it is blank.
+pub fn setting<'a>(component: &'a Component, key: &str) -> Option<&'a str> {
+    component.config(key).map(str::trim).filter(|value| !value.is_empty())
+}
+
+/// Whether an LDAP provider's vendor is Active Directory.
+pub fn is_active_directory(provider: &Component) -> bool {
+    setting(provider, directory_config::VENDOR.key) == Some("ad")
+}
+
+/// The LDAP attribute that holds a provider's usernames.
+pub fn username_attribute(provider: &Component) -> &str {
+    setting(provider, directory_config::USERNAME_LDAP_ATTRIBUTE.key)
+        .unwrap_or(if is_active_directory(provider) { "cn" } else { "uid" })
+}

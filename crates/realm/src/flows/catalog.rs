@@ -1,0 +1,93 @@
+//! Selects the providers that the admin API and the console offer.
+
+use keyraft_model::{
+    Flow, ProviderDescriptor, Setting,
+    script::{self, Catalog},
+};
+
+use super::providers::{AUTHENTICATORS, CLIENT_AUTHENTICATORS, EXTENSIONS, FORM_ACTIONS, Provider, SCRIPT};
+use crate::settings::required_actions::ACTIONS;
+
+/// The provider with that id.
+pub fn find(id: &str) -> Option<&'static Provider> {
+    by_kind().into_iter().flatten().chain(EXTENSIONS).find(|provider| provider.id == id)
+}
+
+/// Like [`find`], with the deployed scripts.
+pub fn find_with(scripts: Catalog, id: &str) -> Option<Provider> {
+    find(id).copied().or_else(|| deployed(scripts).find(|provider| provider.id == id))
+}
+
+/// The deployed script authenticators.
+pub fn deployed(scripts: Catalog) -> impl Iterator<Item = Provider> {
+    scripts.of(script::Kind::Authenticator).map(|script| script.provider(&SCRIPT))
+}
+
+/// The authenticators and conditions, followed by the deployed scripts.
+pub fn authenticators(scripts: Catalog) -> Vec<Provider> {
+    AUTHENTICATORS.iter().copied().chain(deployed(scripts)).collect()
+}
+
+/// Whether a configuration key may be shown: some provider describes it, and none marks it as secret.
+///
+/// An extension's keys are as common as `auth`, so they count only if its provider is the configuration's `owner`.
+pub fn is_public(key: &str, owner: Option<&str>) -> bool {
+    let counts = |provider: &&Provider| {
+        owner == Some(provider.id) || Provider::find(EXTENSIONS, provider.id).is_none()
+    };
+    let settings = super::providers::all().filter(counts).flat_map(|provider| provider.settings);
+    let mut described = settings.filter(|setting| setting.key == key).peekable();
+    described.peek().is_some() && described.all(|setting| !setting.is_secret)
+}
+
+/// The authenticators, the client authenticators and the form actions.
+pub fn by_kind() -> [&'static [Provider]; 3] {
+    [AUTHENTICATORS, CLIENT_AUTHENTICATORS, FORM_ACTIONS]
+}
+
+/// Returns the requirements that a sub-flow of this type may have.
+pub fn sub_flow_choices(flow: &Flow) -> &'static [&'static str] {
+    match flow.provider_id.as_str() {
+        "form-flow" => &["REQUIRED", "DISABLED"],
+        "client-flow" => &["REQUIRED", "ALTERNATIVE", "DISABLED"],
+        "basic-flow" => &["REQUIRED", "ALTERNATIVE", "DISABLED", "CONDITIONAL"],
+        _ => &[],
+    }
+}
+
+/// The providers that fit the type of a flow.
+pub fn for_flow(scripts: Catalog, flow: &Flow) -> Vec<Provider> {
+    match flow.provider_id.as_str() {
+        "client-flow" => CLIENT_AUTHENTICATORS.to_vec(),
+        "form-flow" => FORM_ACTIONS.to_vec(),
+        _ => authenticators(scripts),
+    }
+}
+
+/// The provider with that id, if it fits the type of the flow.
+pub fn fitting(scripts: Catalog, flow: &Flow, id: &str) -> Option<Provider> {
+    let takes_steps = !matches!(flow.provider_id.as_str(), "client-flow" | "form-flow");
+    for_flow(scripts, flow)
+        .into_iter()
+        .chain(EXTENSIONS.iter().copied().filter(|_| takes_steps))
+        .find(|provider| provider.id == id)
+}
+
+/// The configuration keys of a required action; `None` if it is not configurable.
+pub fn action_properties(provider_id: &str) -> Option<&'static [Setting]> {
+    Some(ProviderDescriptor::find(ACTIONS, provider_id)?.settings).filter(|settings| !settings.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn provider_ids_are_unique_and_have_requirement_choices() {
+        let all = by_kind().concat();
+        let ids: std::collections::HashSet<_> = all.iter().map(|provider| provider.id).collect();
+
+        assert_eq!((all.len(), ids.len(), ACTIONS.len()), (59, 59, 15));
+        assert!(all.iter().all(|provider| !provider.choices.is_empty()));
+    }
+}

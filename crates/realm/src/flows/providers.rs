@@ -1,0 +1,337 @@
+//! The registry of authenticators, conditions and form actions: one row per Keycloak provider id.
+//!
+//! The flow interpreter and the import report both read these rows. Providers that are not built have a row too,
+//! because the interpreter must know which credential they check: a user who holds it must not skip the step.
+
+mod of_extensions;
+mod registry;
+
+use keyraft_model::{
+    AuthenticatorConfig, ProviderDescriptor,
+    script::{self, Catalog},
+};
+
+pub use self::of_extensions::EXTENSIONS;
+pub use self::registry::{AUTHENTICATORS, CLIENT_AUTHENTICATORS, FORM_ACTIONS, FORMS, SCRIPT};
+
+/// An authenticator that is built. The `login` crate has one file for each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[expect(missing_docs, reason = "the registry gives each variant's provider id")]
+pub enum Authenticator {
+    AllowAccess,
+    ChooseUser,
+    ConditionalEmailCode,
+    ConditionalOtpForm,
+    Cookie,
+    DenyAccess,
+    Direct(DirectStep),
+    EmailCode,
+    EmailLink,
+    HomeIdpDiscovery,
+    IdentityProviderRedirector,
+    IdpAddOrganizationMember,
+    IdpAutoLink,
+    IdpConfirmLink,
+    IdpConfirmOverrideLink,
+    IdpCreateUser,
+    IdpDetectExistingUser,
+    IdpEmailVerification,
+    IdpReviewProfile,
+    IdpUsernamePasswordForm,
+    LoginHook,
+    MagicLink,
+    Organization,
+    OtpForm,
+    PasswordForm,
+    RecoveryCodeForm,
+    RegistrationForm,
+    ResetEmail,
+    ResetOtp,
+    ResetPassword,
+    RestrictClient,
+    Script,
+    SessionLimits,
+    SmsCode,
+    Spnego,
+    TrustDevice,
+    UsernameForm,
+    UsernamePasswordForm,
+    WebAuthn,
+    WebAuthnPasswordless,
+    X509Form,
+}
+
+impl Authenticator {
+    /// Its row of the registry.
+    pub fn descriptor(self) -> Option<&'static Provider> {
+        all().find(|provider| provider.kind == Kind::Authenticator(self))
+    }
+
+    /// See [`Behavior::verifies`].
+    pub fn verifies(self) -> Option<&'static str> {
+        self.descriptor()?.verifies
+    }
+
+    /// The step of the direct grant that it is, if a token request can answer it.
+    pub fn direct(self) -> Option<DirectStep> {
+        if let Self::Direct(step) = self { Some(step) } else { None }
+    }
+}
+
+/// An authenticator that the token endpoint answers from the request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[expect(missing_docs, reason = "the registry gives each variant's provider id")]
+pub enum DirectStep {
+    Otp,
+    Password,
+    Username,
+    X509,
+}
+
+impl DirectStep {
+    /// Whether its check takes over the unsettled brute-force attempt of the step before it.
+    pub fn continues_attempt(self) -> bool {
+        self == Self::Otp
+    }
+}
+
+/// A condition of a conditional sub-flow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[expect(missing_docs, reason = "the registry gives each variant's provider id")]
+pub enum Condition {
+    ClientScope,
+    Credential,
+    CredentialConfigured,
+    Level,
+    SubFlowExecuted,
+    TrustedDevice,
+    UserAttribute,
+    UserConfigured,
+    UserRole,
+}
+
+/// A part of the registration form.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[expect(missing_docs, reason = "the registry gives each variant's provider id")]
+pub enum FormAction {
+    Hook,
+    Password,
+    Recaptcha,
+    RecaptchaEnterprise,
+    Terms,
+    UserCreation,
+}
+
+/// The code behind a provider id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// A step of a browser, direct grant, reset, registration or broker login flow.
+    Authenticator(Authenticator),
+    /// A condition.
+    Condition(Condition),
+    /// A part of the registration form.
+    FormAction(FormAction),
+    /// A method of client authentication.
+    ClientAuthenticator,
+    /// None yet.
+    NotBuilt,
+}
+
+/// The condition under which a step counts as set up for a user (Keycloak's `configuredFor`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Configured {
+    /// For every user.
+    Always,
+    /// For no user.
+    Never,
+    /// If the user holds [`Behavior::credential`].
+    WithCredential,
+    /// If the realm has organizations enabled.
+    WithOrganizations,
+    /// If the identity provider of a first login belongs to an enabled organization.
+    WithProviderOrganization,
+}
+
+/// One row of the registry.
+pub type Provider = ProviderDescriptor<Behavior>;
+
+/// The properties of a provider that the flow interpreter and the flow editor ask for.
+#[derive(Clone, Copy, Debug)]
+pub struct Behavior {
+    /// The code behind it.
+    pub kind: Kind,
+    /// The requirements that its executions can have.
+    pub choices: &'static [&'static str],
+    /// Whether a client authenticator uses the client secret.
+    pub supports_secret: Option<bool>,
+    /// Whether an earlier step must have identified the user.
+    pub requires_user: bool,
+    /// The condition under which it counts as set up.
+    pub configured: Configured,
+    /// The type of stored credential that it works on. Alternatives are offered in the order of the user's credentials.
+    pub credential: Option<&'static str>,
+    /// The required action that enrols a user who lacks the credential, if the step is required.
+    pub enrolment: Option<&'static str>,
+    /// The thing that the step verifies: a credential type, [`EMAIL`] or [`NEW_ACCOUNT`].
+    pub verifies: Option<&'static str>,
+    /// The prefix of its message keys under "try another way". Without one, it is not listed there.
+    pub label: Option<&'static str>,
+}
+
+/// The provider id of the step that redirects to an identity provider.
+pub const REDIRECTOR: &str = "identity-provider-redirector";
+
+/// Verified by opening an emailed link, or by an identity provider that vouches for the account.
+pub const EMAIL: &str = "email";
+/// Verified by signing in with an emailed code or link.
+pub const EMAIL_FACTOR: &str = "keyraft-email";
+/// Verified by a Kerberos ticket.
+pub const KERBEROS: &str = "kerberos";
+/// Verified by a client certificate.
+pub const CERTIFICATE: &str = "cert";
+/// Verified by creating the account.
+pub const NEW_ACCOUNT: &str = "new-account";
+
+const ON_OR_OFF: &[&str] = &["REQUIRED", "DISABLED"];
+
+impl Behavior {
+    const fn new(kind: Kind) -> Self {
+        Self {
+            kind,
+            choices: &["REQUIRED", "ALTERNATIVE", "DISABLED"],
+            supports_secret: None,
+            requires_user: false,
+            configured: Configured::Always,
+            credential: None,
+            enrolment: None,
+            verifies: None,
+            label: None,
+        }
+    }
+
+    const fn choices(self, choices: &'static [&'static str]) -> Self {
+        Self { choices, ..self }
+    }
+
+    const fn label(self, label: &'static str) -> Self {
+        Self { label: Some(label), ..self }
+    }
+
+    const fn of_user(self) -> Self {
+        Self { requires_user: true, ..self }
+    }
+
+    const fn on(self, credential: &'static str) -> Self {
+        Self { credential: Some(credential), configured: Configured::WithCredential, ..self }
+    }
+
+    const fn verifying(self, what: &'static str) -> Self {
+        Self { verifies: Some(what), ..self }
+    }
+
+    /// A step that checks a stored credential of a user who is already identified.
+    const fn checking(self, credential: &'static str) -> Self {
+        self.of_user().on(credential).verifying(credential)
+    }
+
+    const fn enrolled_by(self, action: &'static str) -> Self {
+        Self { enrolment: Some(action), ..self }
+    }
+
+    const fn configured(self, configured: Configured) -> Self {
+        Self { configured, ..self }
+    }
+}
+
+const fn step(authenticator: Authenticator) -> Behavior {
+    Behavior::new(Kind::Authenticator(authenticator))
+}
+
+const fn condition(condition: Condition) -> Behavior {
+    Behavior::new(Kind::Condition(condition)).choices(ON_OR_OFF)
+}
+
+const fn form_action(action: FormAction) -> Behavior {
+    Behavior::new(Kind::FormAction(action)).choices(ON_OR_OFF)
+}
+
+const fn client(supports_secret: bool) -> Behavior {
+    Behavior { supports_secret: Some(supports_secret), ..Behavior::new(Kind::ClientAuthenticator) }
+}
+
+const fn not_built() -> Behavior {
+    Behavior::new(Kind::NotBuilt)
+}
+
+/// Every provider that Keycloak has, Keyraft's own, and those of the extensions that run.
+pub fn all() -> impl Iterator<Item = &'static Provider> {
+    [AUTHENTICATORS, CLIENT_AUTHENTICATORS, FORM_ACTIONS, FORMS, registry::UNLISTED, EXTENSIONS]
+        .into_iter()
+        .flatten()
+}
+
+/// The prefix of the session notes that hold the time at which an execution with a reference was completed.
+pub const COMPLETED_NOTE: &str = "authenticator-completed:";
+
+/// The row of a provider id; `None` for an unknown one.
+pub fn find(id: &str) -> Option<&'static Provider> {
+    all().find(|provider| provider.id == id)
+}
+
+/// Like [`find`], with [`SCRIPT`] for a deployed script. One that is not deployed is a third-party provider.
+pub fn find_with(scripts: Catalog, id: &str) -> Option<&'static Provider> {
+    find(id).or_else(|| scripts.find(script::Kind::Authenticator, id).map(|_| &SCRIPT))
+}
+
+/// The provider id of an authenticator.
+pub fn id_of(authenticator: Authenticator) -> &'static str {
+    authenticator.descriptor().map_or("", |provider| provider.id)
+}
+
+/// The configuration of one execution, which may have none.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Config<'a>(pub Option<&'a AuthenticatorConfig>);
+
+impl<'a> Config<'a> {
+    /// The value of a key.
+    pub fn get(self, key: &str) -> Option<&'a str> {
+        self.0?.config.get(key).map(String::as_str)
+    }
+
+    /// The value of a key, unless it is blank.
+    pub fn filled(self, key: &str) -> Option<&'a str> {
+        self.get(key).filter(|value| !value.trim().is_empty())
+    }
+}
+
+impl keyraft_model::HasSettings for Config<'_> {
+    fn stored(&self, key: &str) -> Option<&str> {
+        self.get(key)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+
+    type Described = BTreeMap<String, BTreeMap<String, Vec<String>>>;
+
+    #[test]
+    fn flow_providers_declare_every_key_that_keycloak_describes() {
+        let fixture = include_str!("../../../../tests/fixtures/keycloak-providers.json");
+        let described: Described = serde_json::from_str(fixture).unwrap();
+
+        for list in ["authenticators", "formActions", "forms", "clientAuthenticators"] {
+            for (id, keys) in &described[list] {
+                let provider = find(id).unwrap_or_else(|| panic!("{id} has no row"));
+                // The keys of a provider that refuses or is skipped as a whole cannot be ignored one by one.
+                if provider.runs() {
+                    let declared: Vec<_> = provider.settings.iter().map(|setting| setting.key).collect();
+                    assert_eq!(&declared, keys, "{id}");
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,303 @@
+//! Indexes a realm's groups for lookups of paths, ancestors and children.
+
+use std::{
+    collections::{HashMap, HashSet},
+    iter::successors,
+};
+
+use keyraft_model::{Group, GroupId};
+use keyraft_store::realm_journal::Delta;
+
+use super::index::{Index, Indexed, Lookup};
+
+/// All groups of one realm.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Groups {
+    all: Index<GroupId, Group>,
+    subgroups_by_name: Lookup<GroupId>,
+}
+
+impl Indexed<GroupId> for Group {
+    fn id(&self) -> &GroupId {
+        &self.id
+    }
+
+    fn owner(&self) -> Option<&str> {
+        self.parent.as_ref().map(GroupId::as_str)
+    }
+
+    fn name(&self) -> &str {
+        &self.name
+    }
+}
+
+/// Deeper trees are truncated, so that a corrupt row cannot cause an endless loop.
+const MAX_ANCESTORS: usize = 64;
+/// The maximum depth of the group tree.
+pub const MAX_DEPTH: usize = 30;
+
+impl Groups {
+    /// Indexes the groups of a realm.
+    pub fn new(groups: Vec<Group>) -> Self {
+        let mut all = Self::default();
+        for group in groups {
+            all.insert(group);
+        }
+        all
+    }
+
+    /// Splits groups into those of the realm and those of organizations.
+    pub fn partition(groups: Vec<Group>) -> (Self, Self) {
+        let all: HashMap<_, _> = groups.iter().map(|group| (&group.id, group)).collect();
+        let places: Vec<_> =
+            groups.iter().map(|group| is_of_realm(group, |id| all.get(id).copied())).collect();
+        let (mut own, mut others) = (Self::default(), Self::default());
+        for (group, is_own) in groups.into_iter().zip(places) {
+            let tree = if is_own { &mut own } else { &mut others };
+            tree.insert(group);
+        }
+        (own, others)
+    }
+
+    /// Returns copies of the two trees of [`Self::partition`] with a delta applied.
+    pub(crate) fn updated(own: &Self, others: &Self, delta: &Delta) -> (Self, Self) {
+        let changed: HashMap<_, _> = delta.groups.iter().map(|group| (group.id.as_str(), group)).collect();
+        let before = |id: &str| own.all.find(id).or_else(|| others.all.find(id));
+        let after = |id: &str| if delta.ids.contains(id) { changed.get(id).copied() } else { before(id) };
+        // Its ancestors decide a group's tree, so everything below a new, moved or deleted group is placed again.
+        let is_moved = |id: &&str| before(id).map(|old| &old.parent) != after(id).map(|new| &new.parent);
+        let mut pending: Vec<_> = delta.ids.iter().map(String::as_str).filter(is_moved).collect();
+        let mut affected = HashSet::new();
+        while let Some(id) = pending.pop() {
+            if affected.insert(id) {
+                pending.extend(
+                    own.all.of(Some(id)).chain(others.all.of(Some(id))).map(|child| child.id.as_str()),
+                );
+            }
+        }
+        affected.extend(delta.ids.iter().map(String::as_str));
+        let (mut own, mut others) = (own.clone(), others.clone());
+        for id in affected {
+            own.remove(id);
+            others.remove(id);
+            if let Some(group) = after(id) {
+                let tree = if is_of_realm(group, |id| after(id.as_str())) { &mut own } else { &mut others };
+                tree.insert(group.clone());
+            }
+        }
+        (own, others)
+    }
+
+    fn insert(&mut self, group: Group) {
+        if group.parent.is_some() {
+            self.subgroups_by_name.insert(group.name.clone(), &group.id);
+        }
+        self.all.insert(group);
+    }
+
+    fn remove(&mut self, id: &str) {
+        if let Some(old) = self.all.remove(id) {
+            self.subgroups_by_name.remove(old.name.clone(), &old.id);
+        }
+    }
+
+    /// Returns the group with that id.
+    pub fn find(&self, id: &GroupId) -> Option<&Group> {
+        self.all.find(id.as_str())
+    }
+
+    /// Returns the child of a group, or the top-level group (`None`), with that name.
+    pub fn find_by_name(&self, parent: Option<&GroupId>, name: &str) -> Option<&Group> {
+        self.all.find_by_name(parent.map(GroupId::as_str), name)
+    }
+
+    /// The groups with that name, at any depth.
+    pub fn named(&self, name: &str) -> Vec<&Group> {
+        let subgroups = self.subgroups_by_name.find(name).into_iter().filter_map(|id| self.find(id));
+        self.find_by_name(None, name).into_iter().chain(subgroups).collect()
+    }
+
+    /// The number of groups, at any depth.
+    pub fn count(&self) -> usize {
+        self.all.count()
+    }
+
+    /// Every group, in no order.
+    pub fn iter(&self) -> impl Iterator<Item = &Group> {
+        self.all.iter()
+    }
+
+    /// The children of a group, or the top-level groups (`None`), by name.
+    pub fn children(&self, parent: Option<&GroupId>) -> Vec<&Group> {
+        self.iter_children(parent).collect()
+    }
+
+    /// As [`Self::children`], for a caller that needs only the first ones.
+    pub fn iter_children<'a>(
+        &'a self,
+        parent: Option<&GroupId>,
+    ) -> impl Iterator<Item = &'a Group> + use<'a> {
+        self.all.of(parent.map(GroupId::as_str))
+    }
+
+    /// The number of [`Self::children`].
+    pub fn count_children(&self, parent: Option<&GroupId>) -> usize {
+        self.all.count_of(parent.map(GroupId::as_str))
+    }
+
+    /// Returns the group followed by its ancestors.
+    pub fn with_ancestors(&self, id: &GroupId) -> Vec<&Group> {
+        let mut line = Vec::new();
+        let mut next = self.find(id);
+        while let Some(group) = next
+            && line.len() < MAX_ANCESTORS
+        {
+            line.push(group);
+            next = group.parent.as_ref().and_then(|parent| self.find(parent));
+        }
+        line
+    }
+
+    /// Returns the ids of a group and of all groups below it.
+    pub fn subtree(&self, root: &GroupId) -> Vec<GroupId> {
+        self.with_descendants(root).into_iter().map(|group| group.id.clone()).collect()
+    }
+
+    /// Returns the group followed by all groups below it.
+    pub fn with_descendants(&self, root: &GroupId) -> Vec<&Group> {
+        self.find(root).into_iter().flat_map(|group| [group].into_iter().chain(self.below(root))).collect()
+    }
+
+    /// Returns all groups below a group or an organization.
+    pub fn below(&self, root: &GroupId) -> Vec<&Group> {
+        // A group has one parent, so a cycle of corrupt rows can only lead back to the root.
+        let children = |id: &GroupId| self.iter_children(Some(id)).filter(move |child| child.id != *root);
+        let (mut found, mut next) = (children(root).collect::<Vec<_>>(), 0);
+        while let Some(group) = found.get(next).copied() {
+            found.extend(children(&group.id));
+            next += 1;
+        }
+        found
+    }
+
+    /// The group's path, such as `/staff/night`. A `/` in a name stays as it is, as Keycloak has it by default.
+    pub fn path(&self, id: &GroupId) -> String {
+        let mut path = String::new();
+        for group in self.with_ancestors(id).iter().rev() {
+            path.push('/');
+            path.push_str(&group.name);
+        }
+        path
+    }
+
+    /// The group at a path, with or without its leading `/`.
+    ///
+    /// Names may contain `/`, so groups can share a path. A top-level group then wins, and else the lowest parent id.
+    pub fn find_by_path(&self, path: &str) -> Option<&Group> {
+        let (mut pending, mut found) = (vec![(None, path.strip_prefix('/').unwrap_or(path))], Vec::new());
+        while let Some((parent, rest)) = pending.pop() {
+            for end in rest.match_indices('/').map(|(at, _)| at).chain([rest.len()]) {
+                let Some(group) = self.all.find_by_prefix(parent, &rest[..end]) else { break };
+                if group.name == rest {
+                    found.push(group);
+                } else if group.name.len() == end {
+                    pending.push((Some(group.id.as_str()), &rest[end + 1..]));
+                }
+            }
+        }
+        found.into_iter().min_by_key(|group| &group.parent)
+    }
+}
+
+/// Whether a group's ancestors end at a top-level group of the realm.
+fn is_of_realm<'a>(group: &'a Group, find: impl Fn(&GroupId) -> Option<&'a Group>) -> bool {
+    successors(Some(group), |group| find(group.parent.as_ref()?))
+        .take(MAX_ANCESTORS)
+        .any(|group| group.parent.is_none())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn updated_trees_equal_new_ones_even_with_orphans_and_cycles() {
+        // Each of three groups is absent, at the top, or below one of the three or an organization.
+        let state = |number: u32| -> Vec<Group> {
+            let group = |id: u32| {
+                let choice = number / 6_u32.pow(id) % 6;
+                let parent = (choice < 4).then(|| choice.to_string().into());
+                (choice < 5).then(|| Group { id: id.to_string().into(), parent, ..Group::default() })
+            };
+            (0..3).filter_map(group).collect()
+        };
+        for from in 0..216 {
+            let (own, others) = Groups::partition(state(from));
+            // The third group stays as it is.
+            for to in (0..36).map(|low| from / 36 * 36 + low) {
+                let groups = state(to).into_iter().filter(|group| group.id.as_str() != "2").collect();
+                let delta = Delta { ids: ["0".into(), "1".into()].into(), groups, ..Delta::default() };
+
+                assert_eq!(Groups::updated(&own, &others, &delta), Groups::partition(state(to)));
+            }
+            assert!(others.subtree(&"0".into()).len() <= 3);
+        }
+    }
+
+    #[test]
+    fn group_is_found_by_its_path() {
+        let top = Group { id: "1".into(), name: "staff".into(), ..Group::default() };
+        let child =
+            Group { id: "2".into(), name: "a/b".into(), parent: Some("1".into()), ..Group::default() };
+        let groups = Groups::new(vec![top, child]);
+
+        assert_eq!(groups.path(&"2".into()), "/staff/a/b");
+        assert_eq!(groups.find_by_path("staff/a/b").map(|group| group.id.as_str()), Some("2"));
+        assert_eq!(groups.with_ancestors(&"2".into()).len(), 2);
+    }
+
+    #[test]
+    fn lookups_by_path_and_name_equal_a_scan_of_all_groups() {
+        let names = ["a", "b", "ab", "a/b", "a/", "/a", "é/é"];
+        let mut all: Vec<Group> = Vec::new();
+        for parent in [None].into_iter().chain((0..14).map(|id| Some(GroupId::from(id.to_string())))) {
+            for name in names {
+                let id = all.len().to_string().into();
+                all.push(Group { id, name: name.into(), parent: parent.clone(), ..Group::default() });
+            }
+        }
+        let groups = Groups::new(all);
+
+        let paths = groups.iter().map(|group| groups.path(&group.id));
+        for path in paths.flat_map(|path| [format!("{path}/"), format!("{path}b"), path]) {
+            assert_eq!(
+                groups.find_by_path(&path),
+                groups.iter().find(|one| groups.path(&one.id) == path),
+                "{path}"
+            );
+        }
+        assert_eq!(groups.find_by_path(&"/".repeat(1 << 20)), None);
+        assert_eq!((groups.count(), groups.named("a").len(), groups.named("é").len()), (105, 15, 0));
+    }
+
+    #[test]
+    fn organization_groups_are_separate_from_realm_groups() {
+        let group = |id: &str, parent: Option<&str>| Group {
+            id: id.into(),
+            parent: parent.map(Into::into),
+            ..Group::default()
+        };
+        let all = vec![
+            group("staff", None),
+            group("night", Some("staff")),
+            group("a", Some("acme")),
+            group("b", Some("a")),
+        ];
+
+        let (own, others) = Groups::partition(all);
+
+        assert!(own.find(&"night".into()).is_some() && own.iter().count() == 2);
+        assert_eq!(others.path(&"b".into()), "//");
+        assert_eq!(others.children(Some(&"acme".into())).len(), 1);
+    }
+}

@@ -1,0 +1,270 @@
+//! Validates key provider components and generates their keys.
+
+pub mod java_keystore;
+
+use keyraft_crypto::keys::{Curve, KeyMaterial, RsaBits};
+use keyraft_model::{
+    Component, ComponentId, HasSettings as _, UnixMs, component::KEY_PROVIDER, setting::key_config,
+};
+use tokio::task::spawn_blocking;
+
+use super::keys::JAVA_KEYSTORE;
+use crate::{Error, representation::merge::invalid};
+
+/// The configuration keys that hold key material. They are removed when a new key is generated.
+const MATERIAL: [&str; 11] = [
+    "privateKey",
+    "certificate",
+    "kid",
+    "secret",
+    "ecdsaPrivateKey",
+    "ecdsaPublicKey",
+    "ecdhPrivateKey",
+    "ecdhPublicKey",
+    "eddsaPrivateKey",
+    "eddsaPublicKey",
+    key_config::KEY_USE.key,
+];
+
+const RSA_BITS: [&str; 4] = ["1024", "2048", "3072", "4096"];
+const SECRET_BYTES: [&str; 7] = ["16", "24", "32", "64", "128", "256", "512"];
+const NIST: [&str; 3] = ["P-256", "P-384", "P-521"];
+const EDWARDS: [&str; 2] = ["Ed25519", "Ed448"];
+
+/// Returns the setting that selects a provider's key size or curve: its configuration key, label, allowed values and
+/// default.
+fn kind(provider: &str) -> Option<(&'static str, &'static str, &'static [&'static str], &'static str)> {
+    Some(match provider {
+        "rsa-generated" | "rsa-enc-generated" => ("keySize", "Key size", &RSA_BITS, "2048"),
+        "hmac-generated" => ("secretSize", "Secret size", &SECRET_BYTES, "128"),
+        "aes-generated" => ("secretSize", "Secret size", &SECRET_BYTES, "32"),
+        "ecdsa-generated" => ("ecdsaEllipticCurveKey", "Elliptic Curve", &NIST, "P-256"),
+        "ecdh-generated" => ("ecdhEllipticCurveKey", "Elliptic Curve", &NIST, "P-256"),
+        "eddsa-generated" => ("eddsaEllipticCurveKey", "Elliptic Curve", &EDWARDS, "Ed25519"),
+        _ => return None,
+    })
+}
+
+/// Validates the configuration of a key provider.
+///
+/// # Errors
+/// [`Error::Invalid`] with Keycloak's message, or one that names the unsupported feature.
+pub fn check(component: &Component) -> Result<(), Error> {
+    if let Some(priority) = single(component, "priority", "Priority")?
+        && (priority.trim().is_empty() || key_config::PRIORITY.check(Some(priority)).is_err())
+    {
+        return Err(invalid("priority", "'Priority' should be a number"));
+    }
+    check_boolean(component, "enabled", "Enabled")?;
+    check_boolean(component, "active", "Active")?;
+    let provider = component.provider_id.as_str();
+    if let Some((name, label, choices, _)) = kind(provider)
+        && let Some(chosen) = single(component, name, label)?
+        && !choices.contains(&chosen)
+    {
+        return Err(invalid(name, format!("'{label}' should be {}", either(choices))));
+    }
+    let unsupported =
+        |name: &str, what: &str| Err(invalid(name, format!("{what} are not part of this release")));
+    match (provider, component.config(key_config::KEY_SIZE)) {
+        ("rsa-generated" | "rsa-enc-generated", Some("1024")) => {
+            return unsupported("keySize", "RSA keys of 1024 bits");
+        }
+        ("eddsa-generated", _) if component.config(key_config::EDDSA_ELLIPTIC_CURVE_KEY) == Some("Ed448") => {
+            return unsupported("eddsaEllipticCurveKey", "keys on Ed448");
+        }
+        (JAVA_KEYSTORE, _) => return java_keystore::check(component),
+        ("ecdsa-generated" | "ecdh-generated", _)
+            if component.setting(key_config::EC_GENERATE_CERTIFICATE) =>
+        {
+            return unsupported("ecGenerateCertificate", "certificates of keys on elliptic curves");
+        }
+        ("rsa" | "rsa-enc", _) if component.config(key_config::PRIVATE_KEY).is_none() => {
+            return Err(invalid("privateKey", "'Private RSA Key' is required"));
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+/// Returns the value of a single-valued configuration key.
+fn single<'a>(component: &'a Component, name: &str, label: &str) -> Result<Option<&'a str>, Error> {
+    match component.config.get(name).map(Vec::as_slice) {
+        None | Some([]) => Ok(None),
+        Some([value]) => Ok(Some(value.as_str())),
+        Some(_) => Err(invalid(name, format!("'{label}' should be a single entry"))),
+    }
+}
+
+/// Checks that a configuration key is absent, `true` or `false`.
+///
+/// # Errors
+/// [`Error::Invalid`].
+pub fn check_boolean(component: &Component, name: &str, label: &str) -> Result<(), Error> {
+    match single(component, name, label)? {
+        None | Some("true" | "false") => Ok(()),
+        Some(_) => Err(invalid(name, format!("'{label}' should be 'true' or 'false'"))),
+    }
+}
+
+/// Formats choices as `a, b or c`.
+fn either(choices: &[&str]) -> String {
+    match choices {
+        [others @ .., last] if !others.is_empty() => format!("{} or {last}", others.join(", ")),
+        all => all.concat(),
+    }
+}
+
+/// Generates a key if there is none or the configuration asks for a different one; parses a supplied key.
+///
+/// # Errors
+/// [`Error::Invalid`] for a key that does not parse; [`Error::Internal`] if generation fails.
+pub async fn prepare(
+    component: &mut Component,
+    was: Option<&Component>,
+    realm: &str,
+    now: UnixMs,
+) -> Result<(), Error> {
+    let now_secs = u64::try_from(now.secs()).unwrap_or(0);
+    let Some((name, _, _, usual)) = kind(&component.provider_id) else {
+        return read(component, realm, now_secs);
+    };
+    let wanted = component.config(name).unwrap_or(usual).to_owned();
+    let is_same = was.is_none_or(|was| {
+        was.provider_id == component.provider_id && was.config(name).unwrap_or(usual) == wanted
+    });
+    let reads = |component: &Component| KeyMaterial::from_component(|name| component.config(name));
+    if is_same && reads(component).is_ok_and(|found| found.is_some()) {
+        return Ok(());
+    }
+    component.config.retain(|name, _| !MATERIAL.contains(&name.as_str()));
+    let (provider, owner) = (component.provider_id.clone(), realm.to_owned());
+    let made = spawn_blocking(move || generate_key(&provider, &wanted, &owner, now_secs)).await;
+    let material = made.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;
+    for (name, value) in material.to_component().map_err(|error| failed(&error))? {
+        component.config.insert(name.to_owned(), vec![value.to_string()]);
+    }
+    Ok(())
+}
+
+/// Generates the missing keys of components. An export without secrets names only the provider.
+///
+/// # Errors
+/// [`Error::Internal`] if generation fails.
+pub async fn fill(components: &mut [Component], realm: &str, now: UnixMs) -> Result<(), Error> {
+    for component in components.iter_mut().filter(|component| component.provider_type == KEY_PROVIDER) {
+        let found = KeyMaterial::from_component(|name| component.config(name));
+        // The import report names these providers, which stay without a key.
+        let is_unsupported = component.config(key_config::KEY_SIZE) == Some("1024")
+            || component.config(key_config::EDDSA_ELLIPTIC_CURVE_KEY) == Some("Ed448");
+        if kind(&component.provider_id).is_some() && matches!(found, Ok(None)) && !is_unsupported {
+            prepare(component, None, realm, now).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Generates a key of the same kind that can replace `key`.
+///
+/// # Errors
+/// [`Error::Internal`] if generation fails.
+pub async fn successor(key: &Component, realm: &str, now: UnixMs) -> Result<Component, Error> {
+    let mut next = Component { id: ComponentId::random(), ..key.clone() };
+    next.config.retain(|name, _| !MATERIAL.contains(&name.as_str()));
+    prepare(&mut next, None, realm, now).await?;
+    if let Some(used) = key.config.get(key_config::KEY_USE.key) {
+        next.config.insert(key_config::KEY_USE.key.to_owned(), used.clone());
+    }
+    Ok(next)
+}
+
+fn generate_key(
+    provider: &str,
+    wanted: &str,
+    realm: &str,
+    now_secs: u64,
+) -> Result<KeyMaterial, keyraft_crypto::Error> {
+    let number = || wanted.parse().unwrap_or(0);
+    let curve = || wanted.parse::<Curve>();
+    match provider {
+        "rsa-generated" | "rsa-enc-generated" => {
+            KeyMaterial::generate_rsa(RsaBits::from_bits(number())?, realm, now_secs)
+        }
+        "ecdsa-generated" => KeyMaterial::generate_ec(curve()?),
+        "ecdh-generated" => KeyMaterial::generate_ecdh(curve()?),
+        "eddsa-generated" => KeyMaterial::generate_ed25519(),
+        _ => Ok(KeyMaterial::generate_secret(usize::try_from(number()).unwrap_or(32))),
+    }
+}
+
+/// Parses a supplied key, and generates a certificate if it has none.
+fn read(component: &mut Component, realm: &str, now_secs: u64) -> Result<(), Error> {
+    let refused = || invalid("privateKey", "Failed to decode private key");
+    let found = KeyMaterial::from_component(|name| component.config(name)).map_err(|_| refused())?;
+    let material = found.ok_or_else(refused)?;
+    if material.certificate().is_none() {
+        let material = material.certified(realm, now_secs).map_err(|error| failed(&error))?;
+        if let Some(certificate) = material.certificate() {
+            let text = keyraft_crypto::encoding::base64(certificate);
+            component.config.insert("certificate".to_owned(), vec![text]);
+        }
+    }
+    Ok(())
+}
+
+fn failed(error: &impl std::fmt::Display) -> Error {
+    Error::Internal(format!("failed to generate a key: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn key(provider: &str, config: &[(&str, &str)]) -> Component {
+        let config = config.iter().map(|(name, value)| ((*name).to_owned(), vec![(*value).to_owned()]));
+        Component { provider_id: provider.to_owned(), config: config.collect(), ..Component::default() }
+    }
+
+    #[test]
+    fn invalid_key_configuration_is_rejected_with_keycloak_messages() {
+        for (provider, config, message) in [
+            ("rsa-generated", [("priority", "1.5")], "'Priority' should be a number"),
+            ("rsa-generated", [("active", "maybe")], "'Active' should be 'true' or 'false'"),
+            ("rsa-generated", [("keySize", "100")], "'Key size' should be 1024, 2048, 3072 or 4096"),
+            (
+                "aes-generated",
+                [("secretSize", "17")],
+                "'Secret size' should be 16, 24, 32, 64, 128, 256 or 512",
+            ),
+            (
+                "eddsa-generated",
+                [("eddsaEllipticCurveKey", "x")],
+                "'Elliptic Curve' should be Ed25519 or Ed448",
+            ),
+            ("rsa", [("priority", "1")], "'Private RSA Key' is required"),
+        ] {
+            let refused = check(&key(provider, &config));
+            assert!(
+                matches!(&refused, Err(Error::Invalid { rule, .. }) if rule == message),
+                "{provider}: {refused:?}"
+            );
+        }
+    }
+
+    #[tokio::test]
+    async fn key_is_regenerated_only_when_its_kind_changes() {
+        let now = UnixMs(1_700_000_000_000);
+        let mut made = key("ecdsa-generated", &[("priority", "1")]);
+        prepare(&mut made, None, "demo", now).await.expect("is made");
+        let first = made.clone();
+        assert_eq!(first.config("ecdsaEllipticCurveKey"), Some("P-256"));
+
+        prepare(&mut made, Some(&first), "demo", now).await.expect("stays");
+        assert_eq!(made, first);
+
+        made.config.insert("ecdsaEllipticCurveKey".into(), vec!["P-384".into()]);
+        prepare(&mut made, Some(&first), "demo", now).await.expect("is made");
+        assert_ne!(made.config("ecdsaPrivateKey"), first.config("ecdsaPrivateKey"));
+        assert_eq!(made.config("priority"), Some("1"));
+    }
+}

@@ -1,0 +1,188 @@
+//! The `java-keystore` provider: copies an entry of a keystore into its component.
+//!
+//! The copy has the form of a generated key, so it is sealed like one, and no node needs the file to use it.
+
+use keyraft_crypto::{
+    Secret, encoding,
+    keys::{Algorithm, KeyMaterial, PublicKey},
+    keystore::{KeystoreError, KeystoreFile},
+};
+use keyraft_model::{
+    Component, HasSettings as _, Setting, UnixMs, component::KEY_PROVIDER, setting::key_config as config,
+};
+
+use super::{MATERIAL, single};
+use crate::{Error, keys::JAVA_KEYSTORE, representation::merge::invalid};
+
+const REQUIRED: [Setting; 4] =
+    [config::KEYSTORE, config::KEYSTORE_PASSWORD, config::KEY_ALIAS, config::KEY_PASSWORD];
+
+/// The use of a key by its algorithm.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Signing(Algorithm),
+    RsaEncryption,
+    Agreement,
+    Aes,
+}
+
+/// Whether a component has this provider.
+pub fn provides(component: &Component) -> bool {
+    component.provider_type == KEY_PROVIDER && component.provider_id == JAVA_KEYSTORE
+}
+
+/// Returns the error for a key that cannot be loaded because of a setting.
+pub fn refused(setting: Setting, cause: impl std::fmt::Display) -> Error {
+    invalid(setting.key, format!("Failed to load keys. {cause}"))
+}
+
+pub(super) fn check(component: &Component) -> Result<(), Error> {
+    for Setting { key, label, .. } in REQUIRED {
+        if single(component, key, label)?.is_none() {
+            return Err(invalid(key, format!("'{label}' is required")));
+        }
+    }
+    // As in Java, either name reads both formats.
+    if let Some(kind) = single(component, config::KEYSTORE_TYPE.key, config::KEYSTORE_TYPE.label)?
+        && !["", "JKS", "PKCS12"].iter().any(|known| known.eq_ignore_ascii_case(kind))
+    {
+        let cause = "Only JKS and PKCS12 are read; convert the file with keytool -importkeystore.";
+        return Err(refused(config::KEYSTORE_TYPE, cause));
+    }
+    purpose(component).map(drop)
+}
+
+fn algorithm(component: &Component) -> &str {
+    let encrypts = component.config(config::KEY_USE).is_some_and(|used| used.eq_ignore_ascii_case("enc"));
+    component.config(config::ALGORITHM).unwrap_or(if encrypts { "RSA-OAEP" } else { "RS256" })
+}
+
+fn purpose(component: &Component) -> Result<Purpose, Error> {
+    let name = algorithm(component);
+    let purpose = match name {
+        "AES" => Purpose::Aes,
+        "RSA1_5" | "RSA-OAEP" | "RSA-OAEP-256" => Purpose::RsaEncryption,
+        _ if config::ECDH_ALGORITHM.options.contains(&name) => Purpose::Agreement,
+        _ => Purpose::Signing(name.parse().map_err(|_| {
+            refused(config::ALGORITHM, format!("Keys for algorithm {name} are not supported."))
+        })?),
+    };
+    let expected = if matches!(purpose, Purpose::Signing(_)) { "sig" } else { "enc" };
+    match component.config(config::KEY_USE) {
+        Some(used) if !used.eq_ignore_ascii_case(expected) => {
+            Err(unrecoverable(config::KEY_USE, &format!("Invalid use {used} for algorithm {name}.")))
+        }
+        _ => Ok(purpose),
+    }
+}
+
+fn unrecoverable(setting: Setting, cause: &str) -> Error {
+    refused(setting, format!("Key in the keystore cannot be recovered. {cause}"))
+}
+
+fn copied_key(component: &Component) -> Option<KeyMaterial> {
+    KeyMaterial::from_component(|name| component.config(name)).ok().flatten()
+}
+
+/// Removes the copy of the key, which leaves the configuration that Keycloak stores.
+pub fn remove_copy(component: &mut Component) {
+    component.config.retain(|name, _| {
+        let is_copied = MATERIAL.contains(&name.as_str()) || name.ends_with("EllipticCurveKey");
+        !is_copied || name == config::KID.key || name == config::KEY_USE.key
+    });
+}
+
+/// Whether an update changes the key's state or priority and not its source. It then needs no file, so that a key can
+/// be retired through any node, and retiring it does not replace it.
+pub fn changes_only_state(component: &Component, was: &Component) -> bool {
+    let state = |of: &Component| {
+        (of.setting(config::PRIORITY), of.setting(config::ENABLED), of.setting(config::ACTIVE))
+    };
+    let ignored = [
+        config::PRIORITY.key,
+        config::ENABLED.key,
+        config::ACTIVE.key,
+        config::KEYSTORE_TYPE.key,
+        config::KEY_USE.key,
+    ];
+    let mut names = component.config.keys().chain(was.config.keys());
+    provides(was)
+        && state(component) != state(was)
+        && names.all(|name| {
+            ignored.contains(&name.as_str()) || component.config.get(name) == was.config.get(name)
+        })
+        && (copied_key(was).is_some() || !component.setting(config::ENABLED))
+}
+
+/// Whether the key would be used for new tokens although its certificate has expired.
+pub fn is_active_but_expired(component: &Component, now: UnixMs) -> bool {
+    let end = copied_key(component).and_then(|key| key.certificate_end());
+    component.setting(config::ENABLED)
+        && component.setting(config::ACTIVE)
+        && end.is_some_and(|end| end < now.secs())
+}
+
+/// Replaces the component's copy with the entry that it names. This is CPU-bound.
+///
+/// # Errors
+/// [`Error::Invalid`] with the setting that does not fit the file.
+pub fn copy_key(component: &mut Component, file: &KeystoreFile, password: &Secret) -> Result<(), Error> {
+    let alias = component.config(config::KEY_ALIAS).unwrap_or_default();
+    let material = entry(component, file, alias, password)?;
+    let chain: Vec<_> = file.chain(alias).into_iter().map(encoding::base64).collect();
+    // An id that was derived from the previous key must not name another key.
+    let derived = copied_key(component).and_then(|old| old.public_key().ok()?).map(|old| old.keycloak_kid());
+    let kid = component.config(config::KID).filter(|kid| !kid.is_empty() && Some(*kid) != derived.as_deref());
+    let (kid, algorithm) = (kid.unwrap_or(material.kid()).to_owned(), algorithm(component).to_owned());
+    let copy = material.to_component().map_err(|error| refused(config::KEY_ALIAS, error))?;
+
+    remove_copy(component);
+    component.config.extend(copy.into_iter().map(|(name, value)| (name.to_owned(), vec![value.to_string()])));
+    component.config.insert(config::KID.key.to_owned(), vec![kid]);
+    component.config.insert(config::ALGORITHM.key.to_owned(), vec![algorithm]);
+    if material.certificate().is_some() {
+        component.config.insert(config::CERTIFICATE.key.to_owned(), chain);
+    }
+    Ok(())
+}
+
+fn entry(
+    component: &Component,
+    file: &KeystoreFile,
+    alias: &str,
+    password: &Secret,
+) -> Result<KeyMaterial, Error> {
+    let purpose = purpose(component)?;
+    if !file.aliases().any(|known| known.to_lowercase() == alias.to_lowercase()) {
+        return Err(unrecoverable(
+            config::KEY_ALIAS,
+            &format!("Alias {alias} does not exists in the keystore."),
+        ));
+    }
+    let invalid_key = format!("Invalid {} key for alias {alias}.", algorithm(component));
+    let mismatch = || refused(config::ALGORITHM, format!("{invalid_key} The entry is of another kind."));
+    let unreadable = |error: KeystoreError| match error {
+        KeystoreError::NoSuchEntry => mismatch(),
+        KeystoreError::WrongPassword => unrecoverable(config::KEY_PASSWORD, "The key password is wrong."),
+        other => refused(config::KEYSTORE, other),
+    };
+    let is_secret =
+        purpose == Purpose::Aes || matches!(purpose, Purpose::Signing(with) if with.is_symmetric());
+    let material = if is_secret {
+        KeyMaterial::from_secret_entry(file.secret_key(alias, password).map_err(unreadable)?)
+    } else {
+        let pkcs8 = file.private_key(alias, password).map_err(unreadable)?;
+        let certificate = file.chain(alias).first().copied().unwrap_or_default();
+        KeyMaterial::from_key_entry(&pkcs8, certificate, purpose == Purpose::Agreement).map_err(|_| {
+            let expected = "RSA of 2048 to 8192 bits, P-256, P-384, P-521 or Ed25519, with its certificate";
+            refused(config::KEY_ALIAS, format!("{invalid_key} Expected {expected}."))
+        })?
+    };
+    let fits = match purpose {
+        Purpose::Signing(with) => material.signing_key(with).is_ok(),
+        Purpose::RsaEncryption => material.is_rsa(),
+        Purpose::Agreement => matches!(material.public_key(), Ok(Some(PublicKey::Ec { .. }))),
+        Purpose::Aes => material.secret().is_some_and(|secret| [16, 24, 32].contains(&secret.len())),
+    };
+    if fits { Ok(material) } else { Err(mismatch()) }
+}

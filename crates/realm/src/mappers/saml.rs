@@ -1,0 +1,45 @@
+//! The conditions under which a SAML mapper of a known type runs.
+
+use keyraft_model::{ProtocolMapper, setting::mapper_config};
+
+use super::bounds;
+use crate::settings::mappers::{Protocol, SamlMapper, descriptor};
+
+/// Explains why a mapper does not run: it exceeds a limit or lacks a required setting.
+pub fn defect(mapper: &ProtocolMapper) -> Option<String> {
+    bounds::excess(mapper).or_else(|| missing_key(mapper).map(|key| format!("{key} is empty")))
+}
+
+fn missing_key(mapper: &ProtocolMapper) -> Option<&'static str> {
+    let descriptor = descriptor(mapper)?;
+    let Protocol::Saml { kind, .. } = descriptor.detail else { return None };
+    // Prevents impersonation: if this mapper were skipped, the user would get a name from another source.
+    // A hook mapper without a hook refuses.
+    if matches!(kind, SamlMapper::NameId | SamlMapper::Hook) {
+        return None;
+    }
+    let value = |key: &str| {
+        if key == mapper_config::ATTRIBUTE_NAME.key { attribute_name(mapper) } else { mapper.config(key) }
+    };
+    let required = descriptor.settings.iter().filter(|setting| setting.is_required);
+    required.map(|setting| setting.key).find(|key| value(key).is_none())
+}
+
+/// The `Name` of the attribute that a mapper writes. The schema requires one, so the friendly name stands in for it.
+pub fn attribute_name(mapper: &ProtocolMapper) -> Option<&str> {
+    mapper.config(mapper_config::ATTRIBUTE_NAME).or_else(|| friendly_name(mapper))
+}
+
+/// The `FriendlyName` of the attribute that a mapper writes.
+pub fn friendly_name(mapper: &ProtocolMapper) -> Option<&str> {
+    mapper.config(mapper_config::FRIENDLY_NAME).filter(|name| !name.trim().is_empty())
+}
+
+/// Whether assertions that this mapper applies to must be refused, because it would have renamed a role and cannot.
+///
+/// As in Keycloak, a role name mapper without a new name leaves the role's name as it is.
+pub fn blocks_assertions(mapper: &ProtocolMapper) -> bool {
+    mapper.protocol == "saml"
+        && matches!(Protocol::of(mapper), Some(Protocol::Saml { kind: SamlMapper::RoleName, .. }))
+        && bounds::excess(mapper).is_some()
+}

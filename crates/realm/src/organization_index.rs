@@ -1,0 +1,204 @@
+//! Indexes a realm's organizations by id, alias, name and domain.
+
+use keyraft_model::{
+    ClientScope, Group, GroupId, IdentityProvider, ListKey, Organization, OrganizationId, User,
+    organization::{is_in_domain, specificity},
+};
+use keyraft_store::realm_journal::Delta;
+use rpds::HashTrieMapSync;
+
+use super::index::{Index, Indexed, Lookup};
+use crate::RealmView;
+
+/// The most labels that a domain name can have (RFC 1035, section 2.3.4).
+const MAX_LABELS: usize = 127;
+
+/// All organizations of one realm, by name.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Organizations {
+    all: Index<OrganizationId, Organization>,
+    by_alias: HashTrieMapSync<String, OrganizationId>,
+    /// In lower case. An import keeps the case of a domain, so two may share a key.
+    by_domain: Lookup<OrganizationId>,
+}
+
+impl Indexed<OrganizationId> for Organization {
+    fn id(&self) -> &OrganizationId {
+        &self.id
+    }
+
+    fn owner(&self) -> Option<&str> {
+        None
+    }
+
+    fn name(&self) -> &str {
+        &self.name
+    }
+}
+
+impl Organizations {
+    /// Indexes the organizations of a realm.
+    pub fn new(organizations: Vec<Organization>) -> Self {
+        let mut all = Self::default();
+        for organization in organizations {
+            all.insert(organization);
+        }
+        all
+    }
+
+    /// Returns a copy with a delta applied.
+    pub fn updated(&self, delta: &Delta) -> Self {
+        let mut next = self.clone();
+        for id in &delta.ids {
+            let Some(old) = next.all.remove(id) else { continue };
+            next.by_alias.remove_mut(&old.alias);
+            for domain in &old.domains {
+                next.by_domain.remove(domain.name.to_lowercase(), &old.id);
+            }
+        }
+        for organization in &delta.organizations {
+            next.insert(organization.clone());
+        }
+        next
+    }
+
+    fn insert(&mut self, organization: Organization) {
+        self.by_alias.insert_mut(organization.alias.clone(), organization.id.clone());
+        for domain in &organization.domains {
+            self.by_domain.insert(domain.name.to_lowercase(), &organization.id);
+        }
+        self.all.insert(organization);
+    }
+
+    /// Every organization, by name.
+    pub fn iter(&self) -> impl Iterator<Item = &Organization> {
+        self.all.iter()
+    }
+
+    /// The number of organizations.
+    pub fn count(&self) -> usize {
+        self.all.count()
+    }
+
+    /// Returns the organization with that id.
+    pub fn find(&self, id: &OrganizationId) -> Option<&Organization> {
+        self.all.find(id.as_str())
+    }
+
+    /// Returns the organization with that alias, which is case-sensitive.
+    pub fn find_by_alias(&self, alias: &str) -> Option<&Organization> {
+        self.find(self.by_alias.get(alias)?)
+    }
+
+    /// Returns the organization with that name, which is case-sensitive.
+    pub fn find_by_name(&self, name: &str) -> Option<&Organization> {
+        self.all.find_by_name(None, name)
+    }
+
+    /// Returns the organization that lists exactly this domain.
+    pub fn find_by_domain(&self, name: &str) -> Option<&Organization> {
+        let mut found = self.by_domain.find(&name.to_lowercase()).into_iter().filter_map(|id| self.find(id));
+        found.find(|one| one.domains.iter().any(|domain| domain.name == name))
+    }
+
+    /// Returns the enabled organization with the most specific domain for an email address, and of equals the last by name.
+    pub fn find_by_email(&self, email: &str) -> Option<&Organization> {
+        let enabled = self.with_domain_of(email).into_iter().filter(|one| one.enabled);
+        enabled.max_by_key(|one| (one.domain_of(email).map(specificity), &one.name))
+    }
+
+    /// Whether an organization has a more specific domain for an email address than any other, enabled or not.
+    pub fn owns_address(&self, id: &OrganizationId, email: &str) -> bool {
+        let rank = |one: &Organization| {
+            let matching = one.domains.iter().filter(|domain| is_in_domain(email, &domain.name));
+            // An exact domain outranks every wildcard.
+            matching.map(|domain| (!domain.name.starts_with('*'), specificity(&domain.name))).max()
+        };
+        let own = self.find(id).and_then(rank);
+        own.is_some()
+            && self.with_domain_of(email).into_iter().all(|other| other.id == *id || rank(other) < own)
+    }
+
+    fn with_domain_of(&self, email: &str) -> Vec<&Organization> {
+        let Some((_, host)) = email.rsplit_once('@') else { return Vec::new() };
+        let host = host.to_lowercase();
+        let parents = host.rmatch_indices('.').take(MAX_LABELS).map(|(dot, _)| format!("*{}", &host[dot..]));
+        let ids = parents
+            .chain([format!("*.{host}"), host.clone()])
+            .flat_map(|domain| self.by_domain.find(&domain));
+        ids.filter_map(|id| self.find(id)).collect()
+    }
+
+    /// Returns a user's organizations, sorted by name.
+    pub fn of_user<'a>(&'a self, user: &User) -> Vec<&'a Organization> {
+        let mut found: Vec<_> =
+            user.organizations.iter().filter_map(|membership| self.find(&membership.id)).collect();
+        found.sort_by(|a, b| a.name.cmp(&b.name));
+        found
+    }
+}
+
+/// Returns all groups of an organization, at any depth.
+pub fn groups_of<'a>(view: &'a RealmView, id: &'a OrganizationId) -> impl Iterator<Item = &'a Group> {
+    let below = view.organization_groups.below(&id.as_str().into());
+    below.into_iter().filter(move |group| of_group(view, &group.id) == Some(id.as_str()))
+}
+
+/// Returns the id of the organization that a group belongs to, at any depth.
+pub fn of_group<'a>(view: &'a RealmView, group: &GroupId) -> Option<&'a str> {
+    let top = view.organization_groups.with_ancestors(group).pop()?;
+    top.parent.as_ref().map(GroupId::as_str)
+}
+
+/// Whether a client scope requests organizations, which it does by having the organization membership mapper.
+pub fn is_organization_scope(scope: &ClientScope) -> bool {
+    scope
+        .protocol_mappers
+        .iter()
+        .any(|mapper| mapper.protocol_mapper == "oidc-organization-membership-mapper")
+}
+
+/// The identity providers of an organization, by alias.
+pub fn identity_providers_of<'a>(
+    view: &'a RealmView,
+    id: &'a OrganizationId,
+) -> impl Iterator<Item = IdentityProvider> {
+    let mut all: Vec<_> = view.identity_providers.with(ListKey::Organization, id.as_str()).cloned().collect();
+    all.sort_by(|a, b| a.alias.cmp(&b.alias));
+    all.into_iter()
+}
+
+#[cfg(test)]
+mod tests {
+    use keyraft_model::Domain;
+
+    use super::*;
+
+    #[test]
+    fn email_address_finds_the_enabled_organization_with_the_most_specific_domain() {
+        let organization = |name: &str| Organization {
+            id: name.into(),
+            name: name.into(),
+            enabled: !name.starts_with("off"),
+            domains: vec![Domain { name: name.into(), verified: false }],
+            ..Organization::default()
+        };
+        let all = Organizations::new(
+            ["*.a.test", "*.eu.a.test", "us.a.test", "off.a.test", "B.test"].map(organization).into(),
+        );
+
+        for (email, expected) in [
+            ("x@a.test", Some("*.a.test")),
+            ("x@y@Paris.EU.a.test", Some("*.eu.a.test")),
+            ("x@us.a.test", Some("us.a.test")),
+            ("x@off.a.test", Some("*.a.test")),
+            ("x@b.test", Some("B.test")),
+            ("x@sub.b.test", None),
+            ("x@nota.test", None),
+            ("a.test", None),
+        ] {
+            assert_eq!(all.find_by_email(email).map(|one| one.name.as_str()), expected, "{email}");
+        }
+        assert!(all.find_by_domain("B.test").is_some() && all.find_by_domain("b.test").is_none());
+    }
+}

@@ -1,0 +1,220 @@
+//! Knows the names of Keyraft's own settings, which start with `keyraft.`, and refuses misspellings of them.
+//!
+//! A misspelled protection would otherwise be stored and protect nothing. Other unknown names may be those of a later release,
+//! so they are only reported, as are the misspellings that are stored already.
+
+mod unknown;
+
+use std::{collections::BTreeSet, sync::LazyLock};
+
+use indexmap::IndexMap;
+use keyraft_model::{
+    Attributes, Client, Hashing, ProtocolMapper, ScimToken, Setting, branding, client_attribute,
+    realm_attribute, saml_attribute, scope_attribute, setting, spelling::nearest, workflow,
+};
+
+use super::{endpoints::Endpoint as _, hooks::Hook, provisioning, webhooks::Webhook};
+use crate::{Error, representation::merge::invalid};
+
+pub use self::unknown::{Contents, UnknownSetting};
+
+const NAMESPACE: &str = "keyraft";
+
+/// The most unknown names of one entity that a change may set, and that are reported.
+const MAX_UNKNOWN: usize = 100;
+/// The length in bytes above which a name is not compared.
+const MAX_NAME: usize = 255;
+
+/// The starts of the realm attributes whose ends are checked where they are read.
+const FAMILIES: [&str; 7] = [
+    keyraft_model::user::RemovedUser::ATTRIBUTE_PREFIX,
+    realm_attribute::ABUSE_LIMITS_PREFIX,
+    branding::IMAGE_DATA_PREFIX,
+    provisioning::PREFIX,
+    Hook::PREFIX,
+    ScimToken::ATTRIBUTE_PREFIX,
+    Webhook::PREFIX,
+];
+
+/// The attributes of a realm that state its second factor requirement.
+const REQUIREMENT: [&str; 5] = [
+    client_attribute::SECOND_FACTOR,
+    client_attribute::SECOND_FACTOR_CLIENT_ROLES,
+    client_attribute::SECOND_FACTOR_GROUPS,
+    client_attribute::SECOND_FACTOR_REALM_ROLES,
+    realm_attribute::SECOND_FACTOR_PROVIDERS,
+];
+
+/// The declared names of all kinds of entity.
+static KNOWN: LazyLock<BTreeSet<&str>> = LazyLock::new(|| {
+    Holder::WITH_SETTINGS
+        .into_iter()
+        .flat_map(Holder::keys)
+        .filter(|key| key.starts_with(NAMESPACE))
+        .collect()
+});
+
+/// A kind of entity that has attributes or a configuration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the variants are Keycloak's entities")]
+pub enum Holder {
+    Realm,
+    Client,
+    ClientMapper,
+    ClientScope,
+    ScopeMapper,
+    IdentityProvider,
+    ProviderMapper,
+    FlowStep,
+    RequiredAction,
+    Component,
+    Role,
+    Group,
+    Organization,
+}
+
+impl Holder {
+    /// Those that have settings. The attributes of the others are data for applications.
+    const WITH_SETTINGS: [Self; 10] = [
+        Self::Realm,
+        Self::Client,
+        Self::ClientMapper,
+        Self::ClientScope,
+        Self::ScopeMapper,
+        Self::IdentityProvider,
+        Self::ProviderMapper,
+        Self::FlowStep,
+        Self::RequiredAction,
+        Self::Component,
+    ];
+
+    /// The keys that are declared for it.
+    fn keys(self) -> impl Iterator<Item = &'static str> {
+        let settings: &[&[Setting]] = match self {
+            Self::Realm => &[realm_attribute::ALL],
+            Self::Client => &[client_attribute::ALL, saml_attribute::ALL],
+            Self::ClientScope => &[scope_attribute::ALL],
+            Self::ClientMapper | Self::ScopeMapper => &[setting::mapper_config::ALL],
+            Self::IdentityProvider => &[setting::broker_config::ALL],
+            Self::ProviderMapper => &[setting::broker_mapper_config::ALL],
+            Self::FlowStep => {
+                &[setting::flow_config::ALL, setting::extension_config::ALL, setting::x509_config::ALL]
+            }
+            Self::RequiredAction => &[setting::action_config::ALL],
+            Self::Component => &[
+                setting::directory_config::ALL,
+                setting::key_config::ALL,
+                setting::ldap_mapper_config::ALL,
+                setting::registration_config::ALL,
+                setting::user_store_config::ALL,
+            ],
+            Self::Role | Self::Group | Self::Organization => &[],
+        };
+        let others: &[&[&str]] = match self {
+            Self::Realm => &[&REQUIREMENT, &branding::STYLE_KEYS, &branding::IMAGE_KEYS],
+            Self::Client => {
+                &[client_attribute::KEYS, saml_attribute::KEYS, &branding::STYLE_KEYS, &branding::IMAGE_KEYS]
+            }
+            Self::Component => &[&[workflow::LENDS_ADMIN_ACCESS.key]],
+            _ => &[],
+        };
+        settings
+            .iter()
+            .copied()
+            .flatten()
+            .map(|setting| setting.key)
+            .chain(others.iter().copied().flatten().copied())
+    }
+
+    fn reads(self, key: &str) -> bool {
+        self.keys().any(|own| own == key) || (self == Self::Realm && is_in_family(key))
+    }
+}
+
+fn is_in_family(key: &str) -> bool {
+    FAMILIES.iter().any(|start| key.starts_with(start))
+}
+
+/// Whether some kind of entity has an own setting of this name.
+pub fn is_declared(key: &str) -> bool {
+    KNOWN.contains(key) || is_in_family(key)
+}
+
+/// Whether a name starts with the word `keyraft`, or a misspelling of it.
+fn resembles_own(key: &str) -> bool {
+    let first = key.split(['.', '-', '_']).next().unwrap_or_default();
+    first.starts_with(NAMESPACE)
+        || (first.len().abs_diff(NAMESPACE.len()) <= 1 && nearest(first, [NAMESPACE]).is_some())
+}
+
+/// Returns the declared name of which `key` is a near miss.
+fn intended(key: &str) -> Option<String> {
+    if key.len() > MAX_NAME || is_declared(key) {
+        return None;
+    }
+    nearest(key, KNOWN.iter().copied()).map(str::to_owned).or_else(|| {
+        key.match_indices('.').find_map(|(at, _)| {
+            let (start, rest) = key.split_at(at + 1);
+            Some(format!("{}{rest}", nearest(start, FAMILIES)?))
+        })
+    })
+}
+
+/// Refuses a near miss among the attributes or configuration of an entity. An empty or unchanged value passes, so that what
+/// is stored can be saved again and corrected.
+pub fn check<V: Default + PartialEq>(
+    stored: Option<&IndexMap<String, V, Hashing>>,
+    wanted: &IndexMap<String, V, Hashing>,
+) -> Result<(), Error> {
+    let set = wanted.iter().filter(|&(key, value)| {
+        *value != V::default() && stored.and_then(|stored| stored.get(key)) != Some(value)
+    });
+    for (count, (key, _)) in set.filter(|(key, _)| resembles_own(key) && !is_declared(key)).enumerate() {
+        if count == MAX_UNKNOWN {
+            return Err(invalid(
+                "attributes",
+                format!("More than {MAX_UNKNOWN} unknown names start with {NAMESPACE}"),
+            ));
+        }
+        if let Some(intended) = intended(key) {
+            return Err(invalid(key, format!("{key} is not a setting. Did you mean {intended}?")));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a new value of an own boolean setting that is neither true nor false. `yes` would switch a protection off.
+pub fn check_booleans(stored: Option<&Attributes>, wanted: &Attributes) -> Result<(), Error> {
+    let is_boolean = |key: &str| {
+        let mut declared = setting::DECLARED.iter().copied().flatten();
+        KNOWN.contains(key) && declared.any(|own| own.key == key && own.kind == setting::Kind::Boolean)
+    };
+    let wrong = wanted.iter().find(|&(key, value)| {
+        is_boolean(key)
+            && !["", "true", "false"].iter().any(|valid| valid.eq_ignore_ascii_case(value))
+            && stored.and_then(|stored| stored.get(key)) != Some(value)
+    });
+    wrong.map_or(Ok(()), |(key, _)| Err(invalid(key, format!("{key} must be true or false"))))
+}
+
+/// Like [`check`], for a configuration that may be absent.
+pub fn check_config(stored: Option<&Attributes>, wanted: Option<&Attributes>) -> Result<(), Error> {
+    wanted.map_or(Ok(()), |wanted| check(stored, wanted).and(check_booleans(stored, wanted)))
+}
+
+/// Like [`check`], for a client with its mappers.
+pub fn check_client(stored: Option<&Client>, wanted: &Client) -> Result<(), Error> {
+    check_config(stored.map(|stored| &stored.attributes), Some(&wanted.attributes))?;
+    check_mappers(
+        stored.map(|stored| stored.protocol_mappers.as_slice()).unwrap_or_default(),
+        &wanted.protocol_mappers,
+    )
+}
+
+/// Like [`check`], for the mappers of a client or client scope.
+pub fn check_mappers(stored: &[ProtocolMapper], wanted: &[ProtocolMapper]) -> Result<(), Error> {
+    wanted.iter().try_for_each(|mapper| {
+        let was = stored.iter().find(|was| was.name == mapper.name && was.protocol == mapper.protocol);
+        check(was.map(|was| &was.config), &mapper.config)
+    })
+}

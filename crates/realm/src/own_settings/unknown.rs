@@ -1,0 +1,190 @@
+//! Finds the `keyraft.*` names in a realm that have no effect, for the import report, `apply`, `doctor` and the home page.
+
+use std::fmt;
+
+use indexmap::IndexMap;
+use keyraft_model::{
+    AuthenticatorConfig, Client, ClientScope, Component, Group, Hashing, Organization, Realm, RequiredAction,
+    Role, workflow,
+};
+use keyraft_store::{RealmParts, Source, clients};
+
+use super::{Holder, MAX_NAME, MAX_UNKNOWN, NAMESPACE, intended, is_declared, resembles_own};
+use crate::{Error, RealmView};
+
+/// The most names that are reported for one realm.
+const MAX_REPORTED: usize = 1_000;
+/// The text by which the clients to examine are selected. Most misspellings of `keyraft` have it too.
+const MARKER: &str = "raft";
+
+/// A name that its entity does not read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnknownSetting {
+    /// The kind of entity.
+    pub holder: Holder,
+    /// The name of the entity; for a mapper, that of its client, client scope or identity provider.
+    pub entity: String,
+    /// The name of the attribute or configuration entry.
+    pub key: String,
+    /// The declared name of which it is a near miss.
+    pub intended: Option<String>,
+}
+
+impl UnknownSetting {
+    /// The remedy for a stored one.
+    pub const REMEDY: &str =
+        "Set what you meant, and remove this name by giving it an empty value through the admin API.";
+}
+
+impl fmt::Display for UnknownSetting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let holder = match self.holder {
+            Holder::Realm => "The realm",
+            Holder::Client => "The client",
+            Holder::ClientMapper => "A mapper of the client",
+            Holder::ClientScope => "The client scope",
+            Holder::ScopeMapper => "A mapper of the client scope",
+            Holder::IdentityProvider => "The identity provider",
+            Holder::ProviderMapper => "A mapper of the identity provider",
+            Holder::FlowStep => "The flow step configuration",
+            Holder::RequiredAction => "The required action",
+            Holder::Component => "The component",
+            Holder::Role => "The role",
+            Holder::Group => "The group",
+            Holder::Organization => "The organization",
+        };
+        let reason = if is_declared(&self.key) { "has no effect there" } else { "is not a setting" };
+        write!(
+            f,
+            "{holder} {} has {}, which {reason}.",
+            self.entity.escape_debug(),
+            self.key.escape_debug()
+        )?;
+        self.intended.iter().try_for_each(|name| write!(f, " Did you mean {}?", name.escape_debug()))
+    }
+}
+
+/// The entities of a realm that have attributes or a configuration, other than clients and users.
+pub struct Contents<'a> {
+    realm: &'a Realm,
+    configs: &'a [AuthenticatorConfig],
+    actions: &'a [RequiredAction],
+    components: &'a [Component],
+    scopes: Vec<&'a ClientScope>,
+    roles: Vec<&'a Role>,
+    groups: Vec<&'a Group>,
+    organizations: Vec<&'a Organization>,
+}
+
+impl<'a> Contents<'a> {
+    /// Those of a loaded realm.
+    pub fn of_view(view: &'a RealmView) -> Self {
+        Self {
+            realm: &view.settings,
+            configs: &view.configs,
+            actions: &view.required_actions,
+            components: &view.components,
+            scopes: view.scopes.values().collect(),
+            roles: view.roles.iter().collect(),
+            groups: view.groups.iter().chain(view.organization_groups.iter()).collect(),
+            organizations: view.organizations.iter().collect(),
+        }
+    }
+
+    /// Those of a realm as it is stored or imported.
+    pub fn of_parts(parts: &'a RealmParts) -> Self {
+        Self {
+            realm: &parts.realm,
+            configs: &parts.configs,
+            actions: &parts.required_actions,
+            components: &parts.components,
+            scopes: parts.client_scopes.iter().collect(),
+            roles: parts.roles.iter().collect(),
+            groups: parts.groups.iter().collect(),
+            organizations: parts.organizations.iter().collect(),
+        }
+    }
+
+    /// Returns the unknown names in these entities and in the realm's stored clients, with the near misses first.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`].
+    pub async fn unknown_settings(&self, on: &impl Source) -> Result<Vec<UnknownSetting>, Error> {
+        Ok(self.unknown_settings_with(&clients::containing(on, &self.realm.id, MARKER).await?))
+    }
+
+    /// Like [`Self::unknown_settings`], for clients that are not stored.
+    pub fn unknown_settings_with<'c>(
+        &self,
+        clients: impl IntoIterator<Item = &'c Client>,
+    ) -> Vec<UnknownSetting> {
+        let mut found = Found::default();
+        found.add(Holder::Realm, &self.realm.name, [&self.realm.attributes]);
+        for Client { client_id, attributes, protocol_mappers, .. } in clients {
+            found.add(Holder::Client, client_id, [attributes]);
+            found.add(Holder::ClientMapper, client_id, protocol_mappers.iter().map(|mapper| &mapper.config));
+        }
+        for ClientScope { name, attributes, protocol_mappers, .. } in &self.scopes {
+            found.add(Holder::ClientScope, name, [attributes]);
+            found.add(Holder::ScopeMapper, name, protocol_mappers.iter().map(|mapper| &mapper.config));
+        }
+        for provider in self.realm.identity_providers.iter() {
+            found.add(Holder::IdentityProvider, &provider.alias, &provider.config);
+        }
+        for mapper in self.realm.identity_provider_mappers.iter() {
+            let alias = mapper.identity_provider_alias.as_deref().unwrap_or_default();
+            found.add(Holder::ProviderMapper, alias, &mapper.config);
+        }
+        for config in self.configs {
+            found.add(Holder::FlowStep, &config.alias, [&config.config]);
+        }
+        for action in self.actions {
+            found.add(Holder::RequiredAction, &action.alias, [&action.config]);
+        }
+        // The keys of a workflow's step can be those of user attributes.
+        for component in self.components.iter().filter(|one| one.provider_type != workflow::STEP_PROVIDER) {
+            let name = component.name.as_deref().unwrap_or(&component.provider_id);
+            found.add(Holder::Component, name, [&component.config]);
+        }
+        for role in &self.roles {
+            found.add(Holder::Role, &role.name, [&role.attributes]);
+        }
+        for group in &self.groups {
+            found.add(Holder::Group, &group.name, [&group.attributes]);
+        }
+        for organization in &self.organizations {
+            found.add(Holder::Organization, &organization.name, [&organization.attributes]);
+        }
+        found.near_misses.into_iter().chain(found.others).take(MAX_REPORTED).collect()
+    }
+}
+
+/// The findings so far. Near misses are kept apart, so that other names cannot crowd them out.
+#[derive(Default)]
+struct Found {
+    near_misses: Vec<UnknownSetting>,
+    others: Vec<UnknownSetting>,
+}
+
+impl Found {
+    fn add<'a, V: Default + PartialEq + 'a>(
+        &mut self,
+        holder: Holder,
+        entity: &str,
+        maps: impl IntoIterator<Item = &'a IndexMap<String, V, Hashing>>,
+    ) {
+        let set = maps.into_iter().flatten().filter(|(_, value)| **value != V::default());
+        for (key, _) in set.filter(|(key, _)| resembles_own(key) && !holder.reads(key)).take(MAX_UNKNOWN) {
+            let intended = if Holder::WITH_SETTINGS.contains(&holder) { intended(key) } else { None };
+            let list = match intended {
+                Some(_) => &mut self.near_misses,
+                None if key.split_once('.').is_some_and(|(first, _)| first == NAMESPACE) => &mut self.others,
+                None => continue,
+            };
+            if list.len() < MAX_REPORTED {
+                let key = key.chars().take(MAX_NAME).collect();
+                list.push(UnknownSetting { holder, entity: entity.to_owned(), key, intended });
+            }
+        }
+    }
+}

@@ -1,0 +1,275 @@
+//! Finds the regular expressions in a realm's settings that cannot run.
+//!
+//! A new one is refused when it is saved. A stored or imported one is reported, fails closed where it is used, and can be
+//! saved again, so that it blocks no other change.
+
+use std::fmt;
+
+use keyraft_authz::{
+    evaluation::unsupported_pattern,
+    pattern::{Extractor, Pattern},
+};
+use keyraft_crypto::client_certificate::DistinguishedName;
+use keyraft_model::{
+    AuthenticatorConfig, Client, ClientScope, ClientUuid, HasSettings as _, IdentityProvider,
+    IdentityProviderMapper, Realm,
+    authorization::Policy,
+    client_attribute::{X509_ALLOW_REGEX, X509_SUBJECTDN},
+    client_policy::ClientProfile,
+    scope_attribute,
+    setting::{broker_config, broker_mapper_config, flow_config, validator_config, x509_config},
+};
+use serde_json::Value;
+
+use super::{
+    client_policies::executors::PATTERN_SETTINGS,
+    policies::password,
+    user_profile::{Attribute, UserProfile},
+};
+use crate::{Error, representation::merge::invalid};
+
+/// The number of a pattern's characters that a message quotes.
+const QUOTED: usize = 100;
+
+/// An entity whose settings can hold regular expressions.
+pub trait HasPatterns {
+    /// Those that are in use, and invalid or not supported.
+    fn unsupported_patterns(&self) -> Vec<String>;
+
+    /// Refuses an unsupported pattern that `stored` does not have already.
+    fn check_patterns(&self, stored: Option<&Self>) -> Result<(), Error> {
+        let mut new = self.unsupported_patterns();
+        let kept = stored.filter(|_| !new.is_empty()).map(Self::unsupported_patterns).unwrap_or_default();
+        new.retain(|pattern| !kept.contains(pattern));
+        new.first().map_or(Ok(()), |pattern| {
+            Err(invalid("", format!("The regular expression {pattern:.QUOTED$} is invalid or not supported")))
+        })
+    }
+}
+
+/// Returns those that do not compile, of patterns that share one memory limit.
+fn unsupported<'a>(patterns: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+    let all: Vec<_> = patterns.into_iter().collect();
+    all.iter().copied().filter(|text| Pattern::one_of(all.len(), text).is_none()).map(str::to_owned).collect()
+}
+
+/// Compiles one of the two header rules of the conditional OTP form, with Keycloak's flags.
+pub fn header_pattern(text: &str) -> Option<Pattern> {
+    Pattern::one_of(2, &format!("(?is){text}"))
+}
+
+impl HasPatterns for AuthenticatorConfig {
+    fn unsupported_patterns(&self) -> Vec<String> {
+        let filled = |key: &str| self.config.stored(key).filter(|text| !text.trim().is_empty());
+        let headers = [
+            flow_config::NO_OTP_REQUIRED_FOR_HEADER_PATTERN.key,
+            flow_config::FORCE_OTP_FOR_HEADER_PATTERN.key,
+        ];
+        let headers = headers.into_iter().filter_map(filled).filter(|text| header_pattern(text).is_none());
+        let identity = filled(x509_config::PATTERN.key).filter(|text| Extractor::new(text).is_none());
+        let value = filled(flow_config::ATTRIBUTE_EXPECTED_VALUE.key)
+            .filter(|_| self.config.setting(flow_config::REGEX));
+        headers.chain(identity).map(str::to_owned).chain(unsupported(value)).collect()
+    }
+}
+
+impl HasPatterns for IdentityProvider {
+    fn unsupported_patterns(&self) -> Vec<String> {
+        unsupported(
+            self.stored(broker_config::CLAIM_FILTER_VALUE.key)
+                .filter(|_| self.setting(broker_config::FILTERED_BY_CLAIM)),
+        )
+    }
+}
+
+impl HasPatterns for IdentityProviderMapper {
+    fn unsupported_patterns(&self) -> Vec<String> {
+        let lists = [
+            (broker_mapper_config::ARE_CLAIM_VALUES_REGEX, broker_mapper_config::CLAIMS.key),
+            (broker_mapper_config::ARE_ATTRIBUTE_VALUES_REGEX, broker_mapper_config::ATTRIBUTES.key),
+        ];
+        lists
+            .into_iter()
+            .filter(|(are_patterns, _)| self.setting(*are_patterns))
+            .filter_map(|(_, key)| serde_json::from_str::<Vec<Value>>(self.stored(key)?).ok())
+            .flat_map(|pairs| unsupported(pairs.iter().filter_map(|pair| pair["value"].as_str())))
+            .collect()
+    }
+}
+
+impl HasPatterns for Client {
+    fn unsupported_patterns(&self) -> Vec<String> {
+        // A subject is a pattern by default, but one that is a valid name also works as that name.
+        let is_pattern = |subject: &&str| {
+            self.setting(X509_ALLOW_REGEX)
+                && (self.stored(X509_ALLOW_REGEX.key).is_some()
+                    || DistinguishedName::parse(subject).is_none())
+        };
+        unsupported(self.stored(X509_SUBJECTDN.key).filter(is_pattern))
+    }
+}
+
+impl HasPatterns for ClientProfile {
+    fn unsupported_patterns(&self) -> Vec<String> {
+        let configs = self.executors.iter().flatten().filter_map(|executor| executor.configuration.as_ref());
+        let values =
+            configs.flat_map(|config| PATTERN_SETTINGS.map(|setting| config.get(setting.key))).flatten();
+        let of_value = |value: &Value| match value {
+            Value::Array(list) => unsupported(list.iter().filter_map(Value::as_str)),
+            single => unsupported(single.as_str()),
+        };
+        values.flat_map(of_value).collect()
+    }
+}
+
+/// Refuses a new unsupported pattern in the profiles that replace those of a realm.
+pub fn check_client_profiles(profiles: &[ClientProfile], realm: &Realm) -> Result<(), Error> {
+    let stored = realm.client_profiles().unwrap_or_default();
+    profiles
+        .iter()
+        .try_for_each(|profile| profile.check_patterns(stored.iter().find(|own| own.name == profile.name)))
+}
+
+impl HasPatterns for ClientScope {
+    fn unsupported_patterns(&self) -> Vec<String> {
+        let is_used = self.setting(scope_attribute::IS_PARAMETERIZED)
+            && self.attribute(scope_attribute::PARAMETER_TYPE) == Some("custom");
+        unsupported(self.attribute(scope_attribute::PARAMETER_PATTERN).filter(|_| is_used))
+    }
+}
+
+impl HasPatterns for Attribute {
+    fn unsupported_patterns(&self) -> Vec<String> {
+        unsupported(
+            self.validations
+                .get("pattern")
+                .and_then(|rules| rules.get(validator_config::PATTERN.key)?.as_str()),
+        )
+    }
+}
+
+impl HasPatterns for Realm {
+    fn unsupported_patterns(&self) -> Vec<String> {
+        unsupported(password_patterns(self.password_policy.as_deref().unwrap_or_default()))
+    }
+}
+
+fn password_patterns(line: &str) -> impl Iterator<Item = &str> {
+    password::entries(line)
+        .filter(|(name, _)| *name == "regexPattern")
+        .filter_map(|(_, text)| text.map(str::trim))
+}
+
+/// Returns the part of a new password policy that must be valid: all but the realm's unsupported patterns.
+pub fn without_kept_patterns(line: &str, stored: &Realm) -> String {
+    let kept = stored.unsupported_patterns();
+    let is_kept = |entry: &str| password_patterns(entry).any(|text| kept.iter().any(|own| own == text));
+    line.split(" and ").filter(|entry| !is_kept(entry)).collect::<Vec<_>>().join(" and ")
+}
+
+/// The place of a pattern, with its name or alias.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "`Display` words each variant")]
+pub enum PatternSite {
+    PasswordPolicy,
+    UserAttribute(String),
+    AuthenticatorConfig(String),
+    IdentityProvider(String),
+    IdentityProviderMapper { provider: String, name: String },
+    ClientProfile(String),
+    ClientScope(String),
+    Client(ClientUuid, String),
+    Policy { client_id: String, name: String },
+}
+
+impl fmt::Display for PatternSite {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::PasswordPolicy => f.write_str("password policy"),
+            Self::UserAttribute(name) => write!(f, "user profile attribute {name}"),
+            Self::AuthenticatorConfig(alias) => write!(f, "authenticator configuration {alias}"),
+            Self::IdentityProvider(alias) => write!(f, "identity provider {alias}"),
+            Self::IdentityProviderMapper { provider, name } => {
+                write!(f, "mapper {name} of the identity provider {provider}")
+            }
+            Self::ClientProfile(name) => write!(f, "client profile {name}"),
+            Self::ClientScope(name) => write!(f, "client scope {name}"),
+            Self::Client(_, client_id) => write!(f, "client {client_id}"),
+            Self::Policy { client_id, name } => {
+                write!(f, "authorization policy {name} of the client {client_id}")
+            }
+        }
+    }
+}
+
+/// A stored pattern that cannot run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnsupportedPattern {
+    /// Its place.
+    pub site: PatternSite,
+    text: String,
+}
+
+impl UnsupportedPattern {
+    /// The effect and the remedy.
+    pub const REMEDY: &str = "Requests that depend on it are refused. Rewrite it in the syntax that the manual's page \"Regular expressions\" lists.";
+
+    fn first_of(entity: &impl HasPatterns, site: impl FnOnce() -> PatternSite) -> Option<Self> {
+        entity.unsupported_patterns().into_iter().next().map(|text| Self { site: site(), text })
+    }
+
+    /// Checks the pattern for the subject of a client's certificate.
+    pub fn of_client(client: &Client) -> Option<Self> {
+        Self::first_of(client, || PatternSite::Client(client.id.clone(), client.client_id.clone()))
+    }
+
+    /// Checks a regex policy of a client's resource server.
+    pub fn of_policy(client: &Client, policy: &Policy) -> Option<Self> {
+        let text = unsupported_pattern(policy)?.to_owned();
+        let site = PatternSite::Policy { client_id: client.client_id.clone(), name: policy.name.clone() };
+        Some(Self { site, text })
+    }
+
+    /// Returns the first of each entity in a realm, except its clients.
+    pub fn of_realm<'a>(
+        realm: &Realm,
+        configs: &[AuthenticatorConfig],
+        profile: &UserProfile,
+        scopes: impl Iterator<Item = &'a ClientScope>,
+    ) -> Vec<Self> {
+        let mut found = Vec::from_iter(Self::first_of(realm, || PatternSite::PasswordPolicy));
+        for config in configs {
+            found.extend(Self::first_of(config, || PatternSite::AuthenticatorConfig(config.alias.clone())));
+        }
+        for attribute in profile.attributes() {
+            found.extend(Self::first_of(attribute, || PatternSite::UserAttribute(attribute.name.clone())));
+        }
+        for provider in realm.identity_providers.iter() {
+            found.extend(Self::first_of(provider, || PatternSite::IdentityProvider(provider.alias.clone())));
+        }
+        for mapper in realm.identity_provider_mappers.iter() {
+            found.extend(Self::first_of(mapper, || PatternSite::IdentityProviderMapper {
+                provider: mapper.identity_provider_alias.clone().unwrap_or_default(),
+                name: mapper.name.clone().unwrap_or_default(),
+            }));
+        }
+        for profile in &realm.client_profiles().unwrap_or_default() {
+            found.extend(Self::first_of(profile, || PatternSite::ClientProfile(profile.name.clone())));
+        }
+        for scope in scopes {
+            found.extend(Self::first_of(scope, || PatternSite::ClientScope(scope.name.clone())));
+        }
+        found
+    }
+}
+
+impl fmt::Display for UnsupportedPattern {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let text = self.text.replace(char::is_control, " ");
+        write!(
+            f,
+            "The {} has the regular expression {text:.QUOTED$}, which is invalid or not supported.",
+            self.site
+        )
+    }
+}

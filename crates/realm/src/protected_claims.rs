@@ -1,0 +1,61 @@
+//! The claims that mappers may not write, or that only an administrator's built-in mapper may.
+
+/// The claims that no mapper writes. They include those that bind a token to a key, a session or another token.
+pub const SERVER_ONLY: [&str; 18] = [
+    "jti",
+    "typ",
+    "iat",
+    "exp",
+    "iss",
+    "scope",
+    "nonce",
+    "session_state",
+    "at_hash",
+    "c_hash",
+    "s_hash",
+    "allowed-origins",
+    "cnf",
+    "events",
+    "aud_x",
+    "prov",
+    "reuse_id",
+    "sid",
+];
+
+/// The claims that carry an identity, an audience, a level or a grant.
+pub const AUTHORITY: [&str; 16] = [
+    "sub",
+    "azp",
+    "client_id",
+    "act",
+    "may_act",
+    "impersonator",
+    "aud",
+    "resource",
+    "req-aud",
+    "acr",
+    "amr",
+    "auth_time",
+    "nbf",
+    "active",
+    "authorization",
+    "authorization_details",
+];
+
+/// The claims from which the server itself reads roles.
+const ROLES: [&str; 2] = ["realm_access", "resource_access"];
+
+/// Whether scripts and hooks may not change this top-level claim.
+///
+/// Prevents privilege escalation: no guard can check their values when the mapper is saved. Case is ignored, as some
+/// JSON parsers ignore it.
+pub fn is_protected(name: &str) -> bool {
+    let name = fold_case(name);
+    SERVER_ONLY.iter().chain(&AUTHORITY).chain(&ROLES).any(|protected| *protected == name)
+}
+
+/// Returns a name as a JSON parser that ignores case reads it.
+pub fn fold_case(name: &str) -> String {
+    // Upper case first, which also folds the long s.
+    name.to_uppercase().to_lowercase()
+}

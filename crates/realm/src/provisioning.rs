@@ -1,0 +1,274 @@
+//! The applications that receive a realm's users and groups: their settings, stored form and form in a realm file.
+//!
+//! A target is stored like a [webhook](super::endpoints), and not in its client. No write of a client can therefore
+//! change where users are sent.
+
+use indexmap::IndexMap;
+use keyraft_model::{
+    Attributes, Client, ClientUuid, Component,
+    secrets::{is_placeholder, mask},
+};
+use keyraft_store::{provisioning::PROVIDER_TYPE, webhook_messages::Queue};
+use serde::{Deserialize, Serialize};
+
+use super::endpoints::{attributes::path, check_url_in, filled};
+use crate::{
+    Error, RealmView,
+    representation::merge::{fits, invalid},
+};
+
+/// The start of the attributes `keyraft.provisioning.<clientId>.<setting>` in a realm file.
+pub const PREFIX: &str = "keyraft.provisioning.";
+/// The maximum number of targets in a realm. A change of a user writes one row for each.
+const MAX_TARGETS: usize = 50;
+/// The maximum length of a secret, in characters.
+const MAX_SECRET: usize = 8_192;
+
+/// The settings of a target.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Settings {
+    /// Whether changes are queued and sent.
+    pub enabled: bool,
+    /// The application's base URL.
+    pub url: String,
+    /// The bearer token or, with a token URL, the client secret.
+    pub secret: String,
+    /// The endpoint of the client credentials grant; empty for a bearer token.
+    pub token_url: String,
+    /// The client ID for that grant.
+    pub token_client_id: String,
+    /// The scope for that grant.
+    pub token_scope: String,
+    /// Whether groups and their members are sent too.
+    pub groups: bool,
+    /// Whether a user or group takes over the application's own one of the same name.
+    pub adopt: bool,
+    /// The most removals that a reconciliation makes without a confirmation.
+    pub removal_limit: u32,
+}
+
+keyraft_model::redacted_debug!(Settings: enabled);
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            enabled: false,
+            url: String::new(),
+            secret: String::new(),
+            token_url: String::new(),
+            token_client_id: String::new(),
+            token_scope: String::new(),
+            groups: false,
+            adopt: false,
+            removal_limit: 10,
+        }
+    }
+}
+
+impl Settings {
+    /// Returns a copy with the secret masked.
+    #[must_use]
+    pub fn masked(&self) -> Self {
+        let mut shown = self.clone();
+        if !shown.secret.is_empty() {
+            mask(&mut shown.secret);
+        }
+        shown
+    }
+
+    /// Whether the secret, and the tokens that it obtains, go to the same URLs as with `other`.
+    pub fn has_urls_of(&self, other: &Self) -> bool {
+        self.url == other.url && self.token_url == other.token_url
+    }
+
+    /// Validates the settings before they are stored.
+    pub fn check(&self) -> Result<(), Error> {
+        check_url_in("url", &self.url)?;
+        if self.url.contains(['?', '#']) {
+            return Err(invalid("url", "url must not have a query or a fragment"));
+        }
+        if !self.token_url.is_empty() {
+            check_url_in("tokenUrl", &self.token_url)?;
+            if self.token_client_id.is_empty() {
+                return Err(invalid("tokenClientId", "tokenClientId is required with a token URL"));
+            }
+        }
+        fits("tokenClientId", &self.token_client_id, 255)?;
+        fits("tokenScope", &self.token_scope, 1_000)?;
+        fits("secret", &self.secret, MAX_SECRET)?;
+        if self.secret.contains(char::is_control) {
+            return Err(invalid("secret", "secret must not contain a control character"));
+        }
+        if self.enabled && self.secret.is_empty() {
+            return Err(invalid("secret", "secret is required"));
+        }
+        Ok(())
+    }
+
+    fn to_texts(&self) -> Attributes {
+        let texts = [
+            ("enabled", self.enabled.to_string()),
+            ("url", self.url.clone()),
+            ("secret", self.secret.clone()),
+            ("tokenUrl", self.token_url.clone()),
+            ("tokenClientId", self.token_client_id.clone()),
+            ("tokenScope", self.token_scope.clone()),
+            ("groups", self.groups.to_string()),
+            ("adopt", self.adopt.to_string()),
+            ("removalLimit", self.removal_limit.to_string()),
+        ];
+        filled(texts.into_iter())
+    }
+
+    /// Reads one entry of [`Self::to_texts`].
+    fn set(&mut self, name: &str, text: &str) -> Result<(), &'static str> {
+        let flag = || text.parse::<bool>().map_err(|_| "expected true or false");
+        match name {
+            "enabled" => self.enabled = flag()?,
+            "url" => self.url = text.into(),
+            "secret" => self.secret = text.into(),
+            "tokenUrl" => self.token_url = text.into(),
+            "tokenClientId" => self.token_client_id = text.into(),
+            "tokenScope" => self.token_scope = text.into(),
+            "groups" => self.groups = flag()?,
+            "adopt" => self.adopt = flag()?,
+            "removalLimit" => self.removal_limit = text.parse().map_err(|_| "expected a whole number")?,
+            _ => return Err("is not a setting of provisioning"),
+        }
+        Ok(())
+    }
+}
+
+/// An application that receives the users and groups that its client admits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Target {
+    /// The id of its component, queue and links.
+    pub id: String,
+    /// Its client.
+    pub client: ClientUuid,
+    /// Its settings.
+    pub settings: Settings,
+}
+
+impl Target {
+    /// Describes the provisioning of a client.
+    pub fn new(client: &ClientUuid, settings: Settings) -> Self {
+        Self { id: keyraft_crypto::random::uuid(), client: client.clone(), settings }
+    }
+
+    /// The queue of the application's pending changes.
+    pub fn queue(&self, realm: &RealmView) -> Queue {
+        Queue { realm: realm.id.clone(), endpoint: self.id.clone() }
+    }
+
+    /// Whether a component holds provisioning settings.
+    pub fn is_stored_as(component: &Component) -> bool {
+        component.provider_type == PROVIDER_TYPE && component.parent_id.is_empty()
+    }
+
+    /// Reads the stored form; `None` for any other component.
+    pub fn from_component(component: &Component) -> Option<Self> {
+        let client = component.name.as_deref().filter(|_| Self::is_stored_as(component))?.into();
+        let mut settings = Settings::default();
+        for (name, values) in &component.config {
+            // A later release may have stored further settings.
+            let _ = settings.set(name, &values.concat());
+        }
+        Some(Self { id: component.id.to_string(), client, settings })
+    }
+
+    /// Returns the stored form.
+    pub fn to_component(&self) -> Component {
+        Component {
+            id: self.id.as_str().into(),
+            name: Some(self.client.to_string()),
+            provider_id: "scim".to_owned(),
+            provider_type: PROVIDER_TYPE.to_owned(),
+            config: self.settings.to_texts().into_iter().map(|(name, text)| (name, vec![text])).collect(),
+            ..Component::default()
+        }
+    }
+}
+
+impl RealmView {
+    /// Returns a client's provisioning target.
+    pub fn provisioning_of(&self, client: &ClientUuid) -> Option<&Target> {
+        self.provisioning.iter().find(|target| target.client == *client)
+    }
+}
+
+/// Checks the number of a realm's targets.
+pub fn check_count(field: &str, count: usize) -> Result<(), Error> {
+    if count > MAX_TARGETS {
+        return Err(invalid(field, format!("A realm provisions at most {MAX_TARGETS} applications")));
+    }
+    Ok(())
+}
+
+/// Whether an attribute of a realm file holds a target's secret.
+pub fn is_secret(name: &str) -> bool {
+    split(name).is_some_and(|(_, setting)| setting == "secret")
+}
+
+/// Returns the client ID and the setting in an attribute's name.
+fn split(name: &str) -> Option<(&str, &str)> {
+    Some(name.strip_prefix(PREFIX)?.rsplit_once('.').unwrap_or_default())
+}
+
+/// Returns the attributes of these clients' targets.
+pub fn export<'a>(
+    components: &[Component],
+    clients: impl Iterator<Item = &'a Client>,
+    is_masked: bool,
+) -> Attributes {
+    let targets: Vec<_> = components.iter().filter_map(Target::from_component).collect();
+    let mut attributes = Attributes::default();
+    for client in clients {
+        let Some(Target { settings, .. }) = targets.iter().find(|it| it.client == client.id) else {
+            continue;
+        };
+        let texts = if is_masked { settings.masked().to_texts() } else { settings.to_texts() };
+        attributes.extend(
+            texts.into_iter().map(|(name, text)| (format!("{PREFIX}{}.{name}", client.client_id), text)),
+        );
+    }
+    attributes
+}
+
+/// Removes the targets from a realm file's attributes, and returns their settings by client ID.
+///
+/// # Errors
+/// [`Error::Invalid`] with the JSON path of an invalid attribute.
+pub fn take(attributes: &mut Attributes) -> Result<IndexMap<String, Settings>, Error> {
+    let mut found = IndexMap::<String, Settings>::new();
+    for (name, text) in &*attributes {
+        let Some((client, setting)) = split(name) else { continue };
+        found
+            .entry(client.to_owned())
+            .or_default()
+            .set(setting, text)
+            .map_err(|rule| invalid(&path(name), rule))?;
+    }
+    attributes.retain(|name, _| !name.starts_with(PREFIX));
+    check_count("$.attributes", found.len())?;
+    for (client, settings) in &found {
+        if let Err(Error::Invalid { field, rule }) = settings.check() {
+            return Err(invalid(&path(&format!("{PREFIX}{client}.{field}")), rule));
+        }
+    }
+    Ok(found)
+}
+
+/// Like [`take`], and returns the stored forms. A target with a masked secret is disabled.
+pub fn take_components(attributes: &mut Attributes, clients: &[&Client]) -> Result<Vec<Component>, Error> {
+    let stored = take(attributes)?.into_iter().map(|(client_id, mut settings)| {
+        let unknown = || invalid(&path(&format!("{PREFIX}{client_id}.url")), "the file has no such client");
+        let client = clients.iter().find(|client| client.client_id == client_id).ok_or_else(unknown)?;
+        if is_placeholder(&settings.secret) {
+            (settings.enabled, settings.secret) = (false, String::new());
+        }
+        Ok(Target::new(&client.id, settings).to_component())
+    });
+    stored.collect()
+}

@@ -1,0 +1,95 @@
+//! Building blocks for the typed inputs of administrative operations.
+//!
+//! An input is a struct with one optional field for each field of a Keycloak representation that Keyraft reads. `None`
+//! means that the caller did not send the field. All other fields are in `extra`: they are stored where Keycloak stores
+//! them, and recorded in the admin event.
+
+use indexmap::IndexMap;
+use keyraft_model::{Attributes, JsonObject, MultiAttributes};
+use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
+use serde_json::Value;
+
+use crate::Error;
+
+/// The input of an operation, with the JSON shape of a Keycloak representation.
+pub trait Input: Serialize + DeserializeOwned {
+    /// The representation's class in `json/shapes.txt`.
+    const CLASS: &'static str;
+
+    /// Converts a JSON object.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] for a field of the wrong type.
+    fn from_object(object: JsonObject) -> Result<Self, Error> {
+        serde_json::from_value(Value::Object(object))
+            .map_err(|error| Error::Invalid { field: "representation".into(), rule: error.to_string() })
+    }
+
+    /// The fields that are set, as a JSON object.
+    fn to_object(&self) -> JsonObject {
+        let Ok(Value::Object(mut fields)) = serde_json::to_value(self) else { return JsonObject::new() };
+        fields.retain(|_, value| !value.is_null());
+        fields
+    }
+}
+
+/// A list in an input. `null` elements are dropped.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct List<T>(pub Vec<T>);
+
+impl<T> Default for List<T> {
+    fn default() -> Self {
+        Self(Vec::new())
+    }
+}
+
+impl<T> std::ops::Deref for List<T> {
+    type Target = [T];
+
+    fn deref(&self) -> &[T] {
+        &self.0
+    }
+}
+
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for List<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Ok(Self(Vec::<Option<T>>::deserialize(deserializer)?.into_iter().flatten().collect()))
+    }
+}
+
+/// An `attributes` or `config` map with one string per key. An entry is `None` where the caller sent `null`.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AttributesInput(pub IndexMap<String, Option<String>>);
+
+keyraft_model::redacted_debug!(AttributesInput);
+
+impl AttributesInput {
+    /// Applies the entries to stored attributes. `null` removes an attribute, and so does an empty value.
+    pub fn merge_dropping_empty(&self, attributes: &mut Attributes) {
+        for (name, value) in &self.0 {
+            match value.as_ref().filter(|value| !value.is_empty()) {
+                Some(value) => drop(attributes.insert(name.clone(), value.clone())),
+                None => drop(attributes.shift_remove(name)),
+            }
+        }
+    }
+
+    /// The entries that are not `null`.
+    pub fn to_attributes(&self) -> Attributes {
+        self.0.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?))).collect()
+    }
+}
+
+/// An `attributes` or `config` map with several strings per key. An entry is `None` where the caller sent `null`.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MultiAttributesInput(pub IndexMap<String, Option<List<String>>>);
+
+keyraft_model::redacted_debug!(MultiAttributesInput);
+
+impl MultiAttributesInput {
+    /// The entries that have at least one value.
+    pub fn to_attributes(&self) -> MultiAttributes {
+        let entries = self.0.iter().filter_map(|(name, values)| Some((name.clone(), values.clone()?.0)));
+        entries.filter(|(_, values)| !values.is_empty()).collect()
+    }
+}

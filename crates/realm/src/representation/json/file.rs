@@ -1,0 +1,300 @@
+//! The syntax that a file may use and a request body may not, and the path and position of a fault.
+//!
+//! A file may have comments, trailing commas, placeholders and unknown fields.
+
+use std::fmt::Write as _;
+
+use serde_json::Value;
+
+use super::{Fault, scan::Scanner, shape::Shape};
+
+/// One step of a JSON path.
+#[derive(Clone, Debug)]
+pub enum Step {
+    /// A field of an object.
+    Field(String),
+    /// An element of an array.
+    Index(usize),
+}
+
+/// Writes a JSON path below `root`.
+pub fn path(root: &str, steps: &[Step]) -> String {
+    let mut path = root.to_owned();
+    for step in steps {
+        // Writing to a string cannot fail.
+        let _ = match step {
+            Step::Field(name) => write!(path, ".{}", name.escape_debug()),
+            Step::Index(index) => write!(path, "[{index}]"),
+        };
+    }
+    path
+}
+
+/// Replaces the placeholders of the string at a path, or returns the cause of an error.
+pub(crate) type Substitute<'a> = dyn Fn(&str, &[Step]) -> Result<String, String> + 'a;
+
+/// The rules for one file.
+#[derive(Clone, Copy, Default)]
+pub struct Dialect<'a> {
+    /// Whether it was converted from YAML, where a boolean may also be `yes`, `no`, `on` or `off`.
+    pub is_yaml: bool,
+    /// `None` leaves placeholders as they are.
+    pub substitute: Option<&'a Substitute<'a>>,
+}
+
+/// A fault in a file.
+#[derive(Debug)]
+pub struct Misread {
+    /// The offset in the bytes that were read.
+    pub at: usize,
+    /// The path to the value.
+    pub path: Vec<Step>,
+    /// The message.
+    pub cause: String,
+}
+
+/// Reads the value that starts at offset `at`. From offset 0, nothing but comments may follow the value.
+///
+/// # Errors
+/// The first fault in reading order.
+pub fn read(bytes: &[u8], at: usize, shape: &Shape, dialect: Dialect<'_>) -> Result<Value, Misread> {
+    let mut scanner = Scanner::of_file(bytes, dialect);
+    scanner.at = at;
+    scanner.blank();
+    let read = scanner.value(shape).and_then(|value| {
+        scanner.blank();
+        if at == 0 && scanner.peek().is_some() { Err(scanner.broken("`,` or the end")) } else { Ok(value) }
+    });
+    read.map_err(|_| Misread { at: scanner.at, path: scanner.path, cause: scanner.cause })
+}
+
+/// Finds the offset of the value at a path such as `.clients[0].secret` or `.clients["web"]`, or else of its nearest
+/// ancestor. The search starts with the value at offset `at`.
+pub fn locate(bytes: &[u8], at: usize, mut path: &str) -> usize {
+    let mut scanner = Scanner::of_file(bytes, Dialect::default());
+    scanner.at = at;
+    scanner.blank();
+    loop {
+        let found = scanner.at;
+        match scanner.descend(path) {
+            Ok(Some(rest)) => path = rest,
+            _ => return found,
+        }
+    }
+}
+
+/// The length of the `${…}` that `text` starts with, nested ones included.
+pub fn placeholder_len(text: &[u8]) -> Option<usize> {
+    let mut depth = 0_usize;
+    for (at, byte) in text.iter().enumerate() {
+        match byte {
+            b'{' if at > 0 && text[at - 1] == b'$' => depth += 1,
+            b'}' if depth == 1 => return Some(at + 1),
+            b'}' => depth = depth.checked_sub(1)?,
+            b'\n' => break,
+            _ => {}
+        }
+    }
+    None
+}
+
+/// The name in a string that is nothing but one placeholder.
+fn variable(text: &str) -> Option<&str> {
+    let name = text.strip_prefix("${")?.strip_suffix('}')?;
+    name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_.-".contains(&byte)).then_some(name)
+}
+
+impl Scanner<'_> {
+    /// Skips a `//`, `#` or `/* */` comment, and returns whether there was one.
+    pub(super) fn skip_comment(&mut self) -> bool {
+        let rest = &self.bytes[self.at..];
+        let length = if rest.starts_with(b"//") || rest.starts_with(b"#") {
+            Some(rest.iter().position(|byte| matches!(byte, b'\n' | b'\r')).unwrap_or(rest.len()))
+        } else {
+            rest.strip_prefix(b"/*")
+                .and_then(|inside| Some(inside.windows(2).position(|end| end == b"*/")? + 4))
+        };
+        self.at += length.unwrap_or(0);
+        length.is_some()
+    }
+
+    /// Reads a string and replaces its placeholders. As in Keycloak, an escaped `$` starts none.
+    pub(super) fn substituted_string(&mut self) -> Result<String, Fault> {
+        let start = self.at;
+        let text = self.string()?;
+        let written = &self.bytes[start..self.at];
+        if self.file.is_some() && written.contains(&b'$') && written.windows(2).any(|pair| pair == b"${") {
+            return self.substituted(text);
+        }
+        Ok(text)
+    }
+
+    fn substituted(&mut self, text: String) -> Result<String, Fault> {
+        let Some(substitute) = self.file.and_then(|file| file.substitute) else { return Ok(text) };
+        substitute(&text, &self.path).map_err(|cause| {
+            self.cause = cause;
+            Fault::Broken
+        })
+    }
+
+    /// Coerces a string of a file.
+    pub(super) fn file_string(&mut self, text: String, shape: &Shape) -> Result<Value, Fault> {
+        if matches!(shape, Shape::Text | Shape::Any) {
+            return Ok(Value::String(text));
+        }
+        if *shape == Shape::Bool && self.file.is_some_and(|file| file.is_yaml) {
+            match text.to_ascii_lowercase().as_str() {
+                "yes" | "on" => return Ok(Value::Bool(true)),
+                "no" | "off" => return Ok(Value::Bool(false)),
+                _ => {}
+            }
+        }
+        let unreplaced = variable(&text).map(|name| format!(", but the variable {name} was not substituted"));
+        self.coerced(Value::String(text), shape).inspect_err(|_| self.cause.extend(unreplaced))
+    }
+
+    /// Reads a value that only a file may spell this way; `None` for any other.
+    pub(super) fn file_spelling(&mut self, first: u8, shape: &Shape) -> Result<Option<Value>, Fault> {
+        match (first, shape) {
+            (b'$', _) => self.unquoted_placeholder(shape).map(Some),
+            (b'{', Shape::Text) if self.is_below(1, &["secretData", "credentialData"]) => {
+                Ok(Some(self.value(&Shape::Any)?.to_string().into()))
+            }
+            (b'"' | b't' | b'f' | b'-' | b'0'..=b'9', Shape::List(element))
+                if self.is_below(2, &["attributes", "config"]) =>
+            {
+                Ok(Some(Value::Array(vec![self.value(element)?])))
+            }
+            _ => Ok(None),
+        }
+    }
+
+    /// Whether the step `levels` from the end of the path is one of these fields.
+    fn is_below(&self, levels: usize, fields: &[&str]) -> bool {
+        let step = self.path.iter().rev().nth(levels - 1);
+        matches!(step, Some(Step::Field(name)) if fields.contains(&name.as_str()))
+    }
+
+    /// Reads a `${NAME}` outside quotes: its value is JSON, or else a string.
+    fn unquoted_placeholder(&mut self, shape: &Shape) -> Result<Value, Fault> {
+        let rest = &self.bytes[self.at..];
+        let length = placeholder_len(rest).filter(|_| rest.starts_with(b"${"));
+        let Some(written) = length.and_then(|length| std::str::from_utf8(&rest[..length]).ok()) else {
+            return Err(self.broken("a value"));
+        };
+        let text = self.substituted(written.to_owned())?;
+        self.at += written.len();
+        let mut inner = Scanner::strict(text.trim().as_bytes());
+        match inner.value(shape) {
+            Ok(value) if inner.peek().is_none() => Ok(value),
+            _ => self.file_string(text, shape),
+        }
+    }
+
+    /// Moves to the child that `path` starts with, and returns the rest of the path.
+    fn descend<'p>(&mut self, path: &'p str) -> Result<Option<&'p str>, Fault> {
+        let close = match self.peek() {
+            Some(b'{') => b'}',
+            Some(b'[') => b']',
+            _ => return Ok(None),
+        };
+        let after = |step: String| {
+            path.strip_prefix(&step).filter(|rest| rest.is_empty() || rest.starts_with(['.', '[', ' ']))
+        };
+        self.enter()?;
+        let mut is_last = self.closes(close)?;
+        let mut index = 0;
+        while !is_last {
+            let rest = if close == b'}' {
+                let name = self.name()?;
+                after(format!(".{name}")).or_else(|| after(format!("[{name:?}]")))
+            } else {
+                after(format!("[{index}]"))
+            };
+            if rest.is_some() {
+                return Ok(rest);
+            }
+            let start = self.at;
+            let child = self.value(&Shape::Any)?;
+            let mut names =
+                ["clientId", "alias", "name", "username"].iter().filter_map(|key| child[key].as_str());
+            if let Some(rest) = names.find_map(|name| after(format!("[{name:?}]"))) {
+                self.at = start;
+                return Ok(Some(rest));
+            }
+            is_last = self.ends(close)?;
+            index += 1;
+        }
+        Ok(None)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    const REALM: Shape = Shape::Class("RealmRepresentation");
+
+    #[test]
+    fn a_file_and_a_request_accept_and_refuse_the_same_values() {
+        let values = [
+            "2592000.0",
+            "1e3",
+            "\"7\"",
+            "\" 7 \"",
+            "\"\"",
+            "3000000000",
+            "true",
+            "\"TRUE\"",
+            "\"yes\"",
+            "[]",
+            "{}",
+        ];
+        for field in
+            ["accessTokenLifespan", "enabled", "displayName", "bruteForceStrategy", "groups", "smtpServer"]
+        {
+            for value in values {
+                let text = format!(r#"{{"{field}": {value}}}"#);
+
+                let of_file = read(text.as_bytes(), 0, &REALM, Dialect::default()).ok();
+
+                assert_eq!(
+                    of_file,
+                    crate::representation::json::value(text.as_bytes(), "RealmRepresentation").ok(),
+                    "{text}"
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn only_a_file_has_comments_trailing_commas_and_unknown_fields() {
+        for (text, wanted) in [
+            ("{/* a */ \"realm\": // b\n \"r//\" # c\n}", json!({"realm": "r//"})),
+            (r#"{"defaultGroups": ["a",],}"#, json!({"defaultGroups": ["a"]})),
+            (r#"{"new": [1]}"#, json!({"new": [1]})),
+            (r#"{"groups": [{"attributes": {"a": 1}}]}"#, json!({"groups": [{"attributes": {"a": ["1"]}}]})),
+        ] {
+            assert_eq!(read(text.as_bytes(), 0, &REALM, Dialect::default()).expect(text), wanted);
+            assert!(
+                crate::representation::json::object(text.as_bytes(), "RealmRepresentation").is_err(),
+                "{text}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_path_leads_to_its_value_or_the_nearest_ancestor() {
+        let text = r#"{"a": 1, "roles": {"x.y": [2, 3]}, "clients": [{"clientId": "c"}, {"clientId": "d", "e": 4}]}"#;
+        for (path, start) in [
+            (".roles.x.y[1]", "3]"),
+            (r#".roles["x.y"][0]"#, "2,"),
+            (r#".clients["d"].e"#, "4}"),
+            (".clients[1].missing", r#"{"clientId": "d""#),
+        ] {
+            assert!(text[locate(text.as_bytes(), 0, path)..].starts_with(start), "{path}");
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! Decides whether the text in a password's place is a password.
+//!
+//! Exports have masks, nulls and hashes there. Taken as a password, such a text would admit everybody who can guess it
+//! or has seen the file.
+
+use keyraft_crypto::password::{Hash, is_hash_text, may_be_hash_text};
+use keyraft_model::{JsonObject, credential_type::PASSWORD, secrets::is_placeholder};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// Further words for a missing password. Other secrets may be these, because some servers ask for a secret that they
+/// do not check.
+const NO_PASSWORD: [&str; 4] = ["none", "nil", "nan", "n/a"];
+
+/// The marks of a locked Unix password, and what .NET prints for a value that is no string.
+const FILLERS: [&str; 4] = ["*LK*", "*NP*", "System.Byte[]", "System.Security.SecureString"];
+
+/// The number of random characters after the `!` of Django's unusable password.
+const DJANGO_UNUSABLE_LENGTH: usize = 40;
+
+/// The meaning of the text in a password's place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum PasswordKind {
+    /// A password in plain text.
+    Plain,
+    /// A hash that can be verified.
+    Hash,
+    /// A mask or a null.
+    Placeholder,
+    /// A hash that is of an unknown scheme, damaged or too costly.
+    UnsupportedHash,
+}
+
+impl PasswordKind {
+    /// Classifies a text. Only a [`Self::Plain`] one can be set as a password, or signs in.
+    pub fn of(text: &str) -> Self {
+        // PBKDF2 and bcrypt give a text the same hash as some of its continuations after a NUL.
+        let text = text.split_once('\0').map_or(text, |(start, _)| start);
+        // Django and `/etc/shadow` lock a password with `!`.
+        let is_locked = text.strip_prefix('!').is_some_and(|rest| {
+            is_hash_text(rest)
+                || (rest.len() == DJANGO_UNUSABLE_LENGTH
+                    && rest.bytes().all(|byte| byte.is_ascii_alphanumeric()))
+        });
+        if is_locked
+            || is_placeholder(text)
+            || NO_PASSWORD.iter().any(|word| word.eq_ignore_ascii_case(text.trim()))
+        {
+            Self::Placeholder
+        } else if is_hash_text(text) {
+            Hash::from_text(text).map_or(Self::UnsupportedHash, |_| Self::Hash)
+        } else {
+            Self::Plain
+        }
+    }
+
+    /// Classifies a text from a user list, where a doubtful one is no password. A list has a dry run that says so.
+    pub fn in_list(text: &str) -> Self {
+        match Self::of(text) {
+            Self::Plain if is_filler(text) => Self::Placeholder,
+            Self::Plain if may_be_hash_text(text) => Self::UnsupportedHash,
+            kind => kind,
+        }
+    }
+
+    /// Classifies a `CredentialRepresentation`. Returns `None` for one of another type or of an extension.
+    pub fn of_credential(credential: &JsonObject) -> Option<Self> {
+        if is_masked_factor(credential) {
+            return None;
+        }
+        if let Some(text) = plain_text(credential) {
+            return Some(Self::of(text));
+        }
+        let data = field(credential, "secretData");
+        if has_placeholder(credential) {
+            Some(Self::Placeholder)
+        } else if !["", PASSWORD].contains(&field(credential, "type").as_str()) {
+            None
+        } else if Hash::from_keycloak(&field(credential, "credentialData"), &data).is_ok() {
+            Some(Self::Hash)
+        } else {
+            is_hash_text(&secret_in(&data)).then_some(Self::UnsupportedHash)
+        }
+    }
+}
+
+#[derive(Default, Deserialize)]
+struct SecretData {
+    value: String,
+}
+
+fn secret_in(data: &str) -> String {
+    serde_json::from_str::<SecretData>(data).unwrap_or_default().value
+}
+
+/// Returns a field as text. A realm file may have an object where the admin API has JSON in a string.
+fn field(credential: &JsonObject, name: &str) -> String {
+    match credential.get(name) {
+        None | Some(Value::Null) => String::new(),
+        Some(Value::String(text)) => text.clone(),
+        Some(other) => other.to_string(),
+    }
+}
+
+/// Whether a cell was only filled in, by a person or by a tool that prints a value's type, as in `[BLOB - 60 B]`.
+fn is_filler(text: &str) -> bool {
+    let is_label = |inner: &str| inner.chars().all(|c| c.is_alphanumeric() || " -./".contains(c));
+    let is_between = |(open, close): (char, char)| {
+        text.strip_prefix(open).and_then(|rest| rest.strip_suffix(close)).is_some_and(is_label)
+    };
+    text.chars().all(|c| "xX-–—_.?!".contains(c))
+        || text.contains("****")
+        || FILLERS.contains(&text)
+        || [('<', '>'), ('[', ']'), ('(', ')')].into_iter().any(is_between)
+}
+
+fn has_placeholder(credential: &JsonObject) -> bool {
+    let data = field(credential, "secretData");
+    [secret_in(&data), data, field(credential, "value"), field(credential, "hashedSaltedValue")]
+        .iter()
+        .any(|text| is_placeholder(text))
+}
+
+/// Whether a credential other than a password has a placeholder. Without it, the password alone would sign in.
+pub fn is_masked_factor(credential: &JsonObject) -> bool {
+    let kind = field(credential, "type").to_ascii_lowercase();
+    !kind.is_empty() && !kind.starts_with(PASSWORD) && has_placeholder(credential)
+}
+
+/// Returns the `value` of a credential, which is meant for a password in plain text.
+pub(crate) fn plain_text(credential: &JsonObject) -> Option<&str> {
+    credential.get("value")?.as_str().filter(|text| !text.is_empty())
+}
+
+/// Whether a realm file's credential is left out. An unsupported hash in `secretData` stays, so that it can be exported again.
+pub fn is_left_out(credential: &JsonObject) -> bool {
+    match PasswordKind::of_credential(credential) {
+        Some(PasswordKind::Placeholder) => true,
+        Some(PasswordKind::UnsupportedHash) => plain_text(credential).is_some(),
+        Some(PasswordKind::Plain | PasswordKind::Hash) | None => false,
+    }
+}
+
+/// Moves a verifiable hash from `value` to the fields that are meant for one.
+pub fn move_hash(credential: &mut JsonObject) {
+    let Some(hash) = plain_text(credential).and_then(Hash::from_text) else { return };
+    credential.shift_remove("value");
+    credential.insert("type".into(), PASSWORD.into());
+    credential.insert("credentialData".into(), hash.credential_data().into());
+    credential.insert("secretData".into(), hash.secret_data().into());
+}

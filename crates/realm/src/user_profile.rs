@@ -1,0 +1,569 @@
+//! The user profile: a realm's user attributes with their permissions and validators.
+//!
+//! A realm's configuration is Keycloak's `UPConfig`, stored as a component once it was changed. Every change to a
+//! user's attributes passes through [`UserProfile::check`]. Attributes that the editor may not view or edit keep their
+//! stored values, and violations are reported with Keycloak's message keys and parameters, in Keycloak's order.
+
+mod changes;
+mod config;
+mod email;
+mod email_change;
+mod federated;
+pub mod input;
+mod metadata;
+mod read;
+pub mod reserved;
+mod validators;
+
+pub use changes::changes;
+pub use email::is_email;
+use indexmap::IndexMap;
+use keyraft_model::{
+    JsonObject, MultiAttributes, User,
+    user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, LOCALE, PENDING_EMAIL, TEMPORARY_ADMIN, USERNAME},
+};
+pub use reserved::is_protected;
+use reserved::{is_internal, is_of_directory, is_persistent_name, is_provisioned, is_read_only, is_reserved};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+pub use validators::URL_SCHEMES;
+
+/// A realm's user profile, as Keycloak's `UPConfig`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct UserProfile {
+    /// The managed attributes, in form order.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub attributes: Option<Vec<Attribute>>,
+    /// The attribute groups.
+    pub groups: Vec<Group>,
+    /// The policy for attributes that the profile does not define. Without one, they are dropped.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unmanaged_attribute_policy: Option<Unmanaged>,
+    /// Whether the realm has internationalization enabled. Users have a [`LOCALE`] only then.
+    #[serde(skip)]
+    pub internationalized: bool,
+    /// Whether users cannot change their email address by editing their profile: `UPDATE_EMAIL` is enabled, or the
+    /// address is a username that may not be edited.
+    #[serde(skip)]
+    pub guards_email: bool,
+    /// The reason why the stored profile cannot be read. While this is set, every change to a user's attributes is
+    /// refused.
+    #[serde(skip)]
+    pub defect: Option<String>,
+}
+
+/// A managed attribute, as Keycloak's `UPAttribute`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[expect(missing_docs, reason = "the fields are Keycloak's UPAttribute members by name")]
+pub struct Attribute {
+    pub name: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub display_name: Option<String>,
+    #[serde(skip_serializing_if = "IndexMap::is_empty")]
+    pub validations: IndexMap<String, JsonObject>,
+    #[serde(skip_serializing_if = "Map::is_empty")]
+    pub annotations: JsonObject,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub required: Option<Required>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub permissions: Option<Permissions>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub selector: Option<Selector>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub group: Option<String>,
+    pub multivalued: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub default_value: Option<String>,
+}
+
+/// The conditions under which an attribute is required. Without roles and scopes, it always is.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+#[expect(missing_docs, reason = "the fields are Keycloak's UPAttributeRequired members by name")]
+pub struct Required {
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub roles: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub scopes: Vec<String>,
+}
+
+/// The roles that may view and edit an attribute: `admin`, `user`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+#[expect(missing_docs, reason = "the fields are Keycloak's UPAttributePermissions members by name")]
+pub struct Permissions {
+    pub view: Vec<String>,
+    pub edit: Vec<String>,
+}
+
+/// The client scopes that must be requested for the attribute to be part of the profile.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+#[expect(missing_docs, reason = "the fields are Keycloak's UPAttributeSelector members by name")]
+pub struct Selector {
+    pub scopes: Vec<String>,
+}
+
+/// An attribute group, as Keycloak's `UPGroup`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+#[expect(missing_docs, reason = "the fields are Keycloak's UPGroup members by name")]
+pub struct Group {
+    pub name: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub display_header: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub display_description: Option<String>,
+    #[serde(skip_serializing_if = "Map::is_empty")]
+    pub annotations: JsonObject,
+}
+
+/// The access to attributes that the profile does not define.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+pub enum Unmanaged {
+    /// Users and administrators can view and edit them.
+    Enabled,
+    /// Administrators can view them.
+    AdminView,
+    /// Administrators can view and edit them.
+    AdminEdit,
+}
+
+/// The party that edits a profile.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Editor {
+    /// An administrator.
+    Admin,
+    /// The user who owns the profile.
+    User,
+}
+
+impl Editor {
+    fn role(self) -> &'static str {
+        match self {
+            Self::Admin => "admin",
+            Self::User => "user",
+        }
+    }
+
+    fn is_among(self, who: &[String]) -> bool {
+        who.iter().any(|role| role == self.role())
+    }
+}
+
+/// A change to a user's attributes, including username, email address and names.
+#[derive(Clone, Copy, Debug)]
+pub struct Change<'a> {
+    /// The party that makes the change.
+    pub editor: Editor,
+    /// The stored attributes; `None` for a new user.
+    pub stored: Option<&'a MultiAttributes>,
+    /// All new attributes. One that is omitted is cleared.
+    pub submitted: &'a MultiAttributes,
+    /// Whether the username may change (`editUsernameAllowed`).
+    pub username_editable: bool,
+    /// Whether the email address is the username (`registrationEmailAsUsername`).
+    pub email_as_username: bool,
+    /// The requested client scopes, for attributes that depend on them.
+    pub scopes: &'a [String],
+}
+
+/// A violation of an attribute's rule.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Fault {
+    /// The attribute; empty for `User name is missing`.
+    pub field: String,
+    /// Keycloak's message key, or the one that the realm configured.
+    pub message: String,
+    /// The message's parameters after the attribute's name.
+    pub params: Vec<Value>,
+}
+
+impl Fault {
+    /// The message key for a required attribute without a value.
+    pub const REQUIRED: &str = "error-user-attribute-required";
+    /// The message key for an email address that another user has.
+    pub const EMAIL_EXISTS: &str = "emailExistsMessage";
+    /// The message key for a username that another user has.
+    pub const USERNAME_EXISTS: &str = "usernameExistsMessage";
+
+    fn new(field: &str, message: &str, params: Vec<Value>) -> Self {
+        Self { field: field.to_owned(), message: message.to_owned(), params }
+    }
+}
+
+/// The attributes that are fields of a user.
+pub const ROOT: [&str; 4] = [USERNAME, EMAIL, FIRST_NAME, LAST_NAME];
+
+/// The maximum length in characters of a value without its own length validator.
+const MAX_VALUE: usize = 2048;
+
+impl UserProfile {
+    /// Returns the managed attributes. A profile without any (`{}`) has the four that every user has, without rules.
+    pub fn attributes(&self) -> impl Iterator<Item = &Attribute> {
+        self.attributes.iter().flatten()
+    }
+
+    /// The managed attribute of that name.
+    pub fn attribute(&self, name: &str) -> Option<&Attribute> {
+        self.attributes().find(|attribute| attribute.name == name)
+    }
+
+    /// Whether `editor` may view an attribute.
+    pub fn may_view(&self, name: &str, editor: Editor) -> bool {
+        match self.attribute(name) {
+            Some(attribute) => attribute.may_view(editor),
+            None if ROOT.contains(&name) => true,
+            None if name == LOCALE => self.internationalized,
+            None if name == PENDING_EMAIL && editor == Editor::Admin => true,
+            // Administrators can view attributes that the server writes, regardless of the policy.
+            None if is_read_only(name) || is_provisioned(name) || name == TEMPORARY_ADMIN => {
+                editor == Editor::Admin
+            }
+            None => match self.unmanaged_attribute_policy {
+                Some(Unmanaged::Enabled) => true,
+                Some(Unmanaged::AdminEdit | Unmanaged::AdminView) => editor == Editor::Admin,
+                None => false,
+            },
+        }
+    }
+
+    /// Whether these attributes have an email address that their owner may not edit. Changing it would allow account
+    /// takeover through a password reset.
+    pub fn is_email_fixed(&self, stored: &MultiAttributes) -> bool {
+        self.guards_email && stored.get(EMAIL).into_iter().flatten().any(|address| !address.is_empty())
+    }
+
+    /// Whether users can neither choose an attribute nor get it by default.
+    pub fn is_administered(&self, name: &str) -> bool {
+        // Registration and required actions write these, whatever their permissions are.
+        if ROOT.contains(&name) || name == LOCALE || (is_internal(name) && !is_provisioned(name)) {
+            return false;
+        }
+        match self.attribute(name) {
+            Some(attribute) => {
+                !attribute.may_edit(Editor::User)
+                    && attribute.default_value.as_deref().is_none_or(str::is_empty)
+            }
+            None => is_protected(name) || self.unmanaged_attribute_policy != Some(Unmanaged::Enabled),
+        }
+    }
+
+    fn may_edit(&self, name: &str, change: &Change<'_>) -> bool {
+        let is_address = name == EMAIL || (name == USERNAME && change.email_as_username);
+        if is_address
+            && change.editor == Editor::User
+            && change.stored.is_some_and(|stored| self.is_email_fixed(stored))
+        {
+            return false;
+        }
+        if name == USERNAME && change.stored.is_some() {
+            // A username that follows the email address must not become a way to set one that the editor may not.
+            let follows_locked_email = change.email_as_username
+                && self.attribute(EMAIL).is_some_and(|email| !email.may_edit(change.editor));
+            if !change.username_editable || follows_locked_email {
+                return false;
+            }
+        }
+        let is_user = change.editor == Editor::User;
+        if is_user && !ROOT.contains(&name) && is_reserved(name) {
+            return false;
+        }
+        match self.attribute(name) {
+            Some(attribute) => attribute.may_edit(change.editor),
+            None if ROOT.contains(&name) => true,
+            None if name == LOCALE => self.internationalized,
+            None if is_provisioned(name) => !is_user,
+            // An administrator cancels a change of the email address by removing the pending one.
+            None if name == PENDING_EMAIL
+                && change.submitted.get(name).into_iter().flatten().all(String::is_empty) =>
+            {
+                true
+            }
+            None => match self.unmanaged_attribute_policy {
+                Some(Unmanaged::Enabled) => !(is_user && is_internal(name)),
+                Some(Unmanaged::AdminEdit) => change.editor == Editor::Admin,
+                Some(Unmanaged::AdminView) | None => false,
+            },
+        }
+    }
+
+    /// Validates a change and returns the attributes to store.
+    ///
+    /// # Errors
+    /// Every violation, in Keycloak's order.
+    pub fn check(&self, change: &Change<'_>) -> Result<MultiAttributes, Vec<Fault>> {
+        self.check_attributes(change, &|_| true)
+    }
+
+    /// As [`Self::check`], but a stored value that does not change passes even if it violates a rule.
+    pub fn check_changed(&self, change: &Change<'_>) -> Result<MultiAttributes, Vec<Fault>> {
+        let submitted = normalize(change.submitted, change.email_as_username);
+        self.check_attributes(change, &|name| {
+            change.stored.is_none_or(|stored| stored.get(name) != submitted.get(name))
+        })
+    }
+
+    fn check_attributes(
+        &self,
+        change: &Change<'_>,
+        is_validated: &dyn Fn(&str) -> bool,
+    ) -> Result<MultiAttributes, Vec<Fault>> {
+        if self.defect.is_some() {
+            return Err(vec![Fault::new(USERNAME, "error-user-profile-unreadable", vec![])]);
+        }
+        let mut faults = Vec::new();
+        let submitted = normalize(change.submitted, change.email_as_username);
+        let is_blank = |values: &Vec<String>| values.iter().all(|value| value.trim().is_empty());
+        if submitted.get(USERNAME).is_none_or(is_blank)
+            && !(change.email_as_username && self.attribute(EMAIL).is_some())
+        {
+            return Err(vec![Fault::new("", "User name is missing", vec![])]);
+        }
+        let mut kept = MultiAttributes::default();
+        for name in names(self, &submitted, change.stored) {
+            let stored = change.stored.and_then(|stored| stored.get(name));
+            let value = submitted.get(name).cloned().or_else(|| self.default_value(name, change));
+            // Losing a persistent name loses the user's account at a service provider, so only an empty value removes it.
+            // The same holds for a provisioned attribute. A declared attribute of a directory cannot be removed at all.
+            let stays = is_persistent_name(name)
+                || is_provisioned(name)
+                || (is_of_directory(name) && self.attribute(name).is_some());
+            let is_left_out = stays && !change.submitted.contains_key(name);
+            let value = stored.filter(|_| is_left_out).cloned().or(value);
+            let is_selected = self
+                .attribute(name)
+                .is_none_or(|attribute| attribute.is_selected(change.editor, change.scopes));
+            if !is_selected || !self.may_edit(name, change) {
+                if is_selected && let Some(fault) = self.read_only_fault(name, stored, value.as_ref(), change)
+                {
+                    faults.push(fault);
+                    // Violations of the value itself are reported too.
+                    faults.extend(self.faults_of(name, stored, value.as_deref().unwrap_or_default(), change));
+                }
+                kept.extend(stored.map(|stored| (name.to_owned(), stored.clone())));
+                continue;
+            }
+            faults.extend(self.faults_of(name, stored, value.as_deref().unwrap_or_default(), change));
+            kept.extend(value.filter(|value| !value.is_empty()).map(|value| (name.to_owned(), value)));
+        }
+        faults.retain(|fault| is_validated(&fault.field));
+        if faults.is_empty() { Ok(kept) } else { Err(ordered(faults)) }
+    }
+
+    /// Returns the fault for changing an attribute that the editor may not edit. A change to a hidden one is silently
+    /// dropped.
+    fn read_only_fault(
+        &self,
+        name: &str,
+        stored: Option<&Vec<String>>,
+        value: Option<&Vec<String>>,
+        change: &Change<'_>,
+    ) -> Option<Fault> {
+        let changed = value.is_some_and(|value| !value.is_empty()) && value != stored;
+        if self.attribute(name).is_none() && !ROOT.contains(&name) {
+            let is_guarded = if change.editor == Editor::User { is_reserved } else { is_read_only };
+            let guarded = changed && self.unmanaged_attribute_policy.is_some() && is_guarded(name);
+            return guarded.then(|| Fault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![]));
+        }
+        // An error for a wrong value and none for the right one would let a user guess a hidden attribute.
+        if change.editor == Editor::User && name != USERNAME && !self.may_view(name, Editor::User) {
+            return None;
+        }
+        let by_email =
+            change.email_as_username && (name == USERNAME || (name == EMAIL && !change.username_editable));
+        (changed && change.stored.is_some() && !by_email)
+            .then(|| Fault::new(name, "error-user-attribute-read-only", vec![]))
+    }
+
+    fn faults_of(
+        &self,
+        name: &str,
+        stored: Option<&Vec<String>>,
+        value: &[String],
+        change: &Change<'_>,
+    ) -> Vec<Fault> {
+        if name == EMAIL && change.email_as_username && value.is_empty() {
+            return vec![Fault::new(name, Fault::REQUIRED, vec![])];
+        }
+        let Some(attribute) = self.attribute(name) else {
+            let is_for_admin = change.editor == Editor::Admin && is_persistent_name(name);
+            if is_read_only(name) && !is_for_admin && stored.map(Vec::as_slice) != Some(value) {
+                return vec![Fault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![])];
+            }
+            return too_long(name, value);
+        };
+        let is_changed = stored.into_iter().flatten().filter(|stored| !stored.is_empty()).ne(value);
+        // Prevents account takeover: another `LDAP_ID` would tie the user to another entry and its password.
+        if is_changed && is_of_directory(name) && self.may_edit(name, change) {
+            return vec![Fault::new(name, "updateReadOnlyAttributesRejectedMessage", vec![])];
+        }
+        let required = attribute.is_required(change.editor, change.scopes);
+        if required && value.is_empty() {
+            return vec![Fault::new(name, Fault::REQUIRED, vec![])];
+        }
+        let mut faults = validators::faults(attribute, required, value, change.email_as_username);
+        if faults.is_empty() && is_changed {
+            let unusable = attribute.unusable_validators();
+            faults
+                .extend(unusable.map(|id| Fault::new(name, "error-validator-unavailable", vec![id.into()])));
+        }
+        if !attribute.validations.contains_key("length") {
+            faults.extend(too_long(name, value));
+        }
+        faults
+    }
+
+    fn default_value(&self, name: &str, change: &Change<'_>) -> Option<Vec<String>> {
+        let default = self.attribute(name)?.default_value.clone()?;
+        (change.stored.is_none() && !default.is_empty()).then(|| vec![default])
+    }
+
+    /// Returns the attributes of a user that `editor` may view, without the four that every user has.
+    pub fn visible(&self, user: &User, editor: Editor) -> MultiAttributes {
+        let visible = user.attributes.iter().filter(|(name, _)| self.may_view(name, editor));
+        visible.map(|(name, values)| (name.clone(), values.clone())).collect()
+    }
+
+    /// Returns the unmanaged attributes of a user that `editor` may view.
+    pub fn unmanaged(&self, user: &User, editor: Editor) -> MultiAttributes {
+        let mut visible = self.visible(user, editor);
+        visible.retain(|name, _| self.attribute(name).is_none() && name != LOCALE);
+        visible
+    }
+}
+
+impl Attribute {
+    /// Whether `editor` may view it.
+    pub fn may_view(&self, editor: Editor) -> bool {
+        self.may_edit(editor)
+            || self.permissions.as_ref().is_some_and(|submitted| editor.is_among(&submitted.view))
+    }
+
+    /// Whether `editor` may edit it.
+    pub fn may_edit(&self, editor: Editor) -> bool {
+        match &self.permissions {
+            Some(submitted) if !(submitted.view.is_empty() && submitted.edit.is_empty()) => {
+                editor.is_among(&submitted.edit)
+            }
+            // Without permissions, everyone may edit `username` and `email`, and no one any other attribute.
+            _ => matches!(self.name.as_str(), USERNAME | EMAIL),
+        }
+    }
+
+    /// Whether it is required when `editor` saves the profile.
+    pub fn is_required(&self, editor: Editor, scopes: &[String]) -> bool {
+        self.name == USERNAME
+            || self.required.as_ref().is_some_and(|required| {
+                if required.scopes.is_empty() {
+                    required.roles.is_empty() || editor.is_among(&required.roles)
+                } else {
+                    editor == Editor::User && required.scopes.iter().any(|scope| scopes.contains(scope))
+                }
+            })
+    }
+
+    /// Whether the attribute is part of the profile for the requested client scopes. If not, it cannot be changed.
+    pub fn is_selected(&self, editor: Editor, scopes: &[String]) -> bool {
+        let wanted = self.selector.as_ref().map(|selector| selector.scopes.as_slice()).unwrap_or_default();
+        wanted.is_empty()
+            || editor == Editor::Admin
+            || matches!(self.name.as_str(), USERNAME | EMAIL)
+            || wanted.iter().any(|scope| scopes.contains(scope))
+    }
+
+    /// The ids of its validators that are unknown or misconfigured. Each refuses every change to the attribute.
+    pub fn unusable_validators(&self) -> impl Iterator<Item = &str> {
+        let unusable = self
+            .validations
+            .iter()
+            .filter(|(id, rules)| config::validator_fault(&self.name, id, rules).is_some());
+        unusable.map(|(id, _)| id.as_str())
+    }
+}
+
+/// Returns a user's attributes as one map, including username, email address and names.
+pub fn values_of(user: &User) -> MultiAttributes {
+    let roots = [
+        (USERNAME, Some(&user.username)),
+        (EMAIL, user.email.as_ref()),
+        (FIRST_NAME, user.first_name.as_ref()),
+        (LAST_NAME, user.last_name.as_ref()),
+    ];
+    let roots = roots.into_iter().filter_map(|(name, value)| Some((name.to_owned(), vec![value?.clone()])));
+    roots.chain(user.attributes.clone()).collect()
+}
+
+/// Writes one map of attributes into a user.
+pub fn set_values(user: &mut User, mut values: MultiAttributes) {
+    let mut take = |name: &str| values.shift_remove(name).and_then(|values| values.into_iter().next());
+    let (username, email) = (take(USERNAME), take(EMAIL));
+    (user.first_name, user.last_name, user.email) = (take(FIRST_NAME), take(LAST_NAME), email);
+    if let Some(username) = username {
+        user.username = username;
+    }
+    user.attributes = values;
+}
+
+/// Applies a user's own change. A new email address is marked as unverified.
+pub fn set_own_values(user: &mut User, values: MultiAttributes) {
+    let before = user.email.clone();
+    set_values(user, values);
+    if user.email != before {
+        user.email_verified = false;
+        user.mark_email_as_typed();
+    }
+}
+
+/// Lower-cases username and email address, drops empty values, and applies email as username.
+fn normalize(submitted: &MultiAttributes, email_as_username: bool) -> MultiAttributes {
+    let mut normalize = MultiAttributes::default();
+    for (name, values) in submitted {
+        let lower = name == USERNAME || name == EMAIL;
+        let values = values.iter().filter(|value| !value.is_empty());
+        let values: Vec<_> = values
+            .map(|value| if lower { keyraft_model::text::lower(value) } else { value.clone() })
+            .collect();
+        if !values.is_empty() {
+            normalize.insert(name.clone(), values);
+        }
+    }
+    if email_as_username && let Some(email) = normalize.get(EMAIL).cloned() {
+        normalize.insert(USERNAME.to_owned(), email);
+    }
+    normalize
+}
+
+/// Every attribute that a change may touch, each once.
+fn names<'a>(
+    profile: &'a UserProfile,
+    submitted: &'a MultiAttributes,
+    stored: Option<&'a MultiAttributes>,
+) -> indexmap::IndexSet<&'a str> {
+    let managed = profile.attributes().map(|attribute| attribute.name.as_str());
+    let submitted = submitted.keys().map(String::as_str);
+    let stored = stored.into_iter().flat_map(|stored| stored.keys().map(String::as_str));
+    managed.chain(submitted).chain(stored).collect()
+}
+
+fn too_long(name: &str, value: &[String]) -> Vec<Fault> {
+    let long = value.iter().any(|value| value.chars().count() > MAX_VALUE);
+    long.then(|| Fault::new(name, "error-invalid-length", vec![0.into(), MAX_VALUE.into()]))
+        .into_iter()
+        .collect()
+}
+
+/// Sorts faults like Keycloak's hash map by message, whose order scripts see.
+fn ordered(mut faults: Vec<Fault>) -> Vec<Fault> {
+    faults.sort_by_key(|fault| crate::representation::java_order::bucket(&fault.message, 16));
+    faults
+}
+
+/// The key of the component's setting that holds the profile as JSON.
+pub const CONFIG: &str = "kc.user.profile.config";
+
+#[cfg(test)]
+mod tests;

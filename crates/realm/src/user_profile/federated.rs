@@ -1,0 +1,73 @@
+//! Adapts a realm's profile to a user of a directory.
+
+use std::borrow::Cow;
+
+use keyraft_model::{HasSettings as _, User, setting::ldap_mapper_config, user_attribute::LOCALE};
+use serde_json::json;
+
+use super::{Attribute, Editor, Permissions, ROOT, UserProfile, is_internal, is_read_only};
+use crate::{
+    RealmView,
+    federation::{self, EditMode, MAX_MAPPED},
+};
+
+/// The mappers that copy one attribute.
+const MAPPERS: [&str; 2] = ["user-attribute-ldap-mapper", "certificate-ldap-mapper"];
+
+impl RealmView {
+    /// Returns the profile that applies to a stored user.
+    ///
+    /// For a user of a directory it also has the mapped attributes, for administrators only. Those that the directory owns
+    /// are read-only.
+    pub fn profile_of(&self, user: &User) -> Cow<'_, UserProfile> {
+        let Some((link, mode)) = federation::link(user).zip(federation::edit_mode(self, user)) else {
+            return Cow::Borrowed(self.profile());
+        };
+        let mut profile = self.profile().clone();
+        let mut locked = Vec::new();
+        for mapper in federation::mappers(self, link).filter(|of| MAPPERS.contains(&of.provider_id.as_str()))
+        {
+            let Some(name) = mapper.config(ldap_mapper_config::USER_MODEL_ATTRIBUTE.key) else { continue };
+            profile.declare(name);
+            // A change would be neither written to the directory nor kept here.
+            if mapper.setting(ldap_mapper_config::READ_ONLY)
+                && mapper.setting(ldap_mapper_config::ALWAYS_READ_VALUE_FROM_LDAP)
+            {
+                locked.push(name.to_owned());
+            }
+        }
+        for attribute in profile.attributes.iter_mut().flatten() {
+            if (mode == EditMode::ReadOnly && attribute.name != LOCALE) || locked.contains(&attribute.name) {
+                attribute.lock();
+            }
+        }
+        Cow::Owned(profile)
+    }
+}
+
+impl UserProfile {
+    /// Reserves an undefined attribute for administrators. As an unmanaged one, its user could write it to the directory.
+    fn declare(&mut self, name: &str) {
+        let is_own = ROOT.contains(&name) || name == LOCALE || is_read_only(name) || is_internal(name);
+        if is_own || self.attribute(name).is_some() {
+            return;
+        }
+        let admin = vec![Editor::Admin.role().to_owned()];
+        let length = [("max".to_owned(), json!(MAX_MAPPED))].into_iter().collect();
+        self.attributes.get_or_insert_default().push(Attribute {
+            name: name.to_owned(),
+            validations: [("length".to_owned(), length)].into_iter().collect(),
+            permissions: Some(Permissions { view: admin.clone(), edit: admin }),
+            multivalued: true,
+            ..Attribute::default()
+        });
+    }
+}
+
+impl Attribute {
+    fn lock(&mut self) {
+        let viewers = [Editor::Admin, Editor::User].into_iter().filter(|editor| self.may_view(*editor));
+        let view = viewers.map(|editor| editor.role().to_owned()).collect();
+        self.permissions = Some(Permissions { view, edit: Vec::new() });
+    }
+}

@@ -1,0 +1,262 @@
+//! Creates the `master` realm and its bootstrap administrator on the first start.
+//!
+//! As in Keycloak, the bootstrap administrator is marked `is_temporary_admin` and should be replaced by a permanent
+//! one.
+
+use keyraft_core::{Core, Error, storage::disk_cache::Key};
+use keyraft_crypto::{Secret, password::Hasher, random};
+use keyraft_model::{
+    Client, Conflict, EntityKind, RoleId, ScopeId, UnixMs, User, client_attribute, text::lower,
+    user_attribute,
+};
+use keyraft_realm::{admin_roles::MASTER, view::ClientData};
+use keyraft_store::{
+    Db, Error as StoreError, RealmParts, RolesOf, clients, credentials, realm_parts, role_lists, users,
+};
+
+use super::{
+    import::{self, Batch, Progress},
+    realm_data::{RealmData, UserData},
+    realm_defaults,
+};
+
+/// The bootstrap admin user and admin client. Each is created only if its secret is set.
+#[derive(Clone, Debug, Default)]
+pub struct BootstrapAdmin {
+    /// The admin user's username.
+    pub username: String,
+    /// The admin user's password.
+    pub password: Option<Secret>,
+    /// The admin client's `client_id`.
+    pub client_id: String,
+    /// The admin client's secret.
+    pub client_secret: Option<Secret>,
+}
+
+impl BootstrapAdmin {
+    /// Whether neither a user nor a client would be created.
+    pub fn is_empty(&self) -> bool {
+        self.password.is_none() && self.client_secret.is_none()
+    }
+}
+
+/// Creates the `master` realm with the bootstrap administrator unless it exists. Returns whether it was created.
+///
+/// # Errors
+/// [`Error::Busy`]; [`Error::Unavailable`].
+pub async fn run(store: &Db, hasher: &Hasher, first: &BootstrapAdmin, now: UnixMs) -> Result<bool, Error> {
+    if keyraft_store::realms::find_by_name(store, MASTER).await?.is_some() {
+        return Ok(false);
+    }
+    let data = fresh_master(hasher, first, now).await?;
+    let result = store.write(async |tx| data.insert(&tx, &Progress::default()).await).await;
+    match result {
+        Ok(()) => Ok(true),
+        // Another node that started at the same time created it first.
+        Err(StoreError::Conflict { .. }) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Whether this node's disk cache has `master`. Even a stale copy shows that the first start was completed.
+pub async fn is_master_on_disk(core: &Core) -> bool {
+    core.disk_cache.find_sealed(&Key::Realm(MASTER).bytes()).await.is_some()
+}
+
+/// Ensures that `master` exists after an import: the batch brings it, it is stored already, or a new one is added.
+///
+/// # Errors
+/// [`Error::Invalid`] if `first` is invalid; [`Error::Busy`]; [`Error::Unavailable`].
+pub async fn ensure_master(
+    batch: &mut Batch<'_>,
+    store: &Db,
+    hasher: &Hasher,
+    first: &BootstrapAdmin,
+    now: UnixMs,
+) -> Result<(), Error> {
+    if let Some((master, has_streamed_users)) = batch.master_mut() {
+        // Streamed users are not service accounts, so such a realm has its own administrators.
+        batch.has_first_admin = !has_streamed_users && adopt(master, hasher, first, now).await?;
+    } else if keyraft_store::realms::find_by_name(store, MASTER).await?.is_none() {
+        batch.fresh_master = Some(fresh_master(hasher, first, now).await?);
+        batch.has_first_admin = true;
+    }
+    Ok(())
+}
+
+/// Builds a new `master` realm with the bootstrap administrator, without storing it.
+async fn fresh_master(hasher: &Hasher, first: &BootstrapAdmin, now: UnixMs) -> Result<RealmData, Error> {
+    let (mut data, _) =
+        import::build_realm(hasher, realm_defaults::master(), now, &Progress::default()).await?;
+    add_bootstrap_admin(&mut data, hasher, first, now).await?;
+    set_own_management_client(&mut data);
+    Ok(data)
+}
+
+/// Adds the bootstrap administrator to an imported `master` that has no users, as Keycloak does. Returns whether it was
+/// added.
+async fn adopt(
+    master: &mut RealmData,
+    hasher: &Hasher,
+    first: &BootstrapAdmin,
+    now: UnixMs,
+) -> Result<bool, Error> {
+    // A leftover bootstrap setting must not add an administrator to a realm that has its own users.
+    if master.users.iter().any(|entry| entry.user.service_account_client.is_none()) {
+        return Ok(false);
+    }
+    let mut first = first.clone();
+    if master.clients.iter().any(|entry| entry.client.client_id == first.client_id) {
+        first.client_secret = None;
+    }
+    if first.is_empty() {
+        return Ok(master.users.is_empty());
+    }
+    add_bootstrap_admin(master, hasher, &first, now).await?;
+    Ok(true)
+}
+
+async fn add_bootstrap_admin(
+    master: &mut RealmData,
+    hasher: &Hasher,
+    first: &BootstrapAdmin,
+    now: UnixMs,
+) -> Result<(), Error> {
+    let made = administrators(&master.parts, first, now)?;
+    master.clients.extend(made.client);
+    for mut user in made.users {
+        import::hash_password(hasher, master.parts.realm.password_policy.as_deref(), &mut user, now).await?;
+        master.users.push(user);
+    }
+    Ok(())
+}
+
+/// Adds an administrator to the existing `master` realm to recover access. A disabled `master` is enabled, because the
+/// new administrator could not sign in otherwise.
+///
+/// # Errors
+/// [`Error::NotFound`] without `master`; [`Error::Conflict`] when the name is taken; [`Error::Busy`];
+/// [`Error::Unavailable`].
+pub async fn add_admin(
+    store: &Db,
+    hasher: &Hasher,
+    first: &BootstrapAdmin,
+    now: UnixMs,
+) -> Result<(), Error> {
+    let parts = realm_parts::load_by_name(store, MASTER).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
+    let mut made = administrators(&parts, first, now)?;
+    for user in &mut made.users {
+        import::hash_password(hasher, parts.realm.password_policy.as_deref(), user, now).await?;
+    }
+    let realm = &parts.realm.id;
+    let result = store
+        .write(async |tx| {
+            if let Some(mut found) = keyraft_store::realms::find(&tx, realm).await?
+                && !found.value.enabled
+            {
+                found.value.enabled = true;
+                keyraft_store::realms::update(&tx, &found.value, found.ver).await?;
+            }
+            if let Some(entry) = &made.client {
+                clients::insert(&tx, realm, &entry.client).await?;
+            }
+            for entry in &made.users {
+                users::insert(&tx, realm, &entry.user, false).await?;
+                role_lists::add(&tx, realm, RolesOf::User(&entry.user.id), &entry.roles).await?;
+                for credential in &entry.credentials {
+                    credentials::insert(&tx, realm, &entry.user.id, credential).await?;
+                }
+            }
+            Ok::<_, StoreError>(())
+        })
+        .await;
+    result.map_err(|error| match error {
+        StoreError::Conflict { .. } => {
+            Error::Conflict { what: Conflict::Administrator, name: first.username.clone() }
+        }
+        other => other.into(),
+    })
+}
+
+struct Administrators {
+    client: Option<ClientData>,
+    users: Vec<UserData>,
+}
+
+fn administrators(master: &RealmParts, first: &BootstrapAdmin, now: UnixMs) -> Result<Administrators, Error> {
+    let admin = master.roles.iter().find(|role| role.client.is_none() && role.name == "admin");
+    let admin = admin.ok_or(Error::NotFound(EntityKind::Role))?;
+    let roles = vec![master.realm.default_role.clone(), admin.id.clone()];
+    let mut made = Administrators { client: None, users: Vec::new() };
+    if let Some(password) = &first.password {
+        let password = Some(password.clone());
+        made.users.push(UserData { password, ..admin_user(lower(&first.username), &roles, now) });
+    }
+    if let Some(secret) = &first.client_secret {
+        let client = client(master, &first.client_id, secret);
+        let mut account = admin_user(format!("service-account-{}", lower(&first.client_id)), &roles, now);
+        account.user.attributes.clear();
+        account.user.service_account_client = Some(client.id.clone());
+        made.client = Some(ClientData { client, scope_mappings: Vec::new() });
+        made.users.push(account);
+    }
+    Ok(made)
+}
+
+fn admin_user(username: String, roles: &[RoleId], now: UnixMs) -> UserData {
+    let mut user = User {
+        id: random::uuid().into(),
+        username,
+        enabled: true,
+        created_timestamp: now.0,
+        ..User::default()
+    };
+    user.attributes.insert(user_attribute::TEMPORARY_ADMIN.into(), vec!["true".into()]);
+    UserData { user, roles: roles.to_vec(), ..UserData::default() }
+}
+
+fn client(master: &RealmParts, client_id: &str, secret: &Secret) -> Client {
+    let of = |list: &[ScopeId]| -> Vec<ScopeId> {
+        let is_oidc = |id: &&ScopeId| {
+            let scope = master.client_scopes.iter().find(|scope| scope.id == **id);
+            scope.is_some_and(|scope| scope.protocol.as_deref() == Some("openid-connect"))
+        };
+        list.iter().filter(is_oidc).cloned().collect()
+    };
+    let mut default_client_scopes = of(&master.default_scopes);
+    default_client_scopes.extend(
+        master
+            .client_scopes
+            .iter()
+            .find(|scope| scope.name == "service_account")
+            .map(|scope| scope.id.clone()),
+    );
+    let mut client = Client {
+        id: random::uuid().into(),
+        client_id: client_id.to_owned(),
+        enabled: true,
+        client_authenticator_type: "client-secret".into(),
+        secret: Some(secret.expose().to_owned()),
+        service_accounts_enabled: true,
+        full_scope_allowed: true,
+        protocol: Some("openid-connect".into()),
+        node_re_registration_timeout: -1,
+        default_client_scopes,
+        optional_client_scopes: of(&master.optional_scopes),
+        ..Client::default()
+    };
+    for (name, value) in
+        [(user_attribute::TEMPORARY_ADMIN, "true"), (client_attribute::REALM_CLIENT.key, "false")]
+    {
+        client.attributes.insert(name.into(), value.into());
+    }
+    client
+}
+
+/// Sets the client `master-realm` as the management client of `master` itself.
+fn set_own_management_client(data: &mut RealmData) {
+    let own = data.clients.iter().find(|entry| entry.client.client_id == "master-realm");
+    if let Some(own) = own {
+        data.parts.realm.master_admin_client = own.client.id.clone();
+    }
+}

@@ -1,0 +1,63 @@
+//! Exports clients and scope mappings.
+
+use keyraft_core::Error;
+use keyraft_model::{JsonObject, RoleId, Secrets as _, secrets::mask};
+use keyraft_realm::view::ClientData;
+use serde_json::{Value, json};
+
+use super::{Labels, Secrets, object};
+use crate::realm_data::RealmData;
+
+pub(super) fn clients(data: &RealmData, labels: &Labels<'_>, secrets: Secrets) -> Result<Value, Error> {
+    data.clients
+        .iter()
+        .map(|entry| client(entry, labels, secrets))
+        .collect::<Result<Vec<_>, _>>()
+        .map(Value::Array)
+}
+
+fn client(entry: &ClientData, labels: &Labels<'_>, secrets: Secrets) -> Result<Value, Error> {
+    let mut client = entry.client.clone();
+    if secrets == Secrets::Masked {
+        client.visit_secrets(&mut |_, text| mask(text));
+    }
+    let mut fields = object(&client)?;
+    for (name, list) in [
+        ("defaultClientScopes", &client.default_client_scopes),
+        ("optionalClientScopes", &client.optional_client_scopes),
+    ] {
+        let names: Vec<_> = list.iter().filter_map(|id| labels.scope(id)).collect();
+        fields.insert(name.into(), json!(names));
+    }
+    Ok(Value::Object(fields))
+}
+
+/// Returns the non-empty `scopeMappings` and `clientScopeMappings` of client scopes and, optionally, of clients.
+pub(super) fn scope_mappings(data: &RealmData, labels: &Labels<'_>, of_clients_too: bool) -> JsonObject {
+    let (mut of_realm, mut of_clients) = (Vec::new(), JsonObject::new());
+    let mut add = |holder: &str, name: &str, roles: &[RoleId]| {
+        let (realm, client) = super::parts::held(roles, labels);
+        if !realm.is_empty() {
+            of_realm.push(json!({holder: name, "roles": realm}));
+        }
+        for (of, roles) in client {
+            if let Value::Array(list) = of_clients.entry(of).or_insert_with(|| json!([])) {
+                list.push(json!({holder: name, "roles": roles}));
+            }
+        }
+    };
+    for entry in data.clients.iter().filter(|_| of_clients_too) {
+        add("client", &entry.client.client_id, &entry.scope_mappings);
+    }
+    for scope in &data.parts.client_scopes {
+        add("clientScope", &scope.name, &scope.scope_mappings);
+    }
+    let mut fields = JsonObject::new();
+    if !of_realm.is_empty() {
+        fields.insert("scopeMappings".into(), Value::Array(of_realm));
+    }
+    if !of_clients.is_empty() {
+        fields.insert("clientScopeMappings".into(), Value::Object(of_clients));
+    }
+    fields
+}

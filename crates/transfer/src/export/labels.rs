@@ -1,0 +1,141 @@
+//! Resolves ids to names: rows refer to each other by id, representations by name.
+
+use std::collections::{HashMap, HashSet};
+
+use keyraft_model::{GroupId, RoleId, ScopeId};
+
+use crate::realm_data::RealmData;
+
+/// The names of one realm's entities.
+#[derive(Debug)]
+pub(super) struct Labels<'a> {
+    clients: HashMap<&'a str, &'a str>,
+    /// Each role's client (`None` for a realm role) and name.
+    roles: HashMap<&'a str, (Option<&'a str>, &'a str)>,
+    scopes: HashMap<&'a str, &'a str>,
+    flows: HashMap<&'a str, &'a str>,
+    configs: HashMap<&'a str, String>,
+    groups: HashMap<&'a str, GroupLocation<'a>>,
+}
+
+/// The location of a group.
+#[derive(Debug)]
+struct GroupLocation<'a> {
+    /// The organization whose tree contains it; `None` for the realm's tree.
+    organization: Option<&'a str>,
+    path: String,
+    /// The path with `~/` for each slash within a name, as Keycloak escapes it.
+    escaped: String,
+}
+
+impl<'a> Labels<'a> {
+    pub(super) fn of(data: &'a RealmData) -> Self {
+        let parts = &data.parts;
+        let clients: HashMap<_, _> = data
+            .clients
+            .iter()
+            .map(|entry| (entry.client.id.as_str(), entry.client.client_id.as_str()))
+            .collect();
+        let role = |role: &'a keyraft_model::Role| {
+            let client = role.client.as_ref().and_then(|client| clients.get(client.as_str()).copied());
+            (role.id.as_str(), (client, role.name.as_str()))
+        };
+        Self {
+            roles: parts.roles.iter().map(role).collect(),
+            scopes: parts
+                .client_scopes
+                .iter()
+                .map(|scope| (scope.id.as_str(), scope.name.as_str()))
+                .collect(),
+            flows: parts.flows.iter().map(|flow| (flow.id.as_str(), flow.alias.as_str())).collect(),
+            configs: aliases(data),
+            groups: disambiguate(locations(data)),
+            clients,
+        }
+    }
+
+    pub(super) fn client(&self, id: &str) -> Option<&'a str> {
+        self.clients.get(id).copied()
+    }
+
+    pub(super) fn role(&self, id: &RoleId) -> Option<(Option<&'a str>, &'a str)> {
+        self.roles.get(id.as_str()).copied()
+    }
+
+    /// Returns a client scope's name, or a client's if the consent was given to the client itself.
+    pub(super) fn scope(&self, id: &ScopeId) -> Option<&'a str> {
+        self.scopes.get(id.as_str()).copied().or_else(|| self.client(id.as_str()))
+    }
+
+    pub(super) fn flow(&self, id: &str) -> Option<&'a str> {
+        self.flows.get(id).copied()
+    }
+
+    pub(super) fn config(&self, id: &str) -> Option<&str> {
+        self.configs.get(id).map(String::as_str)
+    }
+
+    /// Returns the path of a realm group. An organization's group has none here, because it would be mistaken for a
+    /// realm group.
+    pub(super) fn group(&self, id: &GroupId) -> Option<&str> {
+        self.path(id).filter(|_| self.organization_of(id).is_none())
+    }
+
+    /// Returns the path of any group within its tree.
+    pub(super) fn path(&self, id: &GroupId) -> Option<&str> {
+        self.groups.get(id.as_str()).map(|location| location.path.as_str())
+    }
+
+    pub(super) fn organization_of(&self, id: &GroupId) -> Option<&'a str> {
+        self.groups.get(id.as_str())?.organization
+    }
+}
+
+/// Returns the alias of each authenticator configuration, or its id if the alias is empty or taken.
+fn aliases(data: &RealmData) -> HashMap<&str, String> {
+    let mut taken = HashSet::from([""]);
+    let named = data.parts.configs.iter().map(|config| {
+        let (id, alias) = (config.id.as_str(), config.alias.as_str());
+        (id, if taken.insert(alias) { alias } else { id }.to_owned())
+    });
+    named.collect()
+}
+
+/// Escapes the paths that several groups have: a group `a/b` is not the group `b` in `a`.
+fn disambiguate<'a>(
+    mut locations: HashMap<&'a str, GroupLocation<'a>>,
+) -> HashMap<&'a str, GroupLocation<'a>> {
+    let mut counts = HashMap::<_, usize>::new();
+    for location in locations.values() {
+        *counts.entry((location.organization, location.path.clone())).or_default() += 1;
+    }
+    for location in locations.values_mut() {
+        if counts.get(&(location.organization, location.path.clone())) != Some(&1) {
+            location.path.clone_from(&location.escaped);
+        }
+    }
+    locations
+}
+
+/// Returns the location of each group. A group whose ancestors form a cycle has none.
+fn locations(data: &RealmData) -> HashMap<&str, GroupLocation<'_>> {
+    let groups = &data.parts.groups;
+    let by_id: HashMap<&str, _> = groups.iter().map(|group| (group.id.as_str(), group)).collect();
+    let location = |id: &str| {
+        let (mut names, mut above) = (Vec::new(), None);
+        let mut next = by_id.get(id);
+        while let Some(group) = next {
+            if names.len() > groups.len() {
+                return None;
+            }
+            names.push(group.name.as_str());
+            above = group.parent.as_ref().map(GroupId::as_str);
+            next = above.and_then(|parent| by_id.get(parent));
+        }
+        let path = names.iter().rev().fold(String::new(), |path, name| path + "/" + name);
+        let escaped =
+            names.iter().rev().fold(String::new(), |path, name| path + "/" + &name.replace('/', "~/"));
+        Some(GroupLocation { organization: above, path, escaped })
+    };
+    groups.iter().filter_map(|group| Some((group.id.as_str(), location(group.id.as_str())?))).collect()
+}

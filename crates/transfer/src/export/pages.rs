@@ -1,0 +1,105 @@
+//! Reads a realm's users and organization members page by page, for an export of any size.
+
+use keyraft_core::Error;
+use keyraft_model::{OrganizationId, RealmId, User};
+use keyraft_store::{
+    Error as StoreError, Tx, organizations,
+    users::{self as user_rows, holdings},
+};
+use serde_json::Value;
+
+use super::{Labels, parts, users};
+use crate::realm_data::{RealmData, UserData};
+
+/// The number of users in a page.
+const PAGE: i64 = 500;
+
+/// A cursor over one list of a realm's representation.
+#[derive(Debug)]
+pub struct Pages<'a> {
+    realm: &'a RealmId,
+    labels: Labels<'a>,
+    /// The organization whose members are read; `None` for the realm's users.
+    organization: Option<&'a OrganizationId>,
+    /// The last username, or the last id of a member.
+    after: String,
+}
+
+impl<'a> Pages<'a> {
+    /// A cursor over the users of a realm, ordered by username.
+    pub fn of(data: &'a RealmData) -> Self {
+        Self {
+            realm: &data.parts.realm.id,
+            labels: Labels::of(data),
+            organization: None,
+            after: String::new(),
+        }
+    }
+
+    /// Starts again: with the members of an organization, or with the users.
+    pub fn restart(&mut self, organization: Option<&'a OrganizationId>) {
+        (self.organization, self.after) = (organization, String::new());
+    }
+
+    /// The next representations; none after the last.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`]; [`Error::Internal`] when a user does not serialise.
+    pub async fn next(&mut self, tx: &Tx) -> Result<Vec<Value>, Error> {
+        let Some(organization) = self.organization else {
+            loop {
+                let mut page = users_after(tx, self.realm, &mut self.after).await?;
+                let is_last = page.is_empty();
+                page.retain(|of| of.user.external_name().is_none());
+                if is_last || !page.is_empty() {
+                    return page.iter().map(|user| users::user(user, &self.labels)).collect();
+                }
+            }
+        };
+        let users = organizations::members_after(tx, self.realm, organization, &self.after, PAGE).await?;
+        if let Some(last) = users.last() {
+            self.after = last.id.to_string();
+        }
+        let groups = holdings::groups(tx, self.realm, &users).await?;
+        let mut page: Vec<_> = users.into_iter().zip(groups).collect();
+        page.sort_by(|(a, _), (b, _)| a.username.cmp(&b.username));
+        Ok(page
+            .iter()
+            .map(|(user, groups)| parts::member(user, groups, organization, &self.labels))
+            .collect())
+    }
+}
+
+/// Reads the users after the username `after`, and advances it.
+pub(super) async fn users_after(
+    tx: &Tx,
+    realm: &RealmId,
+    after: &mut String,
+) -> Result<Vec<UserData>, StoreError> {
+    let found = user_rows::list_after(tx, realm, after, PAGE).await?;
+    let users: Vec<_> = found.into_iter().map(|found| found.value).collect();
+    if let Some(last) = users.last() {
+        after.clone_from(&last.username);
+    }
+    with_holdings(tx, realm, users).await
+}
+
+/// Reads the directory users who are not imported, for `federatedUsers`.
+pub(super) async fn external_users(tx: &Tx, realm: &RealmId) -> Result<Vec<UserData>, StoreError> {
+    let query = user_rows::external_only(user_rows::UserQuery::default());
+    let found = user_rows::search(tx, realm, &query, 0, i64::MAX).await?;
+    with_holdings(tx, realm, found.into_iter().map(|found| found.value).collect()).await
+}
+
+async fn with_holdings(tx: &Tx, realm: &RealmId, users: Vec<User>) -> Result<Vec<UserData>, StoreError> {
+    let all = holdings::all(tx, realm, &users).await?;
+    let data = |(user, holdings::Holdings { credentials, roles, groups, consents })| UserData {
+        user,
+        credentials,
+        roles,
+        groups,
+        consents,
+        ..UserData::default()
+    };
+    Ok(users.into_iter().zip(all).map(data).collect())
+}

@@ -1,0 +1,330 @@
+//! Exports a realm's settings, roles, groups, client scopes, flows, required actions and components.
+
+use std::{
+    collections::{HashMap, HashSet},
+    hash::Hash,
+};
+
+use keyraft_core::Error;
+use keyraft_management::identity_providers;
+use keyraft_model::{
+    Component, Group, GroupId, JsonObject, ListKey, OrganizationId, Role, RoleId, Secrets as _, User,
+    component::KEY_PROVIDER, secrets::mask,
+};
+use keyraft_realm::key_providers::java_keystore;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+use super::{Labels, Options, Secrets, object};
+use crate::realm_data::RealmData;
+
+/// The configuration keys that are derived from a generated key.
+const KEY_DERIVED: [&str; 3] = ["certificate", "kid", "keyUse"];
+
+/// Deeper trees are truncated, so that a corrupt row cannot cause an endless loop.
+const MAX_DEPTH: usize = 64;
+
+pub(super) fn settings(data: &RealmData, options: Options) -> Result<JsonObject, Error> {
+    let mut realm = data.parts.realm.clone();
+    let clients = data.clients.iter().map(|entry| &entry.client).filter(|_| options.clients);
+    let used = keyraft_realm::branding::used_images(&data.parts.realm, clients.clone());
+    let images = data.images.iter().filter(|(image, _)| used.contains(&image.id));
+    realm.attributes.extend(images.map(|(image, _)| image.to_attribute()));
+    let is_masked = options.secrets == Secrets::Masked;
+    // A partial export is open to callers who may not view users.
+    if !is_masked {
+        crate::removed_users::export(&mut realm.attributes, &data.removed_users);
+    }
+    crate::scim_tokens::export(&mut realm.attributes, if is_masked { &[] } else { &data.scim_tokens });
+    realm.attributes.extend(keyraft_realm::endpoints::attributes::export(&data.parts.components, is_masked));
+    realm.attributes.extend(keyraft_realm::provisioning::export(&data.parts.components, clients, is_masked));
+    if is_masked {
+        realm.visit_secrets(&mut |_, text| mask(text));
+    }
+    realm.identity_providers.edit(|idp| {
+        // An export lists the link under the organization.
+        idp.organization_id = None;
+        let types = json!(identity_providers::types(idp));
+        idp.extra.entry("types").or_insert(types);
+    });
+    object(&realm)
+}
+
+/// Collects values by key, in their order.
+fn by_key<K: Eq + Hash, V>(pairs: impl Iterator<Item = (K, V)>) -> HashMap<K, Vec<V>> {
+    let mut all = HashMap::<K, Vec<V>>::new();
+    for (key, value) in pairs {
+        all.entry(key).or_default().push(value);
+    }
+    all
+}
+
+/// Groups by the id of their parent or organization.
+type Tree<'a> = HashMap<Option<&'a str>, Vec<&'a Group>>;
+
+fn tree(data: &RealmData) -> Tree<'_> {
+    by_key(data.parts.groups.iter().map(|group| (group.parent.as_ref().map(GroupId::as_str), group)))
+}
+
+/// Organizations with their members, groups and identity providers.
+pub(super) fn organizations(
+    data: &RealmData,
+    labels: &Labels<'_>,
+    with_members: bool,
+) -> Result<Value, Error> {
+    let users = if with_members { data.users.as_slice() } else { &[] };
+    let users =
+        by_key(users.iter().flat_map(|entry| entry.user.organizations.iter().map(move |of| (&of.id, entry))));
+    let tree = tree(data);
+    let shown = data.parts.organizations.iter().map(|one| {
+        let mut members = object(one)?;
+        let own = users.get(&one.id).into_iter().flatten();
+        let people: Vec<_> = own.map(|entry| member(&entry.user, &entry.groups, &one.id, labels)).collect();
+        let mut own: Vec<_> =
+            data.parts.realm.identity_providers.with(ListKey::Organization, one.id.as_str()).collect();
+        own.sort_by_key(|idp| &idp.alias);
+        let providers: Vec<_> = own
+            .iter()
+            .map(|idp| json!({"alias": idp.alias, "enabled": idp.is_enabled(), "config": {}}))
+            .collect();
+        let groups = children(&tree, labels, Some(one.id.as_str()), 0);
+        for (name, list) in [("members", people), ("identityProviders", providers), ("groups", groups)] {
+            if !list.is_empty() {
+                members.insert(name.into(), list.into());
+            }
+        }
+        Ok(Value::Object(members))
+    });
+    shown.collect()
+}
+
+/// Returns an organization member, with the ids of their groups in that organization.
+pub(super) fn member(user: &User, groups: &[GroupId], of: &OrganizationId, labels: &Labels<'_>) -> Value {
+    let kind = if user.membership(of).is_some_and(|membership| membership.managed) {
+        "MANAGED"
+    } else {
+        "UNMANAGED"
+    };
+    let mut shown = json!({"username": user.username, "membershipType": kind});
+    let is_own = |id: &&GroupId| labels.organization_of(id) == Some(of.as_str());
+    let groups: Vec<_> = groups.iter().filter(is_own).collect();
+    if !groups.is_empty() {
+        shown["groups"] = json!(groups);
+    }
+    shown
+}
+
+pub(super) fn values<T: Serialize>(entities: &[T]) -> Result<Value, Error> {
+    entities
+        .iter()
+        .map(|entity| object(entity).map(Value::Object))
+        .collect::<Result<Vec<_>, _>>()
+        .map(Value::Array)
+}
+
+/// Returns the default role without its composites.
+pub(super) fn default_role(data: &RealmData) -> Value {
+    let role = data.parts.roles.iter().find(|role| role.id == data.parts.realm.default_role);
+    role.map_or(Value::Null, |role| {
+        let mut members = brief(data, role);
+        members.shift_remove("attributes");
+        members.shift_remove("composites");
+        Value::Object(members)
+    })
+}
+
+pub(super) fn roles(data: &RealmData, labels: &Labels<'_>, with_clients: bool) -> Value {
+    let role = |role: &Role| {
+        let mut members = brief(data, role);
+        if !role.composites.is_empty() {
+            let (realm, client) = held(&role.composites, labels);
+            let mut composites = JsonObject::new();
+            if !realm.is_empty() {
+                composites.insert("realm".into(), json!(realm));
+            }
+            if !client.is_empty() {
+                composites.insert("client".into(), Value::Object(client));
+            }
+            members.insert("composites".into(), Value::Object(composites));
+        }
+        Value::Object(members)
+    };
+    let of_realm: Vec<_> = data.parts.roles.iter().filter(|role| role.client.is_none()).map(role).collect();
+    let by_client = by_key(data.parts.roles.iter().filter_map(|role| Some((role.client.as_ref()?, role))));
+    let mut of_clients = JsonObject::new();
+    for entry in &data.clients {
+        let own = by_client.get(&entry.client.id).into_iter().flatten().copied();
+        of_clients.insert(entry.client.client_id.clone(), own.map(role).collect());
+    }
+    if with_clients { json!({"realm": of_realm, "client": of_clients}) } else { json!({"realm": of_realm}) }
+}
+
+fn brief(data: &RealmData, role: &Role) -> JsonObject {
+    let container = role.client.as_ref().map_or(data.parts.realm.id.as_str(), |client| client.as_str());
+    let mut members = JsonObject::new();
+    members.insert("id".into(), json!(role.id));
+    members.insert("name".into(), json!(role.name));
+    if let Some(description) = &role.description {
+        members.insert("description".into(), json!(description));
+    }
+    members.insert("composite".into(), json!(!role.composites.is_empty()));
+    members.insert("clientRole".into(), json!(role.client.is_some()));
+    members.insert("containerId".into(), json!(container));
+    members.insert("attributes".into(), json!(role.attributes));
+    members.extend(role.extra.clone());
+    members
+}
+
+/// Names of realm roles, and of client roles by client.
+pub(super) fn held<'a>(ids: &[RoleId], labels: &Labels<'a>) -> (Vec<&'a str>, JsonObject) {
+    let (mut realm, mut client) = (Vec::new(), JsonObject::new());
+    for id in ids {
+        match labels.role(id) {
+            Some((None, name)) => realm.push(name),
+            Some((Some(of), name)) => {
+                if let Value::Array(names) = client.entry(of).or_insert_with(|| json!([])) {
+                    names.push(json!(name));
+                }
+            }
+            None => {}
+        }
+    }
+    (realm, client)
+}
+
+pub(super) fn groups(data: &RealmData, labels: &Labels<'_>) -> Value {
+    children(&tree(data), labels, None, 0).into()
+}
+
+fn children(tree: &Tree<'_>, labels: &Labels<'_>, parent: Option<&str>, depth: usize) -> Vec<Value> {
+    if depth > MAX_DEPTH {
+        return Vec::new();
+    }
+    let own = tree.get(&parent).into_iter().flatten();
+    own.map(|group| {
+        let (realm, client) = held(&group.roles, labels);
+        let mut members = group.extra.clone();
+        members.insert("id".into(), json!(group.id));
+        members.insert("name".into(), json!(group.name));
+        if let Some(description) = &group.description {
+            members.insert("description".into(), json!(description));
+        }
+        members.insert("path".into(), json!(labels.path(&group.id)));
+        if let Some(parent) = &group.parent {
+            members.insert("parentId".into(), json!(parent));
+        }
+        members.insert("subGroups".into(), children(tree, labels, Some(group.id.as_str()), depth + 1).into());
+        members.insert("attributes".into(), json!(group.attributes));
+        members.insert("realmRoles".into(), json!(realm));
+        members.insert("clientRoles".into(), Value::Object(client));
+        Value::Object(members)
+    })
+    .collect()
+}
+
+pub(super) fn client_scopes(data: &RealmData, labels: &Labels<'_>) -> Result<JsonObject, Error> {
+    let mut members = JsonObject::new();
+    members.insert("clientScopes".into(), values(&data.parts.client_scopes)?);
+    for (name, list) in [
+        ("defaultDefaultClientScopes", &data.parts.default_scopes),
+        ("defaultOptionalClientScopes", &data.parts.optional_scopes),
+    ] {
+        let names: Vec<_> = list.iter().filter_map(|id| labels.scope(id)).collect();
+        members.insert(name.into(), json!(names));
+    }
+    Ok(members)
+}
+
+pub(super) fn flows(data: &RealmData, labels: &Labels<'_>, secrets: Secrets) -> Result<JsonObject, Error> {
+    let mut flows = Vec::new();
+    for flow in &data.parts.flows {
+        let mut members = object(flow)?;
+        members.shift_remove("executions");
+        let executions: Vec<_> =
+            flow.executions.iter().map(|execution| self::execution(execution, labels)).collect();
+        members.insert("authenticationExecutions".into(), Value::Array(executions));
+        flows.push(Value::Object(members));
+    }
+    let mut members = JsonObject::new();
+    members.insert("authenticationFlows".into(), Value::Array(flows));
+    let mut configs = data.parts.configs.clone();
+    for config in &mut configs {
+        labels.config(config.id.as_str()).unwrap_or_default().clone_into(&mut config.alias);
+    }
+    if secrets == Secrets::Masked {
+        for config in &mut configs {
+            config.visit_secrets(&mut |_, text| mask(text));
+        }
+        // A configuration without an execution has no provider that says which values are secrets, so mask all of them.
+        let steps = data.parts.flows.iter().flat_map(|flow| &flow.executions);
+        let known: HashSet<_> = steps.filter_map(|step| step.config.as_ref()).collect();
+        let unknown = configs.iter_mut().filter(|config| !known.contains(&config.id));
+        unknown.flat_map(|config| config.config.values_mut()).for_each(mask);
+    }
+    members.insert("authenticatorConfig".into(), values(&configs)?);
+    Ok(members)
+}
+
+fn execution(execution: &keyraft_model::Execution, labels: &Labels<'_>) -> Value {
+    let mut members = JsonObject::new();
+    if let Some(alias) = execution.config.as_ref().and_then(|id| labels.config(id.as_str())) {
+        members.insert("authenticatorConfig".into(), json!(alias));
+    }
+    if let Some(authenticator) = &execution.authenticator {
+        members.insert("authenticator".into(), json!(authenticator));
+    }
+    let is_flow = execution.flow.is_some();
+    members.insert("authenticatorFlow".into(), json!(is_flow));
+    members.insert("requirement".into(), json!(execution.requirement));
+    members.insert("priority".into(), json!(execution.priority));
+    // Keycloak's files have this field twice, once with a typo that old servers read.
+    members.insert("autheticatorFlow".into(), json!(is_flow));
+    if let Some(alias) = execution.flow.as_ref().and_then(|id| labels.flow(id.as_str())) {
+        members.insert("flowAlias".into(), json!(alias));
+    }
+    members.insert("userSetupAllowed".into(), json!(execution.user_setup_allowed));
+    members.extend(execution.extra.clone());
+    Value::Object(members)
+}
+
+pub(super) fn components(data: &RealmData, secrets: Secrets) -> Result<Value, Error> {
+    subcomponents(data, data.parts.realm.id.as_str(), secrets, 0).map(Value::Object)
+}
+
+fn subcomponents(
+    data: &RealmData,
+    parent: &str,
+    secrets: Secrets,
+    depth: usize,
+) -> Result<JsonObject, Error> {
+    let mut kinds = JsonObject::new();
+    if depth > MAX_DEPTH {
+        return Ok(kinds);
+    }
+    for component in data.parts.components.iter().filter(|component| component.parent_id == parent) {
+        let mut members = object(&shown(component, secrets))?;
+        members.shift_remove("providerType");
+        members.shift_remove("parentId");
+        let under = subcomponents(data, component.id.as_str(), secrets, depth + 1)?;
+        members.insert("subComponents".into(), Value::Object(under));
+        if let Value::Array(list) = kinds.entry(&component.provider_type).or_insert_with(|| json!([])) {
+            list.push(Value::Object(members));
+        }
+    }
+    Ok(kinds)
+}
+
+fn shown(component: &Component, secrets: Secrets) -> Component {
+    let mut component = component.clone();
+    if java_keystore::provides(&component) {
+        java_keystore::remove_copy(&mut component);
+    }
+    if secrets == Secrets::Masked {
+        let is_key = component.provider_type == KEY_PROVIDER && !java_keystore::provides(&component);
+        component.config.retain(|name, _| {
+            !(is_key && (Component::is_secret_key(name) || KEY_DERIVED.contains(&name.as_str())))
+        });
+        component.visit_secrets(&mut |_, text| mask(text));
+    }
+    component
+}

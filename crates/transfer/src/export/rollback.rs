@@ -1,0 +1,147 @@
+//! Finds the protections of a realm that an earlier release of Keyraft would ignore.
+//!
+//! The lists name what each release knows, so a protection that is added later is reported without any change here.
+
+use keyraft_core::Error;
+use keyraft_model::{
+    JsonObject, realm_attribute,
+    secrets::names_vault,
+    setting::flow_config,
+    user::RemovedUser,
+    workflow::{LENDS_ADMIN_ACCESS, StepKind, Workflow, key::END_SESSIONS},
+};
+use keyraft_realm::endpoints::attributes::prefix_of;
+use keyraft_store::Db;
+use serde_json::Value;
+
+use super::{
+    Options,
+    protections::{Configured, is_own_protection, report},
+};
+use crate::{import::few, realm_data::RealmData};
+
+/// A release to roll back to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Release {
+    /// Release 0.2.0.
+    Previous,
+    /// A release with storage format 6. Those with the formats 7 and 8 lose no more than it does.
+    Older,
+}
+
+const SMS_STEP: &str = "keyraft-sms-code";
+
+/// The protections and providers that both know. A name that ends with a dot is a prefix.
+const KNOWN_TO_OLDER: &[&str] = &[
+    "keyraft-conditional-trusted-device",
+    "keyraft-email-code",
+    "keyraft-email-link",
+    "keyraft-trust-device",
+    "keyraft.abuseLimits.",
+    "keyraft.access.client-roles",
+    "keyraft.access.groups",
+    "keyraft.access.realm-roles",
+    "keyraft.forward-auth.enabled",
+    "keyraft.rotateSigningKeysAfterDays",
+    "keyraft.webhook.",
+    "keyraft.x509.self-signed",
+];
+
+/// Those that release 0.2.0 added.
+const ADDED_BY_PREVIOUS: &[&str] = &[
+    "keyraft-configure-sms",
+    "keyraft-login-hook",
+    "keyraft-oidc-claims-hook-mapper",
+    "keyraft-registration-hook",
+    "keyraft-saml-claims-hook-mapper",
+    SMS_STEP,
+    "keyraft-user-store",
+    "keyraft.claims.hook",
+    "keyraft.clientRoleName",
+    "keyraft.hook.",
+    "keyraft.login.hook",
+    "keyraft.provisioning.",
+    "keyraft.saml.verify-signatures",
+    "keyraft.second-factor.required",
+    "keyraft.userStore.hook",
+];
+
+impl Release {
+    fn knows(self, name: &str) -> bool {
+        let added = if self == Self::Previous { ADDED_BY_PREVIOUS } else { &[] };
+        let mut known = KNOWN_TO_OLDER.iter().chain(added);
+        known.any(|known| *known == name || (known.ends_with('.') && name.starts_with(known)))
+    }
+}
+
+/// Describes each protection of a realm that `release` would lose, as the predicate of a sentence about that release.
+///
+/// # Errors
+/// [`Error::Unavailable`].
+pub async fn lost_protections(store: &Db, realm: &str, release: Release) -> Result<Vec<String>, Error> {
+    let Some(data) = super::read_without_users(store, realm).await? else { return Ok(Vec::new()) };
+    let realm = super::representation(&data, Options { users: false, ..Options::BACKUP })?;
+    let mut lost = report(&realm, &|part| match part {
+        Configured::Setting(END_SESSIONS) => Some(format!("ignores {END_SESSIONS} in a workflow's step")),
+        // A waiver protects nothing.
+        Configured::Setting(key) if key == LENDS_ADMIN_ACCESS.key => None,
+        Configured::Setting(key) if key.starts_with(RemovedUser::ATTRIBUTE_PREFIX) => Some(
+            "ignores the markers that keep a legacy user store from creating deleted users again".to_owned(),
+        ),
+        Configured::Setting(key) if key == flow_config::REQUIRES_USER_MEMBERSHIP.key => {
+            Some(format!("checks {key} only in the logins that pass its step"))
+        }
+        Configured::Setting(key) if is_own_protection(key) && !release.knows(key) => {
+            // Each endpoint has several keys.
+            Some(
+                prefix_of(key)
+                    .map_or_else(|| format!("ignores {key}"), |prefix| format!("ignores {prefix}*")),
+            )
+        }
+        Configured::OwnProvider(id) if !release.knows(id) => Some(format!("cannot run {id}")),
+        Configured::OwnProvider("keyraft-email-code" | "keyraft-email-link") => {
+            Some("ignores an email as a second factor in the password grant".to_owned())
+        }
+        Configured::OwnProvider(SMS_STEP) => {
+            Some("asks for no code by SMS in the password grant and in account linking".to_owned())
+        }
+        _ => None,
+    });
+    lost.extend(without_a_new_key(&data));
+    if release == Release::Older {
+        lost.extend(literal_secrets(&realm));
+    }
+    Ok(lost)
+}
+
+/// Reports the protections that came after release 0.2.0 and that no new key reveals.
+fn without_a_new_key(data: &RealmData) -> Vec<String> {
+    let workflows = Workflow::all_of(&data.parts.components);
+    let grants = |it: &&Workflow| {
+        it.steps.iter().any(|step| matches!(step.kind, StepKind::GrantRole | StepKind::JoinGroup))
+    };
+    let guarded = workflows.iter().filter(|it| it.enabled && !it.lends_admin_access).filter(grants);
+    let tokens = data.scim_tokens.iter().filter(|token| token.may_deactivate_administrators);
+    // Release 0.2.0 reads this key only in a flow's step.
+    let hook =
+        data.parts.realm.attributes.get(realm_attribute::LOGIN_HOOK.key).filter(|name| !name.is_empty());
+    let losses: [(&str, Vec<String>); 3] = [
+        (
+            "does not guard a workflow whose roles or groups give admin access",
+            guarded.map(|it| it.name.clone()).collect(),
+        ),
+        ("lets no SCIM token deactivate an administrator", tokens.map(|token| token.name.clone()).collect()),
+        ("does not ask the realm's login hook", Vec::from_iter(hook.cloned())),
+    ];
+    let found = losses.into_iter().filter(|(_, names)| !names.is_empty());
+    found.map(|(loss, names)| format!("{loss} ({})", few(&names))).collect()
+}
+
+/// Reports the clients that anybody who guesses a vault expression could authenticate as.
+fn literal_secrets(realm: &JsonObject) -> Option<String> {
+    let clients = realm.get("clients").and_then(Value::as_array)?.iter();
+    let exposed = clients.filter(|client| client["secret"].as_str().is_some_and(names_vault));
+    let names: Vec<_> = exposed.filter_map(|client| client["clientId"].as_str().map(str::to_owned)).collect();
+    (!names.is_empty())
+        .then(|| format!("accepts a vault expression itself as the client secret ({})", few(&names)))
+}

@@ -1,0 +1,165 @@
+//! Writes the realms of one import, and the `master` realm that an empty database needs, atomically.
+
+use keyraft_core::{Error, authorization::resource_servers::settings::install_imported};
+use keyraft_crypto::password::Hasher;
+use keyraft_model::{Conflict, UnixMs};
+use keyraft_realm::admin_roles::MASTER;
+use keyraft_store::{Db, Isolation, realms};
+
+use super::{
+    IfRealmExists, Prepared, Progress, Report, files::Source, prepare, purge_deleted_realm, users, write,
+};
+use crate::realm_data::RealmData;
+
+/// Realms that are checked and built, apart from their streamed users, and of which nothing is written yet.
+#[derive(Debug)]
+pub struct Batch<'a> {
+    /// The hasher for the passwords of streamed users.
+    hasher: &'a Hasher,
+    /// Each realm, or the report that it is skipped.
+    realms: Vec<Result<Prepared, Report>>,
+    /// A new `master` to write first, if there is none and the batch brings none.
+    pub(crate) fresh_master: Option<RealmData>,
+    /// The value for [`Imported::has_first_admin`].
+    pub(crate) has_first_admin: bool,
+    if_exists: IfRealmExists,
+}
+
+/// The result of a batch.
+#[derive(Debug)]
+pub struct Imported {
+    /// One report per realm, in input order.
+    pub reports: Vec<Report>,
+    /// Whether `master` was written for the bootstrap administrator, even if none is configured.
+    pub has_first_admin: bool,
+}
+
+impl<'a> Batch<'a> {
+    /// Builds the realms that are to be written.
+    ///
+    /// # Errors
+    /// As [`import`](super::import).
+    pub async fn prepare(
+        store: &Db,
+        hasher: &'a Hasher,
+        representation: Vec<impl Into<Source>>,
+        if_exists: IfRealmExists,
+        now: UnixMs,
+        progress: &Progress,
+    ) -> Result<Self, Error> {
+        let mut realms = Vec::with_capacity(representation.len());
+        for source in representation {
+            let mut source: Source = source.into();
+            let name = source.name().unwrap_or_default();
+            match (exists(store, name).await?, if_exists) {
+                (true, IfRealmExists::Skip) => realms.push(Err(Report::skipped(name))),
+                (true, IfRealmExists::Refuse) => {
+                    return Err(Error::Conflict { what: Conflict::Realm, name: name.to_owned() });
+                }
+                _ => {
+                    let origin = source.origin.take();
+                    let prepared = prepare(hasher, source, now, progress).await.and_then(|mut prepared| {
+                        users::check_emails(&mut prepared.data, prepared.is_export)
+                            .map(|()| prepared.with_cut_off(now))
+                    });
+                    realms.push(Ok(prepared.map_err(|error| match &origin {
+                        Some(origin) => origin.locate(error),
+                        None => error,
+                    })?));
+                }
+            }
+        }
+        Ok(Self { hasher, realms, fresh_master: None, has_first_admin: false, if_exists })
+    }
+
+    /// The `master` realm that the batch brings, and whether more of its users are streamed.
+    pub(crate) fn master_mut(&mut self) -> Option<(&mut RealmData, bool)> {
+        let master = self.realms.iter_mut().flatten().find(|one| one.report.realm == MASTER)?;
+        Some((&mut master.data, master.stream.is_some()))
+    }
+
+    /// Writes all of it in one transaction.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if an id or a name is taken; [`Error::Invalid`] for an invalid streamed user;
+    /// [`Error::Unavailable`].
+    pub async fn write(mut self, store: &Db, progress: &Progress) -> Result<Imported, Error> {
+        for prepared in self.realms.iter().flatten() {
+            purge_deleted_realm(store, prepared).await?;
+        }
+        loop {
+            match self.write_once(store, progress).await {
+                Ok(reports) => return Ok(Imported { reports, has_first_admin: self.has_first_admin }),
+                Err(Error::Conflict { .. }) => {}
+                Err(error) => return Err(error),
+            }
+            if !self.skip_existing(store).await? {
+                let names: Vec<_> =
+                    self.realms.iter().flatten().map(|one| one.report.realm.as_str()).collect();
+                return Err(Error::Conflict { what: Conflict::ImportedEntity, name: names.join(", ") });
+            }
+        }
+    }
+
+    async fn write_once(&self, store: &Db, progress: &Progress) -> Result<Vec<Report>, Error> {
+        // Concurrent writes to a realm that is being replaced must not survive in the new one.
+        let isolation = if self.if_exists == IfRealmExists::Replace {
+            Isolation::Serializable
+        } else {
+            Isolation::ReadCommitted
+        };
+        store
+            .write_long(isolation, async |tx| {
+                progress.begin_writing();
+                if let Some(master) = &self.fresh_master {
+                    master.insert(&tx, &Progress::default()).await?;
+                }
+                let mut reports = Vec::new();
+                for realm in &self.realms {
+                    reports.push(match realm {
+                        Err(skipped) => skipped.clone(),
+                        Ok(prepared) => {
+                            let outcome = write(&tx, prepared, self.if_exists, progress).await?;
+                            let mut report = Report { outcome, ..prepared.report.clone() };
+                            if let Some(stream) = &prepared.stream {
+                                let findings =
+                                    stream.write(&tx, &prepared.data, self.hasher, progress).await?;
+                                report.add_streamed(&prepared.data, findings);
+                            }
+                            prepared.approve_workflows(&tx).await?;
+                            let RealmData { parts, clients, scripts, .. } = &prepared.data;
+                            report.add_unbuilt(
+                                install_imported(&tx, &parts.realm.id, clients, *scripts).await?,
+                            );
+                            report
+                        }
+                    });
+                }
+                Ok(reports)
+            })
+            .await
+    }
+
+    /// Drops the realms that a concurrently starting node has written meanwhile. Returns whether there were any.
+    async fn skip_existing(&mut self, store: &Db) -> Result<bool, Error> {
+        let mut skipped_any = self.fresh_master.is_some() && exists(store, MASTER).await?;
+        if skipped_any {
+            (self.fresh_master, self.has_first_admin) = (None, false);
+        }
+        for realm in &mut self.realms {
+            if let Ok(Prepared { report, .. }) = realm
+                && self.if_exists == IfRealmExists::Skip
+                && exists(store, &report.realm).await?
+            {
+                self.has_first_admin &= report.realm != MASTER;
+                *realm = Err(Report::skipped(&report.realm));
+                skipped_any = true;
+            }
+        }
+        Ok(skipped_any)
+    }
+}
+
+async fn exists(store: &Db, realm: &str) -> Result<bool, Error> {
+    Ok(realms::find_by_name(store, realm).await?.is_some())
+}

@@ -1,0 +1,133 @@
+//! Imports clients.
+
+use keyraft_core::{
+    Error,
+    identity::new_client::{Origin, RealmScopes, new_client},
+};
+use keyraft_management::clients::{access, authorization, check_imported_urls, saml};
+use keyraft_model::{Client, ClientUuid, HasSettings as _, JsonObject, UnixMs, client_attribute};
+use keyraft_realm::view::ClientData;
+use serde_json::{Value, json};
+
+use super::{
+    names::Names,
+    scopes::{Mappings, assign_mapper_ids, take_named},
+    shape::{assign_id, coerce_to_strings, entity, invalid_at, members, text},
+};
+use crate::realm_data::Representation;
+
+/// The fields of a client's representation that are derived or not stored.
+const DERIVED: [&str; 3] = ["access", "origin", "defaultRoles"];
+
+/// Assigns each client an id and records its name. Must run before anything that refers to a client is read.
+pub(super) fn register_names(representation: &mut Representation, names: &mut Names) -> Result<(), Error> {
+    let Some(clients) = representation.get_mut("clients") else { return Ok(()) };
+    let Value::Array(clients) = clients else { return Err(invalid_at("$.clients", "is not an array")) };
+    for (place, client) in clients.iter_mut().enumerate() {
+        let path = format!("$.clients[{place}]");
+        let Value::Object(client) = client else { return Err(invalid_at(&path, "is not an object")) };
+        assign_id(client);
+        let client_id = text(client, "clientId", &path)?.to_owned();
+        let id = ClientUuid::from(text(client, "id", &path)?);
+        if names.clients.insert(client_id.clone(), id).is_some() {
+            return Err(invalid_at(&path, &format!("the client {client_id:?} stands here twice")));
+        }
+    }
+    Ok(())
+}
+
+/// Takes the clients out of a representation.
+pub(super) fn build(
+    representation: &mut Representation,
+    names: &mut Names,
+    realm: &RealmScopes<'_>,
+    mappings: &mut Mappings,
+    now: UnixMs,
+) -> Result<Vec<ClientData>, Error> {
+    let clients = match representation.remove("clients") {
+        Some(Value::Array(clients)) => clients,
+        _ => Vec::new(),
+    };
+    let mut images = Vec::with_capacity(clients.len());
+    for (place, value) in clients.into_iter().enumerate() {
+        let path = format!("$.clients[{place}]");
+        let client = client(members(value, &path)?, &path, names, realm, now)?;
+        let scope_mappings = mappings.of_clients.remove(&client.id).unwrap_or_default();
+        images.push(ClientData { client, scope_mappings });
+    }
+    Ok(images)
+}
+
+fn client(
+    mut representation: JsonObject,
+    path: &str,
+    names: &mut Names,
+    realm: &RealmScopes<'_>,
+    now: UnixMs,
+) -> Result<Client, Error> {
+    representation.retain(|name, _| !DERIVED.contains(&name.as_str()));
+    for map in ["attributes", "authenticationFlowBindingOverrides"] {
+        coerce_to_strings(&mut representation, map);
+    }
+    assign_mapper_ids(&mut representation);
+    let template = representation.remove("_template").and_then(|name| name.as_str().map(str::to_owned));
+    if representation.get("authorizationSettings").is_some_and(Value::is_object) {
+        for name in ["authorizationServicesEnabled", "serviceAccountsEnabled"] {
+            representation.insert(name.into(), json!(true));
+        }
+    }
+    resolve_flow_overrides(&mut representation, path, names);
+    let mut client = new_client(Origin::Import, representation, realm, now, |mut fields| {
+        let default_client_scopes = take_named(&mut fields, "defaultClientScopes", path, names)?;
+        let optional_client_scopes = take_named(&mut fields, "optionalClientScopes", path, names)?;
+        Ok(Client { default_client_scopes, optional_client_scopes, ..entity(fields, path)? })
+    })?;
+    // Management clients in `master` have no protocol, and are exported without one.
+    let is_realm = client.bearer_only && client.setting(client_attribute::REALM_CLIENT);
+    if client.protocol.is_none() && !is_realm {
+        client.protocol = Some("openid-connect".into());
+    }
+    saml::set_artifact_identifier(&mut client);
+    if client.is_confidential() {
+        authorization::add_service_account(&mut client, None);
+    }
+    if let Some(id) = template.as_ref().and_then(|name| names.scopes.get(name)) {
+        client.default_client_scopes.push(id.clone());
+    }
+    Ok(client)
+}
+
+/// Refuses a client with a URL, an access restriction or branding that the admin API would refuse, and names the client.
+pub(super) fn check(client: &Client) -> Result<(), Error> {
+    check_imported_urls(client)
+        .and_then(|()| access::validate(client))
+        .and_then(|()| keyraft_realm::branding::check(&client.attributes))
+        .map_err(|error| match error {
+            Error::Invalid { rule, .. } => invalid_at(&format!("$.clients[{:?}]", client.client_id), &rule),
+            other => other,
+        })
+}
+
+/// Converts flow binding overrides to flow ids. Keycloak's exports may name flows by alias.
+fn resolve_flow_overrides(representation: &mut JsonObject, path: &str, names: &mut Names) {
+    let Some(Value::Object(overrides)) = representation.get_mut("authenticationFlowBindingOverrides") else {
+        return;
+    };
+    overrides.retain(|binding, flow| {
+        let text = flow.as_str().unwrap_or_default().to_owned();
+        if let Some(id) = names.flows.get(&text) {
+            *flow = json!(id.as_str());
+            return true;
+        }
+        let is_id = names.flows.values().any(|id| id.as_str() == text);
+        if !is_id && !text.is_empty() {
+            let place = format!("{path}.authenticationFlowBindingOverrides.{binding}");
+            // Keep an override whose flow is missing, so that logins through this binding fail closed.
+            names
+                .findings
+                .unbuilt
+                .push(format!("{place}: there is no flow {text:?}; logins through this binding are refused"));
+        }
+        !text.is_empty()
+    });
+}

@@ -1,0 +1,106 @@
+//! Turns the representation in a file into the complete representation of the realm that Keycloak makes of it.
+//!
+//! The order is Keycloak's: deprecated fields are converted, the built-in objects are merged in, and then the migrations
+//! run that are newer than the file's `keycloakVersion`. A file without a version only loses the obsolete
+//! `registration-profile-action`.
+
+use keyraft_core::Error;
+use keyraft_model::JsonObject;
+use keyraft_realm::settings::aliases;
+use serde_json::Value;
+
+use crate::{
+    realm_data::Representation,
+    realm_defaults::{self, edit},
+};
+
+mod components;
+mod implied;
+mod legacy;
+mod migrations;
+mod version;
+
+pub(super) use legacy::action_name;
+pub(super) use migrations::is_old_admin_client;
+pub use version::{NotAVersion, Version};
+
+/// The findings of [`realm`].
+#[derive(Debug, Default)]
+pub struct Completion {
+    /// Whether the realm has no key providers, so that keys must be generated.
+    pub(super) lacks_keys: bool,
+    /// Realm attributes that contradict the field that they stand for.
+    pub(super) contradicting: Vec<String>,
+    /// Values that were replaced or have no effect.
+    pub(super) ignored: Vec<String>,
+    /// The changes that were made because an older Keycloak wrote the file.
+    pub migrated: Vec<String>,
+}
+
+/// Migrates a realm's representation and adds the built-in objects that it lacks. A second call changes nothing.
+///
+/// Of the users it reads only service accounts; the others may be absent, and each goes through [`user`].
+///
+/// # Errors
+/// [`Error::Invalid`] with the JSON path of a value that cannot be used.
+pub fn realm(representation: &mut Representation) -> Result<Completion, Error> {
+    let mut completion =
+        Completion { contradicting: aliases::apply(representation, None)?, ..Completion::default() };
+    let stated = edit::text(representation, "keycloakVersion");
+    let version = stated.and_then(|stated| stated.parse::<Version>().ok());
+    if let (Some(stated), None) = (stated, version) {
+        completion.ignored.push(format!("keycloakVersion {stated:?} is not a version; nothing was migrated"));
+    }
+    legacy::convert(representation);
+    completion.migrated = convert_stored(representation);
+    components::realm_key(representation);
+    completion.lacks_keys = realm_defaults::lacks_keys(representation);
+    // An export of this release must import unchanged, and what it omits means the same.
+    let is_older = version.is_none_or(|version| version < Version::current());
+    if is_older {
+        implied::before_completion(representation);
+    }
+    realm_defaults::complete(representation);
+    legacy::place_templates(representation);
+    if is_older {
+        implied::after_completion(representation);
+    }
+    // Keycloak keeps the action in a file without a version, and then fails every registration.
+    if version.is_none() && migrations::registration_profile(representation) {
+        completion.migrated.push("removed registration-profile-action".to_owned());
+    }
+    if let Some(version) = version.filter(|_| is_older) {
+        completion.migrated.extend(migrations::of_file(representation, version));
+        edit::set(representation, "keycloakVersion", crate::export::VERSION);
+    }
+    Ok(completion)
+}
+
+/// Migrates the export of a realm that was stored unmigrated, and returns a line for each change.
+///
+/// Without a version, the migrations run whose effect is missing from the realm.
+pub(super) fn stored_realm(export: &mut Representation, version: Option<Version>) -> Vec<String> {
+    let mut migrated = convert_stored(export);
+    migrated.extend(migrations::of_stored_realm(export, version));
+    migrated
+}
+
+/// Converts the deprecated forms that a stored realm can have too.
+fn convert_stored(representation: &mut Representation) -> Vec<String> {
+    let changes = [
+        (legacy::required_actions(representation), "renamed required actions, such as terms_and_conditions"),
+        (components::user_federation(representation), "turned userFederationProviders into components"),
+    ];
+    changes.into_iter().filter(|(changed, _)| *changed).map(|(_, change)| change.to_owned()).collect()
+}
+
+/// Renames the required actions of a user's representation as Keycloak does on import.
+pub fn user(representation: &mut JsonObject) {
+    for action in
+        representation.get_mut("requiredActions").and_then(Value::as_array_mut).into_iter().flatten()
+    {
+        if let Some(current) = action.as_str().and_then(action_name) {
+            *action = current.into();
+        }
+    }
+}

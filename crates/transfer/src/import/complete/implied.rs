@@ -1,0 +1,84 @@
+//! The adjustments that Keycloak makes to every imported realm, whatever its version. None changes behaviour.
+
+use keyraft_model::{action_id, client_attribute};
+use serde_json::{Value, json};
+
+use crate::{
+    realm_data::Representation,
+    realm_defaults::{
+        self,
+        clients::{self, ADMIN_CONSOLE},
+        edit::{self, each, list, object},
+        flows,
+    },
+};
+
+const REDIRECTOR: &str = "identity-provider-redirector";
+
+/// Completes the representation's own clients, mappers and browser flow.
+pub(super) fn before_completion(representation: &mut Representation) {
+    for client in each(representation, "clients") {
+        object(client, "attributes")
+            .entry(client_attribute::POST_LOGOUT_REDIRECT_URIS.key)
+            .or_insert(json!("+"));
+    }
+    for owners in ["clients", "clientScopes"] {
+        each(representation, owners).flat_map(|owner| each(owner, "protocolMappers")).for_each(mapper);
+    }
+    // Derived from the OTP policy. Older exports have display names here, not message keys.
+    representation.shift_remove("otpSupportedApplications");
+    if representation.contains_key("keycloakVersion") {
+        drop_repeated_settings(representation);
+    }
+    if let Some(browser) = edit::named(representation, flows::ALL, "alias", "browser") {
+        let redirector = json!({"authenticator": REDIRECTOR, "requirement": "ALTERNATIVE", "priority": 25});
+        edit::add(list(browser, flows::EXECUTIONS), "authenticator", redirector);
+    }
+}
+
+fn mapper(mapper: &mut Representation) {
+    // Consent moved from mappers to client scopes in version 4.
+    mapper.retain(|field, _| field != "consentRequired" && field != "consentText");
+    if let Some(Value::Object(config)) = mapper.get_mut("config")
+        && let Some(in_id_token) = config.get("id.token.claim").cloned()
+    {
+        config.entry("userinfo.token.claim").or_insert(in_id_token);
+    }
+}
+
+/// Removes the realm attributes in which older exports repeat a field. Current exports repeat only client timeouts.
+fn drop_repeated_settings(representation: &mut Representation) {
+    let is_field = |name: &&String| !name.starts_with("client") && !name.starts_with("oauth2");
+    let fields: Vec<_> = representation.keys().filter(is_field).cloned().collect();
+    object(representation, "attributes")
+        .retain(|name, _| !name.starts_with("_browser_header.") && !fields.contains(name));
+}
+
+/// Removes from each client the client scopes of the other protocol, such as `role_list` from an OpenID Connect client.
+fn drop_foreign_scopes(representation: &mut Representation) {
+    let scopes = representation.get("clientScopes").cloned().unwrap_or_default();
+    for client in each(representation, "clients") {
+        let protocol = edit::text(client, "protocol").unwrap_or("openid-connect").to_owned();
+        let is_foreign = |name: &Value| {
+            let scope = name.as_str().and_then(|name| edit::find(&scopes, "name", name));
+            scope.and_then(|scope| scope["protocol"].as_str()).is_some_and(|own| own != protocol)
+        };
+        for field in ["defaultClientScopes", "optionalClientScopes"] {
+            if let Some(Value::Array(names)) = client.get_mut(field) {
+                names.retain(|name| !is_foreign(name));
+            }
+        }
+    }
+}
+
+/// Adds the disabled required action `delete_account` and the admin console's locale mapper.
+pub(super) fn after_completion(representation: &mut Representation) {
+    drop_foreign_scopes(representation);
+    realm_defaults::add_required_action(representation, action_id::DELETE_ACCOUNT);
+    let mappers = clients::built_in(representation, ADMIN_CONSOLE)["protocolMappers"].take();
+    if let (Some(console), Value::Array(mappers)) = (clients::find(representation, ADMIN_CONSOLE), mappers) {
+        for mapper in mappers {
+            edit::add(list(console, "protocolMappers"), "name", mapper);
+        }
+    }
+}

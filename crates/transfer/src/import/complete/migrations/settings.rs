@@ -1,0 +1,78 @@
+//! Migrations of themes, browser security headers and client scope attributes.
+
+use keyraft_realm::settings::realm::default_settings;
+use serde_json::Value;
+
+use crate::{
+    realm_data::Representation,
+    realm_defaults::edit::{self, each, object},
+};
+
+const HEADERS: &str = "browserSecurityHeaders";
+const RED_HAT_THEME: &str = "rh-sso";
+const SCOPE_PATTERN: &str = "parameterized.scope.regexp";
+const SCOPE_TYPE: &str = "parameterized.scope.type";
+
+pub(super) fn frame_ancestors(realm: &mut Representation) -> bool {
+    let (headers, name) = (object(realm, HEADERS), "contentSecurityPolicy");
+    edit::text(headers, name) == Some("frame-src 'self'")
+        && edit::set(headers, name, default_settings()[HEADERS][name].clone())
+}
+
+pub(super) fn admin_theme(realm: &mut Representation) -> bool {
+    matches!(edit::text(realm, "adminTheme"), Some("keycloak" | RED_HAT_THEME))
+        && edit::set(realm, "adminTheme", "keycloak.v2")
+}
+
+pub(super) fn themes(realm: &mut Representation) -> bool {
+    let remove = |owner: &mut Representation, field: &str| {
+        edit::text(owner, field) == Some(RED_HAT_THEME) && owner.shift_remove(field).is_some()
+    };
+    let mut changed =
+        matches!(edit::text(realm, "accountTheme"), Some("keycloak" | RED_HAT_THEME | "rh-sso.v2"))
+            && edit::set(realm, "accountTheme", "keycloak.v2");
+    for field in ["loginTheme", "emailTheme"] {
+        changed |= remove(realm, field);
+    }
+    for attributes in
+        each(realm, "clients").filter_map(|client| client.get_mut("attributes")?.as_object_mut())
+    {
+        changed |= remove(attributes, "login_theme");
+    }
+    changed
+}
+
+/// Renames the attributes of dynamic scopes, and derives the type of the parameter from the old pattern.
+pub(super) fn parameterized_scopes(realm: &mut Representation) -> bool {
+    let mut changed = false;
+    for scope in each(realm, "clientScopes") {
+        let prefix = format!("{}:", edit::text(scope, "name").unwrap_or_default());
+        let Some(Value::Object(attributes)) = scope.get_mut("attributes") else { continue };
+        for (old, new) in
+            [("is.dynamic.scope", "is.parameterized.scope"), ("dynamic.scope.regexp", SCOPE_PATTERN)]
+        {
+            if let Some(value) = attributes.shift_remove(old) {
+                attributes.insert(new.into(), value);
+                changed = true;
+            }
+        }
+        if !edit::is_true(attributes.get("is.parameterized.scope")) || attributes.contains_key(SCOPE_TYPE) {
+            continue;
+        }
+        match edit::text(attributes, SCOPE_PATTERN)
+            .map(|pattern| pattern.strip_prefix(&prefix).map(str::to_owned))
+        {
+            Some(None) => continue,
+            Some(Some(pattern)) if pattern != "*" => {
+                edit::set(attributes, SCOPE_PATTERN, pattern);
+                edit::set(attributes, SCOPE_TYPE, "custom");
+            }
+            _ => {
+                attributes.shift_remove(SCOPE_PATTERN);
+                edit::set(attributes, SCOPE_TYPE, "string");
+            }
+        }
+        changed = true;
+    }
+    changed
+}

@@ -1,0 +1,85 @@
+//! The `keycloakVersion` of a realm file.
+
+use std::{fmt, str::FromStr};
+
+/// The Keycloak releases behind Red Hat Single Sign-On 7.0 to 7.4, whose exports state a version like `7.3.1.GA`.
+const RED_HAT_SSO: [Version; 5] = [
+    Version::new(1, 9, 8),
+    Version::new(2, 5, 5),
+    Version::new(3, 4, 3),
+    Version::new(4, 8, 3),
+    Version::new(9, 0, 3),
+];
+
+/// A Keycloak version. As in Keycloak, `4.0.0.Final` and `4.0.0.CR1` both come before `4.0.0`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Version {
+    numbers: [u32; 3],
+    is_unqualified: bool,
+}
+
+/// The error for text that does not start with a version number.
+#[derive(Debug, thiserror::Error)]
+#[error("not a Keycloak version such as 22.0.5")]
+pub struct NotAVersion;
+
+impl Version {
+    pub(super) const fn new(major: u32, minor: u32, micro: u32) -> Self {
+        Self { numbers: [major, minor, micro], is_unqualified: true }
+    }
+
+    /// The version that Keyraft's exports state.
+    pub(super) fn current() -> Self {
+        crate::export::VERSION.parse().expect("the constant is a version")
+    }
+}
+
+impl FromStr for Version {
+    type Err = NotAVersion;
+
+    fn from_str(text: &str) -> Result<Self, NotAVersion> {
+        let parts: Vec<_> = text.trim().split(['.', '-']).take(4).collect();
+        let mut numbers = parts.iter().map_while(|part| part.parse().ok());
+        let major = numbers.next().ok_or(NotAVersion)?;
+        let (minor, micro) = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
+        let qualifier = text.split('-').next().and_then(|release| release.split('.').nth(3));
+        let red_hat = usize::try_from(minor).ok().and_then(|minor| RED_HAT_SSO.get(minor));
+        Ok(match red_hat {
+            Some(version) if major == 7 && qualifier == Some("GA") => *version,
+            _ => Self {
+                numbers: [major, minor, micro],
+                is_unqualified: qualifier.is_none_or(|qualifier| qualifier.starts_with("redhat")),
+            },
+        })
+    }
+}
+
+impl fmt::Display for Version {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [major, minor, micro] = self.numbers;
+        write!(f, "{major}.{minor}.{micro}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn versions_are_read_as_keycloak_reads_them() {
+        for (text, expected) in [
+            ("22.0.5", Version::new(22, 0, 5)),
+            ("6", Version::new(6, 0, 0)),
+            ("26.x", Version::new(26, 0, 0)),
+            ("15.0.2.redhat-00001", Version::new(15, 0, 2)),
+            ("999.0.0-SNAPSHOT", Version::new(999, 0, 0)),
+            ("7.4.10.GA", Version::new(9, 0, 3)),
+            ("7.0.1", Version::new(7, 0, 1)),
+        ] {
+            assert_eq!(text.parse::<Version>().expect(text), expected, "{text}");
+        }
+        let qualified: Version = "4.0.0.Final".parse().expect("a version");
+        assert!(Version::new(3, 4, 3) < qualified && qualified < Version::new(4, 0, 0));
+        assert!(["", "latest", "${VERSION}"].iter().all(|text| text.parse::<Version>().is_err()));
+    }
+}

@@ -1,0 +1,87 @@
+//! Finds streamed users whose id, username or email address is taken, in constant memory.
+//!
+//! The database would refuse them too, but without saying which user it was. A Bloom filter rules out most duplicates,
+//! and the import's transaction is asked about the rest.
+
+use std::hash::{BuildHasher as _, RandomState};
+
+use keyraft_core::Error;
+use keyraft_model::{Realm, User};
+use keyraft_store::{Tx, users as user_rows};
+
+use super::users::{listed_twice, shared_email};
+use crate::realm_data::UserData;
+
+/// The filter's largest size in 64-bit words: 16 MiB. Beyond several million users it only saves fewer queries.
+const MAX_WORDS: usize = 2 << 20;
+
+/// The ids, usernames and email addresses of the users so far.
+pub(super) struct Duplicates {
+    words: Vec<u64>,
+    hasher: RandomState,
+}
+
+impl Duplicates {
+    /// Creates a filter that holds the `written` users and has capacity for `count` more.
+    pub(super) fn new(written: &[UserData], count: usize) -> Self {
+        let words = vec![0; (written.len() + count).saturating_mul(4).clamp(1, MAX_WORDS)];
+        let mut duplicates = Self { words, hasher: RandomState::new() };
+        for data in written {
+            duplicates.insert(&data.user);
+        }
+        duplicates
+    }
+
+    /// Adds a user, and returns whether the id, the username and the email address may have been seen before.
+    fn insert(&mut self, user: &User) -> [bool; 3] {
+        let keys =
+            [(0, Some(user.id.as_str())), (1, Some(user.username.as_str())), (2, user.email.as_deref())];
+        keys.map(|key: (u8, _)| {
+            if key.1.is_none() {
+                return false;
+            }
+            let [a, b, c, d, bits @ ..] = self.hasher.hash_one(key).to_le_bytes();
+            let index = u32::from_le_bytes([a, b, c, d]) as usize % self.words.len();
+            let mask = bits.iter().fold(0_u64, |mask, bit| mask | 1 << (bit % 64));
+            let was_set = self.words[index] & mask == mask;
+            self.words[index] |= mask;
+            was_set
+        })
+    }
+
+    /// Checks the next batch against itself and against the users that `tx` has written.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] that names the user; [`Error::Unavailable`].
+    pub(super) async fn check(
+        &mut self,
+        tx: &Tx,
+        realm: &Realm,
+        batch: &mut [UserData],
+        is_export: bool,
+    ) -> Result<(), Error> {
+        for index in 0..batch.len() {
+            let (earlier, rest) = batch.split_at_mut(index);
+            let data = &mut rest[0];
+            let User { id, username, email, .. } = &data.user;
+            let [id_seen, name_seen, email_seen] = self.insert(&data.user);
+            let earlier = || earlier.iter().map(|other| &other.user);
+            if (id_seen || name_seen)
+                && (earlier().any(|other| other.id == *id || other.username == *username)
+                    || user_rows::find(tx, &realm.id, id).await?.is_some()
+                    || user_rows::find_by_username(tx, &realm.id, username).await?.is_some())
+            {
+                return Err(listed_twice(data.place.as_deref().unwrap_or("$.users"), username));
+            }
+            if let Some(address) = email.as_deref().filter(|_| email_seen && !realm.duplicate_emails_allowed)
+            {
+                let stored = user_rows::list_by_email(tx, &realm.id, address, 1).await?;
+                let stored = stored.first().map(|found| &found.value);
+                if let Some(owner) = stored.or_else(|| earlier().find(|other| other.email == *email)) {
+                    shared_email(data, &owner.username, is_export)?;
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,240 @@
+//! Reads realm files: JSON, YAML and `KeycloakRealmImport` resources, alone or in a folder with users files.
+//!
+//! Values are checked and coerced by [`keyraft_realm::representation::json`], as those of the admin API are. An error names the file, the line,
+//! the JSON path and the cause.
+
+mod authors;
+mod input;
+mod kubernetes;
+mod placeholders;
+mod source;
+mod split;
+#[cfg(test)]
+mod tests;
+
+use std::{
+    collections::HashSet,
+    fs,
+    io::Read as _,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use keyraft_core::Error;
+use keyraft_realm::representation::{
+    json::{file, shape::Shape},
+    yaml,
+};
+use serde_json::Value;
+
+use self::{
+    input::{Input, of_file},
+    split::Document,
+};
+use super::{Progress, shape::invalid_at};
+use crate::realm_data::Representation;
+
+pub(super) use authors::{Author, is_export};
+pub(super) use placeholders::is_variable;
+pub use placeholders::{Placeholders, escape_placeholders};
+pub use source::Source;
+pub(super) use source::{Item, Section};
+
+pub use keyraft_realm::representation::json::without_bom;
+
+const EXTENSIONS: [&str; 3] = ["json", "yaml", "yml"];
+
+/// The largest YAML file, in bytes. It is read whole.
+const MAX_YAML_SIZE: usize = 32 << 20;
+
+/// The number of users, and their bytes, that one import prepares before its transaction. More are streamed.
+const PRELOADED: (usize, u64) = (2_000, 4 << 20);
+
+/// Reads the realms of a file or folder whole, users included. Without `placeholders` nothing is substituted.
+///
+/// # Errors
+/// [`Error::Invalid`] with the file, line, JSON path and cause.
+pub fn read(path: &Path, placeholders: Option<&Placeholders>) -> Result<Vec<Representation>, Error> {
+    let whole = |mut source: Source| source.load_all(false).map(|()| source.representation);
+    sources(path, placeholders, &Progress::default())?.into_iter().map(whole).collect()
+}
+
+/// As [`read`], but leaves the users of large realms in their files, from which the import streams them.
+///
+/// # Errors
+/// As [`read`]. A fault in a user that stays in the file is found during the import.
+pub fn open(
+    path: &Path,
+    placeholders: Option<&Placeholders>,
+    progress: &Progress,
+) -> Result<Vec<Source>, Error> {
+    let mut sources = sources(path, placeholders, progress)?;
+    let mut room = PRELOADED;
+    for source in &mut sources {
+        let (count, bytes) = source.unloaded();
+        if count <= room.0 && bytes <= room.1 {
+            room = (room.0 - count, room.1 - bytes);
+            source.load_all(true)?;
+        } else {
+            source.load_service_accounts()?;
+        }
+    }
+    Ok(sources)
+}
+
+fn sources(
+    path: &Path,
+    placeholders: Option<&Placeholders>,
+    progress: &Progress,
+) -> Result<Vec<Source>, Error> {
+    let is_folder = path.is_dir();
+    let paths = if is_folder { list(path)? } else { vec![path.to_owned()] };
+    let (users_files, realm_files): (Vec<_>, Vec<_>) =
+        paths.into_iter().partition(|path| is_folder && realm_of_users(path).is_some());
+    let placeholders = placeholders.cloned().map(Arc::new);
+    let mut sources = realms(&realm_files, is_folder, placeholders.as_ref(), progress)?;
+    let mut seen = HashSet::new();
+    for name in sources.iter().filter_map(Source::name) {
+        // Only the file name distinguishes it from a realm with nothing but users, which would replace the existing
+        // realm.
+        if realm_of_users(path) == Some(name) {
+            return Err(of_file(
+                path,
+                "is named as a file of users, not of a realm: import its folder with --dir",
+            ));
+        }
+        if !seen.insert(name) {
+            return Err(of_file(path, &format!("the realm {name:?} stands here twice")));
+        }
+    }
+    for path in users_files {
+        let name = realm_of_users(&path).unwrap_or_default();
+        let realm = sources.iter_mut().find(|realm| realm.name() == Some(name));
+        let realm = realm
+            .ok_or_else(|| of_file(&path, &format!("there is no file of the realm {name:?} beside it")))?;
+        for document in documents(&path, progress)? {
+            realm.append_users(&Arc::new(document), placeholders.as_ref())?;
+        }
+    }
+    Ok(sources)
+}
+
+/// Reads the realms of these files. Documents of other kinds are passed over.
+fn realms(
+    paths: &[PathBuf],
+    in_folder: bool,
+    placeholders: Option<&Arc<Placeholders>>,
+    progress: &Progress,
+) -> Result<Vec<Source>, Error> {
+    let (mut sources, mut manifests) = (Vec::new(), Vec::new());
+    for path in paths {
+        for document in documents(path, progress)?.into_iter().map(Arc::new) {
+            let value = outline(&document)?;
+            if kubernetes::is_resource(&value) {
+                manifests.push((document, value));
+            } else if in_folder && document.input.is_yaml && value.get("realm").is_none() {
+                let place = document.input.place(document.line(0), &document.root);
+                tracing::warn!("{place}: skipped, because it has no field \"realm\"");
+            } else {
+                sources.push(Source::read(&document, String::new(), placeholders)?);
+            }
+        }
+    }
+    let all = manifests.iter().flat_map(|(_, value)| kubernetes::resources(value));
+    let secrets: Vec<_> = all.map(|(_, resource)| resource).filter(|one| one["kind"] == "Secret").collect();
+    for (document, value) in &manifests {
+        let resources = kubernetes::resources(value).into_iter();
+        for (path, import) in resources.filter(|(_, one)| one["kind"] == "KeycloakRealmImport") {
+            let inner = format!("{path}.spec.realm");
+            if !import["spec"]["realm"].is_object() {
+                let line = document.line(file::locate(&document.text, 0, &inner));
+                let place = document.input.place(line, &format!("{}{inner}", document.root));
+                return Err(invalid_at(&place, "expected a realm"));
+            }
+            let own = placeholders.map(|values| Arc::new(kubernetes::placeholders(values, import, &secrets)));
+            sources.push(Source::read(document, inner, own.as_ref())?);
+        }
+    }
+    Ok(sources)
+}
+
+/// Reads a document as it is written, to find out what kind it is.
+fn outline(document: &Document) -> Result<Value, Error> {
+    file::read(&document.text, 0, &Shape::Any, file::Dialect::default()).map_err(|fault| {
+        let path = file::path(&document.root, &fault.path);
+        invalid_at(&document.input.place(document.line(fault.at), &path), &fault.cause)
+    })
+}
+
+fn documents(path: &Path, progress: &Progress) -> Result<Vec<Document>, Error> {
+    let input = Arc::new(Input::new(path)?);
+    if !is_yaml(&input).map_err(|error| input.failed(&error))? {
+        return split::documents(&input, 1, progress);
+    }
+    let text = input.open(0).and_then(|reader| input::read_at_most(reader, MAX_YAML_SIZE));
+    let mut documents = Vec::new();
+    let converted = yaml::to_json(&text.map_err(|error| input.failed(&error))?, yaml::Source::File);
+    let converted = converted.map_err(|fault| match fault.line {
+        Some(line) => invalid_at(&format!("{}, line {line}", path.display()), &fault.cause),
+        None => of_file(path, &fault.cause),
+    })?;
+    for (line, json) in converted {
+        documents.extend(split::documents(&Arc::new(Input::of_yaml(path, json)), line, progress)?);
+    }
+    Ok(documents)
+}
+
+/// Decides by the extension, or else by the first character.
+fn is_yaml(input: &Input) -> std::io::Result<bool> {
+    let mut head = Vec::new();
+    input.open(0)?.take(1024).read_to_end(&mut head)?;
+    Ok(match (extension(&input.path).as_deref(), head.trim_ascii_start().first()) {
+        (Some("yaml" | "yml"), _) => true,
+        (_, None | Some(b'{' | b'[' | b'/')) | (Some("json"), Some(b'#')) => false,
+        _ => true,
+    })
+}
+
+fn extension(path: &Path) -> Option<String> {
+    Some(path.extension()?.to_str()?.to_ascii_lowercase())
+}
+
+/// The realm and users files of a folder. Links are followed, and subfolders such as Kubernetes' `..data` are not read.
+fn list(folder: &Path) -> Result<Vec<PathBuf>, Error> {
+    let entries = fs::read_dir(folder).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+    let mut paths: Vec<PathBuf> = entries.map_err(|error| of_file(folder, &error.to_string()))?;
+    paths.retain(|path| {
+        let Some(extension) = extension(path).filter(|found| EXTENSIONS.contains(&found.as_str())) else {
+            return false;
+        };
+        // macOS keeps a file's metadata in `._<name>`.
+        let is_metadata = path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"._"));
+        let has_json_twin = extension != "json" && path.with_extension("json").exists();
+        if has_json_twin {
+            tracing::warn!("{}: skipped in favor of the JSON file of the same name", path.display());
+        }
+        !is_metadata && !has_json_twin && !path.is_dir()
+    });
+    // `x-users-10.json` after `x-users-9.json`.
+    paths.sort_by_cached_key(|path| (path.as_os_str().len(), path.clone()));
+    Ok(paths)
+}
+
+/// The realm whose users a file holds, by the file's name; none for other files.
+pub fn realm_of_users(path: &Path) -> Option<&str> {
+    extension(path).filter(|found| EXTENSIONS.contains(&found.as_str()))?;
+    let stem = path.file_stem()?.to_str()?;
+    let realm = users_of(stem)?;
+    // A realm's own name may end in `-federated`.
+    let (longer, _) = stem.rsplit_once("-users-")?;
+    let has_file = |extension| path.with_file_name(format!("{longer}-realm.{extension}")).exists();
+    Some(if longer != realm && EXTENSIONS.into_iter().any(has_file) { longer } else { realm })
+}
+
+/// The realm in the stem of a users file: `<realm>-users-N`, or `<realm>-federated-users-N`.
+fn users_of(stem: &str) -> Option<&str> {
+    let (front, number) = stem.rsplit_once('-')?;
+    let is_number = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit());
+    let realm = front.strip_suffix("-federated-users").or_else(|| front.strip_suffix("-users"))?;
+    is_number.then_some(realm)
+}

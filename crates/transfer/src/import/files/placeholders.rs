@@ -1,0 +1,363 @@
+//! Replaces `${NAME}` and `${NAME:default}` in a file with environment variables.
+//!
+//! The server's own settings and secrets are withheld unless the operator lists them, so that a file from someone else
+//! cannot read them (CVE-2024-11736). Representations that arrive over the admin API are never substituted.
+
+use std::{
+    borrow::Cow,
+    collections::{HashMap, HashSet},
+    fmt,
+    sync::{Arc, Mutex, PoisonError},
+};
+
+use keyraft_model::{
+    AuthenticatorConfig, Client, Component, client_attribute,
+    secrets::{takes_vault, vault_key},
+};
+use keyraft_realm::representation::json::file::{Step, placeholder_len};
+
+use super::Author;
+
+/// The remedy for text that only looks like a placeholder.
+const LITERALLY: &str = "--import-literally=true turns substitution off";
+
+const VAULT_RULE: &str = "a vault expression must be the whole value of a field that is read from the vault";
+
+/// The variables that configure the server, each standing for all names that continue it after a `_`.
+const SERVER_VARIABLES: &str = "KEYRAFT KCRAW KEYCLOAK_ADMIN_PASSWORD KEYCLOAK_PASSWORD \
+    KC_BOOTSTRAP_ADMIN KC_CACHE KC_CONFIG KC_DB KC_EVENT_METRICS KC_FEATURE KC_FEATURES KC_FIPS KC_HEALTH KC_HOSTNAME \
+    KC_HTTP KC_HTTPS KC_LEGACY KC_LOG KC_METRICS KC_OPENAPI KC_PROXY KC_SHUTDOWN KC_SPI KC_TELEMETRY KC_TRACING \
+    KC_TRANSACTION KC_TRUSTSTORE KC_VAULT HTTP_PROXY HTTPS_PROXY ALL_PROXY PGPASSWORD PGSSLKEY \
+    JAVA_OPTS";
+
+/// Fields that hold a secret wherever they stand.
+const SECRETS: [&str; 6] =
+    ["secret", "clientSecret", "password", "authTokenClientSecret", "secretData", "registrationAccessToken"];
+
+/// Fields in which a `${name}` that is not in upper case is resolved at run time, mostly as a message key.
+const LABELS: [&str; 9] = [
+    "claim.name",
+    "name",
+    "description",
+    "displayName",
+    "displayHeader",
+    "displayDescription",
+    "consentText",
+    client_attribute::CONSENT_SCREEN_TEXT.key,
+    "kc.user.profile.config",
+];
+
+/// Placeholders that the server resolves for each request.
+const RESOLVED_LATER: [&str; 2] = ["authBaseUrl", "authAdminUrl"];
+
+/// The number of defaults that may be nested in each other.
+const MAX_NESTING: usize = 8;
+
+/// The variables that files may use.
+#[derive(Clone, Default)]
+pub struct Placeholders {
+    values: HashMap<String, String>,
+    /// Names that the operator listed, or that a `KeycloakRealmImport` declares.
+    listed: HashSet<String>,
+    /// The server's own variables that are set and not listed.
+    withheld: HashSet<String>,
+    /// Names that a `KeycloakRealmImport` declares and that have no value.
+    missing: HashSet<String>,
+    /// The subjects of the warnings that have been logged.
+    warned: Arc<Mutex<HashSet<String>>>,
+}
+
+impl fmt::Debug for Placeholders {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // The values are secrets.
+        f.debug_struct("Placeholders").field("listed", &self.listed).finish_non_exhaustive()
+    }
+}
+
+impl Placeholders {
+    /// The process's environment. Of the server's own settings and secrets, only those in `names` are included.
+    pub fn of_environment<'a>(names: impl IntoIterator<Item = &'a str>) -> Self {
+        let variables = std::env::vars_os()
+            .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
+        Self::of(variables, names.into_iter().map(str::to_owned).collect())
+    }
+
+    pub(super) fn of(variables: impl Iterator<Item = (String, String)>, listed: HashSet<String>) -> Self {
+        let variables: Vec<_> = variables.collect();
+        // With `KC_DB_PASSWORD='${POSTGRES_PASSWORD}'`, the second variable is a secret of the server too.
+        let of_server = variables.iter().filter(|(name, _)| is_server_variable(name));
+        let referenced: HashSet<_> = of_server
+            .flat_map(|(_, value)| names(value))
+            .map(|name| name.to_ascii_uppercase().replace(['.', '-'], "_"))
+            .collect();
+        let is_withheld =
+            |name: &str| is_server_variable(name) || referenced.contains(&name.to_ascii_uppercase());
+        let (values, withheld): (HashMap<_, _>, HashMap<_, _>) =
+            variables.into_iter().partition(|(name, _)| listed.contains(name) || !is_withheld(name));
+        Self { values, listed, withheld: withheld.into_keys().collect(), ..Self::default() }
+    }
+
+    /// Declares a placeholder of a `KeycloakRealmImport`, with the value of its `Secret` if the files contain that.
+    pub(super) fn declare(&mut self, name: &str, value: Option<String>) {
+        self.listed.insert(name.to_owned());
+        if let Some(value) = value {
+            self.values.entry(name.to_owned()).or_insert(value);
+        } else if !self.values.contains_key(name) {
+            self.missing.insert(name.to_owned());
+        }
+    }
+
+    /// As [`Self::replace`], but keeps the text of an author who must not read the environment.
+    ///
+    /// # Errors
+    /// As [`Self::replace`]; the cause, if a self-registered client's secret is a placeholder.
+    pub(super) fn replace_by(
+        &self,
+        author: Author,
+        text: &str,
+        path: &[Step],
+        place: &dyn Fn() -> String,
+    ) -> Result<String, String> {
+        if author == Author::Client
+            && is_secret(path)
+            && names(text).any(|name| is_name(name) && !name.starts_with("vault."))
+        {
+            return Err(format!(
+                "a client that registered itself is never substituted, so the placeholder would become its secret: \
+                 write the secret; {LITERALLY}"
+            ));
+        }
+        let mut all = names(text).map(|name| name.strip_prefix("env.").unwrap_or(name));
+        match (author, all.find(|name| self.values.contains_key(*name))) {
+            (Author::Unknown, Some(name)) => tracing::warn!(
+                "{}: uses the variable {name}; if the client wrote that itself, it can read the value; {LITERALLY}",
+                place()
+            ),
+            (Author::User | Author::Client, Some(name)) if self.is_first(format!("kept {name}")) => {
+                tracing::warn!("{}: kept as text, because a user or client may have written it", place());
+            }
+            _ => {}
+        }
+        if author.is_trusted() { self.replace(text, path, place) } else { Ok(text.to_owned()) }
+    }
+
+    fn is_first(&self, warning: String) -> bool {
+        self.warned.lock().unwrap_or_else(PoisonError::into_inner).insert(warning)
+    }
+
+    /// Replaces the placeholders of the string at `path`. `place` names it in a warning.
+    ///
+    /// # Errors
+    /// The cause, if a placeholder without a value would become a secret, or a default would hide a withheld value.
+    fn replace(&self, text: &str, path: &[Step], place: &dyn Fn() -> String) -> Result<String, String> {
+        self.replace_nested(text, path, place, 0)
+    }
+
+    fn replace_nested(
+        &self,
+        mut text: &str,
+        path: &[Step],
+        place: &dyn Fn() -> String,
+        depth: usize,
+    ) -> Result<String, String> {
+        if depth > MAX_NESTING {
+            return Err(format!("placeholders are nested more than {MAX_NESTING} deep"));
+        }
+        let is_label = fields(path).next().is_some_and(|field| LABELS.contains(&field));
+        let mut out = String::with_capacity(text.len());
+        while let Some(start) = text.find("${") {
+            let Some(length) = placeholder_len(&text.as_bytes()[start..]) else { break };
+            let written = &text[start..start + length];
+            out.push_str(&text[..start]);
+            text = &text[start + length..];
+            let inside = &written[2..length - 1];
+            let (full, default) =
+                inside.split_once(':').map_or((inside, None), |(name, rest)| (name, Some(rest)));
+            let name = full.strip_prefix("env.").unwrap_or(full);
+            if default.is_none() && vault_key(written).is_some() {
+                let is_resolved =
+                    out.is_empty() && text.is_empty() && fields(path).next().is_some_and(takes_vault);
+                if is_secret(path) && !is_resolved {
+                    return Err(format!(
+                        "{written} would itself become the secret: {VAULT_RULE}; {LITERALLY}"
+                    ));
+                }
+                out.push_str(written);
+            } else if !is_name(name) || is_reserved(full, is_label) && !self.listed.contains(name) {
+                out.push_str(written);
+            } else if let Some(value) = self.values.get(name) {
+                out.push_str(value);
+            } else if let Some(default) = default.filter(|_| !self.withheld.contains(name)) {
+                if self.is_first(name.to_owned()) {
+                    tracing::warn!("{}: {name} is not set, so its default is used; {LITERALLY}", place());
+                }
+                out.push_str(&self.replace_nested(default, path, place, depth + 1)?);
+            } else if default.is_some() || is_secret(path) || self.missing.contains(name) {
+                return Err(self.unavailable(name));
+            } else {
+                out.push_str(written);
+            }
+        }
+        Ok(out + text)
+    }
+
+    fn unavailable(&self, name: &str) -> String {
+        let cause = if self.withheld.contains(name) {
+            "is a setting of the server, which a file may use only if KEYRAFT_IMPORT_VARIABLES lists it"
+        } else if self.missing.contains(name) {
+            "is declared in spec.placeholders and has no value: set it, or put its Secret beside the resource"
+        } else {
+            "is not set, and the placeholder itself would become the secret: set it, or write the secret"
+        };
+        format!("the variable {name} {cause}; {LITERALLY}")
+    }
+}
+
+/// Escapes the placeholders in a line of pretty-printed JSON, so that an import restores the text as it is.
+///
+/// Prevents disclosure: a user could name themselves `${SECRET}` and read the variable after the next restore.
+pub fn escape_placeholders(line: &str) -> Cow<'_, str> {
+    let is_never_replaced = || {
+        let is_label =
+            line.split('"').nth(1).is_some_and(|field| LABELS.contains(&field)) && line.contains("\": ");
+        let mut names =
+            line.split("${").skip(1).map(|rest| rest.split_once('}').map_or("", |(name, _)| name));
+        names.all(|name| is_name(name) && is_reserved(name, is_label))
+    };
+    if !line.as_bytes().contains(&b'$') || is_never_replaced() {
+        return line.into();
+    }
+    line.replace("${", "\\u0024{").into()
+}
+
+/// The name after each `${`.
+fn names(text: &str) -> impl Iterator<Item = &str> {
+    text.split("${").skip(1).filter_map(|rest| rest.split([':', '}']).next())
+}
+
+fn is_server_variable(name: &str) -> bool {
+    let name = name.to_ascii_uppercase();
+    let continues =
+        |family| name.strip_prefix(family).is_some_and(|rest| rest.is_empty() || rest.starts_with('_'));
+    name == "KEYCLOAK_ADMIN" || SERVER_VARIABLES.split(' ').any(continues)
+}
+
+fn is_name(name: &str) -> bool {
+    !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_.-".contains(&byte))
+}
+
+/// Whether a name is in upper case or starts with `env.`, as no message key does.
+pub(in crate::import) fn is_variable(name: &str) -> bool {
+    is_name(name)
+        && (name.starts_with("env.")
+            || name.bytes().all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_'))
+}
+
+/// Whether a placeholder has a meaning at run time, so that no variable replaces it.
+fn is_reserved(name: &str, is_label: bool) -> bool {
+    RESOLVED_LATER.contains(&name) || is_label && !is_variable(name)
+}
+
+/// The field names of a path, innermost first.
+fn fields(path: &[Step]) -> impl Iterator<Item = &str> {
+    path.iter().rev().filter_map(|step| match step {
+        Step::Field(name) => Some(name.as_str()),
+        Step::Index(_) => None,
+    })
+}
+
+fn is_secret(path: &[Step]) -> bool {
+    let mut names = fields(path);
+    let name = names.next().unwrap_or_default();
+    SECRETS.contains(&name)
+        || Component::is_secret_key(name)
+        || AuthenticatorConfig::is_secret_key(name)
+        || Client::is_secret_attribute(name)
+        || name == "value" && names.next() == Some("credentials")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn replace(path: &str, text: &str) -> Result<String, String> {
+        let set = ["HOST", "client_account", "authBaseUrl", "KC_REALM", "KC_DB_PASSWORD", "KC_HOSTNAME"];
+        let variables = set.into_iter().map(|name| (name.to_owned(), "x${A}".to_owned()));
+        let path: Vec<_> = path.split('.').map(|name| Step::Field(name.to_owned())).collect();
+        Placeholders::of(variables, ["KC_HOSTNAME".to_owned()].into()).replace(text, &path, &String::new)
+    }
+
+    #[test]
+    fn variables_are_replaced_and_message_keys_survive() {
+        for (field, text, wanted) in [
+            ("rootUrl", "https://${HOST}/${env.HOST}", "https://x${A}/x${A}"),
+            ("secret", "${KC_REALM} ${KC_HOSTNAME}", "x${A} x${A}"),
+            ("rootUrl", "${client_account}", "x${A}"),
+            ("config.clientSecret", "${vault.x}", "${vault.x}"),
+            ("secret", "${UNSET:${vault.x}}", "${vault.x}"),
+            ("name", "${client_account} ${role_x:y} ${HOST}", "${client_account} ${role_x:y} x${A}"),
+            (
+                "rootUrl",
+                "${authBaseUrl} ${UNSET} ${KC_DB_PASSWORD}",
+                "${authBaseUrl} ${UNSET} ${KC_DB_PASSWORD}",
+            ),
+            ("rootUrl", "${PORT:8080} ${A:${B:${HOST}}} ${EMPTY:}", "8080 x${A} "),
+            ("code", "${a ? b : c} ${HOST}ab${cd", "${a ? b : c} x${A}ab${cd"),
+        ] {
+            assert_eq!(replace(field, text).as_deref(), Ok(wanted));
+        }
+    }
+
+    #[test]
+    fn a_placeholder_never_becomes_a_secret_and_a_default_never_hides_a_setting() {
+        for (path, text, part) in [
+            ("clients.secret", "${CLIENT_SECRET}", "CLIENT_SECRET is not set"),
+            ("smtpServer.password", "x${env.mail-pass}", "mail-pass is not set"),
+            ("credentials.value", "${PW}", "PW is not set"),
+            ("config.clientSecret", "a${vault.x}", "whole value"),
+            ("credentials.value", "${vault.x}", "whole value"),
+            ("clients.secret", "${KC_DB_PASSWORD}", "KEYRAFT_IMPORT_VARIABLES"),
+            ("displayName", "${KC_DB_PASSWORD:x}", "KEYRAFT_IMPORT_VARIABLES"),
+        ] {
+            assert!(replace(path, text).is_err_and(|cause| cause.contains(part)), "{text}");
+        }
+    }
+
+    #[test]
+    fn java_options_and_variables_that_a_setting_refers_to_are_withheld() {
+        let set =
+            [("KC_DB_PASSWORD", "${PG_PASS}"), ("PG_PASS", "a"), ("JAVA_OPTS_APPEND", "b"), ("HOST", "c")];
+        let variables = set.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let placeholders = Placeholders::of(variables, HashSet::new());
+
+        let replaced = placeholders.replace("${PG_PASS} ${JAVA_OPTS_APPEND} ${HOST}", &[], &String::new);
+
+        assert_eq!(replaced.as_deref(), Ok("${PG_PASS} ${JAVA_OPTS_APPEND} c"));
+    }
+
+    #[test]
+    fn every_released_setting_is_withheld() {
+        let released = include_str!("../../../../../tests/fixtures/released/settings.txt");
+        let is_variable =
+            |word: &&str| ["KC_", "KEYRAFT_", "KEYCLOAK_"].iter().any(|start| word.starts_with(start));
+        let names: Vec<_> = released.split_whitespace().filter(is_variable).collect();
+
+        assert!(names.len() > 50);
+        assert_eq!(names.into_iter().find(|name| !is_server_variable(name)), None);
+    }
+
+    #[test]
+    fn an_export_escapes_whatever_an_import_would_replace() {
+        for line in [
+            r#"  "name": "${client_account}","#,
+            r#""rootUrl": "${authBaseUrl}""#,
+            r#""a": "5$""#,
+            r#""claim.name": "a.${client_id}.b""#,
+        ] {
+            assert_eq!(escape_placeholders(line), line);
+        }
+        for line in [r#""name": "${HOST}""#, r#""lastName": "${db_password}""#, r#""name": "${a}${B}""#] {
+            assert_eq!(escape_placeholders(line), line.replace('$', "\\u0024"));
+        }
+    }
+}

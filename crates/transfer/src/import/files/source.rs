@@ -1,0 +1,320 @@
+//! A realm to import, whose users may still be in their files.
+
+use std::{cell::LazyCell, sync::Arc};
+
+use keyraft_core::Error;
+use keyraft_model::{JsonObject, Realm, script::Catalog};
+use keyraft_realm::representation::json::{
+    self,
+    file::{self, Dialect, Misread, Step},
+    shape::Shape,
+};
+use serde_json::{Value, json};
+
+use super::{
+    Author, Placeholders,
+    input::Input,
+    is_export,
+    split::{Document, Element, LIST, List, Splitter, line_breaks},
+};
+use crate::{
+    import::{MaskedSecrets, shape::invalid_at, users::PLACE},
+    realm_data::Representation,
+};
+
+/// A realm to import.
+#[derive(Debug, Default)]
+pub struct Source {
+    /// The realm, with its service accounts and any users that have been loaded.
+    pub(in crate::import) representation: Representation,
+    pub(in crate::import) origin: Option<Origin>,
+    /// The users that are still in files.
+    pub(in crate::import) users: Vec<Section>,
+    /// The members that are still in files, each list with the index of its organization.
+    pub(in crate::import) members: Vec<(usize, Section)>,
+    /// Whether its placeholders were substituted.
+    pub(in crate::import) is_substituted: bool,
+    /// The treatment of secrets that are `**********`.
+    pub masked_secrets: MaskedSecrets,
+    /// The vault against which the report checks expressions; `None` if the realm is for another server.
+    pub vault: Option<keyraft_realm::vault::Vault>,
+    /// The folder that holds each realm's folder of keystores. It is read only with a `vault`.
+    pub keystores_folder: Option<std::path::PathBuf>,
+    /// The deployed scripts, which the report does not name as missing.
+    pub scripts: Catalog,
+}
+
+impl From<Representation> for Source {
+    fn from(representation: Representation) -> Self {
+        Self { representation, ..Self::default() }
+    }
+}
+
+impl Source {
+    /// Reads the realm at the path `inner` of a document.
+    pub(super) fn read(
+        document: &Arc<Document>,
+        inner: String,
+        placeholders: Option<&Arc<Placeholders>>,
+    ) -> Result<Self, Error> {
+        Self::read_part(document, inner, placeholders, false)
+    }
+
+    /// As [`Self::read`]. `of_export` is set for the users file of an export, which does not show that itself.
+    fn read_part(
+        document: &Arc<Document>,
+        inner: String,
+        placeholders: Option<&Arc<Placeholders>>,
+        of_export: bool,
+    ) -> Result<Self, Error> {
+        let (input, root) = (&document.input, format!("{}{inner}", document.root));
+        let at = if inner.is_empty() { 0 } else { file::locate(&document.text, 0, &inner) };
+        let text = Text { input, bytes: &document.text, at, path: &root, placeholders };
+        let author = |realm: &JsonObject, path: &[Step]| {
+            if of_export || is_export(realm) { Author::in_realm(realm, path) } else { Author::Operator }
+        };
+        let realm = text.read("RealmRepresentation", &author).map_err(|fault| {
+            invalid_at(&input.place(document.line(fault.at), &file::path(&root, &fault.path)), &fault.cause)
+        })?;
+        let mut representation =
+            realm.ok_or_else(|| invalid_at(&input.place(document.line(at), &root), "expected a realm"))?;
+        let of_export = of_export || is_export(&representation);
+        let section = |object: &mut JsonObject, class| {
+            let list =
+                document.lists.get(usize::try_from(object.shift_remove(LIST)?.as_u64()?).ok()?)?.clone();
+            Some(Section {
+                input: Arc::clone(input),
+                list,
+                class,
+                placeholders: placeholders.cloned(),
+                of_export,
+            })
+        };
+        let users = section(&mut representation, "UserRepresentation").into_iter().collect();
+        let organizations = representation.get_mut("organizations").and_then(Value::as_array_mut);
+        let members = organizations
+            .into_iter()
+            .flatten()
+            .enumerate()
+            .filter_map(|(index, one)| Some((index, section(one.as_object_mut()?, "MemberRepresentation")?)))
+            .collect();
+        let origin = Some(Origin { document: Arc::clone(document), inner, at });
+        Ok(Self {
+            representation,
+            origin,
+            users,
+            members,
+            is_substituted: placeholders.is_some(),
+            ..Self::default()
+        })
+    }
+
+    /// The realm's name, if it has one.
+    pub fn name(&self) -> Option<&str> {
+        self.representation.get("realm")?.as_str()
+    }
+
+    /// Adds the users of a users file.
+    pub(super) fn append_users(
+        &mut self,
+        document: &Arc<Document>,
+        placeholders: Option<&Arc<Placeholders>>,
+    ) -> Result<(), Error> {
+        let mut other =
+            Self::read_part(document, String::new(), placeholders, is_export(&self.representation))?;
+        self.users.append(&mut other.users);
+        for field in ["users", Realm::FEDERATED_USERS] {
+            if let Some(Value::Array(users)) = other.representation.shift_remove(field) {
+                append(&mut self.representation, field, users);
+            }
+        }
+        Ok(())
+    }
+
+    /// The number of users and members that are still in files, and their size in bytes.
+    pub(super) fn unloaded(&self) -> (usize, u64) {
+        let sections = self.users.iter().chain(self.members.iter().map(|(_, section)| section));
+        sections
+            .fold((0, 0), |(count, bytes), section| (count + section.list.count, bytes + section.list.bytes))
+    }
+
+    /// Moves all users and members into the representation. `with_places` records where each user stood.
+    pub(super) fn load_all(&mut self, with_places: bool) -> Result<(), Error> {
+        for section in std::mem::take(&mut self.users) {
+            let mut users = Vec::new();
+            section.each(true, |item| {
+                users.push(if with_places { item.with_place() } else { item.fields.into() });
+                Ok(())
+            })?;
+            append(&mut self.representation, "users", users);
+        }
+        for (index, section) in std::mem::take(&mut self.members) {
+            let mut members = Vec::new();
+            section.each(true, |item| {
+                members.push(item.fields.into());
+                Ok(())
+            })?;
+            self.representation["organizations"][index]["members"] = Value::Array(members);
+        }
+        Ok(())
+    }
+
+    /// Moves the service accounts into the representation.
+    pub(super) fn load_service_accounts(&mut self) -> Result<(), Error> {
+        for section in &self.users {
+            for element in &section.list.service_accounts {
+                let account = section.item(element)?.map(Item::with_place);
+                append(&mut self.representation, "users", account.into_iter().collect());
+            }
+        }
+        Ok(())
+    }
+}
+
+fn append(realm: &mut Representation, field: &str, mut more: Vec<Value>) {
+    if !more.is_empty()
+        && let Value::Array(list) = realm.entry(field).or_insert_with(|| json!([]))
+    {
+        list.append(&mut more);
+    }
+}
+
+/// The position of a realm in its file.
+#[derive(Debug)]
+pub(in crate::import) struct Origin {
+    document: Arc<Document>,
+    inner: String,
+    at: usize,
+}
+
+impl Origin {
+    /// Adds the file and line to an error that names only a JSON path or a field of the realm.
+    pub(in crate::import) fn locate(&self, error: Error) -> Error {
+        let Error::Invalid { field, rule } = error else { return error };
+        let path = match field.as_str().strip_prefix('$') {
+            Some(path) => path.to_owned(),
+            None if field.as_str().contains(['/', ' ']) => return Error::Invalid { field, rule },
+            None => format!(".{field}"),
+        };
+        let Document { input, root, text, .. } = &*self.document;
+        let line = self.document.line(file::locate(text, self.at, &path));
+        invalid_at(&input.place(line, &format!("{root}{}{path}", self.inner)), &rule)
+    }
+}
+
+/// A list of users or members in a file.
+#[derive(Clone, Debug)]
+pub(in crate::import) struct Section {
+    input: Arc<Input>,
+    list: List,
+    class: &'static str,
+    placeholders: Option<Arc<Placeholders>>,
+    of_export: bool,
+}
+
+/// One user or member of a file.
+pub(in crate::import) struct Item {
+    pub(in crate::import) fields: JsonObject,
+    /// Its file, line and JSON path.
+    pub(in crate::import) place: String,
+    /// Its size in the file, in bytes.
+    pub(in crate::import) size: usize,
+}
+
+impl Item {
+    fn with_place(mut self) -> Value {
+        self.fields.insert(PLACE.into(), self.place.into());
+        self.fields.into()
+    }
+}
+
+impl Section {
+    /// Whether one of its users names the role `uma_authorization`.
+    pub(in crate::import) fn has_uma_role(&self) -> bool {
+        self.list.has_uma_role
+    }
+
+    /// The number of elements that are not service accounts.
+    pub(in crate::import) fn count(&self) -> usize {
+        self.list.count - self.list.service_accounts.len()
+    }
+
+    /// Reads the elements one by one. It blocks.
+    pub(in crate::import) fn each(
+        &self,
+        with_service_accounts: bool,
+        mut visit: impl FnMut(Item) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let mut splitter = Splitter::at_list(&self.input, &self.list)?;
+        let mut index = 0;
+        while let Some(element) = splitter.element(&self.list.path, index)? {
+            let is_account = self.list.service_accounts.binary_search_by_key(&index, |one| one.index).is_ok();
+            if (with_service_accounts || !is_account)
+                && let Some(item) = self.item(&element)?
+            {
+                visit(item)?;
+            }
+            index += 1;
+        }
+        // Opening fails if the file was rewritten while it was read.
+        self.input.open(0).map(drop).map_err(|error| self.input.failed(&error))
+    }
+
+    /// Reads an element; `None` if it is `null`.
+    fn item(&self, element: &Element) -> Result<Option<Item>, Error> {
+        let (input, bytes) = (&*self.input, element.text.as_slice());
+        let path = format!("{}[{}]", self.list.path, element.index);
+        let text = Text { input, bytes, at: 0, path: &path, placeholders: self.placeholders.as_ref() };
+        let author = |user: &JsonObject, path: &[Step]| {
+            if self.of_export { Author::in_user(user, path) } else { Author::Operator }
+        };
+        let fields = text.read(self.class, &author).map_err(|fault| {
+            let line = element.line + line_breaks(&bytes[..fault.at]);
+            let place = input.place(line, &file::path(&path, &fault.path));
+            let user = file::read(bytes, 0, &Shape::Any, Dialect::default()).unwrap_or_default();
+            let name = user["username"].as_str().map(|name| format!(" (user {name:?})"));
+            invalid_at(&(place + name.as_deref().unwrap_or_default()), &fault.cause)
+        })?;
+        Ok(fields.map(|fields| Item { fields, place: input.place(element.line, &path), size: bytes.len() }))
+    }
+}
+
+/// The text of one object in a file.
+struct Text<'a> {
+    input: &'a Input,
+    bytes: &'a [u8],
+    at: usize,
+    path: &'a str,
+    placeholders: Option<&'a Arc<Placeholders>>,
+}
+
+impl Text<'_> {
+    /// Reads it as `class`, with placeholders replaced and without nulls; `None` if it is `null`.
+    fn read(
+        &self,
+        class: &'static str,
+        author: &dyn Fn(&JsonObject, &[Step]) -> Author,
+    ) -> Result<Option<JsonObject>, Misread> {
+        // The fields that tell a string's author may follow it.
+        let written = LazyCell::new(|| file::read(self.bytes, self.at, &Shape::Any, Dialect::default()));
+        let substitute = |text: &str, steps: &[Step]| {
+            let Some(values) = self.placeholders else { return Ok(text.to_owned()) };
+            // Nothing is trusted in a text that cannot be read as written.
+            let written = written.as_ref().ok().and_then(Value::as_object);
+            let place = || format!("{}: {}", self.input.path.display(), file::path(self.path, steps));
+            values.replace_by(
+                written.map_or(Author::User, |written| author(written, steps)),
+                text,
+                steps,
+                &place,
+            )
+        };
+        let dialect = Dialect { is_yaml: self.input.is_yaml, substitute: Some(&substitute) };
+        let Value::Object(mut object) = file::read(self.bytes, self.at, &Shape::Class(class), dialect)?
+        else {
+            return Ok(None);
+        };
+        json::strip_nulls(&mut object);
+        Ok(Some(object))
+    }
+}

@@ -1,0 +1,383 @@
+//! Cuts a JSON file into pieces that are small enough to read in memory.
+//!
+//! Each realm becomes a [`Document`] without its users and organization members. Those lists stay in the file, and are
+//! read element by element. Only strings, comments and brackets are recognized here; [`keyraft_realm::representation::json`] checks the rest.
+
+use std::{
+    io::{self, Read},
+    sync::Arc,
+};
+
+use keyraft_core::Error;
+use keyraft_realm::representation::json::{file, shape::Shape};
+
+use super::input::{Input, MAX_IN_MEMORY};
+use crate::{
+    import::{Progress, shape::invalid_at},
+    realm_defaults::roles,
+};
+
+/// The field that takes the place of a list that was cut out. Its value is an index into [`Document::lists`].
+pub(super) const LIST: &str = "_list";
+
+const BUFFER: usize = 64 << 10;
+
+/// The root value of a file, or one element of a root array.
+pub(super) struct Document {
+    pub(super) input: Arc<Input>,
+    /// Its JSON path in the file.
+    pub(super) root: String,
+    pub(super) text: Vec<u8>,
+    pub(super) lists: Vec<List>,
+    /// Offsets in `text`, ascending, each with its line in the file.
+    lines: Vec<(usize, usize)>,
+}
+
+keyraft_model::redacted_debug!(Document: input, root);
+
+impl Document {
+    /// The line in the file of an offset in the text.
+    pub(super) fn line(&self, at: usize) -> usize {
+        let (from, line) = self.lines.iter().rfind(|(from, _)| *from <= at).copied().unwrap_or((0, 1));
+        line + line_breaks(&self.text[from..at])
+    }
+}
+
+pub(super) fn line_breaks(text: &[u8]) -> usize {
+    text.split(|byte| *byte == b'\n').count() - 1
+}
+
+/// A list that stays in the file.
+#[derive(Clone, Debug)]
+pub(super) struct List {
+    /// The offset and line just after its opening bracket.
+    start: (u64, usize),
+    pub(super) path: String,
+    pub(super) count: usize,
+    pub(super) bytes: u64,
+    /// The service accounts in it, which are needed before the other users.
+    pub(super) service_accounts: Vec<Element>,
+    /// Whether a user in it names `uma_authorization`, which decides the default roles.
+    pub(super) has_uma_role: bool,
+}
+
+/// The text of one element of a list.
+#[derive(Clone, Default)]
+pub(super) struct Element {
+    pub(super) index: usize,
+    /// The line on which `text` starts.
+    pub(super) line: usize,
+    pub(super) text: Vec<u8>,
+    /// Whether one of its strings starts with "service".
+    mentions_service: bool,
+}
+
+keyraft_model::redacted_debug!(Element: index, line);
+
+impl Element {
+    fn has_uma_role(&self) -> bool {
+        std::str::from_utf8(&self.text).is_ok_and(|text| text.contains(roles::UMA_AUTHORIZATION))
+            && file::read(&self.text, 0, &Shape::Any, file::Dialect::default())
+                .is_ok_and(|user| roles::has_uma_role(&user))
+    }
+
+    fn is_service_account(&self) -> bool {
+        self.mentions_service
+            && file::read(&self.text, 0, &Shape::Any, file::Dialect::default()).is_ok_and(|user| {
+                let username = user["username"].as_str().unwrap_or_default().to_lowercase();
+                user["serviceAccountClientId"].is_string() || username.starts_with("service-account-")
+            })
+    }
+}
+
+/// Splits a file whose text starts on `line`.
+///
+/// # Errors
+/// [`Error::Invalid`] if it cannot be read, or a list is broken.
+pub(super) fn documents(
+    input: &Arc<Input>,
+    line: usize,
+    progress: &Progress,
+) -> Result<Vec<Document>, Error> {
+    let mut splitter = Splitter::open(input, (0, line))?;
+    let mut skipped = Vec::new();
+    let is_array = splitter.skip_blank(&mut skipped)? == Some(b'[');
+    if is_array {
+        splitter.token(&mut skipped)?;
+    }
+    let mut documents = Vec::new();
+    while !(is_array && splitter.skip_blank(&mut skipped)? == Some(b']')) {
+        let root = if is_array { format!("$[{}]", documents.len()) } else { "$".to_owned() };
+        let (document, is_whole) = splitter.document(root, progress)?;
+        documents.push(document);
+        if !is_whole {
+            // Reading the document reports the fault with its path.
+            return Ok(documents);
+        }
+        match splitter.skip_blank(&mut skipped)? {
+            _ if !is_array => break,
+            Some(b',') => drop(splitter.token(&mut skipped)?),
+            Some(b']') => {}
+            _ => return Err(splitter.broken("$", "expected `,` or `]`")),
+        }
+    }
+    if is_array {
+        splitter.token(&mut skipped)?;
+    }
+    if splitter.token(&mut skipped)?.is_some() {
+        // A fault inside a document is the likelier cause, such as a closing bracket too many.
+        let rule = "expected the end of the file; a bracket before this line may close too early";
+        return Err(splitter.broken("$", rule));
+    }
+    Ok(documents)
+}
+
+/// An open object or array of a document.
+struct Frame {
+    /// The last string in it, in quotes: before a nested value of an object, that is the field's name.
+    name: std::ops::Range<usize>,
+    is_array: bool,
+    commas: usize,
+}
+
+/// Reads the tokens of a file through a buffer.
+pub(super) struct Splitter {
+    input: Arc<Input>,
+    reader: Box<dyn Read + Send>,
+    buffer: Vec<u8>,
+    at: usize,
+    end: usize,
+    /// The offset in the file at which the buffer starts.
+    offset: u64,
+    line: usize,
+}
+
+impl Splitter {
+    /// Opens a list before its first element.
+    pub(super) fn at_list(input: &Arc<Input>, list: &List) -> Result<Self, Error> {
+        Self::open(input, list.start)
+    }
+
+    fn open(input: &Arc<Input>, (offset, line): (u64, usize)) -> Result<Self, Error> {
+        let reader = input.open(offset).map_err(|error| input.failed(&error))?;
+        Ok(Self { input: Arc::clone(input), reader, buffer: vec![0; BUFFER], at: 0, end: 0, offset, line })
+    }
+
+    /// Reads one value, and returns whether it ended before the file did.
+    fn document(&mut self, root: String, progress: &Progress) -> Result<(Document, bool), Error> {
+        let (input, lines) = (Arc::clone(&self.input), vec![(0, self.line)]);
+        let mut document = Document { input, root, text: Vec::new(), lists: Vec::new(), lines };
+        let mut frames: Vec<Frame> = Vec::new();
+        loop {
+            self.skip_blank(&mut document.text)?;
+            let start = document.text.len();
+            let Some(token) = self.token(&mut document.text)? else { return Ok((document, false)) };
+            let streamed = if token == b'[' { streamed_path(&frames, &document) } else { None };
+            let (is_top, is_too_deep) = (frames.len() == 1, frames.len() > 1000);
+            match (token, streamed, frames.last_mut()) {
+                (_, Some(path), _) => {
+                    let marker = format!("],\"{LIST}\":{}", document.lists.len());
+                    document.lists.push(self.list(path, is_top, progress)?);
+                    document.text.extend(marker.bytes());
+                    document.lines.push((document.text.len(), self.line));
+                }
+                // Deeper nesting is refused when the document is read.
+                (b'{' | b'[', ..) if is_too_deep => return Ok((document, false)),
+                (b'{' | b'[', ..) => frames.push(Frame { name: 0..0, is_array: token == b'[', commas: 0 }),
+                (b'}' | b']', _, Some(frame)) if frame.is_array == (token == b']') => drop(frames.pop()),
+                (b'}' | b']', ..) | (_, _, None) => return Ok((document, false)),
+                (b'"', _, Some(frame)) => frame.name = start..document.text.len(),
+                (b',', _, Some(frame)) => frame.commas += 1,
+                _ => {}
+            }
+            if frames.is_empty() {
+                return Ok((document, true));
+            }
+        }
+    }
+
+    /// Passes over a list, whose opening bracket has been read.
+    fn list(&mut self, path: String, of_users: bool, progress: &Progress) -> Result<List, Error> {
+        let start = (self.offset + self.at as u64, self.line);
+        let mut list =
+            List { start, path, count: 0, bytes: 0, service_accounts: Vec::new(), has_uma_role: false };
+        while let Some(element) = self.element(&list.path, list.count)? {
+            list.count += 1;
+            list.bytes += element.text.len() as u64;
+            if of_users {
+                progress.found_user();
+                list.has_uma_role = list.has_uma_role || element.has_uma_role();
+                list.service_accounts.extend(element.is_service_account().then_some(element));
+            }
+        }
+        Ok(list)
+    }
+
+    /// Reads the next element of a list and the comma after it; `None` after the closing bracket.
+    pub(super) fn element(&mut self, path: &str, index: usize) -> Result<Option<Element>, Error> {
+        let mut text = Vec::with_capacity(1024);
+        if self.skip_blank(&mut text)? == Some(b']') {
+            return self.token(&mut text).map(|_| None);
+        }
+        text.clear();
+        let mut element = Element { index, line: self.line, text, mentions_service: false };
+        let mut closers = Vec::new();
+        loop {
+            let next = self.skip_blank(&mut element.text)?;
+            let start = element.text.len();
+            match next {
+                Some(b',') if closers.is_empty() => {
+                    return self.token(&mut Vec::new()).map(|_| Some(element));
+                }
+                Some(b']') if closers.is_empty() => return Ok(Some(element)),
+                Some(b'{' | b'[') if closers.is_empty() && start > 0 => break,
+                Some(b'{') => closers.push(b'}'),
+                Some(b'[') => closers.push(b']'),
+                Some(b'}' | b']') if closers.pop() != next => break,
+                None => break,
+                Some(_) => {}
+            }
+            if self.token(&mut element.text)? == Some(b'"')
+                && let Some(head) = element.text.get(start + 1..start + 8)
+            {
+                element.mentions_service |= head.eq_ignore_ascii_case(b"service");
+            }
+        }
+        self.token(&mut element.text)?;
+        let path = format!("{path}[{index}]");
+        Err(match file::read(&element.text, 0, &Shape::Any, file::Dialect::default()) {
+            Ok(_) => self.broken(&path, "expected `,` or `]`, but the file ends"),
+            Err(fault) => {
+                let line = element.line + line_breaks(&element.text[..fault.at]);
+                invalid_at(&self.input.place(line, &file::path(&path, &fault.path)), &fault.cause)
+            }
+        })
+    }
+
+    fn broken(&self, path: &str, cause: &str) -> Error {
+        invalid_at(&self.input.place(self.line, path), cause)
+    }
+
+    fn peek(&mut self) -> Result<Option<u8>, Error> {
+        while self.at == self.end {
+            match self.reader.read(&mut self.buffer) {
+                Ok(0) => return Ok(None),
+                Ok(count) => (self.offset, self.at, self.end) = (self.offset + self.end as u64, 0, count),
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(self.input.failed(&error)),
+            }
+        }
+        Ok(Some(self.buffer[self.at]))
+    }
+
+    /// Copies bytes while `takes` accepts them, and returns the first that it does not.
+    fn copy_while(
+        &mut self,
+        out: &mut Vec<u8>,
+        mut takes: impl FnMut(u8) -> bool,
+    ) -> Result<Option<u8>, Error> {
+        while self.peek()?.is_some() {
+            let (rest, mut count) = (&self.buffer[self.at..self.end], 0);
+            while count < rest.len() && takes(rest[count]) {
+                if rest[count] == b'\n' {
+                    self.line += 1;
+                }
+                count += 1;
+            }
+            out.extend_from_slice(&rest[..count]);
+            self.at += count;
+            if out.len() > MAX_IN_MEMORY {
+                return Err(self.broken("$", "a realm without its users, or one user, is larger than 1 GiB"));
+            }
+            if count < rest.len() {
+                return Ok(Some(rest[count]));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Copies white space and comments, and returns the first byte of the next token.
+    fn skip_blank(&mut self, out: &mut Vec<u8>) -> Result<Option<u8>, Error> {
+        loop {
+            match self.peek()? {
+                Some(b' ' | b'\t' | b'\r' | b'\n') => {
+                    self.copy_while(out, |byte| matches!(byte, b' ' | b'\t' | b'\r' | b'\n'))?;
+                }
+                Some(first @ (b'/' | b'#')) => self.comment(first, out)?,
+                other => return Ok(other),
+            }
+        }
+    }
+
+    fn comment(&mut self, first: u8, out: &mut Vec<u8>) -> Result<(), Error> {
+        let line = self.line;
+        out.push(first);
+        self.at += 1;
+        let is_closed = match (first, self.peek()?) {
+            (b'#', _) | (_, Some(b'/')) => {
+                self.copy_while(out, |byte| byte != b'\n' && byte != b'\r').map(|_| true)?
+            }
+            (_, Some(b'*')) => {
+                let (mut count, mut last) = (0, [0; 2]);
+                let mut is_closed = false;
+                self.copy_while(out, |byte| {
+                    let takes = !is_closed;
+                    (count, last) = (count + 1_usize, [last[1], byte]);
+                    is_closed |= count > 2 && last == *b"*/";
+                    takes
+                })?;
+                is_closed
+            }
+            _ => false,
+        };
+        if is_closed {
+            return Ok(());
+        }
+        Err(invalid_at(&self.input.place(line, "$"), "expected `//`, or `/*` with a closing `*/`"))
+    }
+
+    /// Copies a string, an unquoted placeholder or else a single byte, and returns its first byte.
+    fn token(&mut self, out: &mut Vec<u8>) -> Result<Option<u8>, Error> {
+        let Some(first) = self.skip_blank(out)? else { return Ok(None) };
+        out.push(first);
+        self.at += 1;
+        if first == b'"' {
+            let mut is_escaped = false;
+            // A line break ends an unclosed string, so that it does not swallow the rest of the file.
+            let next = self.copy_while(out, |byte| {
+                let takes = byte != b'\n' && (is_escaped || byte != b'"');
+                is_escaped = !is_escaped && byte == b'\\';
+                takes
+            })?;
+            if next == Some(b'"') {
+                out.push(b'"');
+                self.at += 1;
+            }
+        } else if first == b'$' && self.peek()? == Some(b'{') {
+            let (mut depth, mut last) = (0_usize, b'$');
+            self.copy_while(out, |byte| {
+                let takes = byte != b'\n' && (depth > 0 || last == b'$');
+                match (std::mem::replace(&mut last, byte), byte) {
+                    (b'$', b'{') => depth += 1,
+                    (_, b'}') => depth = depth.saturating_sub(1),
+                    _ => {}
+                }
+                takes
+            })?;
+        }
+        Ok(Some(first))
+    }
+}
+
+/// The JSON path of the array that opens below `frames`, if it holds a realm's users or an organization's members.
+fn streamed_path(frames: &[Frame], document: &Document) -> Option<String> {
+    let is =
+        |frame: &Frame, name: &str| !frame.is_array && document.text[frame.name.clone()] == *name.as_bytes();
+    match frames {
+        [realm] if is(realm, "\"users\"") => Some(format!("{}.users", document.root)),
+        [realm, list, one] if is(realm, "\"organizations\"") && list.is_array && is(one, "\"members\"") => {
+            Some(format!("{}.organizations[{}].members", document.root, list.commas))
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,69 @@
+//! Finds the `${NAME}` placeholders that were not substituted, for the report.
+
+use keyraft_model::JsonObject;
+use keyraft_realm::representation::json::file::{self, Step};
+use serde_json::Value;
+
+use super::files::{Author, is_export, is_variable};
+
+/// Each such placeholder of a realm, with its path. Message keys are none, and neither is text that a user wrote.
+pub(super) fn in_realm(realm: &JsonObject) -> Vec<String> {
+    remaining(realm, "$", |path| !is_export(realm) || Author::in_realm(realm, path).is_trusted())
+}
+
+/// As [`in_realm`], for a user at the path `root`.
+pub(super) fn in_user(user: &JsonObject, root: &str, of_export: bool) -> Vec<String> {
+    remaining(user, root, |path| !of_export || Author::in_user(user, path).is_trusted())
+}
+
+fn remaining(object: &JsonObject, root: &str, is_listed: impl Fn(&[Step]) -> bool) -> Vec<String> {
+    let listed = in_fields(object).into_iter().filter(|(path, _)| is_listed(path));
+    listed.map(|(path, name)| format!("{}: ${{{name}}}", file::path(root, &path))).collect()
+}
+
+/// Paths, each with the name of its first variable.
+type Found<'a> = Vec<(Vec<Step>, &'a str)>;
+
+fn in_fields(object: &JsonObject) -> Found<'_> {
+    object.iter().flat_map(|(name, value)| below(value, || Step::Field(name.clone()))).collect()
+}
+
+fn below(value: &Value, step: impl Fn() -> Step) -> Found<'_> {
+    let mut found = in_value(value);
+    for (path, _) in &mut found {
+        path.insert(0, step());
+    }
+    found
+}
+
+fn in_value(value: &Value) -> Found<'_> {
+    match value {
+        Value::String(text) if text.as_bytes().contains(&b'$') => {
+            let mut names =
+                text.split("${").skip(1).filter_map(|rest| rest.split_once('}')?.0.split(':').next());
+            names.find(|name| is_variable(name)).map(|name| (Vec::new(), name)).into_iter().collect()
+        }
+        Value::Array(items) => {
+            items.iter().enumerate().flat_map(|(index, item)| below(item, || Step::Index(index))).collect()
+        }
+        Value::Object(object) => in_fields(object),
+        _ => Vec::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn unsubstituted_placeholders_are_listed_by_path() {
+        let representation =
+            json!({"clients": [{"name": "${client_account}", "rootUrl": "https://${APP_HOST}/"}]});
+
+        let found = in_realm(representation.as_object().expect("an object"));
+
+        assert_eq!(found, ["$.clients[0].rootUrl: ${APP_HOST}"]);
+    }
+}

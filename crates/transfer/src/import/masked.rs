@@ -1,0 +1,226 @@
+//! Handles secrets that are placeholders, such as the mask `**********` of a partial export.
+//!
+//! Stored as it is, the mask is a working secret that everyone knows.
+
+use std::sync::atomic::Ordering::Relaxed;
+
+use keyraft_core::identity::new_client::SECRET_LENGTH;
+use keyraft_crypto::random;
+use keyraft_model::{
+    Client, JsonObject, Realm,
+    component::KEY_PROVIDER,
+    secrets::{MASKED, is_placeholder, is_withheld},
+};
+use keyraft_realm::representation::passwords::{is_left_out, is_masked_factor};
+use serde_json::Value;
+
+use crate::Transfer;
+
+/// The treatment of a masked secret.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum MaskedSecrets {
+    /// Store a random secret instead.
+    #[default]
+    Replace,
+    /// Store Keycloak's own mask, as Keycloak does, and replace other placeholders. For development only.
+    Keep,
+}
+
+impl Transfer<'_> {
+    /// Makes the admin API keep masked secrets from now on, as a development server does.
+    pub fn keep_masked_secrets(&self) {
+        self.keeps_masked_secrets.store(true, Relaxed);
+    }
+
+    /// The treatment of masked secrets on this server.
+    pub fn masked_secrets(&self) -> MaskedSecrets {
+        if self.keeps_masked_secrets.load(Relaxed) { MaskedSecrets::Keep } else { MaskedSecrets::Replace }
+    }
+}
+
+/// Handles the masked secrets of a realm or a partial import, and returns a line about each.
+pub(super) fn in_realm(realm: &mut JsonObject, treatment: MaskedSecrets) -> Vec<String> {
+    let mut found = Found { treatment, lines: Vec::new() };
+    found.in_map(realm, "smtpServer", "$", |name| Realm::SMTP_SECRETS.contains(&name));
+    if realm.get("privateKey").and_then(Value::as_str).is_some_and(is_placeholder) {
+        realm.shift_remove("privateKey");
+        found.lines.push(format!("$.privateKey: {NO_KEY}"));
+    }
+    for (list, key) in [("clients", "clientId"), ("applications", "name"), ("oauthClients", "name")] {
+        for (path, client) in named(realm.get_mut(list), &format!("$.{list}"), key) {
+            found.in_fields(client, &path, |name| matches!(name, "secret" | "registrationAccessToken"));
+            found.in_map(client, "attributes", &path, Client::is_secret_attribute);
+        }
+    }
+    // Keycloak masks every value of a configuration that it does not know to be public.
+    for (list, key) in [
+        ("identityProviders", "alias"),
+        ("authenticatorConfig", "alias"),
+        ("userFederationProviders", "displayName"),
+    ] {
+        for (path, provider) in named(realm.get_mut(list), &format!("$.{list}"), key) {
+            found.in_map(provider, "config", &path, |_| true);
+        }
+    }
+    found.in_components(realm.get_mut("components"), "$.components");
+    for (name, value) in realm.get("attributes").and_then(Value::as_object).into_iter().flatten() {
+        // A mask cannot sign, so an endpoint's import generates a secret even in development.
+        if keyraft_realm::endpoints::attributes::is_secret(name) && value.as_str().is_some_and(is_placeholder)
+        {
+            let is_target = keyraft_realm::provisioning::is_secret(name);
+            let effect = if is_target {
+                "left out, and provisioning is disabled"
+            } else {
+                "replaced by a random secret"
+            };
+            found.lines.push(format!("$.attributes[{name:?}]: {effect}; set the real one"));
+        }
+    }
+    for list in ["users", Realm::FEDERATED_USERS] {
+        for (path, user) in named(realm.get_mut(list), &format!("$.{list}"), "username") {
+            found.lines.extend(in_user(user, &path, treatment));
+        }
+    }
+    found.lines
+}
+
+/// Removes the credentials of a user that are placeholders, or unsupported hashes in a password's place.
+pub(super) fn in_user(user: &mut JsonObject, path: &str, treatment: MaskedSecrets) -> Option<String> {
+    let credentials = user.get_mut("credentials")?.as_array_mut()?;
+    let is_kept = |one: &Value| {
+        treatment == MaskedSecrets::Keep
+            && ["value", "secretData", "hashedSaltedValue"].iter().any(|name| one[name] == MASKED)
+    };
+    let mut has_masked_factor = false;
+    for factor in credentials.iter_mut().filter_map(Value::as_object_mut).filter(|one| is_masked_factor(one))
+    {
+        set_random_secret(factor);
+        has_masked_factor = true;
+    }
+    let before = credentials.len();
+    credentials.retain(|one| is_kept(one) || !one.as_object().is_some_and(is_left_out));
+    let effects = [
+        credentials.iter().any(is_kept).then_some(KEPT),
+        (credentials.len() < before).then_some(NO_CREDENTIAL),
+        has_masked_factor.then_some("a second factor has got a random secret; the user needs a new one"),
+    ];
+    let effects: Vec<_> = effects.into_iter().flatten().collect();
+    (!effects.is_empty()).then(|| format!("{path}.credentials: {}", effects.join("; ")))
+}
+
+/// Keeps a second factor in force, with a secret that nobody has.
+fn set_random_secret(factor: &mut JsonObject) {
+    keyraft_realm::representation::credentials::renew(factor);
+    factor.shift_remove("value");
+    let secret = serde_json::json!({"value": random::alphanumeric(SECRET_LENGTH)});
+    factor.insert("secretData".into(), secret.to_string().into());
+}
+
+fn holds_placeholder(name: &str, value: &Value) -> bool {
+    value.as_str().is_some_and(|text| is_withheld(name, text))
+}
+
+const NO_CREDENTIAL: &str = "left out as a placeholder or an unsupported hash; the user needs a new one";
+const KEPT: &str = "kept, so anyone can use it; only start-dev does this";
+const NO_KEY: &str = "left out, because a mask is not a key";
+
+struct Found {
+    treatment: MaskedSecrets,
+    lines: Vec<String>,
+}
+
+impl Found {
+    fn in_map(&mut self, object: &mut JsonObject, field: &str, path: &str, is_secret: impl Fn(&str) -> bool) {
+        if let Some(Value::Object(map)) = object.get_mut(field) {
+            self.in_fields(map, &format!("{path}.{field}"), is_secret);
+        }
+    }
+
+    fn in_fields(&mut self, object: &mut JsonObject, path: &str, is_secret: impl Fn(&str) -> bool) {
+        for (name, value) in object.iter_mut().filter(|(name, _)| is_secret(name)) {
+            let values = match value {
+                Value::Array(values) => values.as_mut_slice(),
+                single => std::slice::from_mut(single),
+            };
+            for value in values.iter_mut().filter(|value| holds_placeholder(name, value)) {
+                let effect = if self.treatment == MaskedSecrets::Keep && *value == MASKED {
+                    KEPT
+                } else {
+                    *value = random::alphanumeric(SECRET_LENGTH).into();
+                    "replaced by a random secret; set the real one"
+                };
+                self.lines.push(format!("{path}.{}: {effect}", name.escape_debug()));
+            }
+        }
+    }
+
+    fn in_components(&mut self, kinds: Option<&mut Value>, path: &str) {
+        for (kind, list) in kinds.and_then(Value::as_object_mut).into_iter().flatten() {
+            for (path, component) in named(Some(list), &format!("{path}[{kind:?}]"), "name") {
+                if kind == KEY_PROVIDER
+                    && let Some(Value::Object(config)) = component.get_mut("config")
+                {
+                    // A provider that generates its key then makes a new one.
+                    config.retain(|name, value| {
+                        let is_masked = holds_placeholder(name, value) || holds_placeholder(name, &value[0]);
+                        self.lines.extend(
+                            is_masked.then(|| format!("{path}.config.{}: {NO_KEY}", name.escape_debug())),
+                        );
+                        !is_masked
+                    });
+                }
+                self.in_map(component, "config", &path, |_| true);
+                self.in_components(component.get_mut("subComponents"), &format!("{path}.subComponents"));
+            }
+        }
+    }
+}
+
+/// The objects of a list, each with a path that names it by its field `key`.
+fn named<'a>(list: Option<&'a mut Value>, path: &str, key: &str) -> Vec<(String, &'a mut JsonObject)> {
+    let items = list.and_then(Value::as_array_mut).into_iter().flatten().enumerate();
+    let with_path = |(index, item): (usize, &'a mut Value)| {
+        let step = item[key].as_str().map_or_else(|| index.to_string(), |name| format!("{name:?}"));
+        Some((format!("{path}[{step}]"), item.as_object_mut()?))
+    };
+    items.filter_map(with_path).collect()
+}
+
+/// Logs the lines of [`in_realm`].
+pub(super) fn log(realm: &str, lines: &[String]) {
+    for line in lines {
+        tracing::warn!("import: realm {realm:?} has the masked secret {line}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn every_masked_secret_is_named_and_only_development_keeps_it() {
+        let ldap = json!({"name": "ldap", "config": {"bindCredential": [MASKED]},
+                          "subComponents": {"x.Mapper": [{"config": {"token": [MASKED]}}]}});
+        let representation = json!({
+            "displayName": MASKED,
+            "smtpServer": {"password": MASKED, "authTokenClientSecret": MASKED},
+            "clients": [{"clientId": "c", "secret": MASKED, "attributes": {"client.secret.rotated": MASKED}}],
+            "identityProviders": [{"alias": "i", "config": {"clientSecret": MASKED}}],
+            "authenticatorConfig": [{"alias": "a", "config": {"custom": MASKED}}],
+            "components": {"x.Storage": [ldap], KEY_PROVIDER: [{"config": {"secret": [MASKED]}}]},
+            "users": [{"username": "u", "credentials": [{"value": MASKED}, {"value": "real"}]}],
+        });
+        for (treatment, left) in [(MaskedSecrets::Replace, 1), (MaskedSecrets::Keep, 10)] {
+            let mut realm = representation.as_object().expect("an object").clone();
+
+            let lines = in_realm(&mut realm, treatment);
+
+            assert_eq!(lines.len(), 10, "{lines:#?}");
+            assert!(lines[2].starts_with(r#"$.clients["c"].secret: "#), "{lines:#?}");
+            let text = Value::Object(realm).to_string();
+            assert!(text.matches(MASKED).count() == left && text.contains("real"), "{text}");
+        }
+    }
+}

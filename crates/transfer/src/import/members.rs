@@ -1,0 +1,79 @@
+//! The members of a realm's organizations, indexed by username until their users are read.
+
+use indexmap::IndexSet;
+use keyraft_model::{GroupId, JsonObject, Membership, OrganizationId, text::lower};
+use serde_json::Value;
+
+use super::report::Findings;
+use crate::realm_data::UserData;
+
+/// The members of all organizations. It is kept small, because a realm may have millions.
+#[derive(Debug, Default)]
+pub(super) struct Members {
+    /// Each organization with its own groups, in the order of the representation.
+    organizations: Vec<(OrganizationId, Vec<GroupId>)>,
+    /// The distinct memberships: the index of the organization, whether it is managed, and the groups.
+    kinds: IndexSet<(usize, bool, Vec<GroupId>)>,
+    /// Usernames, each with an index into `kinds`.
+    entries: Vec<(Box<str>, usize)>,
+}
+
+/// The entries of [`Members`] whose user has been found.
+#[derive(Clone, Debug)]
+pub(super) struct Matched(Vec<bool>);
+
+impl Members {
+    pub(super) fn add_organization(&mut self, id: OrganizationId, groups: Vec<GroupId>) {
+        self.organizations.push((id, groups));
+    }
+
+    /// Adds a member, who joins only those of the named groups that are the organization's own.
+    pub(super) fn add(&mut self, organization: usize, member: &JsonObject, findings: &mut Findings) {
+        let Some((_, own)) = self.organizations.get(organization) else { return };
+        let mut groups = Vec::new();
+        for id in member.get("groups").and_then(Value::as_array).into_iter().flatten() {
+            match own.iter().find(|group| *id == group.as_str()) {
+                Some(group) => groups.push(group.clone()),
+                None => {
+                    findings.dropped.push(format!("$.organizations[{organization}].members: the group {id}"));
+                }
+            }
+        }
+        let text = |name: &str| member.get(name).and_then(Value::as_str).unwrap_or_default();
+        let (kind, _) = self.kinds.insert_full((organization, text("membershipType") == "MANAGED", groups));
+        self.entries.push((lower(text("username")).into(), kind));
+    }
+
+    /// Ends the adding of members.
+    pub(super) fn finish(&mut self) -> Matched {
+        self.entries.sort_unstable();
+        Matched(vec![false; self.entries.len()])
+    }
+
+    /// Gives a user their memberships and the groups that come with them.
+    pub(super) fn assign(&self, data: &mut UserData, matched: &mut Matched) {
+        let user = &mut data.user;
+        let first = self.entries.partition_point(|(name, _)| **name < *user.username);
+        for ((name, kind), is_matched) in self.entries[first..].iter().zip(&mut matched.0[first..]) {
+            if **name != *user.username {
+                break;
+            }
+            *is_matched = true;
+            let (organization, managed, groups) = &self.kinds[*kind];
+            let id = &self.organizations[*organization].0;
+            if user.membership(id).is_none() {
+                user.organizations.push(Membership { id: id.clone(), managed: *managed });
+            }
+            data.groups.extend_from_slice(groups);
+        }
+    }
+
+    /// Reports the members who are not users of the realm.
+    pub(super) fn report_unmatched(&self, matched: &Matched, findings: &mut Findings) {
+        for ((name, kind), _) in self.entries.iter().zip(&matched.0).filter(|(_, is_matched)| !**is_matched) {
+            findings
+                .dropped
+                .push(format!("$.organizations[{}].members: the user {name:?}", self.kinds[*kind].0));
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! Resolves names to ids: representations refer to each other by name, rows by id.
+
+use std::collections::HashMap;
+
+use keyraft_core::Error;
+use keyraft_model::{ClientUuid, FlowId, GroupId, Role, RoleId, ScopeId};
+
+use super::{report::Findings, shape::invalid_at};
+
+/// The ids of one realm's entities, by name.
+#[derive(Debug, Default)]
+pub(super) struct Names {
+    pub(super) clients: HashMap<String, ClientUuid>,
+    /// By client (`None` for realm roles) and name.
+    pub(super) roles: HashMap<(Option<String>, String), RoleId>,
+    pub(super) scopes: HashMap<String, ScopeId>,
+    /// By path.
+    pub(super) groups: HashMap<String, GroupId>,
+    pub(super) flows: HashMap<String, FlowId>,
+    pub(super) configs: HashMap<String, FlowId>,
+    /// Roles that are mapped but not defined. Keycloak creates them.
+    pub(super) made: Vec<Role>,
+    pub(super) findings: Findings,
+}
+
+impl Names {
+    /// A copy of the names alone.
+    pub(super) fn without_findings(&self) -> Self {
+        Self {
+            clients: self.clients.clone(),
+            roles: self.roles.clone(),
+            scopes: self.scopes.clone(),
+            groups: self.groups.clone(),
+            flows: self.flows.clone(),
+            configs: self.configs.clone(),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the role with that name.
+    pub(super) fn role(&self, client: Option<&str>, name: &str, path: &str) -> Result<RoleId, Error> {
+        let key = (client.map(str::to_owned), name.to_owned());
+        self.roles.get(&key).cloned().ok_or_else(|| match client {
+            Some(client) => invalid_at(path, &format!("the client {client:?} has no role {name:?}")),
+            None => invalid_at(path, &format!("there is no realm role {name:?}")),
+        })
+    }
+
+    /// Returns the role with that name, and creates it if it is missing.
+    pub(super) fn role_or_create(
+        &mut self,
+        client: Option<&str>,
+        name: &str,
+        path: &str,
+    ) -> Result<RoleId, Error> {
+        if let Ok(found) = self.role(client, name, path) {
+            return Ok(found);
+        }
+        let of = client.map(|client| self.client(client, path)).transpose()?;
+        let role = Role {
+            id: keyraft_crypto::random::uuid().into(),
+            name: name.to_owned(),
+            client: of,
+            ..Role::default()
+        };
+        self.roles.insert((client.map(str::to_owned), name.to_owned()), role.id.clone());
+        self.findings.made.push(format!("{path}: the role {name:?}"));
+        self.made.push(role.clone());
+        Ok(role.id)
+    }
+
+    /// Returns the client with that `client_id`.
+    pub(super) fn client(&self, client_id: &str, path: &str) -> Result<ClientUuid, Error> {
+        let found = self.clients.get(client_id).cloned();
+        found.ok_or_else(|| invalid_at(path, &format!("there is no client {client_id:?}")))
+    }
+
+    /// The group at a path, with or without its leading `/`.
+    pub(super) fn group(&self, place: &str, path: &str) -> Result<GroupId, Error> {
+        let with_slash = if place.starts_with('/') { place.to_owned() } else { format!("/{place}") };
+        let found = self.groups.get(&with_slash).cloned();
+        found.ok_or_else(|| invalid_at(path, &format!("there is no group {place:?}")))
+    }
+}

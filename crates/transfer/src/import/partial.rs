@@ -1,0 +1,338 @@
+//! Imports clients, roles, groups, users and identity providers into an existing realm.
+//!
+//! The import is one transaction. To prevent privilege escalation, it rejects a role, group, composite or mapper that
+//! grants a permission that the caller lacks, and does not replace a user, client or role that has one.
+
+mod check;
+mod names;
+mod plan;
+mod rules;
+mod write;
+
+use keyraft_core::{
+    Error, RealmView,
+    identity::actor::{Actor, Resource},
+};
+use keyraft_model::{
+    Client, ClientUuid, Conflict, Group, IdentityProvider, IdentityProviderMapper, JsonObject, Operation,
+    ResourceType, Role, RoleId, UserId, secrets::MASKED,
+};
+use keyraft_realm::{
+    admin_roles::Permission,
+    representation::{json, merge::text},
+    view::ClientData,
+};
+use serde_json::Value;
+
+use super::{Progress, hash_passwords, masked};
+use crate::{Transfer, realm_data::UserData};
+
+/// A `PartialImportRepresentation`: clients, roles, groups, users and identity providers, as in an export file.
+#[derive(Clone, Default)]
+pub struct PartialImport(pub JsonObject);
+
+keyraft_model::redacted_debug!(PartialImport);
+
+impl PartialImport {
+    /// Reads a document. Unknown fields are ignored at the top level only, so that a whole realm file is accepted.
+    ///
+    /// # Errors
+    /// The first fault. Its position does not refer to `bytes`.
+    pub fn read(bytes: &[u8]) -> Result<Self, json::Fault> {
+        let read = json::object(bytes, "{*}")?;
+        let mut representation = JsonObject::new();
+        for (name, class) in [
+            ("users", "[UserRepresentation]"),
+            ("clients", "[ClientRepresentation]"),
+            ("groups", "[GroupRepresentation]"),
+            ("identityProviders", "[IdentityProviderRepresentation]"),
+            ("identityProviderMappers", "[IdentityProviderMapperRepresentation]"),
+            ("roles", "RolesRepresentation"),
+            ("ifResourceExists", "t"),
+        ] {
+            let Some(value) = read.get(name).filter(|value| !value.is_null()) else { continue };
+            let fits = json::value(value.to_string().as_bytes(), class).map_err(|fault| match fault {
+                json::Fault::Broken | json::Fault::Empty => json::Fault::Mismatch,
+                other => other,
+            })?;
+            representation.insert(name.to_owned(), fits);
+        }
+        Ok(Self(representation))
+    }
+}
+
+/// The treatment of an entity that already exists.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IfExists {
+    /// Refuse the whole import.
+    Fail,
+    /// Leave it as it is.
+    Skip,
+    /// Delete it and create the imported one.
+    Overwrite,
+}
+
+impl IfExists {
+    /// Reads a value of `ifResourceExists`.
+    pub fn from_name(name: &str) -> Option<Self> {
+        match name {
+            "FAIL" => Some(Self::Fail),
+            "SKIP" => Some(Self::Skip),
+            "OVERWRITE" => Some(Self::Overwrite),
+            _ => None,
+        }
+    }
+}
+
+/// The action taken for one entity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// It was created.
+    Added,
+    /// It was replaced.
+    Overwritten,
+    /// It already existed and is unchanged.
+    Skipped,
+}
+
+/// The result for one entity.
+#[derive(Clone)]
+pub struct ImportResult {
+    /// The action taken.
+    pub action: Action,
+    /// Keycloak's resource type, such as `USER`.
+    pub kind: &'static str,
+    /// Its name.
+    pub name: String,
+    /// Its id; for a client role, the client's id, as in Keycloak.
+    pub id: String,
+    /// Its imported representation.
+    pub input: JsonObject,
+}
+
+keyraft_model::redacted_debug!(ImportResult: action, kind, name);
+
+impl ImportResult {
+    /// Whether a line about a masked secret concerns this entity.
+    fn owns(&self, line: &str) -> bool {
+        let list = match self.kind {
+            "CLIENT" => "clients",
+            "IDP" => "identityProviders",
+            "USER" => "users",
+            _ => return false,
+        };
+        line.starts_with(&format!("$.{list}[{:?}]", self.name))
+    }
+}
+
+/// The entities to import, by kind, each with the one that it replaces.
+#[derive(Default)]
+struct Plan {
+    clients: Vec<Planned<ClientUuid>>,
+    realm_roles: Vec<Planned<RoleId>>,
+    client_roles: Vec<(String, Planned<RoleId>)>,
+    identity_providers: Vec<Planned<()>>,
+    idp_mappers: Vec<Planned<()>>,
+    groups: Vec<Planned<keyraft_model::GroupId>>,
+    users: Vec<Planned<UserId>>,
+    skipped: Vec<ImportResult>,
+    kept: rules::Kept,
+}
+
+struct Planned<I> {
+    input: JsonObject,
+    replaces: Option<I>,
+}
+
+/// The entities to write.
+struct Built {
+    clients: Vec<ClientData>,
+    roles: Vec<Role>,
+    groups: Vec<Group>,
+    users: Vec<UserData>,
+    identity_providers: Vec<IdentityProvider>,
+    idp_mappers: Vec<IdentityProviderMapper>,
+}
+
+/// Returns a conflict with Keycloak's message.
+fn conflict(message: String) -> Error {
+    Error::Conflict { what: Conflict::PartialImport, name: message }
+}
+
+impl Transfer<'_> {
+    /// Imports the resources of a document and returns the outcome for each. Each added or replaced one has an admin event.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] (`partial import`) with Keycloak's message for an existing entity; [`Error::Denied`];
+    /// [`Error::Invalid`] with the path of an invalid value; [`Error::NotFound`] for the unknown client of a client
+    /// role.
+    pub async fn import_partially(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        document: &PartialImport,
+        if_exists: IfExists,
+    ) -> Result<Vec<ImportResult>, Error> {
+        actor.require(view, Permission::ManageRealm, Resource::Realm)?;
+        let now = self.sessions.view().await?.now();
+        let all_clients = keyraft_store::clients::list(&self.store, &view.id, None, 0, None).await?;
+        let client_id_of: Vec<(String, ClientUuid)> =
+            all_clients.into_iter().map(|client| (client.value.client_id, client.value.id)).collect();
+        crate::expansion::check(&document.0, view.default_scopes.len() + view.optional_scopes.len())?;
+        let mut input = document.0.clone();
+        json::strip_nulls(&mut input);
+        let mut masks = masked::in_realm(&mut input, self.masked_secrets());
+        let mut plan = self.plan(view, &input, if_exists, &client_id_of).await?;
+        // Whatever is skipped keeps the secret that it has.
+        masks.retain(|line| !plan.skipped.iter().any(|skipped| skipped.owns(line)));
+        self.may_replace(view, &plan, actor).await?;
+        Box::pin(self.keep_rules(actor, view, &mut plan)).await?;
+        let mut built = write::build(view, &plan, &client_id_of, now)?;
+        plan.kept.restore_accounts(&mut built);
+        self.check_grants(view, &built, &client_id_of, actor).await?;
+        self.check_setting_names(view, &built).await?;
+        let policy = view.password_policy.as_deref();
+        hash_passwords(&self.hasher, policy, &mut built.users, now, &Progress::default()).await?;
+        let chosen_ids =
+            plan.users.iter().filter_map(|planned| text(&planned.input, "id")).map(UserId::from).collect();
+        self.end_orphaned_sessions(view, chosen_ids).await?;
+        let done = results(&plan, &built, &client_id_of);
+        let audit = actor.audit(view, Operation::Create, ResourceType::Realm, "partialImport");
+        let audit = audit.for_each(done.iter().filter_map(admin_event));
+        let written = self.write_audited(&audit, async |tx| write::all(&tx, view, &plan, &built).await).await;
+        let problems = written.map_err(|error: Error| match error {
+            Error::Conflict { what: Conflict::Row, .. } => conflict("Duplicate resource error".to_owned()),
+            other => other,
+        })?;
+        for id in plan.users.iter().filter_map(|planned| planned.replaces.as_ref()) {
+            // A user who keeps their id keeps the admin permissions that protect them.
+            if built.users.iter().any(|new| new.user.id == *id) {
+                Box::pin(self.end_all_sessions(actor, view, id)).await?;
+            } else {
+                self.finish_removal(actor, view, std::slice::from_ref(id)).await?;
+            }
+        }
+        for entry in &built.clients {
+            self.publish_keys_for(view, &entry.client).await;
+        }
+        masked::log(&view.name, &masks);
+        for problem in super::vault::unresolved(&self.vault, &view.name, &input) {
+            tracing::warn!(
+                realm = view.name,
+                problem,
+                "a partial import names a secret that is not in the vault"
+            );
+        }
+        for problem in problems {
+            tracing::warn!(realm = view.name, problem, "authorization settings were not fully imported");
+        }
+        Ok(done)
+    }
+}
+
+/// Lists the results. As in Keycloak, a replaced role is listed twice.
+fn results(plan: &Plan, built: &Built, client_id_of: &[(String, ClientUuid)]) -> Vec<ImportResult> {
+    let mut all = Vec::new();
+    let mut add_result = |replaced: bool, kind, name: &str, id: String, input: &JsonObject| {
+        let action = if replaced { Action::Overwritten } else { Action::Added };
+        if replaced && matches!(kind, "REALM_ROLE" | "CLIENT_ROLE") {
+            let again = ImportResult {
+                action: Action::Added,
+                kind,
+                name: name.to_owned(),
+                id: id.clone(),
+                input: input.clone(),
+            };
+            all.push(again);
+        }
+        all.push(ImportResult { action, kind, name: name.to_owned(), id, input: input.clone() });
+    };
+    let of = |input: &JsonObject, name: &str| text(input, name).unwrap_or_default().to_owned();
+    let client = |name: &str| built.clients.iter().find(|entry| entry.client.client_id == name);
+    for planned in &plan.clients {
+        let name = of(&planned.input, "clientId");
+        let id = client(&name).map(|entry| entry.client.id.to_string()).unwrap_or_default();
+        add_result(planned.replaces.is_some(), "CLIENT", &name, id, &planned.input);
+    }
+    let role = |of: Option<&ClientUuid>, name: &str| {
+        built.roles.iter().find(|role| role.name == name && role.client.as_ref() == of)
+    };
+    for planned in &plan.realm_roles {
+        let name = of(&planned.input, "name");
+        let id = role(None, &name).map(|role| role.id.to_string()).unwrap_or_default();
+        add_result(planned.replaces.is_some(), "REALM_ROLE", &name, id, &planned.input);
+    }
+    for (client, planned) in &plan.client_roles {
+        let name = of(&planned.input, "name");
+        let made = client_uuid(built, client_id_of, client);
+        let id = made.filter(|of| role(Some(of), &name).is_some()).map(ToString::to_string);
+        let called = format!("{client}-->{name}");
+        add_result(
+            planned.replaces.is_some(),
+            "CLIENT_ROLE",
+            &called,
+            id.unwrap_or_default(),
+            &planned.input,
+        );
+    }
+    for (planned, stored) in plan.identity_providers.iter().zip(&built.identity_providers) {
+        let id = stored.internal_id.clone().unwrap_or_default();
+        add_result(planned.replaces.is_some(), "IDP", &of(&planned.input, "alias"), id, &planned.input);
+    }
+    for (planned, stored) in plan.idp_mappers.iter().zip(&built.idp_mappers) {
+        let id = stored.id.clone();
+        add_result(planned.replaces.is_some(), "IDP_MAPPER", &of(&planned.input, "name"), id, &planned.input);
+    }
+    for planned in &plan.groups {
+        let name = of(&planned.input, "name");
+        let found = built.groups.iter().find(|group| group.name == name && group.parent.is_none());
+        let id = found.map(|group| group.id.to_string()).unwrap_or_default();
+        add_result(planned.replaces.is_some(), "GROUP", &name, id, &planned.input);
+    }
+    for planned in &plan.users {
+        let name = of(&planned.input, "username");
+        let lower = keyraft_model::text::lower(&name);
+        let found = built.users.iter().find(|data| data.user.username == lower);
+        let id = found.map(|data| data.user.id.to_string()).unwrap_or_default();
+        add_result(planned.replaces.is_some(), "USER", &name, id, &planned.input);
+    }
+    all.extend(plan.skipped.iter().cloned());
+    all
+}
+
+/// Returns the id of the imported or existing client with that `client_id`.
+fn client_uuid<'a>(
+    built: &'a Built,
+    client_id_of: &'a [(String, ClientUuid)],
+    client_id: &str,
+) -> Option<&'a ClientUuid> {
+    let came = built.clients.iter().find(|entry| entry.client.client_id == client_id);
+    let existing = || client_id_of.iter().find(|(other, _)| other == client_id).map(|(_, id)| id);
+    came.map(|entry| &entry.client.id).or_else(existing)
+}
+
+/// The operation type, path and representation of the admin event for an imported resource.
+fn admin_event(done: &ImportResult) -> Option<(Operation, String, Value)> {
+    let operation = match done.action {
+        Action::Added => Operation::Create,
+        Action::Overwritten => Operation::Update,
+        Action::Skipped => return None,
+    };
+    let at = match done.kind {
+        "USER" => "users",
+        "GROUP" => "groups",
+        "REALM_ROLE" => "realms",
+        "IDP" | "IDP_MAPPER" => "identity-provider-settings",
+        _ => "clients",
+    };
+    let mut input = done.input.clone();
+    // Events are not encrypted, and their readers may lack permission to view the entity.
+    for secret in ["credentials", "secret", "registrationAccessToken", "config"] {
+        input.shift_remove(secret);
+    }
+    let attributes = input.get_mut("attributes").and_then(Value::as_object_mut);
+    for (_, value) in attributes.into_iter().flatten().filter(|(name, _)| Client::is_secret_attribute(name)) {
+        *value = MASKED.into();
+    }
+    Some((operation, format!("{at}/{}", done.id), input.into()))
+}

@@ -1,0 +1,176 @@
+//! Plans a partial import against the existing entities.
+
+use keyraft_core::{Error, Field, RealmView, broker::mappers::mappers_of};
+use keyraft_management::{clients::is_built_in, identity_providers};
+use keyraft_model::{ClientUuid, JsonObject, RoleId, UserId};
+use keyraft_realm::representation::merge::{invalid, objects, text};
+use keyraft_store::users as user_rows;
+use serde_json::Value;
+
+use super::{Action, IfExists, ImportResult, Plan, Planned, conflict};
+use crate::Transfer;
+
+impl Transfer<'_> {
+    /// Finds the entities that already exist and decides the action for each.
+    pub(super) async fn plan(
+        &self,
+        view: &RealmView,
+        input: &JsonObject,
+        if_exists: IfExists,
+        client_id_of: &[(String, ClientUuid)],
+    ) -> Result<Plan, Error> {
+        let mut plan = Plan::default();
+        let mut planner = Planner { if_exists, skipped: Vec::new() };
+        let client = |name: &str| client_id_of.iter().find(|(other, _)| other == name).map(|(_, id)| id);
+        for input in objects(input, "clients") {
+            let name = needed(input, "clientId")?;
+            let found = client(name);
+            if found.is_some() && if_exists == IfExists::Overwrite && is_built_in(name) {
+                continue;
+            }
+            let message = || format!("Client id '{name}' already exists");
+            plan.clients.extend(planner.plan(input, found, "CLIENT", name, message)?);
+        }
+        let lists = input.get("roles").and_then(Value::as_object).cloned().unwrap_or_default();
+        for input in objects(&lists, "realm") {
+            let name = needed(input, "name")?;
+            let found = view.roles.find_by_name(None, name).map(|role| &role.id);
+            let message = || format!("Realm role '{name}' already exists.");
+            plan.realm_roles.extend(planner.plan(input, found, "REALM_ROLE", name, message)?);
+        }
+        for (of, _) in lists.get("client").and_then(Value::as_object).into_iter().flatten() {
+            let own = lists.get("client").and_then(Value::as_object).cloned().unwrap_or_default();
+            let is_new = plan.clients.iter().any(|planned| text(&planned.input, "clientId") == Some(of));
+            let owner = client(of);
+            if owner.is_none() && !is_new {
+                let message = format!("Can not import client roles for nonexistent client named {of}");
+                return Err(invalid(Field::ClientRoles, message));
+            }
+            for input in objects(&own, of) {
+                let name = needed(input, "name")?;
+                let found = owner.and_then(|owner| view.roles.find_by_name(Some(owner), name));
+                let message = || format!("Client role '{name}' for client '{of}' already exists.");
+                let called = format!("{of}-->{name}");
+                let found_id = found.map(|role| &role.id);
+                let before = planner.skipped.len();
+                let planned = planner.plan(input, found_id, "CLIENT_ROLE", &called, message)?;
+                if let (Some(skipped), Some(owner)) = (planner.skipped.get_mut(before), owner) {
+                    skipped.id = owner.to_string();
+                }
+                plan.client_roles.extend(planned.map(|planned| (of.clone(), planned)));
+            }
+        }
+        for input in objects(input, "identityProviders") {
+            let name = needed(input, "alias")?;
+            let found = identity_providers::find(&view.settings, name);
+            let message = || format!("Identity Provider '{name}' already exists.");
+            let planned = planner.plan(input, found.as_ref().map(|_| &()), "IDP", name, message)?;
+            name_skipped(&mut planner.skipped, planned.is_none(), found.and_then(|found| found.internal_id));
+            plan.identity_providers.extend(planned);
+        }
+        for input in objects(input, "identityProviderMappers") {
+            let (name, alias) = (needed(input, "name")?, needed(input, "identityProviderAlias")?);
+            let found = mappers_of(&view.settings, alias).find(|other| other.name.as_deref() == Some(name));
+            let message = || format!("Identity Provider Mapper'{name}' already exists.");
+            let is_there = found.as_ref().map(|_| &());
+            let planned = planner.plan(input, is_there, "IDP_MAPPER", name, message)?;
+            name_skipped(&mut planner.skipped, planned.is_none(), found.map(|found| found.id));
+            plan.idp_mappers.extend(planned);
+        }
+        for input in objects(input, "groups") {
+            let (name, path) = (needed(input, "name")?, needed(input, "path")?);
+            if path.trim_start_matches('/') != name {
+                return Err(invalid("groups", format!("the group {path:?} is not at the top of the realm")));
+            }
+            let found = view.groups.find_by_path(path).map(|group| &group.id);
+            let message = || format!("Group '{path}' already exists");
+            plan.groups.extend(planner.plan(input, found, "GROUP", name, message)?);
+        }
+        for input in objects(input, "users") {
+            let name = needed(input, "username")?;
+            let found = self.existing_user(view, input, name).await?;
+            let message = || format!("User with user name {name} already exists.");
+            plan.users.extend(planner.plan(input, found.as_ref(), "USER", name, message)?);
+        }
+        Ok(Plan { skipped: planner.skipped, ..plan })
+    }
+
+    /// Finds the user with that username, or with that email address if addresses are unique.
+    async fn existing_user(
+        &self,
+        view: &RealmView,
+        input: &JsonObject,
+        name: &str,
+    ) -> Result<Option<UserId>, Error> {
+        let of = &view.id;
+        if let Some(found) = user_rows::find_by_username(&self.store, of, name).await? {
+            return Ok(Some(found.value.id));
+        }
+        match text(input, "email").filter(|email| !email.is_empty()) {
+            Some(email) if !view.duplicate_emails_allowed => {
+                let mut holders = user_rows::list_by_email(&self.store, of, email, 2).await?;
+                if holders.len() > 1 {
+                    return Err(invalid("email", format!("Several users have the email address {email}.")));
+                }
+                Ok(holders.pop().map(|found| found.value.id))
+            }
+            _ => Ok(None),
+        }
+    }
+}
+
+/// Returns a required field. Keycloak fails with an exception without it.
+fn needed<'a>(input: &'a JsonObject, name: &str) -> Result<&'a str, Error> {
+    let text = text(input, name).filter(|text| !text.is_empty());
+    text.ok_or_else(|| invalid(name, format!("an imported thing has no {name}")))
+}
+
+/// Applies [`IfExists`] to each entity, and collects the skipped ones.
+struct Planner {
+    if_exists: IfExists,
+    skipped: Vec<ImportResult>,
+}
+
+impl Planner {
+    fn plan<I: Clone + AsId>(
+        &mut self,
+        input: &JsonObject,
+        found: Option<&I>,
+        kind: &'static str,
+        name: &str,
+        message: impl FnOnce() -> String,
+    ) -> Result<Option<Planned<I>>, Error> {
+        match (found, self.if_exists) {
+            (Some(_), IfExists::Fail) => Err(conflict(message())),
+            (Some(found), IfExists::Skip) => {
+                let (name, id, input) = (name.to_owned(), found.as_id(), input.clone());
+                self.skipped.push(ImportResult { action: Action::Skipped, kind, name, id, input });
+                Ok(None)
+            }
+            (found, _) => Ok(Some(Planned { input: input.clone(), replaces: found.cloned() })),
+        }
+    }
+}
+
+/// An id as the results show it.
+trait AsId {
+    fn as_id(&self) -> String;
+}
+
+macro_rules! as_id {
+    ($($id:ty),*) => { $(impl AsId for $id { fn as_id(&self) -> String { self.to_string() } })* };
+}
+as_id!(ClientUuid, RoleId, keyraft_model::GroupId, UserId);
+
+impl AsId for () {
+    fn as_id(&self) -> String {
+        String::new()
+    }
+}
+
+/// Sets the id of the last skipped entity, for entities that are stored as JSON in the realm.
+fn name_skipped(skipped: &mut [ImportResult], is_skipped: bool, id: Option<String>) {
+    if let (Some(last), Some(id), true) = (skipped.last_mut(), id, is_skipped) {
+        last.id = id;
+    }
+}

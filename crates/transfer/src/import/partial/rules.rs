@@ -1,0 +1,174 @@
+//! Keeps restricting rules in force when a partial import replaces what they depend on.
+//!
+//! The replacement takes the id, by which authorization policies name it and users hold it. A subgroup or client role without a
+//! replacement is deleted, unless that would lift a rule.
+
+use std::collections::HashSet;
+
+use keyraft_core::{
+    Error, RealmView,
+    identity::actor::Actor,
+    references::{Names, Restricting},
+};
+use keyraft_model::{ClientUuid, Group, GroupId, JsonObject, RoleId, UserId};
+use keyraft_realm::representation::merge::{invalid, text};
+use serde_json::Value;
+
+use super::{Built, Plan, Planned};
+use crate::Transfer;
+
+/// The replaced entities whose replacements take their place in the rules.
+#[derive(Default)]
+pub(super) struct Kept {
+    pub(super) clients: Vec<ClientUuid>,
+    pub(super) roles: Vec<RoleId>,
+    pub(super) groups: Vec<GroupId>,
+    accounts: Vec<KeptAccount>,
+}
+
+/// The parts of a replaced client's service account that a rule depends on.
+struct KeptAccount {
+    client_id: String,
+    id: Option<UserId>,
+    roles: Vec<RoleId>,
+    groups: Vec<GroupId>,
+}
+
+impl Kept {
+    /// Brings the new service accounts under the rules that covered the old ones.
+    pub(super) fn restore_accounts(&self, built: &mut Built) {
+        for kept in &self.accounts {
+            let Some(entry) = built.clients.iter().find(|entry| entry.client.client_id == kept.client_id)
+            else {
+                continue;
+            };
+            let client = Some(&entry.client.id);
+            for new in built.users.iter_mut().filter(|new| new.user.service_account_client.as_ref() == client)
+            {
+                if let Some(id) = &kept.id {
+                    new.user.id.clone_from(id);
+                }
+                new.roles.retain(|id| !kept.roles.contains(id));
+                new.roles.extend_from_slice(&kept.roles);
+                new.groups.retain(|id| !kept.groups.contains(id));
+                new.groups.extend_from_slice(&kept.groups);
+            }
+        }
+    }
+}
+
+impl Transfer<'_> {
+    /// Gives replacements the ids of the entities that restricting rules depend on.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if such an entity would be deleted without a replacement.
+    pub(super) async fn keep_rules(
+        &self,
+        actor: &Actor,
+        view: &RealmView,
+        plan: &mut Plan,
+    ) -> Result<(), Error> {
+        let rules = &self.restricting(view).await?;
+        keep_ids(&mut plan.users, |id| rules.names(id.as_str()));
+        plan.kept.clients = keep_ids(&mut plan.clients, |id| rules.names(id.as_str()));
+        plan.kept.roles = keep_ids(
+            plan.realm_roles.iter_mut().chain(plan.client_roles.iter_mut().map(|(_, planned)| planned)),
+            |id| rules.covers_role(view, id),
+        );
+        let mut deleted_groups = Vec::new();
+        for Planned { input, replaces } in &mut plan.groups {
+            if let Some(id) = replaces {
+                plan.kept.groups.extend(keep_group_ids(rules, view, id, input, &mut deleted_groups));
+            }
+        }
+
+        let clients: Vec<_> = plan.clients.iter().filter_map(|planned| planned.replaces.clone()).collect();
+        let replaced: HashSet<_> =
+            plan.client_roles.iter().filter_map(|(_, role)| role.replaces.as_ref()).collect();
+        let roles = clients.iter().flat_map(|client| view.roles.of(Some(client)));
+        let deleted_roles: Vec<_> = roles.filter(|role| !replaced.contains(&role.id)).collect();
+        for role in &deleted_roles {
+            let names = Names::of_role(&self.store, view, role).await?;
+            self.require_deletable(actor, view, &names, &clients).await?;
+            if role.composites.iter().any(|id| rules.covers_role(view, id)) {
+                return Err(omitted("roles", &role.name));
+            }
+        }
+        for group in &deleted_groups {
+            let names = Names::of_group(&self.store, view, group).await?;
+            self.require_deletable(actor, view, &names, &clients).await?;
+            if view.groups.subtree(&group.id).iter().any(|id| rules.covers_group(view, id)) {
+                return Err(omitted("groups", &view.groups.path(&group.id)));
+            }
+        }
+
+        for Planned { input, replaces } in &plan.clients {
+            let Some(client) = replaces else { continue };
+            let Some(old) = self.service_account(view, client).await? else { continue };
+            // The file says what a listed account has.
+            if plan.users.iter().any(|planned| planned.replaces.as_ref() == Some(&old.user.id)) {
+                continue;
+            }
+            let stays = |id: &&RoleId| {
+                rules.covers_role(view, id) && deleted_roles.iter().all(|role| role.id != **id)
+            };
+            plan.kept.accounts.push(KeptAccount {
+                client_id: text(input, "clientId").unwrap_or_default().to_owned(),
+                id: rules.names(old.user.id.as_str()).then(|| old.user.id.clone()),
+                roles: old.roles.iter().filter(stays).cloned().collect(),
+                groups: old.groups.iter().filter(|id| rules.covers_group(view, id)).cloned().collect(),
+            });
+        }
+        Ok(())
+    }
+}
+
+fn omitted(field: &str, name: &str) -> Error {
+    invalid(
+        field,
+        format!(
+            "The import would delete {name}, which brings its users under an access rule. Add it to the file, or delete it first."
+        ),
+    )
+}
+
+/// Gives the replacements of the selected entities their ids, and returns those.
+fn keep_ids<'a, I: AsRef<str> + Clone + 'a>(
+    all: impl IntoIterator<Item = &'a mut Planned<I>>,
+    is_kept: impl Fn(&I) -> bool,
+) -> Vec<I> {
+    let mut kept = Vec::new();
+    for Planned { input, replaces } in all {
+        if let Some(id) = replaces.clone().filter(&is_kept) {
+            input.insert("id".to_owned(), id.as_ref().into());
+            kept.push(id);
+        }
+    }
+    kept
+}
+
+/// Like [`keep_ids`], for a group and its subgroups, which are paired by name. Adds those without a replacement to `deleted`.
+fn keep_group_ids<'a>(
+    rules: &Restricting,
+    view: &'a RealmView,
+    id: &GroupId,
+    input: &mut JsonObject,
+    deleted: &mut Vec<&'a Group>,
+) -> Vec<GroupId> {
+    let mut kept = Vec::new();
+    if rules.covers_group(view, id) {
+        input.insert("id".to_owned(), id.as_str().into());
+        kept.push(id.clone());
+    }
+    for child in view.groups.children(Some(id)) {
+        let given = input.get_mut("subGroups").and_then(Value::as_array_mut).into_iter().flatten();
+        match given
+            .filter_map(Value::as_object_mut)
+            .find(|group| text(group, "name") == Some(child.name.as_str()))
+        {
+            Some(group) => kept.extend(keep_group_ids(rules, view, &child.id, group, deleted)),
+            None => deleted.push(child),
+        }
+    }
+    kept
+}

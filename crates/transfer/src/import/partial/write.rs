@@ -1,0 +1,166 @@
+//! Builds and writes the entities of a partial import.
+
+use keyraft_core::{
+    Error, RealmView,
+    authorization::resource_servers::settings::{self, install_imported},
+    identity::new_client::RealmScopes,
+};
+use keyraft_management::identity_providers;
+use keyraft_model::{ClientUuid, EntityKind, JsonObject, RoleId};
+use keyraft_store::{
+    Tx, clients as client_rows, groups as group_rows, realms, roles as role_rows, users as user_rows,
+};
+use serde_json::{Value, json};
+
+use super::{Built, Plan, Planned};
+use crate::{
+    import::{clients, groups, names::Names, roles, scopes, users},
+    realm_data::UserData,
+};
+
+/// Returns the realm's names without the entities that are replaced, and before new ones are added.
+fn names_of(view: &RealmView, plan: &Plan, client_id_of: &[(String, ClientUuid)]) -> Names {
+    let mut names = Names::default();
+    let gone = |id: &ClientUuid| plan.clients.iter().any(|planned| planned.replaces.as_ref() == Some(id));
+    for (client_id, id) in client_id_of.iter().filter(|(_, id)| !gone(id)) {
+        names.clients.insert(client_id.clone(), id.clone());
+    }
+    let client_id =
+        |id: &ClientUuid| client_id_of.iter().find(|(_, other)| other == id).map(|(name, _)| name);
+    let replaced: Vec<&RoleId> = plan
+        .realm_roles
+        .iter()
+        .chain(plan.client_roles.iter().map(|(_, planned)| planned))
+        .filter_map(|planned| planned.replaces.as_ref())
+        .collect();
+    for role in view.roles.iter().filter(|role| !replaced.contains(&&role.id)) {
+        match &role.client {
+            None => drop(names.roles.insert((None, role.name.clone()), role.id.clone())),
+            Some(of) if !gone(of) => {
+                if let Some(of) = client_id(of) {
+                    names.roles.insert((Some(of.clone()), role.name.clone()), role.id.clone());
+                }
+            }
+            Some(_) => {}
+        }
+    }
+    names.scopes.extend(view.scopes.values().map(|scope| (scope.name.clone(), scope.id.clone())));
+    names.flows.extend(view.flows.iter().map(|flow| (flow.alias.clone(), flow.id.clone())));
+    let going: Vec<_> = plan.groups.iter().filter_map(|planned| planned.replaces.as_ref()).collect();
+    for group in view.groups.iter() {
+        let line = view.groups.with_ancestors(&group.id);
+        if !line.iter().any(|group| going.contains(&&group.id)) {
+            names.groups.insert(view.groups.path(&group.id), group.id.clone());
+        }
+    }
+    names
+}
+
+pub(super) fn build(
+    view: &RealmView,
+    plan: &Plan,
+    client_id_of: &[(String, ClientUuid)],
+    now: keyraft_model::UnixMs,
+) -> Result<Built, Error> {
+    fn list<I>(planned: &[Planned<I>]) -> Value {
+        planned.iter().map(|planned| Value::from(planned.input.clone())).collect()
+    }
+    let mut of_clients = JsonObject::new();
+    for (client, planned) in &plan.client_roles {
+        let own = of_clients.entry(client).or_insert_with(|| json!([]));
+        own.as_array_mut().into_iter().for_each(|list| list.push(planned.input.clone().into()));
+    }
+    let mut input = JsonObject::new();
+    input.insert("clients".into(), list(&plan.clients));
+    input.insert("roles".into(), json!({"realm": list(&plan.realm_roles), "client": of_clients}));
+    input.insert("groups".into(), list(&plan.groups));
+    input.insert("users".into(), list(&plan.users));
+    let mut names = names_of(view, plan, client_id_of);
+    clients::register_names(&mut input, &mut names)?;
+    let mut roles = roles::build(&mut input, &mut names)?;
+    let groups = groups::build(&mut input, &mut names)?;
+    let is_for = |id: &keyraft_model::ScopeId, protocol: &str| {
+        view.scopes.get(id).is_some_and(|scope| scope.protocol.as_deref() == Some(protocol))
+    };
+    let realm_scopes =
+        RealmScopes { defaults: &view.default_scopes, optionals: &view.optional_scopes, is_for: &is_for };
+    let mut mappings = scopes::Mappings::default();
+    let mut clients = clients::build(&mut input, &mut names, &realm_scopes, &mut mappings, now)?;
+    for entry in &clients {
+        keyraft_management::clients::check(&entry.client)?;
+    }
+    let mut people = users::build(&mut input, &mut names, now)?;
+    let given_users = people.len();
+    users::add_service_accounts(&mut people, &clients, &names, &view.default_role, &view.default_groups, now);
+    if let Some(scope) = names.scopes.get("service_account") {
+        for client in clients.iter_mut().map(|entry| &mut entry.client) {
+            let is_own =
+                |account: &UserData| account.user.service_account_client.as_ref() == Some(&client.id);
+            if people[given_users..].iter().any(is_own) && !client.default_client_scopes.contains(scope) {
+                client.default_client_scopes.push(scope.clone());
+            }
+        }
+    }
+    roles.append(&mut names.made);
+    let identity_providers = plan
+        .identity_providers
+        .iter()
+        .map(|planned| identity_providers::imported(view, planned.input.clone()));
+    let idp_mappers =
+        plan.idp_mappers.iter().map(|planned| identity_providers::imported_mapper(planned.input.clone()));
+    Ok(Built {
+        clients,
+        roles,
+        groups,
+        users: people,
+        identity_providers: identity_providers.collect::<Result<_, _>>()?,
+        idp_mappers: idp_mappers.collect::<Result<_, _>>()?,
+    })
+}
+
+/// Writes the entities, and returns what was not imported of their resource servers.
+pub(super) async fn all(tx: &Tx, view: &RealmView, plan: &Plan, built: &Built) -> Result<Vec<String>, Error> {
+    let of = &view.id;
+    for id in plan.users.iter().filter_map(|planned| planned.replaces.as_ref()) {
+        user_rows::delete(tx, of, id).await?;
+    }
+    for id in plan.groups.iter().filter_map(|planned| planned.replaces.as_ref()) {
+        group_rows::delete_for_replacement(tx, of, id, &plan.kept.groups).await?;
+    }
+    let replaced = plan.realm_roles.iter().chain(plan.client_roles.iter().map(|(_, planned)| planned));
+    for id in replaced.filter_map(|planned| planned.replaces.as_ref()) {
+        if plan.kept.roles.contains(id) {
+            role_rows::delete_for_replacement(tx, of, id).await?;
+        } else {
+            role_rows::delete(tx, of, id).await?;
+        }
+    }
+    for id in plan.clients.iter().filter_map(|planned| planned.replaces.as_ref()) {
+        if plan.kept.clients.contains(id) {
+            client_rows::delete_for_replacement(tx, of, id).await?;
+        } else {
+            client_rows::delete(tx, of, id).await?;
+        }
+    }
+    for role in &built.roles {
+        role_rows::insert(tx, of, role).await?;
+    }
+    for group in &built.groups {
+        group_rows::insert(tx, of, group).await?;
+    }
+    if !built.roles.is_empty() || !built.groups.is_empty() {
+        // Cached users still name deleted roles and groups, and would hold one that comes back with its old id.
+        realms::invalidate(tx, of);
+    }
+    for entry in &built.clients {
+        client_rows::insert(tx, of, &settings::without_json(&entry.client)).await?;
+    }
+    let users: Vec<_> = built.users.iter().map(UserData::as_new).collect();
+    user_rows::insert_all(tx, of, &users, !view.duplicate_emails_allowed).await?;
+    if !built.identity_providers.is_empty() || !built.idp_mappers.is_empty() {
+        let mut found = realms::find(tx, of).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
+        identity_providers::put(&mut found.value, &built.identity_providers, &built.idp_mappers);
+        realms::update(tx, &found.value, found.ver).await?;
+    }
+    install_imported(tx, of, &built.clients, view.scripts).await
+}

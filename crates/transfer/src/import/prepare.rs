@@ -1,0 +1,185 @@
+//! Checks and builds a realm, and hashes the passwords of its loaded users, before anything is written.
+
+use std::sync::Arc;
+
+use keyraft_core::{
+    Error,
+    auth::cut_off::{CutOff, Revocations, Route, keys::brings_key},
+    services::keystores::{Keystores, load_imported},
+};
+use keyraft_crypto::password::Hasher;
+use keyraft_management::{realms::check::check_own_attributes, workflow_runs::approve_imported};
+use keyraft_model::UnixMs;
+use keyraft_realm::{
+    branding, key_providers,
+    own_settings::{Contents, check_booleans},
+    policies::password::PasswordPolicy,
+    representation::{json, merge::invalid},
+};
+
+use super::{
+    Progress, Report, build, complete,
+    files::{Section, Source, is_export},
+    hash_passwords, literals, masked,
+    members::Members,
+    report::{Findings, remedy},
+    stream::UserStream,
+};
+use crate::{realm_data::RealmData, realm_defaults};
+
+/// A realm that is ready to be written.
+#[derive(Debug)]
+pub(super) struct Prepared {
+    pub(super) data: RealmData,
+    /// The report on the image. Streamed users are added to it when they are written.
+    pub(super) report: Report,
+    /// The users that are not in the image.
+    pub(super) stream: Option<Arc<UserStream>>,
+    /// Whether a server wrote the representation.
+    pub(super) is_export: bool,
+    /// Whether the representation has a key, which another server may have used.
+    has_foreign_keys: bool,
+    now: UnixMs,
+}
+
+impl Prepared {
+    /// Lets the realm's workflows run, once its users are written.
+    pub(super) async fn approve_workflows(&self, tx: &keyraft_store::Tx) -> Result<(), Error> {
+        let parts = &self.data.parts;
+        Box::pin(approve_imported(tx, &parts.realm.id, &parts.components, self.now)).await
+    }
+
+    /// Voids what the realm's keys have signed so far, because a file does not say what was spent or revoked.
+    pub(super) fn with_cut_off(mut self, at: UnixMs) -> Self {
+        if self.has_foreign_keys {
+            let route = if self.is_export { Route::Export } else { Route::File };
+            CutOff { at, route, revocations: Revocations::Missing }.store_in(&mut self.data.parts.realm);
+            self.report.has_cut_off = true;
+        }
+        self
+    }
+}
+
+/// Prepares a realm.
+///
+/// # Errors
+/// [`Error::Invalid`] with the JSON path of an invalid value; [`Error::Busy`].
+pub(super) async fn prepare(
+    hasher: &Hasher,
+    source: Source,
+    now: UnixMs,
+    progress: &Progress,
+) -> Result<Prepared, Error> {
+    let Source { mut representation, users: sections, members: unread, masked_secrets, vault, .. } = source;
+    let keystores = vault.clone().map(|vault| Keystores { folder: source.keystores_folder, vault });
+    json::strip_nulls(&mut representation);
+    let is_export = is_export(&representation);
+    let literals = literals::in_realm(&representation);
+    let name = representation.get("realm").and_then(serde_json::Value::as_str).unwrap_or_default();
+    let unresolved = vault.map(|vault| super::vault::unresolved(&vault, name, &representation));
+    let masked = masked::in_realm(&mut representation, masked_secrets);
+    if sections.iter().any(Section::has_uma_role) {
+        realm_defaults::roles::add_mapped_uma_role(&mut representation);
+    }
+    let completion = complete::realm(&mut representation)?;
+    let (mut data, mut names, members) = build::realm(representation, now)?;
+    data.scripts = source.scripts;
+    check_own_attributes(&data.parts.realm)?;
+    let unknown_settings = unknown_settings(&data, is_export)?;
+    data.images =
+        branding::take_images(&mut data.parts.realm)?.into_iter().map(|image| (image, now)).collect();
+
+    let (mut members, mut findings) =
+        read_members(unread, members, std::mem::take(&mut names.findings)).await?;
+    let mut matched = members.finish();
+    for user in &mut data.users {
+        members.assign(user, &mut matched);
+        findings.users.count(user);
+    }
+    let stream = UserStream { sections, names, members, matched, masked_secrets, is_export, now };
+    progress.expect_users(data.users.len() + stream.count());
+    if stream.count() == 0 {
+        stream.members.report_unmatched(&stream.matched, &mut findings);
+    }
+
+    let has_foreign_keys = data.parts.components.iter().any(brings_key);
+    if completion.lacks_keys {
+        let realm = &data.parts.realm;
+        let secs = u64::try_from(now.secs()).unwrap_or(0);
+        let keys = realm_defaults::keys::generate(realm.id.as_str(), &realm.name, secs).await?;
+        data.parts.components.extend(keys);
+    }
+    let name = data.parts.realm.name.clone();
+    key_providers::fill(&mut data.parts.components, &name, now).await?;
+    let unusable_keys = load_imported(keystores.as_ref(), &mut data.parts.components, &name, now).await?;
+    let clients = data.clients.as_slice();
+    keyraft_core::services::fallback_keys::add_missing(
+        &data.parts.realm,
+        clients,
+        &mut data.parts.components,
+        now,
+    )
+    .await?;
+    let policy = data.parts.realm.password_policy.clone();
+    hash_passwords(hasher, policy.as_deref(), &mut data.users, now, progress).await?;
+
+    findings.literals.extend(literals);
+    let mut report = Report::of(&data, findings, completion);
+    report.masked = masked;
+    report.unknown_settings = unknown_settings;
+    // In an export, such text is more likely a stored value.
+    report.expects_variables = source.is_substituted && !is_export;
+    report.add_unbuilt(unresolved.unwrap_or_default());
+    report.advise(remedy::VAULT);
+    if let Err(problem) = PasswordPolicy::of(policy.as_deref()).check_files().await {
+        report
+            .unbuilt
+            .push(format!("passwordPolicy: {problem}; no new password is accepted until that is fixed"));
+    }
+    report.advise(remedy::BLACKLIST);
+    report.unbuilt.extend(unusable_keys);
+    report.advise(remedy::KEYSTORE);
+    Ok(Prepared {
+        now,
+        data,
+        report,
+        stream: (stream.count() > 0).then(|| Arc::new(stream)),
+        is_export,
+        has_foreign_keys,
+    })
+}
+
+/// Describes the `keyraft.*` names without effect. A near miss is refused, except in an export: a backup must be restorable.
+fn unknown_settings(data: &RealmData, is_export: bool) -> Result<Vec<String>, Error> {
+    let clients = data.clients.iter().map(|entry| &entry.client);
+    if !is_export {
+        check_booleans(None, &data.parts.realm.attributes)?;
+        clients.clone().try_for_each(|client| check_booleans(None, &client.attributes))?;
+    }
+    let unknown = Contents::of_parts(&data.parts).unknown_settings_with(clients);
+    match unknown.iter().find(|setting| setting.intended.is_some()) {
+        Some(near_miss) if !is_export => Err(invalid(&near_miss.key, near_miss.to_string())),
+        _ => Ok(unknown.iter().map(ToString::to_string).collect()),
+    }
+}
+
+/// Adds the members that are still in files.
+async fn read_members(
+    unread: Vec<(usize, Section)>,
+    mut members: Members,
+    mut findings: Findings,
+) -> Result<(Members, Findings), Error> {
+    if unread.is_empty() {
+        return Ok((members, findings));
+    }
+    let read = tokio::task::spawn_blocking(move || {
+        for (organization, section) in unread {
+            section.each(true, |member| {
+                members.add(organization, &member.fields, &mut findings);
+                Ok(())
+            })?;
+        }
+        Ok((members, findings))
+    });
+    read.await.map_err(|error| Error::Internal(format!("reading members failed: {error}")))?
+}

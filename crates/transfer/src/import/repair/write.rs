@@ -1,0 +1,143 @@
+//! Writes the differences between a stored realm and its migrated form.
+
+use keyraft_model::{Realm, RealmId, UserId};
+use keyraft_store::{
+    Error, RealmParts, RolesOf, Tx, client_scopes, clients, components, flows, realms, required_actions,
+    role_lists, roles, users,
+};
+
+use crate::{import::complete, realm_data::RealmData};
+
+/// Writes every entity of `migrated` that is new or differs. Migrations delete only flows and required actions.
+pub(super) async fn differences(tx: &Tx, stored: &RealmData, migrated: &RealmData) -> Result<(), Error> {
+    let realm = &stored.parts.realm.id;
+    // The version of the realm's row rises with every part, so this fails if any was changed since it was read.
+    realms::update(tx, &migrated.parts.realm, stored.parts.ver).await?;
+    write_roles(tx, realm, &stored.parts, &migrated.parts).await?;
+    write_scopes(tx, realm, &stored.parts, &migrated.parts).await?;
+    write_flows(tx, realm, &migrated.parts).await?;
+    write_actions(tx, realm, &migrated.parts).await?;
+    let own = components::list(tx, realm).await?;
+    for component in &migrated.parts.components {
+        match own.iter().find(|own| own.value.id == component.id) {
+            Some(own) if own.value.config == component.config => continue,
+            Some(own) => components::update(tx, realm, component, own.ver).await?,
+            None => components::insert(tx, realm, component).await?,
+        };
+    }
+    for entry in &migrated.clients {
+        let client = &entry.client;
+        let old = stored.clients.iter().find(|old| old.client.id == client.id);
+        match (old, clients::find(tx, realm, &client.id).await?) {
+            (Some(old), _) if old.client == *client => {}
+            (Some(old), Some(found)) if old.client == found.value => {
+                clients::update(tx, realm, client, found.ver).await?;
+            }
+            (Some(_), _) => {
+                return Err(Error::Refused(format!(
+                    "the client {:?} was changed meanwhile",
+                    client.client_id
+                )));
+            }
+            (None, _) => {
+                clients::insert(tx, realm, client).await?;
+            }
+        }
+        let mut mappings = entry.scope_mappings.clone();
+        mappings.retain(|role| old.is_none_or(|old| !old.scope_mappings.contains(role)));
+        role_lists::add(tx, realm, RolesOf::Client(&client.id), &mappings).await?;
+    }
+    Ok(())
+}
+
+async fn write_roles(
+    tx: &Tx,
+    realm: &RealmId,
+    stored: &RealmParts,
+    migrated: &RealmParts,
+) -> Result<(), Error> {
+    for role in &migrated.roles {
+        let Some(own) = stored.roles.iter().find(|own| own.id == role.id) else {
+            roles::insert(tx, realm, role).await?;
+            continue;
+        };
+        let added: Vec<_> =
+            role.composites.iter().filter(|id| !own.composites.contains(id)).cloned().collect();
+        role_lists::add(tx, realm, RolesOf::Role(&role.id), &added).await?;
+    }
+    Ok(())
+}
+
+async fn write_scopes(
+    tx: &Tx,
+    realm: &RealmId,
+    stored: &RealmParts,
+    migrated: &RealmParts,
+) -> Result<(), Error> {
+    let own = client_scopes::list(tx, realm).await?;
+    for scope in &migrated.client_scopes {
+        match own.iter().find(|own| own.value.id == scope.id) {
+            Some(own) if own.value.attributes == scope.attributes => continue,
+            Some(own) => client_scopes::update(tx, realm, scope, own.ver).await?,
+            None => client_scopes::insert(tx, realm, scope).await?,
+        };
+    }
+    for (own, wanted, is_default) in [
+        (&stored.default_scopes, &migrated.default_scopes, true),
+        (&stored.optional_scopes, &migrated.optional_scopes, false),
+    ] {
+        for scope in wanted.iter().filter(|scope| !own.contains(scope)) {
+            client_scopes::add_to_realm(tx, realm, scope, is_default).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn write_flows(tx: &Tx, realm: &RealmId, migrated: &RealmParts) -> Result<(), Error> {
+    let own = flows::list(tx, realm).await?;
+    for old in own.iter().filter(|own| migrated.flows.iter().all(|flow| flow.id != own.value.id)) {
+        flows::delete(tx, realm, &old.value.id).await?;
+    }
+    for flow in &migrated.flows {
+        match own.iter().find(|own| own.value.id == flow.id) {
+            Some(own) if own.value == *flow => continue,
+            Some(own) => flows::update(tx, realm, flow, own.ver).await?,
+            None => flows::insert(tx, realm, flow).await?,
+        };
+    }
+    Ok(())
+}
+
+async fn write_actions(tx: &Tx, realm: &RealmId, migrated: &RealmParts) -> Result<(), Error> {
+    let (own, actions) = (required_actions::list(tx, realm).await?, &migrated.required_actions);
+    for old in own.iter().filter(|own| actions.iter().all(|action| action.alias != own.value.alias)) {
+        required_actions::delete(tx, realm, &old.value.alias).await?;
+    }
+    for action in actions {
+        match own.iter().find(|own| own.value.alias == action.alias) {
+            Some(own) if own.value == *action => continue,
+            Some(own) => required_actions::update(tx, realm, action, own.ver).await?,
+            None => required_actions::insert(tx, realm, action).await?,
+        };
+    }
+    Ok(())
+}
+
+/// Gives a user's required actions their current names.
+pub(super) async fn user_actions(tx: &Tx, realm: &Realm, id: &UserId) -> Result<(), Error> {
+    let Some(mut found) = users::find(tx, &realm.id, id).await? else { return Ok(()) };
+    let user = &mut found.value;
+    for action in std::mem::take(&mut user.required_actions) {
+        let action = complete::action_name(&action).map_or(action, str::to_owned);
+        if !user.required_actions.contains(&action) {
+            user.required_actions.push(action);
+        }
+    }
+    // An import keeps users who shared an email address before the realm forbade it.
+    let is_shared = match &user.email {
+        Some(email) => users::list_by_email(tx, &realm.id, email, 2).await?.len() > 1,
+        None => false,
+    };
+    users::update(tx, &realm.id, user, found.ver, !realm.duplicate_emails_allowed && !is_shared).await?;
+    Ok(())
+}

@@ -1,0 +1,36 @@
+//! Reports required actions that are not built.
+
+use keyraft_realm::required_actions::{Action, unknown_providers};
+
+use super::{replacement, users::Samples};
+use crate::realm_data::RealmData;
+
+pub(super) fn actions(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut Vec<String>) {
+    let all = &data.parts.required_actions;
+    for id in unknown_providers(all) {
+        ignored.push(format!(
+            "the required action {id:?} is not built; it is never triggered; {}",
+            replacement::ACTION
+        ));
+    }
+    for action in all.iter().filter(|action| action.enabled) {
+        let alias = &action.alias;
+        if Action::parse(alias).is_none() && action.default_action {
+            unbuilt.push(format!("the required action {alias:?} is a default and is not built"));
+        }
+    }
+}
+
+/// Reports the users who owe a required action that is not built.
+pub(super) fn owed(data: &RealmData, owed: &Samples, unbuilt: &mut Vec<String>) {
+    for (alias, owners) in owed {
+        let is_enabled =
+            data.parts.required_actions.iter().any(|action| action.enabled && action.alias == *alias);
+        let effect = if is_enabled {
+            "their logins are refused"
+        } else {
+            "it is disabled, so only their password grants are refused"
+        };
+        unbuilt.push(format!("the required action {alias:?} is not built and is owed by {owners}; {effect}"));
+    }
+}

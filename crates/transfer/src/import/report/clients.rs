@@ -1,0 +1,84 @@
+//! Reports clients whose protocol, authenticator or algorithms are not built.
+
+use std::collections::HashMap;
+
+use keyraft_core::auth::client_access;
+use keyraft_model::{Client, HasSettings as _, saml_attribute as attribute};
+use keyraft_realm::{
+    flows::providers::{self, Kind},
+    group_index::Groups,
+    saml_encryption, token_protection,
+};
+use keyraft_wire::saml::{
+    Error,
+    encryption::Encryption,
+    signature::{Certificate, SignatureMethod},
+    xml::{Element, SAML},
+};
+
+use crate::realm_data::RealmData;
+
+pub(super) fn clients(data: &RealmData, unbuilt: &mut Vec<String>) {
+    for entry in &data.clients {
+        let (client, name) = (&entry.client, &entry.client.client_id);
+        let way = client.client_authenticator_type.as_str();
+        let is_built =
+            providers::find(way).is_some_and(|provider| provider.kind == Kind::ClientAuthenticator);
+        if client.is_confidential() && !is_built {
+            unbuilt.push(format!("client {name:?}: the client authenticator {way:?} is not built"));
+        }
+        let refused = token_protection::unsupported_algorithms(client);
+        unbuilt.extend(refused.iter().map(|problem| format!("client {name:?}: {problem}")));
+        if client.is_saml() {
+            let problems = saml_problems(client).into_iter();
+            unbuilt
+                .extend(problems.map(|problem| format!("client {name:?}: {problem}; it gets no assertions")));
+        } else if !client.is_openid_connect() {
+            let protocol = client.protocol.as_deref().unwrap_or_default();
+            unbuilt.push(format!("client {name:?}: the protocol {protocol:?} is not built"));
+        }
+    }
+}
+
+/// Returns the reasons why a SAML client's assertions cannot be signed or encrypted as its settings demand.
+fn saml_problems(client: &Client) -> Vec<String> {
+    let mut problems = Vec::new();
+    if client.setting(attribute::SERVER_SIGNATURE) || client.setting(attribute::ASSERTION_SIGNATURE) {
+        let method = SignatureMethod::for_signing(client.attribute(attribute::SIGNATURE_ALGORITHM));
+        problems.extend(method.err().map(|error| error.to_string()));
+    }
+    if !client.setting(attribute::ENCRYPT) {
+        return problems;
+    }
+    problems.extend(saml_encryption::of(client).err().map(|error| error.to_string()));
+    let certificate = client.attribute(attribute::ENCRYPTION_CERTIFICATE).unwrap_or_default();
+    if !client.setting(attribute::USE_METADATA_URL) && try_encryption(certificate).is_err() {
+        problems.push(format!("{} is missing or unusable", attribute::ENCRYPTION_CERTIFICATE));
+    }
+    problems
+}
+
+/// Encrypts an empty assertion. Not every readable certificate can receive one: old Keycloak keys have 1024 bits.
+fn try_encryption(certificate: &str) -> Result<Element, Error> {
+    let recipient = Certificate::parse(certificate)?;
+    let defaults = Encryption::from_settings(None, None, None, None)?;
+    defaults.encrypt(&Element::new(SAML, "Assertion"), "EncryptedAssertion", &recipient)
+}
+
+/// Reports the admitted roles and groups that the realm does not have.
+pub(super) fn access(data: &RealmData, unbuilt: &mut Vec<String>) {
+    let clients = || data.clients.iter().map(|entry| &entry.client);
+    if !clients().any(client_access::is_restricted) {
+        return;
+    }
+    let groups = Groups::new(data.parts.groups.clone());
+    let ids: HashMap<_, _> = clients().map(|client| (&client.id, client.client_id.as_str())).collect();
+    for client in clients().filter(|client| client_access::is_restricted(client)) {
+        let unknown =
+            client_access::unknown_names(client, data.parts.roles.iter(), &groups, |id| ids.get(id).copied());
+        let id = &client.client_id;
+        unbuilt.extend(
+            unknown.iter().map(|name| format!("client {id:?}: there is no {name}; that name admits nobody")),
+        );
+    }
+}

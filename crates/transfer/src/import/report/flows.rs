@@ -1,0 +1,147 @@
+//! Reports the executions of bound flows that do not run, from the registry that the flow interpreter reads.
+
+use std::collections::BTreeSet;
+
+use keyraft_core::auth::admission::login_hook;
+use keyraft_model::{
+    Execution, Flow, FlowId, HookKind, Requirement, Support, realm_attribute, script, setting::flow_config,
+};
+use keyraft_realm::{
+    client_policies::selected_flows,
+    endpoints::Endpoint as _,
+    flows::{
+        extensions,
+        providers::{self, Config},
+    },
+    hooks::Hook,
+};
+
+use super::replacement;
+use crate::realm_data::RealmData;
+
+pub(super) fn flows(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut Vec<String>) {
+    let (parts, realm) = (&data.parts, &data.parts.realm);
+    if let Some(name) = login_hook(realm).filter(|name| !has_login_hook(data, name)) {
+        let key = realm_attribute::LOGIN_HOOK.key;
+        unbuilt.push(format!("{key}: there is no login hook {name:?}; every login is refused"));
+    }
+    let mut report = FlowReport { data, unbuilt, ignored };
+    let by_policy = selected_flows(realm);
+    let first_logins: BTreeSet<_> =
+        (realm.identity_providers.iter().filter(|provider| provider.is_enabled()))
+            .map(|provider| provider.first_login_flow(realm).to_owned())
+            .collect();
+    let post_logins: BTreeSet<_> = (realm.identity_providers.iter().filter(|provider| provider.is_enabled()))
+        .filter_map(|provider| {
+            provider.post_broker_login_flow_alias.as_ref().filter(|alias| !alias.is_empty())
+        })
+        .collect();
+    let bindings = [
+        ("browserFlow", &realm.browser_flow, true),
+        ("directGrantFlow", &realm.direct_grant_flow, true),
+        ("registrationFlow", &realm.registration_flow, realm.registration_allowed),
+        ("resetCredentialsFlow", &realm.reset_credentials_flow, realm.reset_password_allowed),
+    ];
+    let bindings =
+        bindings.into_iter().chain(by_policy.iter().map(|alias| ("auth-flow-enforcer", alias, true)));
+    let bindings = bindings.chain(first_logins.iter().map(|alias| ("firstBrokerLoginFlow", alias, true)));
+    let bindings = bindings.chain(post_logins.into_iter().map(|alias| ("postBrokerLoginFlow", alias, true)));
+    for (binding, alias, _) in bindings.filter(|(_, _, is_used)| *is_used) {
+        match parts.flows.iter().find(|flow| flow.alias == *alias) {
+            Some(flow) => report.flow(flow, &format!("{binding} {alias:?}"), &mut Vec::new()),
+            None => {
+                report.unbuilt.push(format!("{binding}: there is no flow {alias:?}; its logins are refused"));
+            }
+        }
+    }
+    if let Some(flow) = parts.flows.iter().find(|flow| flow.alias == realm.client_authentication_flow) {
+        report.flow(flow, &format!("clientAuthenticationFlow {:?}", flow.alias), &mut Vec::new());
+    }
+    for client in data.clients.iter().map(|entry| &entry.client) {
+        for (binding, id) in &client.authentication_flow_binding_overrides {
+            if let Some(flow) = parts.flows.iter().find(|flow| flow.id.as_str() == id) {
+                let place = format!("client {:?}, {binding} {:?}", client.client_id, flow.alias);
+                report.flow(flow, &place, &mut Vec::new());
+            }
+        }
+    }
+}
+
+fn has_login_hook(data: &RealmData, name: &str) -> bool {
+    let mut hooks = data.parts.components.iter().filter_map(Hook::from_component);
+    hooks.any(|hook| hook.name == name && hook.kind == HookKind::Login)
+}
+
+struct FlowReport<'a> {
+    data: &'a RealmData,
+    unbuilt: &'a mut Vec<String>,
+    ignored: &'a mut Vec<String>,
+}
+
+impl FlowReport<'_> {
+    fn flow(&mut self, flow: &Flow, place: &str, seen: &mut Vec<FlowId>) {
+        if seen.contains(&flow.id) {
+            return;
+        }
+        seen.push(flow.id.clone());
+        let flows = &self.data.parts.flows;
+        for execution in &flow.executions {
+            match (&execution.flow, execution.requirement) {
+                (_, Requirement::Disabled) => {}
+                (Some(id), _) => {
+                    if let Some(below) = flows.iter().find(|flow| flow.id == *id) {
+                        self.flow(below, place, seen);
+                    }
+                }
+                // A client meets only its own alternative, and is reported with it.
+                (None, Requirement::Alternative) if flow.provider_id == "client-flow" => {}
+                (None, _) => self.execution(execution, flow, place),
+            }
+        }
+    }
+
+    fn execution(&mut self, execution: &Execution, flow: &Flow, place: &str) {
+        let name = execution.authenticator.as_deref().unwrap_or_default();
+        let subject = format!("{place}: the execution {name:?} ({:?})", execution.requirement);
+        let provider = providers::find_with(self.data.scripts, name);
+        if let Some(advice) = script::deployment_advice(name).filter(|_| provider.is_none()) {
+            self.unbuilt.push(format!("{subject} is not deployed: {advice}"));
+            return;
+        }
+        let advice = replacement::of_step(name, &flow.provider_id).filter(|_| provider.is_none());
+        let advice = advice.map(|advice| format!("; {advice}")).unwrap_or_default();
+        match (provider.map_or(Support::Refuses, |provider| provider.support), execution.requirement) {
+            (Support::Run, _) => {}
+            (Support::Harmless(reason), Requirement::Alternative) => {
+                self.ignored.push(format!("{subject}: {reason}"));
+            }
+            (_, Requirement::Alternative) => self.unbuilt.push(format!(
+                "{subject} is not built; its users are refused unless another alternative verifies a credential{advice}"
+            )),
+            _ => self.unbuilt.push(format!("{subject} is not built{advice}")),
+        }
+        let configs = &self.data.parts.configs;
+        let config = Config(configs.iter().find(|config| Some(&config.id) == execution.config.as_ref()));
+        let roles = self.data.parts.roles.iter();
+        if let Some(reason) =
+            extensions::refusal(name, config).or_else(|| extensions::unknown_role(name, config, roles))
+        {
+            return self.unbuilt.push(format!("{subject} refuses its users: {reason}"));
+        }
+        let differences = extensions::differences(name, config);
+        if !differences.is_empty() {
+            self.ignored.push(format!("{subject} runs, but {}", differences.join("; ")));
+        }
+        if provider.is_some_and(|provider| provider.has(flow_config::LOGIN_HOOK.key)) {
+            let named = config.get(flow_config::LOGIN_HOOK.key).unwrap_or_default();
+            if !has_login_hook(self.data, named) {
+                self.unbuilt
+                    .push(format!("{subject}: there is no login hook {named:?}; its users are refused"));
+            }
+        }
+        if name == "reset-otp" && config.get(flow_config::ACTION_ON_OTP_RESET_FLAG.key) == Some("Remove one")
+        {
+            self.unbuilt.push(format!("{subject}: \"Remove one\" refuses users with several OTP devices"));
+        }
+    }
+}

@@ -1,0 +1,188 @@
+//! Reports identity providers, directories, key providers and event listeners that are not built.
+
+use keyraft_core::{broker::defects, directory};
+use keyraft_crypto::keys::KeyMaterial;
+use keyraft_federation::{
+    saml,
+    upstream::{self, AssertionUse},
+};
+use keyraft_management::{events::settings::LISTENERS, workflows};
+use keyraft_model::{
+    HasSettings as _, IdentityProvider, Realm, Setting,
+    component::KEY_PROVIDER,
+    setting::broker_config,
+    workflow::{Impact, MAX_WORKFLOWS, Workflow},
+};
+use keyraft_realm::{
+    event_senders,
+    federation::{self, Kind, Provider},
+    group_index::Groups,
+    provisioning::Target,
+};
+
+use super::{
+    replacement,
+    users::{Sample, Samples},
+};
+use crate::realm_data::RealmData;
+
+/// The effect of a federation provider that is not built.
+const DIRECTORY: &str = "its users sign in only with a password stored here, and get no password reset email";
+
+/// The options of an identity provider that are not built, with their effects.
+const PROVIDER_OPTIONS: [(Setting<bool>, &str); 2] = [
+    (broker_config::DO_NOT_STORE_USERS, "its users are stored"),
+    (broker_config::STORE_TOKEN_IN_SESSION, "its tokens can be read only with storeToken"),
+];
+
+pub(super) fn providers(data: &RealmData, unbuilt: &mut Vec<String>) {
+    for idp in data.parts.realm.identity_providers.iter() {
+        identity_provider(&data.parts.realm, idp, unbuilt);
+    }
+    if let Some(old) = data.parts.realm.extra.get("userFederationProviders").and_then(|list| list.as_array())
+    {
+        unbuilt.extend(old.iter().map(|provider| {
+            let name = provider["displayName"].as_str().unwrap_or_default();
+            format!("user federation {name:?} is not built; {DIRECTORY}")
+        }));
+    }
+    let components = &data.parts.components;
+    let groups = std::cell::LazyCell::new(|| Groups::new(data.parts.groups.clone()));
+    for provider in components.iter().filter(|of| of.provider_type == federation::USER_STORAGE) {
+        let name = provider.name.as_deref().unwrap_or_default();
+        let name = format!("user federation {name:?} ({})", provider.provider_id);
+        if Provider::of(provider).kind == Kind::Other {
+            unbuilt.push(format!("{name} is not built; {DIRECTORY}; {}", replacement::USER_STORAGE));
+        }
+        let found = directory::defects(provider, components, &groups);
+        unbuilt.extend(found.iter().map(|defect| format!("{name} {defect}")));
+    }
+}
+
+/// Warns of SAML providers whose responses anyone can forge.
+pub(super) fn unverified_providers(data: &RealmData, ignored: &mut Vec<String>) {
+    for idp in data.parts.realm.identity_providers.iter() {
+        if idp.is_enabled() && saml::is_saml(idp) && !saml::Settings(idp).validates_signatures() {
+            ignored.push(format!(
+                "identity provider {:?} (saml): validateSignature is off; as in Keycloak, anyone can sign in as any of its users",
+                idp.alias
+            ));
+        }
+    }
+}
+
+fn identity_provider(realm: &Realm, idp: &IdentityProvider, unbuilt: &mut Vec<String>) {
+    let name = format!("identity provider {:?} ({})", idp.alias, idp.provider_id);
+    if !upstream::signs_in(&idp.provider_id) {
+        if AssertionUse::Grant.is_allowed_by(idp) || AssertionUse::Client.is_allowed_by(idp) {
+            return;
+        }
+        return unbuilt.push(format!("{name} is not built; it signs nobody in"));
+    }
+    unbuilt.extend(defects(realm, idp).iter().map(|reason| format!("{name} signs nobody in: {reason}")));
+    for (option, effect) in PROVIDER_OPTIONS {
+        if idp.setting(option) {
+            unbuilt.push(format!("{name}: {} is not built; {effect}", option.key));
+        }
+    }
+}
+
+/// Users who are linked to a federation provider, by what happens when they sign in.
+pub(super) fn linked_users(
+    data: &RealmData,
+    linked: &Samples,
+    with_password: &Samples,
+    unbuilt: &mut Vec<String>,
+    ignored: &mut Vec<String>,
+) {
+    let (mut local, mut checked, mut refused) = (Sample::default(), Sample::default(), Sample::default());
+    for (link, users) in linked {
+        let provider = federation::provider_in(&data.parts.realm, &data.parts.components, link);
+        if !provider.is_some_and(|provider| provider.enabled) {
+            refused.merge(users);
+        } else if let Some(users) = with_password.get(link)
+            && provider.is_some_and(|provider| provider.kind != Kind::Store)
+        {
+            let is_built = provider.is_some_and(|provider| provider.kind == Kind::Ldap);
+            if is_built { &mut checked } else { &mut local }.merge(users);
+        }
+    }
+    if refused.count > 0 {
+        unbuilt.push(format!(
+            "user federation: {refused} cannot sign in; their provider is disabled or missing"
+        ));
+    }
+    if checked.count > 0 {
+        ignored.push(format!(
+            "user federation: {checked} sign in with the password stored here instead of the directory's, as in Keycloak"
+        ));
+    }
+    if local.count > 0 {
+        ignored.push(format!(
+            "user federation: {local} sign in with the password stored here, even if the directory has disabled them"
+        ));
+    }
+}
+
+pub(super) fn keys_and_listeners(data: &RealmData, ignored: &mut Vec<String>) {
+    for key in data.parts.components.iter().filter(|component| component.provider_type == KEY_PROVIDER) {
+        // These are reported when their files are read.
+        if key.provider_id == keyraft_realm::keys::JAVA_KEYSTORE {
+            continue;
+        }
+        let cause = match KeyMaterial::from_component(|name| key.config(name)) {
+            Ok(Some(_)) => continue,
+            Ok(None) => "this kind of key is not supported".to_owned(),
+            Err(_) if key.config("privateKey").is_some() => {
+                "expected an RSA key of at least 2048 bits".to_owned()
+            }
+            Err(error) => error.to_string(),
+        };
+        let (name, kind) = (key.name.as_deref().unwrap_or_default(), &key.provider_id);
+        ignored.push(format!(
+            "key provider {name:?} ({kind}): its key cannot be read ({cause}); other keys sign, so applications that \
+             pin this key must be updated"
+        ));
+    }
+    for listener in data
+        .parts
+        .realm
+        .events_listeners
+        .iter()
+        .filter(|name| !LISTENERS.contains(&name.as_str()) && *name != event_senders::LISTENER)
+    {
+        ignored.push(format!(
+            "eventsListeners: {listener:?} is not built; it receives no events; {}",
+            replacement::of_listener(listener)
+        ));
+    }
+    let defects = event_senders::of(&data.parts.realm).filter_map(Result::err);
+    ignored.extend(defects.map(|defect| format!("the attribute {defect}; its receiver gets no events")));
+}
+
+pub(super) fn workflows(data: &RealmData, ignored: &mut Vec<String>) {
+    let (all, mut valid) = (&data.parts.components, 0);
+    for workflow in workflows::among(all) {
+        let cause = match Workflow::parse(workflow, all) {
+            Ok(parsed) if valid < MAX_WORKFLOWS => {
+                valid += 1;
+                let mut flaws = parsed.unknown_fields.into_iter();
+                let Some(flaw) = flaws.find(|flaw| flaw.impact == Impact::Stops) else { continue };
+                flaw.message.replace(char::is_control, " ")
+            }
+            Ok(_) => format!("a realm has at most {MAX_WORKFLOWS} workflows"),
+            Err(_) if workflow.config.is_empty() => {
+                "Keycloak's partial export omits its definition".to_owned()
+            }
+            Err(rule) => rule.replace(char::is_control, " "),
+        };
+        ignored.push(format!("workflow {:?} does not run: {cause}", workflows::name_of(workflow)));
+    }
+}
+
+/// A backup that is imported into a test server would change the real applications.
+pub(super) fn provisioned(data: &RealmData) -> Vec<String> {
+    let targets = data.parts.components.iter().filter_map(Target::from_component);
+    let urls = targets.filter(|target| target.settings.enabled).map(|target| target.settings.url);
+    urls.map(|url| format!("This realm creates, changes and deactivates accounts at {url}.")).collect()
+}

@@ -1,0 +1,20 @@
+//! Reports the regular expressions that cannot run.
+
+use keyraft_realm::{
+    pattern_settings::{PatternSite, UnsupportedPattern},
+    user_profile::UserProfile,
+};
+
+use crate::realm_data::RealmData;
+
+pub(super) fn patterns(data: &RealmData, unbuilt: &mut Vec<String>) {
+    let (parts, profile) = (&data.parts, UserProfile::of(&data.parts.components));
+    let mut found =
+        UnsupportedPattern::of_realm(&parts.realm, &parts.configs, &profile, parts.client_scopes.iter());
+    // These are reported with the other faults of their policy or profile.
+    found.retain(|pattern| {
+        !matches!(pattern.site, PatternSite::PasswordPolicy | PatternSite::UserAttribute(_))
+    });
+    found.extend(data.clients.iter().filter_map(|entry| UnsupportedPattern::of_client(&entry.client)));
+    unbuilt.extend(found.iter().map(ToString::to_string));
+}

@@ -1,0 +1,46 @@
+//! Reports the client, client registration and password policies that refuse because they are not built.
+
+use keyraft_crypto::password::VERIFIED_ONLY;
+use keyraft_model::ProviderDescriptor;
+use keyraft_realm::{
+    client_policies::unenforced,
+    policies::password::PasswordPolicy,
+    settings::registration_policies::{POLICIES, PROVIDER_TYPE},
+};
+
+use crate::realm_data::RealmData;
+
+pub(super) fn client_policies(data: &RealmData, unbuilt: &mut Vec<String>) {
+    unbuilt.extend(unenforced(&data.parts.realm));
+}
+
+pub(super) fn registration_policies(data: &RealmData, unbuilt: &mut Vec<String>) {
+    for policy in data.parts.components.iter().filter(|component| component.provider_type == PROVIDER_TYPE) {
+        let id = &policy.provider_id;
+        if let Some(kind @ ("anonymous" | "authenticated")) = policy.sub_type.as_deref()
+            && ProviderDescriptor::find(POLICIES, id).is_none()
+        {
+            unbuilt.push(format!(
+                "client registration policy {id:?} is not built; {kind} registration is refused"
+            ));
+        }
+    }
+}
+
+pub(super) fn password_policies(data: &RealmData, unbuilt: &mut Vec<String>) {
+    for policy in
+        PasswordPolicy::unenforceable(data.parts.realm.password_policy.as_deref().unwrap_or_default())
+    {
+        unbuilt.push(format!("passwordPolicy: {policy:?} cannot be enforced; no new password is accepted"));
+    }
+}
+
+pub(super) fn hash_algorithm(data: &RealmData, ignored: &mut Vec<String>) {
+    let policy = PasswordPolicy::of(data.parts.realm.password_policy.as_deref());
+    if let Some(name) = policy.hash_algorithm().filter(|name| VERIFIED_ONLY.contains(name)) {
+        ignored.push(format!(
+            "passwordPolicy: hashAlgorithm({name}) and its cost settings; {name} hashes are verified, and new \
+             passwords are hashed with argon2"
+        ));
+    }
+}

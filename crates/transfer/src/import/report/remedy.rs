@@ -1,0 +1,23 @@
+//! The remedies for what an import reports as refused.
+
+pub(in crate::import) const AUTHORIZATION: &str =
+    "Correct or replace the policy; for a script, use role, group or regex policies.";
+pub(in crate::import) const VAULT: &str =
+    "Give Keyraft the vault that Keycloak has, for example with --vault=file and --vault-dir.";
+pub(in crate::import) const BLACKLIST: &str = "Copy the file into Keyraft's folder of password blacklists.";
+pub(in crate::import) const KEYSTORE: &str =
+    "Put a valid keystore into the realm's folder of keystores on Keyraft.";
+pub(super) const ACTION: &str =
+    "Have the users complete the action on Keycloak or remove it from them, and make it no default.";
+pub(super) const CLIENT: &str = "Change that setting of the client, or keep the client on Keycloak.";
+pub(super) const CREDENTIAL: &str =
+    "Have these users set up a password, an OTP or a passkey, and delete the other credential.";
+pub(super) const ENTRY: &str = "Set that value again on Keycloak: a new password, or a flow that exists.";
+pub(super) const FLOW: &str =
+    "Bind a flow without that step, or replace the step with a built-in one or a hook.";
+pub(super) const LINKED_USERS: &str = "Enable the provider, or unlink its users.";
+pub(super) const MAPPER: &str = "Correct the mapper's configuration, or remove the mapper.";
+pub(super) const POLICY: &str = "Remove the policy, or replace it with a built-in one.";
+pub(super) const PROFILE: &str = "Correct the user profile, with built-in validators only.";
+pub(super) const PROVIDER: &str = "Correct the provider, replace it with one for OpenID Connect, SAML, LDAP or a legacy user store, or unlink its users and remove it.";
+pub(super) const SETTING: &str = "Correct the setting, or switch it off.";

@@ -1,0 +1,119 @@
+//! Reports realm settings and client attributes that are set and do not run. Values are never printed: some are secrets.
+
+use keyraft_core::services::{events::notices, mail::Smtp};
+use keyraft_model::{
+    Client, Support,
+    branding::{ThemeKind, is_built_in_theme},
+    client_attribute, locale,
+};
+use keyraft_realm::settings::{
+    Settings, client,
+    realm::{self, default_settings},
+    saml_client,
+};
+use serde_json::Value;
+
+use super::few;
+use crate::realm_data::RealmData;
+
+/// The effect of a custom theme. An import cannot know which themes the nodes have.
+const THEME_PARTS: &str = "pages and emails use the theme only if every node has its folder or JAR; a Keycloakify \
+                           login theme then runs unchanged; any other gives its texts and images, but not its \
+                           FreeMarker templates or Keycloak stylesheets, from which `keyraft theme convert` takes \
+                           the login page's logo, background, colours and fonts";
+
+pub(super) fn client_attributes(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut Vec<String>) {
+    let of_oidc = client::ATTRIBUTES.iter().map(|group| (group, false));
+    let groups = of_oidc.chain(saml_client::ATTRIBUTES.iter().map(|group| (group, true)));
+    let names =
+        groups.flat_map(|(group, of_saml)| group.names.iter().map(move |name| (group, of_saml, name)));
+    for (group, of_saml, name) in names {
+        let has_protocol = if of_saml { Client::is_saml } else { Client::is_openid_connect };
+        let clients = data.clients.iter().map(|entry| &entry.client).filter(|client| {
+            has_protocol(client) && client.attribute(name).is_some_and(|value| group.is_reported(value))
+        });
+        let ids: Vec<_> = clients.map(|client| client.client_id.clone()).collect();
+        match group.support {
+            Support::Refuses => {
+                unbuilt.extend(
+                    ids.iter().map(|id| format!("client {id:?}: {name} is not built; {}", group.effect)),
+                );
+            }
+            Support::Harmless(reason) if !ids.is_empty() => {
+                ignored.push(format!("client attribute {name} of {}: {reason}", few(&ids)));
+            }
+            Support::Harmless(_) | Support::Run => {}
+        }
+    }
+    let themed = data.clients.iter().map(|entry| &entry.client).filter(|client| {
+        client.attribute(client_attribute::LOGIN_THEME).is_some_and(|name| !is_built_in_theme(name))
+    });
+    let ids: Vec<_> = themed.map(|client| client.client_id.clone()).collect();
+    if !ids.is_empty() {
+        ignored.push(format!("client attribute login_theme of {}: {THEME_PARTS}", few(&ids)));
+    }
+}
+
+pub(super) fn realm(
+    data: &RealmData,
+    contradicting: &[String],
+    unbuilt: &mut Vec<String>,
+    ignored: &mut Vec<String>,
+) {
+    let settings = &data.parts.realm;
+    let (fields, defaults) = (serde_json::to_value(settings).unwrap_or_default(), default_settings());
+    let field = |name: &str| match fields.get(name).filter(|value| defaults.get(name) != Some(value))? {
+        Value::Null => None,
+        Value::String(text) => Some(text.clone()),
+        other => Some(other.to_string()),
+    };
+    report("realm setting", realm::FIELDS, field, unbuilt, ignored);
+    let is_custom = |kind: &ThemeKind| settings.theme(*kind).is_some_and(|name| !is_built_in_theme(name));
+    let themes: Vec<_> = ThemeKind::ALL.into_iter().filter(is_custom).map(ThemeKind::field).collect();
+    if !themes.is_empty() {
+        ignored.push(format!("realm setting {}: {THEME_PARTS}", themes.join(", ")));
+    }
+    let attribute = |name: &str| settings.attribute(name).map(str::to_owned);
+    report("realm attribute", realm::ATTRIBUTES, attribute, unbuilt, ignored);
+    if let Some(fault) = Smtp::of(&settings.smtp_server).err().filter(|_| !settings.smtp_server.is_empty()) {
+        unbuilt.push(format!("realm setting smtpServer: no email is sent. {fault}"));
+    }
+    if notices::is_on(settings) && settings.smtp_server.is_empty() {
+        unbuilt.push("eventsListeners: \"email\" sends nothing, because smtpServer is not set".to_owned());
+    }
+    let is_translated = |tag: &&String| locale::built_in(tag).is_some();
+    let untranslated: Vec<_> =
+        settings.supported_locales.iter().flatten().filter(|tag| !is_translated(tag)).cloned().collect();
+    if settings.internationalization_enabled && !untranslated.is_empty() {
+        ignored.push(format!(
+            "realm setting supportedLocales: pages and emails are not translated into {}; only the realm's own \
+             localization texts are",
+            few(&untranslated)
+        ));
+    }
+    for name in contradicting {
+        ignored
+            .push(format!("realm attribute {name}: it contradicts the realm setting, which is used instead"));
+    }
+}
+
+/// Adds one line for each group of settings in which any is set.
+fn report(
+    kind: &str,
+    registry: &[Settings],
+    value: impl Fn(&str) -> Option<String>,
+    unbuilt: &mut Vec<String>,
+    ignored: &mut Vec<String>,
+) {
+    for group in registry {
+        let is_set = |name: &&str| value(name).is_some_and(|value| group.is_reported(&value));
+        let names = group.names.iter().copied().filter(is_set).collect::<Vec<_>>().join(", ");
+        match group.support {
+            _ if names.is_empty() => {}
+            Support::Harmless(reason) => ignored.push(format!("{kind} {names}: {reason}")),
+            Support::Refuses | Support::Run => {
+                unbuilt.push(format!("{kind} {names} is not built; {}", group.effect));
+            }
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Counts users as they pass and reports on them, without keeping a list that grows with their number.
+
+use std::collections::BTreeMap;
+
+use keyraft_model::credential_type;
+use keyraft_realm::{federation, flows::extensions::spare_credential, required_actions::Action};
+
+use super::{FEW, Report, actions, integrations, remedy};
+use crate::realm_data::{RealmData, UserData};
+
+/// The most distinct keys of one kind that are counted separately.
+const MAX_KEYS: usize = 1_000;
+
+/// A number of users, and the names of the first few.
+#[derive(Debug, Default)]
+pub(super) struct Sample {
+    names: Vec<String>,
+    pub(super) count: usize,
+}
+
+impl Sample {
+    pub(super) fn merge(&mut self, other: &Self) {
+        self.names.extend(other.names.iter().take(FEW - self.names.len()).cloned());
+        self.count += other.count;
+    }
+}
+
+impl std::fmt::Display for Sample {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&super::few(&self.names))?;
+        match self.count - self.names.len() {
+            0 => Ok(()),
+            more => write!(f, " and {more} more"),
+        }
+    }
+}
+
+/// Users by a property that they share.
+pub(super) type Samples = BTreeMap<String, Sample>;
+
+/// The properties of users that the report mentions.
+#[derive(Debug, Default)]
+pub(in crate::import) struct Tally {
+    total: usize,
+    /// By federation provider.
+    linked: Samples,
+    /// Those of `linked` who have a password.
+    linked_with_password: Samples,
+    /// By credential type that is not built.
+    credentials: Samples,
+    /// By required action that is not built.
+    actions: Samples,
+    /// By path of an unknown field.
+    unknown: Samples,
+}
+
+impl Tally {
+    pub(in crate::import) fn count(&mut self, data: &UserData) {
+        let user = &data.user;
+        let add = |samples: &mut Samples, key: &str| {
+            let key = if samples.len() < MAX_KEYS || samples.contains_key(key) { key } else { "(others)" };
+            let sample = samples.entry(key.to_owned()).or_default();
+            sample.names.extend((sample.count < FEW).then(|| user.username.clone()));
+            sample.count += 1;
+        };
+        self.total += 1;
+        if let Some(link) = federation::link(user) {
+            add(&mut self.linked, link);
+            if data.password.is_some()
+                || data.credentials.iter().any(|one| one.kind == credential_type::PASSWORD)
+            {
+                add(&mut self.linked_with_password, link);
+            }
+        }
+        for credential in &data.credentials {
+            if !credential_type::is_built(&credential.kind) {
+                add(&mut self.credentials, &credential.kind);
+            }
+            for name in credential.extra.keys() {
+                add(&mut self.unknown, &format!("credentials[*].{name}"));
+            }
+        }
+        for alias in user.required_actions.iter().filter(|alias| Action::parse(alias).is_none()) {
+            add(&mut self.actions, alias);
+        }
+        let from_file = user.extra.keys().filter(|name| !name.starts_with('_'));
+        for name in from_file.filter(|name| *name != keyraft_model::FederatedIdentity::FIELD) {
+            add(&mut self.unknown, name);
+        }
+    }
+
+    /// Reports the users who are linked to a federation provider.
+    pub(super) fn report_linked(&self, data: &RealmData, report: &mut Report) {
+        let Self { linked, linked_with_password, .. } = self;
+        integrations::linked_users(
+            data,
+            linked,
+            linked_with_password,
+            &mut report.unbuilt,
+            &mut report.ignored,
+        );
+        report.advise(remedy::LINKED_USERS);
+    }
+
+    /// Reports everything else.
+    pub(super) fn report(&self, data: &RealmData, report: &mut Report) {
+        report.users += self.total;
+        for (kind, owners) in &self.credentials {
+            if let Some(effect) = spare_credential(kind) {
+                report.ignored.push(format!("credentials of kind {kind:?} {effect}: {owners}"));
+                continue;
+            }
+            report.unbuilt.push(format!(
+                "credentials of kind {kind:?} are not built and cannot be used to sign in: {owners}"
+            ));
+        }
+        report.advise(remedy::CREDENTIAL);
+        actions::owed(data, &self.actions, &mut report.unbuilt);
+        report.advise(remedy::ACTION);
+        report.kept.extend(self.unknown.iter().map(|(path, owners)| format!("$.users[*].{path} ({owners})")));
+    }
+}

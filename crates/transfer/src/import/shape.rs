@@ -1,0 +1,127 @@
+//! Reads the fields of a representation. Errors name the JSON path.
+
+use keyraft_core::Error;
+use keyraft_model::JsonObject;
+use keyraft_realm::representation::json::strip_nulls;
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::Value;
+
+use crate::realm_data::Representation;
+
+/// Ids are at most this long, as in Keycloak.
+const MAX_ID: usize = 36;
+
+/// Reads an entity from an object. `null` counts as absent, and fields that begin with `_` are internal and cannot be
+/// set.
+pub(super) fn entity<T>(mut members: JsonObject, path: &str) -> Result<T, Error>
+where
+    T: Default + Serialize + DeserializeOwned,
+{
+    if let Some(id) = members.get("id")
+        && id.as_str().is_none_or(|id| id.is_empty() || id.chars().count() > MAX_ID)
+    {
+        return Err(invalid_at(&format!("{path}.id"), "an id is text of 1 to 36 characters"));
+    }
+    members.retain(|name, _| !name.starts_with('_'));
+    strip_nulls(&mut members);
+    convert::<T>(&mut members);
+    let read = serde_path_to_error::deserialize(Value::Object(members));
+    read.map_err(|error| invalid_at(&format!("{path}.{}", error.path()), &error.inner().to_string()))
+}
+
+/// Takes an array out of an object. An absent one is empty.
+pub(super) fn take_list(members: &mut JsonObject, name: &str, path: &str) -> Result<Vec<Value>, Error> {
+    match members.remove(name) {
+        None | Some(Value::Null) => Ok(Vec::new()),
+        Some(Value::Array(items)) => Ok(items),
+        Some(_) => Err(invalid_at(&format!("{path}.{name}"), "is not an array")),
+    }
+}
+
+/// Takes an object out of an object. An absent one is empty.
+pub(super) fn take_object(members: &mut JsonObject, name: &str, path: &str) -> Result<Representation, Error> {
+    match members.remove(name) {
+        None | Some(Value::Null) => Ok(Representation::new()),
+        Some(Value::Object(inner)) => Ok(inner),
+        Some(_) => Err(invalid_at(&format!("{path}.{name}"), "is not an object")),
+    }
+}
+
+/// Takes an array of strings out of an object.
+pub(super) fn take_strings(members: &mut JsonObject, name: &str, path: &str) -> Result<Vec<String>, Error> {
+    texts(take_list(members, name, path)?, &format!("{path}.{name}"))
+}
+
+/// Converts the elements of an array to strings.
+pub(super) fn texts(items: Vec<Value>, path: &str) -> Result<Vec<String>, Error> {
+    let text = |(place, item)| match item {
+        Value::String(text) => Ok(text),
+        _ => Err(invalid_at(&format!("{path}[{place}]"), "is not text")),
+    };
+    items.into_iter().enumerate().map(text).collect()
+}
+
+/// Converts an array element to an object.
+pub(super) fn members(value: Value, path: &str) -> Result<JsonObject, Error> {
+    match value {
+        Value::Object(members) => Ok(members),
+        _ => Err(invalid_at(path, "is not an object")),
+    }
+}
+
+/// Returns a required string field.
+pub(super) fn text<'a>(members: &'a JsonObject, name: &str, path: &str) -> Result<&'a str, Error> {
+    let text = members.get(name).and_then(Value::as_str).filter(|text| !text.is_empty());
+    text.ok_or_else(|| invalid_at(&format!("{path}.{name}"), "is missing, or is not text"))
+}
+
+/// Coerces numbers and booleans in a map to strings, as Keycloak does.
+pub(super) fn coerce_to_strings(members: &mut JsonObject, name: &str) {
+    if let Some(Value::Object(map)) = members.get_mut(name) {
+        map.values_mut().for_each(|value| {
+            if value.is_number() || value.is_boolean() {
+                *value = Value::String(value.to_string());
+            }
+        });
+    }
+}
+
+/// Wraps single strings in a multivalued map in lists, as Keycloak does.
+pub(super) fn coerce_to_lists(members: &mut JsonObject, name: &str) {
+    if let Some(Value::Object(map)) = members.get_mut(name) {
+        map.values_mut().for_each(|value| match value {
+            Value::Array(_) | Value::Null => {}
+            Value::String(_) => *value = Value::Array(vec![value.take()]),
+            single => *single = Value::Array(vec![Value::String(single.to_string())]),
+        });
+    }
+}
+
+/// Coerces between strings and booleans or numbers to match the entity's field types, as Keycloak does.
+fn convert<T: Default + Serialize>(members: &mut JsonObject) {
+    let Ok(Value::Object(usual)) = serde_json::to_value(T::default()) else { return };
+    for (name, value) in members {
+        let read = match (usual.get(name), &*value) {
+            (Some(Value::Bool(_) | Value::Number(_)), Value::String(text)) => serde_json::from_str(text).ok(),
+            (Some(Value::String(_)), Value::Bool(_) | Value::Number(_)) => {
+                Some(Value::String(value.to_string()))
+            }
+            _ => None,
+        };
+        if let Some(read) = read {
+            *value = read;
+        }
+    }
+}
+
+/// Assigns a random id to an entity that has none.
+pub(super) fn assign_id(members: &mut JsonObject) {
+    if members.get("id").is_none_or(Value::is_null) {
+        members.insert("id".into(), Value::String(keyraft_crypto::random::uuid()));
+    }
+}
+
+/// Returns the error for an invalid value at a JSON path.
+pub(super) fn invalid_at(path: &str, rule: &str) -> Error {
+    Error::Invalid { field: path.into(), rule: rule.to_owned() }
+}

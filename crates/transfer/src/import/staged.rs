@@ -1,0 +1,153 @@
+//! The stages of an import, for a migration, which writes a realm's settings and its users in separate transactions.
+
+use std::sync::Arc;
+
+use keyraft_core::Error;
+use keyraft_crypto::password::Hasher;
+use keyraft_model::{Realm, UnixMs};
+use keyraft_store::Tx;
+use serde_json::Value;
+use tokio::{sync::mpsc, task::JoinHandle};
+
+use super::{
+    IfRealmExists, Prepared, Progress, Report, federated_users,
+    files::Source,
+    names::Names,
+    prepare,
+    report::Findings,
+    shape::{invalid_at, members},
+    stream::UserBatch,
+    users, write,
+};
+use crate::realm_data::{RealmData, Representation, UserData};
+
+impl Source {
+    /// Returns the realm as its file has it.
+    pub(crate) fn as_exported(&self) -> &Representation {
+        &self.representation
+    }
+
+    /// Whether the export lists any user of the realm.
+    pub(crate) fn lists_users(&self) -> bool {
+        let is_listed =
+            |list: &str| self.representation.get(list).is_some_and(|users| users.get(0).is_some());
+        is_listed("users")
+            || is_listed(Realm::FEDERATED_USERS)
+            || self.users.iter().any(|file| file.count() > 0)
+    }
+
+    /// Leaves out the users and the members of organizations.
+    pub(crate) fn forget_users(&mut self) {
+        self.users.clear();
+        self.members.clear();
+        self.representation.retain(|name, _| name != "users" && name != Realm::FEDERATED_USERS);
+        let organizations = self.representation.get_mut("organizations").and_then(Value::as_array_mut);
+        for organization in organizations.into_iter().flatten().filter_map(Value::as_object_mut) {
+            organization.shift_remove("members");
+        }
+    }
+}
+
+/// A realm that is checked and built.
+pub(crate) struct Staged {
+    prepared: Prepared,
+    /// The users that were loaded with it; [`Staged::streamed_users`] reads the others.
+    pub(crate) loaded_users: Vec<UserData>,
+    /// The findings about further users. It resolves no names.
+    names: Names,
+    now: UnixMs,
+}
+
+impl Staged {
+    /// Builds a realm. An error names the file and line.
+    pub(crate) async fn new(hasher: &Hasher, mut source: Source, now: UnixMs) -> Result<Self, Error> {
+        let origin = source.origin.take();
+        let prepared = prepare(hasher, source, now, &Progress::default()).await;
+        let mut prepared = prepared.map_err(|error| match &origin {
+            Some(origin) => origin.locate(error),
+            None => error,
+        })?;
+        let loaded_users = std::mem::take(&mut prepared.data.users);
+        Ok(Self { prepared, loaded_users, names: Names::default(), now })
+    }
+
+    /// Returns the realm without its users.
+    pub(crate) fn data(&self) -> &RealmData {
+        &self.prepared.data
+    }
+
+    pub(crate) fn data_mut(&mut self) -> &mut RealmData {
+        &mut self.prepared.data
+    }
+
+    /// Returns the report, with the findings about all users so far.
+    pub(crate) fn report(&mut self) -> &mut Report {
+        let Prepared { data, report, .. } = &mut self.prepared;
+        report.add_streamed(data, std::mem::take(&mut self.names.findings));
+        report
+    }
+
+    /// Inserts the realm without users and resource servers, and links it to `master`.
+    pub(crate) async fn insert_settings(&self, tx: &Tx) -> Result<(), Error> {
+        write(tx, &self.prepared, IfRealmExists::Refuse, &Progress::default()).await?;
+        Ok(())
+    }
+
+    /// Builds a user whose representation names no role, group or client. Returns `None` for a federated user whose
+    /// provider is not LDAP.
+    pub(crate) fn build_user(
+        &mut self,
+        user: Value,
+        path: &str,
+        is_federated: bool,
+    ) -> Result<Option<UserData>, Error> {
+        let built = if is_federated {
+            federated_users::user(
+                &user,
+                path,
+                &self.prepared.data.parts.components,
+                &mut self.names,
+                self.now,
+            )?
+        } else {
+            Some(users::user(members(user, path)?, path, &mut self.names, self.now)?)
+        };
+        Ok(built.inspect(|data| self.names.findings.users.count(data)))
+    }
+
+    /// Starts to read the users that are still in files.
+    pub(crate) fn streamed_users(&self) -> StreamedUsers {
+        let (sender, batches) = mpsc::channel(1);
+        let stream = self.prepared.stream.as_ref().map(Arc::clone);
+        let read = move || stream.map_or_else(|| Ok(Findings::default()), |stream| stream.read(&sender));
+        StreamedUsers { batches, reader: tokio::task::spawn_blocking(read), findings: Findings::default() }
+    }
+
+    /// Adds the findings of a finished pass over the files to the report.
+    pub(crate) fn add_findings(&mut self, read: StreamedUsers) {
+        self.prepared.report.add_streamed(&self.prepared.data, read.findings);
+    }
+}
+
+/// One pass over the users in a realm's files.
+pub(crate) struct StreamedUsers {
+    batches: mpsc::Receiver<UserBatch>,
+    reader: JoinHandle<Result<Findings, Error>>,
+    findings: Findings,
+}
+
+impl StreamedUsers {
+    /// Returns the next batch. Must not be called again after `None` or an error.
+    pub(crate) async fn next_batch(&mut self) -> Result<Option<Vec<UserData>>, Error> {
+        let Some(UserBatch { users, roles, .. }) = self.batches.recv().await else {
+            let read = (&mut self.reader).await;
+            self.findings =
+                read.map_err(|error| Error::Internal(format!("reading users failed: {error}")))??;
+            return Ok(None);
+        };
+        match roles.first() {
+            Some(role) => Err(invalid_at("$.users", &format!("the export has no role {:?}", role.name))),
+            None => Ok(Some(users)),
+        }
+    }
+}

@@ -1,0 +1,311 @@
+//! Imports users with their credentials, roles, groups and consents.
+
+use std::collections::{HashMap, HashSet};
+
+use keyraft_core::{Error, authorization::PROTECTION};
+use keyraft_crypto::{Secret, password::Hash};
+use keyraft_model::{
+    Consent, Credential, GroupId, JsonObject, RoleId, ScopeId, UnixMs, User, action_id, credential_type,
+    text::lower,
+};
+use keyraft_realm::view::ClientData;
+use serde_json::{Value, json};
+
+use super::{
+    names::Names,
+    roles::take_role_mappings,
+    shape::{assign_id, coerce_to_lists, entity, invalid_at, members, take_list, take_strings, text},
+};
+use crate::realm_data::{RealmData, Representation, UserData};
+
+/// The fields of a user's representation that are derived or not stored.
+const DERIVED: [&str; 9] = [
+    "totp",
+    "access",
+    "self",
+    "origin",
+    "disableableCredentialTypes",
+    "userProfileMetadata",
+    "socialLinks",
+    "applicationRoles",
+    "serviceAccountClientId",
+];
+
+/// The field that carries the file, line and JSON path of a user, for messages.
+pub(super) const PLACE: &str = "_place";
+
+const OFFLINE: &str = "offline_access";
+
+/// The gap between the priorities of a user's credentials, as in Keycloak.
+const PRIORITY_STEP: i64 = 10;
+
+/// Takes the users out of a representation.
+pub(super) fn build(
+    representation: &mut Representation,
+    names: &mut Names,
+    now: UnixMs,
+) -> Result<Vec<UserData>, Error> {
+    let values = take_list(representation, "users", "$")?;
+    let mut users: Vec<UserData> = Vec::with_capacity(values.len());
+    let (mut taken, mut ids) = (HashSet::new(), HashSet::new());
+    for (place, value) in values.into_iter().enumerate() {
+        let in_file = value[PLACE].as_str().map(str::to_owned);
+        let path = in_file.clone().unwrap_or_else(|| format!("$.users[{place}]"));
+        let data = UserData { place: in_file, ..user(members(value, &path)?, &path, names, now)? };
+        if !taken.insert(data.user.username.clone()) || !ids.insert(data.user.id.clone()) {
+            return Err(listed_twice(&path, &data.user.username));
+        }
+        users.push(data);
+    }
+    Ok(users)
+}
+
+/// The error for a user whose username or id an earlier one has.
+pub(super) fn listed_twice(path: &str, username: &str) -> Error {
+    invalid_at(path, &format!("the user {username:?} stands here twice"))
+}
+
+/// Rejects two users with the same email address and names them. The database would only report a duplicate key.
+pub(super) fn check_emails(data: &mut RealmData, is_export: bool) -> Result<(), Error> {
+    if data.parts.realm.duplicate_emails_allowed {
+        return Ok(());
+    }
+    let mut owners = HashMap::new();
+    for entry in &mut data.users {
+        if let Some(email) = entry.user.email.clone()
+            && let Some(other) = owners.insert(email, entry.user.username.clone())
+        {
+            shared_email(entry, &other, is_export)?;
+        }
+    }
+    Ok(())
+}
+
+/// Refuses a user whose email address `owner` has too.
+///
+/// In an export they pass with a warning: a realm that forbids shared addresses keeps those that it had before.
+pub(super) fn shared_email(data: &mut UserData, owner: &str, is_export: bool) -> Result<(), Error> {
+    let (username, email) = (&data.user.username, data.user.email.as_deref().unwrap_or_default());
+    let rule = format!("{owner:?} and {username:?} share {email:?}, and duplicateEmailsAllowed is off");
+    let place = data.place.as_deref().unwrap_or("$.users");
+    if !is_export {
+        return Err(invalid_at(place, &rule));
+    }
+    tracing::warn!("{place}: {rule}");
+    data.shares_email = true;
+    Ok(())
+}
+
+/// Makes the service accounts of clients that have none, as Keycloak does after an import.
+pub(super) fn add_service_accounts(
+    users: &mut Vec<UserData>,
+    clients: &[ClientData],
+    names: &Names,
+    default_role: &RoleId,
+    default_groups: &[GroupId],
+    now: UnixMs,
+) {
+    for entry in clients.iter().filter(|entry| entry.client.service_accounts_enabled) {
+        let id = &entry.client.id;
+        let username = format!("service-account-{}", lower(&entry.client.client_id));
+        let is_there = |data: &UserData| {
+            data.user.service_account_client.as_ref() == Some(id) || data.user.username == username
+        };
+        if users.iter().any(is_there) {
+            continue;
+        }
+        let user = User {
+            id: keyraft_crypto::random::uuid().into(),
+            username,
+            enabled: true,
+            created_timestamp: now.0,
+            service_account_client: Some(id.clone()),
+            ..User::default()
+        };
+        let (mut roles, groups) = (vec![default_role.clone()], default_groups.to_vec());
+        // The role with which a resource server registers its resources.
+        let of_client = (Some(entry.client.client_id.clone()), PROTECTION.to_owned());
+        roles.extend(
+            names
+                .roles
+                .get(&of_client)
+                .filter(|_| entry.client.authorization_services_enabled == Some(true))
+                .cloned(),
+        );
+        users.push(UserData { user, roles, groups, ..UserData::default() });
+    }
+}
+
+/// Builds one user, and names them in an error.
+pub(super) fn user(
+    representation: JsonObject,
+    path: &str,
+    names: &mut Names,
+    now: UnixMs,
+) -> Result<UserData, Error> {
+    let name = representation.get("username").and_then(Value::as_str).map(str::to_owned);
+    let mut data = build_user(representation, path, names, now).map_err(|error| match (error, name) {
+        (Error::Invalid { field, rule }, Some(name)) => {
+            invalid_at(&format!("{field} (user {name:?})"), &rule)
+        }
+        (other, _) => other,
+    })?;
+    data.user.import_blocker();
+    Ok(data)
+}
+
+/// Moves the attributes that stand for a user's own fields into those fields. As in Keycloak, the attribute wins.
+fn lift_attributes(representation: &mut JsonObject) {
+    for name in ["username", "firstName", "lastName", "email"] {
+        let values = representation
+            .get_mut("attributes")
+            .and_then(Value::as_object_mut)
+            .and_then(|map| map.shift_remove(name));
+        if let Some(first) = values.as_ref().and_then(|values| values.get(0)) {
+            representation.insert(name.into(), first.clone());
+        }
+    }
+}
+
+fn build_user(
+    mut representation: JsonObject,
+    path: &str,
+    names: &mut Names,
+    now: UnixMs,
+) -> Result<UserData, Error> {
+    super::complete::user(&mut representation);
+    assign_id(&mut representation);
+    coerce_to_lists(&mut representation, "attributes");
+    lift_attributes(&mut representation);
+    let username = lower(text(&representation, "username", path)?);
+    representation.insert("username".into(), json!(username));
+    let service_client = match representation.get("serviceAccountClientId").and_then(Value::as_str) {
+        Some(client) => Some(names.client(client, &format!("{path}.serviceAccountClientId"))?),
+        None => None,
+    };
+    let mut roles = take_role_mappings(&mut representation, names, path)?;
+    roles.dedup();
+    let mut groups = Vec::new();
+    for group in take_strings(&mut representation, "groups", path)? {
+        groups.push(names.group(&group, &format!("{path}.groups"))?);
+    }
+    let consents = consents(&mut representation, path, names, now)?;
+    let mut data = UserData { roles, groups, consents, ..UserData::default() };
+    let must_change = credentials(&mut representation, path, &username, names, now, &mut data)?;
+    representation.retain(|name, _| !DERIVED.contains(&name.as_str()));
+    data.user = entity(representation, path)?;
+    data.user.email = data.user.email.as_deref().map(lower).filter(|email| !email.is_empty());
+    data.user.attributes.retain(|_, values| !values.is_empty());
+    data.user.restore_typed_email();
+    data.user.service_account_client = service_client;
+    if data.user.created_timestamp == 0 {
+        data.user.created_timestamp = now.0;
+    }
+    if must_change && !data.user.required_actions.iter().any(|action| action == action_id::UPDATE_PASSWORD) {
+        data.user.required_actions.push(action_id::UPDATE_PASSWORD.into());
+    }
+    Ok(data)
+}
+
+fn consents(
+    representation: &mut JsonObject,
+    path: &str,
+    names: &mut Names,
+    now: UnixMs,
+) -> Result<Vec<Consent>, Error> {
+    let mut consents = Vec::new();
+    for (place, value) in take_list(representation, "clientConsents", path)?.into_iter().enumerate() {
+        let path = format!("{path}.clientConsents[{place}]");
+        let mut consent = members(value, &path)?;
+        let client = names.client(text(&consent, "clientId", &path)?, &format!("{path}.clientId"))?;
+        let mut granted = take_strings(&mut consent, "grantedClientScopes", &path)?;
+        // Before Keycloak 4, consents granted roles. The one that is now a client scope is converted to it.
+        if take_strings(&mut consent, "grantedRealmRoles", &path)?.iter().any(|role| role == OFFLINE) {
+            granted.push(OFFLINE.into());
+        }
+        let mut scopes: Vec<ScopeId> = Vec::new();
+        for name in granted {
+            // A client that is shown on the consent screen is granted by its own name.
+            let of_client = || names.clients.get(&name).map(|id| ScopeId::from(id.as_str()));
+            // A parameterized scope is granted as `name:value`. Both parts may contain a colon.
+            let with_value = || {
+                let mut parts = name.rmatch_indices(':').map(|(at, _)| name.split_at(at));
+                parts.find_map(|(scope, value)| {
+                    Some(ScopeId::from(format!("{}{value}", names.scopes.get(scope)?).as_str()))
+                })
+            };
+            match names.scopes.get(&name).cloned().or_else(of_client).or_else(with_value) {
+                Some(id) if scopes.contains(&id) => {}
+                Some(id) => scopes.push(id),
+                // A consent is never widened: a scope that does not exist is not granted.
+                None => names.findings.dropped.push(format!("{path}: there is no client scope {name:?}")),
+            }
+        }
+        let time = |name: &str| consent.get(name).and_then(Value::as_i64).map_or(now, UnixMs);
+        consents.push(Consent {
+            client,
+            scopes,
+            created: time("createdDate"),
+            updated: time("lastUpdatedDate"),
+        });
+    }
+    Ok(consents)
+}
+
+/// Reads credentials into `data`. Returns whether the password must be changed at the next login.
+fn credentials(
+    representation: &mut JsonObject,
+    path: &str,
+    username: &str,
+    names: &mut Names,
+    now: UnixMs,
+    data: &mut UserData,
+) -> Result<bool, Error> {
+    let mut must_change = false;
+    for (place, value) in take_list(representation, "credentials", path)?.into_iter().enumerate() {
+        let path = format!("{path}.credentials[{place}]");
+        let mut credential = members(value, &path)?;
+        keyraft_realm::representation::passwords::move_hash(&mut credential);
+        must_change |= credential.get("temporary").and_then(Value::as_bool) == Some(true);
+        if let Some(Value::String(clear)) = credential.get("value")
+            && !clear.is_empty()
+        {
+            data.password = Some(Secret::new(clear.as_str()));
+            data.password_position = data.credentials.len();
+            continue;
+        }
+        for name in ["value", "temporary"] {
+            credential.shift_remove(name);
+        }
+        keyraft_realm::representation::credentials::renew(&mut credential);
+        assign_id(&mut credential);
+        for name in ["secretData", "credentialData"] {
+            if let Some(json) = credential.get_mut(name)
+                && json.is_object()
+            {
+                *json = Value::String(json.to_string());
+            }
+        }
+        credential.entry("createdDate").or_insert(json!(now.0));
+        let mut credential: Credential = entity(credential, &path)?;
+        if credential.kind.is_empty() {
+            return Err(invalid_at(&path, "a credential without type"));
+        }
+        credential.priority = PRIORITY_STEP * (1 + i64::try_from(data.credentials.len()).unwrap_or(0));
+        check_hash(&credential, username, &path, names);
+        data.credentials.push(credential);
+    }
+    Ok(must_change)
+}
+
+/// Reports a password hash that this release cannot verify, so that its owner cannot sign in with it.
+fn check_hash(credential: &Credential, username: &str, path: &str, names: &mut Names) {
+    if matches!(credential.kind.as_str(), credential_type::PASSWORD | credential_type::PASSWORD_HISTORY)
+        && let Err(error) = Hash::from_keycloak(&credential.credential_data, &credential.secret_data)
+    {
+        names
+            .findings
+            .unbuilt
+            .push(format!("{path}: the password of {username:?} cannot be checked: {error}"));
+    }
+}

@@ -1,0 +1,48 @@
+//! Finds the vault expressions of a file that this server cannot resolve, for the report.
+
+use keyraft_model::{JsonObject, Realm, secrets::takes_vault};
+use keyraft_realm::{endpoints, vault::Vault};
+use serde_json::Value;
+
+/// The parts of a realm that can be large and name no vault entry.
+const SKIPPED: [&str; 4] = ["users", Realm::FEDERATED_USERS, "groups", "roles"];
+
+/// Returns a line for each such expression of a realm or a partial import, with its path and the cause.
+pub(super) fn unresolved(vault: &Vault, realm: &str, representation: &JsonObject) -> Vec<String> {
+    let fields = representation.iter().filter(|(name, _)| !SKIPPED.contains(&name.as_str()));
+    fields
+        .flat_map(|(name, value)| in_field(vault, realm, name, value))
+        .map(|line| format!("${line}"))
+        .collect()
+}
+
+fn in_field(vault: &Vault, realm: &str, name: &str, value: &Value) -> Vec<String> {
+    let lines = in_value(vault, realm, name, value);
+    lines.into_iter().map(|line| format!(".{}{line}", name.escape_debug())).collect()
+}
+
+fn in_value(vault: &Vault, realm: &str, field: &str, value: &Value) -> Vec<String> {
+    match value {
+        Value::String(text) if takes_vault(field) || endpoints::attributes::is_secret(field) => {
+            // An endpoint's previous secret follows after a space.
+            let text =
+                text.split_once(' ').filter(|_| !takes_vault(field)).map_or(text.as_str(), |both| both.0);
+            Vec::from_iter(vault.defect(realm, text).map(|error| format!(": {error}")))
+        }
+        Value::Array(items) => {
+            let lines = items.iter().enumerate().flat_map(|(index, item)| {
+                in_value(vault, realm, field, item).into_iter().map(move |line| {
+                    match ["clientId", "alias", "name"].iter().find_map(|key| item[key].as_str()) {
+                        Some(name) => format!("[{name:?}]{line}"),
+                        None => format!("[{index}]{line}"),
+                    }
+                })
+            });
+            lines.collect()
+        }
+        Value::Object(fields) => {
+            fields.iter().flat_map(|(name, value)| in_field(vault, realm, name, value)).collect()
+        }
+        _ => Vec::new(),
+    }
+}

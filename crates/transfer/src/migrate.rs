@@ -1,0 +1,206 @@
+//! Moves realms from Keycloak: their settings from an export, and the rest from one snapshot of its database.
+//!
+//! A run first checks every realm, and then closes and writes them. Each step makes its part equal to Keycloak's,
+//! whatever it finds, so an interrupted run is simply repeated. See `docs/internals/decisions/0055-migrate-command.md`.
+
+mod context;
+mod events;
+mod finish;
+mod guards;
+mod invitations;
+mod left_behind;
+mod plan;
+mod progress;
+mod provider_tokens;
+mod registration;
+mod report;
+mod resource_servers;
+mod revocations;
+pub mod sessions;
+mod settings;
+mod staleness;
+mod users;
+mod workflows;
+
+use std::path::Path;
+
+use futures::{future::BoxFuture, stream::BoxStream};
+use keyraft_core::{Error, storage::migration};
+use keyraft_crypto::{password::Hasher, seal::DataKeys};
+use keyraft_model::{Realm, UnixMs};
+use keyraft_realm::{admin_roles::MASTER, features::Features};
+use keyraft_store::{
+    Db, Settings,
+    keycloak::{Snapshot, server},
+    realm_migrations::Origin,
+};
+
+use self::{plan::Plan, sessions::ListedSession};
+use super::{
+    bootstrap::{self, BootstrapAdmin},
+    import::{
+        self,
+        files::{self, Source},
+    },
+};
+
+pub use self::{
+    context::{Context, Counts},
+    finish::EVENT_PATH,
+    guards::check_export,
+    progress::Progress,
+    report::{RealmReport, Report},
+};
+
+/// Keycloak's admin API, for the sessions that its database lacks.
+pub trait AdminApi: Sync {
+    /// Returns the realm's issuer on Keycloak, if that is known. It is called before the first write, so it also fails
+    /// if the sessions cannot be listed.
+    fn issuer<'a>(&'a self, cx: &'a Context<'_>) -> BoxFuture<'a, Result<Option<String>, Error>>;
+
+    /// Lists the realm's sessions in pages.
+    fn sessions<'a>(&'a self, cx: &'a Context<'_>) -> BoxStream<'a, Result<Vec<ListedSession>, Error>>;
+}
+
+/// The options of one run.
+pub struct Migration<'a> {
+    /// Keyraft's database.
+    pub db: &'a Db,
+    /// Its data keys.
+    pub keys: &'a DataKeys,
+    /// The hasher for passwords in clear text.
+    pub hasher: &'a Hasher,
+    /// The administrator of a new `master`, if there is none and the run brings none.
+    pub first_admin: &'a BootstrapAdmin,
+    /// The server's features.
+    pub features: Features,
+    /// Returns a realm's issuer on Keyraft; `None` if it depends on the request.
+    pub issuer: &'a (dyn Fn(&Realm) -> Option<String> + Sync),
+    /// Keycloak's database. Without it, the users come from the export.
+    pub keycloak_db: Option<&'a Settings>,
+    /// Keycloak's admin API.
+    pub admin_api: Option<&'a dyn AdminApi>,
+    /// The names of the realms to move; empty for all in the export.
+    pub realms: &'a [String],
+    /// Whether events move too.
+    pub events: bool,
+    /// Whether this is the final run, rather than a rehearsal.
+    pub is_final: bool,
+    /// Whether to overwrite a realm that is not a rehearsal's.
+    pub replace: bool,
+    /// The current time.
+    pub now: UnixMs,
+    /// The progress to advance.
+    pub progress: &'a Progress,
+}
+
+/// Reads an export's file or folder, and substitutes nothing. It blocks.
+///
+/// # Errors
+/// As [`files::open`].
+pub fn open_export(path: &Path) -> Result<Vec<Source>, Error> {
+    files::open(path, None, &import::Progress::default())
+}
+
+/// Runs a migration.
+///
+/// # Errors
+/// [`Error::Invalid`] with the reason and remedy of a refusal; [`Error::Unavailable`] if a database fails or another run
+/// is writing. Realms whose writing has begun stay closed until a run finishes.
+pub fn run<'a>(options: &'a Migration<'_>, export: Vec<Source>) -> BoxFuture<'a, Result<Report, Error>> {
+    Box::pin(async move {
+        let sources = guards::select(export, options.realms, options.keycloak_db.is_none())?;
+        let outcome = migration::exclusively(options.db, Box::pin(with_snapshot(options, sources))).await;
+        let report = outcome.map_err(|error| Error::Unavailable(error.into()))??;
+        options.progress.begin("cluster", "opening the realms");
+        let is_open = migration::wait_until_open(options.db, migration::OPENING_TIMEOUT).await?;
+        Ok(Report { is_open, ..report })
+    })
+}
+
+async fn with_snapshot(options: &Migration<'_>, sources: Vec<Source>) -> Result<Report, Error> {
+    check_stopped(options).await?;
+    let Some(settings) = options.keycloak_db else { return move_realms(options, None, sources).await };
+    let snapshot = Snapshot::open(settings).await?;
+    let report = move_realms(options, Some(&snapshot), sources).await;
+    snapshot.close().await;
+    report
+}
+
+async fn move_realms(
+    options: &Migration<'_>,
+    snapshot: Option<&Snapshot>,
+    sources: Vec<Source>,
+) -> Result<Report, Error> {
+    let mut report = begin_report(options, snapshot, &sources).await?;
+    let (mut others, mut master) = (Vec::new(), Vec::new());
+    for source in sources {
+        let group = if source.name() == Some(MASTER) { &mut master } else { &mut others };
+        group.push(Box::pin(Plan::check(options, snapshot, source)).await?);
+    }
+
+    let Migration { db, hasher, first_admin, now, .. } = *options;
+    if master.is_empty()
+        && Box::pin(bootstrap::run(db, hasher, first_admin, now)).await?
+        && first_admin.is_empty()
+    {
+        report.notes.push("The new realm master has no administrator; see keyraft bootstrap-admin.".into());
+    }
+    let mut runs = Vec::new();
+    // `master` closes last, because the administrators of all realms sign in there.
+    for group in [others, master] {
+        for plan in &group {
+            let run = migration::begin(db, &plan.cx.realm.id, &plan.cx.realm.name, options.is_final).await?;
+            runs.push((run, Origin { version: plan.version.clone(), read_at: now }));
+        }
+        if group.iter().any(|plan| plan.overwrites) {
+            migration::wait_until_closed(db).await?;
+        }
+        for plan in group {
+            report.realms.push(Box::pin(plan.write(options)).await?);
+        }
+    }
+    // Something may have started Keycloak again.
+    check_stopped(options).await?;
+    // No realm finishes before all are written, or repeating an interrupted final run would need `--replace`.
+    finish::all(db, &runs, &report.realms).await?;
+    Ok(report)
+}
+
+/// Checks that Keycloak has stopped for a final run, unless its admin API is needed.
+async fn check_stopped(options: &Migration<'_>) -> Result<(), Error> {
+    let settings = options.keycloak_db.filter(|_| options.is_final && options.admin_api.is_none());
+    let Some(settings) = settings else { return Ok(()) };
+    let snapshot = Snapshot::open(settings).await?;
+    let checked = guards::check_stopped(&snapshot).await;
+    snapshot.close().await;
+    checked
+}
+
+async fn begin_report(
+    options: &Migration<'_>,
+    snapshot: Option<&Snapshot>,
+    sources: &[Source],
+) -> Result<Report, Error> {
+    let mut report = Report { is_final: options.is_final, ..Report::default() };
+    if options.is_final && options.admin_api.is_some() {
+        report
+            .notes
+            .push("Keycloak was running. What it has served since this run began is not moved.".into());
+    }
+    let Some(snapshot) = snapshot else {
+        report
+            .notes
+            .push("Users and settings are as old as the export; nothing checked that it is current.".into());
+        return Ok(report);
+    };
+    report.keycloak_version = Some(snapshot.version().to_string());
+    let mut left = server::realms(snapshot).await?;
+    left.retain(|name| sources.iter().all(|source| source.name() != Some(name.as_str())));
+    if !left.is_empty() {
+        report
+            .notes
+            .push(format!("These realms of Keycloak were not part of this run: {}.", left.join(", ")));
+    }
+    Ok(report)
+}

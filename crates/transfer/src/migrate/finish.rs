@@ -1,0 +1,45 @@
+//! Hands the written realms over to the cluster, and records the run in each.
+
+use keyraft_core::Error;
+use keyraft_model::{AdminEvent, AuthDetails, Operation, ResourceType};
+use keyraft_store::{
+    Db, Isolation, admin_events,
+    realm_migrations::{self, Origin, Run},
+};
+use serde_json::json;
+
+use super::RealmReport;
+
+/// The `resourcePath` of a finished run's admin event.
+pub const EVENT_PATH: &str = "keycloak-migration";
+
+/// Finishes all runs or none. `reports` has the same order.
+pub(super) async fn all(db: &Db, runs: &[(Run, Origin)], reports: &[RealmReport]) -> Result<(), Error> {
+    let finished = db.write_long(Isolation::Serializable, |tx| async move {
+        for ((run, origin), report) in runs.iter().zip(reports) {
+            realm_migrations::finish_in(&tx, run).await?;
+            realm_migrations::set_origin(&tx, &run.realm, origin).await?;
+            // Whatever the realm's event settings say: the run has just replaced them.
+            admin_events::insert(&tx, &event(run, origin, report)).await?;
+        }
+        Ok(())
+    });
+    finished.await
+}
+
+fn event(run: &Run, origin: &Origin, report: &RealmReport) -> AdminEvent {
+    let kind = if run.is_final { "final" } else { "rehearsal" };
+    let details = [("run", kind), ("keycloak_version", origin.version.as_str())];
+    AdminEvent {
+        id: run.id.clone(),
+        time: origin.read_at,
+        realm_id: run.realm.clone(),
+        auth_details: AuthDetails { realm_id: run.realm.clone(), ..AuthDetails::default() },
+        operation_type: Operation::Action.to_string(),
+        resource_type: ResourceType::Realm.to_string(),
+        resource_path: Some(EVENT_PATH.to_owned()),
+        representation: Some(json!(report.steps).to_string()),
+        error: None,
+        details: details.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+    }
+}

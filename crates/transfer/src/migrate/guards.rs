@@ -1,0 +1,147 @@
+//! The reasons to refuse a run. Nothing here writes.
+
+use std::collections::HashSet;
+
+use keyraft_core::{Error, storage::migration};
+use keyraft_model::{Client, Realm, User, component::KEY_PROVIDER, secrets::MASKED, user_attribute};
+use keyraft_realm::{admin_roles::MASTER, representation::merge::invalid};
+use keyraft_store::{
+    Db, clients,
+    keycloak::{Snapshot, server},
+    realms, users,
+};
+use serde_json::Value;
+
+use super::{Context, context::refusal};
+use crate::{import::files::Source, realm_defaults};
+
+/// A `master` with this many users is in use, even if all are temporary administrators.
+const MANY_ADMINS: u8 = 10;
+
+/// Returns the wanted realms of an export, or all of them.
+pub(super) fn select(
+    mut sources: Vec<Source>,
+    wanted: &[String],
+    needs_users: bool,
+) -> Result<Vec<Source>, Error> {
+    if sources.is_empty() {
+        return Err(invalid("--export", "there is no realm in it"));
+    }
+    if let Some(name) = wanted.iter().find(|name| sources.iter().all(|one| one.name() != Some(name.as_str())))
+    {
+        return Err(refusal(name, "the export does not have it"));
+    }
+    // Such a run would delete every user that an earlier one moved.
+    if needs_users && !sources.iter().any(Source::lists_users) {
+        return Err(invalid("--export", "it has no users; export them too, or add --keycloak-db"));
+    }
+    sources.retain(|one| wanted.is_empty() || wanted.iter().any(|name| one.name() == Some(name.as_str())));
+    let mut ids = HashSet::new();
+    for source in &sources {
+        check_export(source)?;
+        if !ids.insert(source.as_exported().get("id").and_then(Value::as_str)) {
+            let reason = "another realm in the export has its id; export into an empty folder";
+            return Err(refusal(source.name().unwrap_or_default(), reason));
+        }
+    }
+    Ok(sources)
+}
+
+/// Refuses a file for which an import would invent ids or keys, so that no token of Keycloak's would work.
+///
+/// # Errors
+/// [`Error::Invalid`] with the reason.
+pub fn check_export(source: &Source) -> Result<(), Error> {
+    let (name, realm) = (source.name().unwrap_or_default(), source.as_exported());
+    if !realm.contains_key("id") || !realm.contains_key("keycloakVersion") {
+        return Err(refusal(
+            name,
+            "the file has no id or no keycloakVersion; use one that kc.sh export wrote",
+        ));
+    }
+    let providers = realm.get("components").and_then(|components| components[KEY_PROVIDER].as_array());
+    let has_key = |provider: &Value| {
+        let mut keys = ["secret", "privateKey", "keystore"].iter().map(|key| &provider["config"][*key][0]);
+        keys.any(|key| key.as_str().is_some_and(|key| key != MASKED))
+    };
+    if !providers.into_iter().flatten().any(has_key) {
+        return Err(refusal(
+            name,
+            "the export's keys are masked or missing, as in a partial export; use kc.sh export",
+        ));
+    }
+    Ok(())
+}
+
+/// Refuses an export for whose secrets the import report has these lines.
+pub(super) fn check_unmasked(cx: &Context<'_>, masked: &[String]) -> Result<(), Error> {
+    let Some(line) = masked.first() else { return Ok(()) };
+    let path = line.rsplit_once(": ").map_or(line.as_str(), |(path, _)| path);
+    Err(cx.refusal(format!(
+        "the export has masked secrets, such as {path}; use kc.sh export, and replace a secret that really is {MASKED}"
+    )))
+}
+
+/// Refuses a final run while Keycloak is connected, because a later logout or password change would be undone.
+pub(super) async fn check_stopped(snapshot: &Snapshot) -> Result<(), Error> {
+    match server::connections(snapshot).await? {
+        0 => Ok(()),
+        count => Err(invalid(
+            "--final",
+            format!(
+                "Keycloak is still running (JDBC connections to its database: {count}); stop all its nodes, close \
+                 the connections that a pooler or a tool keeps, and repeat the run"
+            ),
+        )),
+    }
+}
+
+/// Refuses to overwrite a realm that may hold what Keycloak lacks. Returns whether any realm is overwritten.
+pub(super) async fn check_target(cx: &Context<'_>, replace: bool) -> Result<bool, Error> {
+    let found =
+        [realms::find(cx.db, &cx.realm.id).await?, realms::find_by_name(cx.db, &cx.realm.name).await?];
+    let stored: Vec<Realm> = found.into_iter().flatten().map(|found| found.value).collect();
+    for realm in &stored {
+        let reason = match migration::find(cx.db, &realm.id).await? {
+            Some(state) if !state.is_complete() => continue,
+            _ if realm.name != cx.realm.name => {
+                return Err(
+                    cx.refusal(format!("Keyraft's realm {:?} has its id; rename or delete that", realm.name))
+                );
+            }
+            _ if replace => continue,
+            Some(_) => "its final run has finished; --replace discards what has changed on Keyraft since",
+            None if is_only_bootstrapped(cx.db, realm).await? => continue,
+            None => {
+                "Keyraft has this realm, and no migration made it; --replace discards it, and --realm selects others"
+            }
+        };
+        return Err(cx.refusal(reason));
+    }
+    Ok(!stored.is_empty())
+}
+
+/// Whether a realm is a `master` with no other users, clients and identity providers than a first start creates.
+async fn is_only_bootstrapped(db: &Db, realm: &Realm) -> Result<bool, Error> {
+    if realm.name != MASTER || !realm.identity_providers.is_empty() {
+        return Ok(false);
+    }
+    let users = users::list_after(db, &realm.id, "", MANY_ADMINS.into()).await?;
+    let clients = clients::list(db, &realm.id, None, 0, None).await?;
+    let defaults = Value::Object(realm_defaults::master());
+    let is_initial_user = |user: &User| {
+        user.service_account_client.is_some() || user.attributes.contains_key(user_attribute::TEMPORARY_ADMIN)
+    };
+    let is_initial_client = |client: &Client| {
+        client.attributes.contains_key(user_attribute::TEMPORARY_ADMIN)
+            || (client.bearer_only && client.client_id.ends_with("-realm"))
+            || defaults["clients"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .any(|one| one["clientId"] == client.client_id)
+    };
+    Ok(users.len() < usize::from(MANY_ADMINS)
+        && users.iter().all(|found| is_initial_user(&found.value))
+        && clients.iter().all(|found| is_initial_client(&found.value)))
+}

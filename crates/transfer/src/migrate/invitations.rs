@@ -1,0 +1,76 @@
+//! Moves the invitations to organizations. A link names its invitation by id, and is valid only while that exists.
+
+use std::collections::{HashMap, HashSet};
+
+use keyraft_core::Error;
+use keyraft_model::{Invitation, InvitationId, text};
+use keyraft_store::{invitations, keycloak};
+
+use super::{Context, Counts};
+
+/// The number of invitations that one transaction inserts.
+const BATCH: usize = 200;
+
+/// Makes the realm's invitations equal to Keycloak's. Expired ones move too, because they can be sent again.
+pub(super) async fn sync(cx: &Context<'_>) -> Result<Counts, Error> {
+    let (realm, mut counts) = (&cx.realm.id, Counts::default());
+    let mut missing = read(cx, &mut counts).await?;
+    // Deletions come first, because an email address has only one invitation to an organization.
+    let mut page = invitations::page(cx.db, realm, &InvitationId::default()).await?;
+    while let Some(last) = page.last() {
+        let mut outdated = Vec::new();
+        for stored in &page {
+            if missing.get(&stored.id) == Some(stored) {
+                missing.remove(&stored.id);
+                counts.unchanged += 1;
+            } else {
+                counts.removed += usize::from(!missing.contains_key(&stored.id));
+                outdated.push(stored);
+            }
+        }
+        let outdated = &outdated;
+        let deleted = cx.db.write(async |tx| {
+            for stored in outdated {
+                invitations::delete(&tx, realm, &stored.organization, &stored.id).await?;
+            }
+            Ok::<_, Error>(())
+        });
+        deleted.await?;
+        page = invitations::page(cx.db, realm, &last.id).await?;
+    }
+    let missing: Vec<_> = missing.into_values().collect();
+    for batch in missing.chunks(BATCH) {
+        let inserted = cx.db.write(async |tx| {
+            for invitation in batch {
+                invitations::insert(&tx, realm, invitation).await?;
+            }
+            Ok::<_, Error>(batch.len())
+        });
+        counts.written += inserted.await?;
+        cx.progress.advance(batch.len());
+    }
+    Ok(counts)
+}
+
+/// Returns Keycloak's invitations that can move, and counts the others.
+async fn read(cx: &Context<'_>, counts: &mut Counts) -> Result<HashMap<InvitationId, Invitation>, Error> {
+    let (mut found, mut invited) = (HashMap::new(), HashSet::new());
+    let Some(snapshot) = cx.snapshot else { return Ok(found) };
+    let listed = keycloak::invitations::list(snapshot, &cx.realm.id).await?;
+    if listed.is_none() && cx.realm.organizations_enabled() {
+        cx.note(
+            "Keycloak stores invitations only from 26.5 on. Send pending invitations again after the switch.",
+        );
+    }
+    for mut invitation in listed.unwrap_or_default() {
+        invitation.email = text::lower(&invitation.email);
+        if cx.realm.organizations.find(&invitation.organization).is_none() {
+            counts.skip("unknown organization");
+        } else if invited.insert((invitation.organization.clone(), invitation.email.clone())) {
+            found.insert(invitation.id.clone(), invitation);
+        } else {
+            counts.skip("duplicate email address");
+        }
+    }
+    Ok(found)
+}

@@ -1,0 +1,124 @@
+//! The checks and the steps of one realm, in order.
+
+use std::sync::{Mutex, PoisonError};
+
+use futures::future::BoxFuture;
+use indexmap::IndexMap;
+use keyraft_core::{Error, RealmView, authorization::resource_servers::settings::without_json};
+use keyraft_store::keycloak::Snapshot;
+
+use super::{
+    Context, Counts, Migration, RealmReport, events, guards, invitations, left_behind, provider_tokens,
+    registration, resource_servers, revocations, sessions, settings, staleness, users, workflows,
+};
+use crate::import::{files::Source, staged::Staged};
+
+/// A step with its name in the report.
+type Step<'a> = (&'static str, BoxFuture<'a, Result<Counts, Error>>);
+
+/// A realm that has passed all checks.
+pub(super) struct Plan<'a> {
+    pub(super) cx: Context<'a>,
+    /// Whether Keyraft has the realm already.
+    pub(super) overwrites: bool,
+    /// The version of the Keycloak that wrote the export.
+    pub(super) version: String,
+    staged: Staged,
+    users: users::Origin<'a>,
+}
+
+impl<'a> Plan<'a> {
+    /// Builds and checks a realm, and writes nothing.
+    pub(super) async fn check(
+        options: &Migration<'a>,
+        snapshot: Option<&'a Snapshot>,
+        mut source: Source,
+    ) -> Result<Self, Error> {
+        let Migration { db, keys, is_final, now, progress, .. } = *options;
+        let name = source.name().unwrap_or_default().to_owned();
+        let version = source.as_exported().get("keycloakVersion").and_then(|version| version.as_str());
+        let version = version.unwrap_or_default().to_owned();
+        progress.begin(&name, "checking");
+        if let Some(snapshot) = snapshot {
+            source.forget_users();
+            staleness::check(snapshot, &name, source.as_exported()).await?;
+        }
+        let mut staged = Staged::new(options.hasher, source, now).await?;
+        let data = staged.data_mut();
+        settings::derive_execution_ids(&mut data.parts.flows);
+        let realm = RealmView::of(data.parts.clone()).with_features(options.features);
+        let clients = data
+            .clients
+            .iter()
+            .map(|entry| (entry.client.id.clone(), without_json(&entry.client).into_owned()))
+            .collect();
+        let issuer = (options.issuer)(&realm);
+        let cx = Context {
+            db,
+            keys,
+            snapshot,
+            realm,
+            clients,
+            issuer,
+            is_final,
+            now,
+            progress,
+            notes: Mutex::default(),
+        };
+
+        let overwrites = guards::check_target(&cx, options.replace).await?;
+        sessions::check(&cx).await?;
+        if let Some(api) = options.admin_api
+            && let Some(issuer) = api.issuer(&cx).await?
+        {
+            sessions::check_issuer(&cx, &issuer)?;
+        }
+        let users = users::Origin::open(&cx, &mut staged).await?;
+        guards::check_unmasked(&cx, &staged.report().masked)?;
+        Ok(Self { cx, overwrites, version, staged, users })
+    }
+
+    /// Writes the realm, which must be closed.
+    pub(super) async fn write(mut self, options: &Migration<'_>) -> Result<RealmReport, Error> {
+        let (cx, staged) = (&self.cx, &mut self.staged);
+        cx.progress.begin(&cx.realm.name, "settings");
+        settings::replace(cx, staged).await?;
+        let mut steps =
+            IndexMap::from([("users", users::sync(cx, &self.users, staged, options.hasher).await?)]);
+        if cx.snapshot.is_none() {
+            settings::install_resource_servers(cx, staged).await?;
+        }
+        for (name, step) in steps_after_users(cx, options) {
+            cx.progress.begin(&cx.realm.name, name);
+            steps.insert(name, step.await?);
+        }
+        let imported = staged.report().clone();
+        Ok(RealmReport {
+            realm: imported.realm,
+            steps,
+            unsupported: imported.unbuilt,
+            ignored: [imported.ignored, imported.dropped].concat(),
+            notes: self.cx.notes.into_inner().unwrap_or_else(PoisonError::into_inner),
+        })
+    }
+}
+
+fn steps_after_users<'a>(cx: &'a Context<'_>, options: &'a Migration<'_>) -> Vec<Step<'a>> {
+    let listed = options.admin_api.map(|api| api.sessions(cx));
+    let mut steps: Vec<Step<'a>> = vec![
+        ("sessions", Box::pin(sessions::sync(cx, listed))),
+        ("revocations", Box::pin(revocations::sync(cx))),
+        ("authorization", Box::pin(resource_servers::sync(cx))),
+        ("registration tokens", Box::pin(registration::sync_tokens(cx))),
+        ("initial access tokens", Box::pin(registration::sync_initial_access(cx))),
+        ("provider tokens", Box::pin(provider_tokens::sync(cx))),
+        ("invitations", Box::pin(invitations::sync(cx))),
+        ("workflow steps", Box::pin(workflows::copy(cx))),
+    ];
+    if options.events {
+        steps.push(("events", Box::pin(events::sync_user(cx))));
+        steps.push(("admin events", Box::pin(events::sync_admin(cx))));
+    }
+    steps.push(("other", Box::pin(left_behind::count(cx))));
+    steps
+}

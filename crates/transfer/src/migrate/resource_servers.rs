@@ -1,0 +1,170 @@
+//! Moves resource servers from Keycloak's database.
+//!
+//! An export would not do: it lacks what users have shared, and the ids of resources, which applications store and
+//! RPTs contain.
+
+use std::collections::BTreeMap;
+
+use keyraft_authz::{Edit, PolicySet};
+use keyraft_core::{
+    Error, RealmView,
+    authorization::{
+        representation::{
+            self, ImportMode, Names, PolicyInput, Problem, RequirementInput, ResourceServerInput,
+        },
+        resource_servers::settings::is_enabled,
+    },
+};
+use keyraft_model::authorization::{Entity, EntityId, Policy, ResourceServer};
+use keyraft_realm::representation::input::{AttributesInput, List};
+use keyraft_store::{
+    Isolation,
+    keycloak::resource_servers::{self as source, Contents},
+    resource_servers::{self as rows, FIRST_REV, Head, Update, cleanups, entities},
+};
+use serde_json::json;
+
+use super::{Context, Counts};
+
+/// The number of entities that one transaction writes or removes.
+const BATCH: usize = 500;
+
+type Entities = BTreeMap<EntityId, Entity>;
+
+/// Makes the scopes, resources, policies and tickets of each resource server equal to Keycloak's.
+pub(super) async fn sync(cx: &Context<'_>) -> Result<Counts, Error> {
+    let mut counts = Counts::default();
+    let Some(snapshot) = cx.snapshot else { return Ok(counts) };
+    for client in cx.clients.values() {
+        if !is_enabled(client) {
+            continue;
+        }
+        let name = &client.client_id;
+        let Some(contents) = source::read(snapshot, &client.id).await? else {
+            counts.skip("resource server is only in the export");
+            continue;
+        };
+        let server = contents.server.clone();
+        let (wanted, problems) = convert(cx, contents).map_err(|error| {
+            cx.refusal(format!(
+                "change the authorization settings of the client {name:?} in Keycloak: {error}"
+            ))
+        })?;
+        for problem in problems {
+            cx.note(format!("client {name:?}: {problem}"));
+        }
+        cx.progress.advance(wanted.len());
+        counts += write(cx, &server, wanted).await?;
+    }
+    Ok(counts)
+}
+
+/// Validates a resource server as an import does: a policy that cannot be resolved or evaluated denies.
+fn convert(cx: &Context<'_>, contents: Contents) -> Result<(Entities, Vec<Problem>), Error> {
+    let Contents { server, scopes, resources, policies, tickets } = contents;
+    let mut edit = Edit::of(&PolicySet::new(server));
+    scopes.into_iter().try_for_each(|scope| edit.put_scope(scope))?;
+    resources.into_iter().try_for_each(|resource| edit.put_resource(resource))?;
+    let input = ResourceServerInput {
+        policies: Some(List(policies.iter().map(|policy| input_of(&cx.realm, policy)).collect())),
+        ..ResourceServerInput::default()
+    };
+    // Users and clients are named by id, and one that was deleted matches no request.
+    let (mentioned, mut names) = (representation::mentioned(&cx.realm, &input), Names::default());
+    for id in &mentioned.users {
+        names.add_user(&id.as_str().into(), id);
+    }
+    for id in &mentioned.clients {
+        names.add_client(&id.as_str().into(), id);
+    }
+    let problems = representation::import(&mut edit, &cx.realm, &names, &input, ImportMode::Lenient)?;
+    let all = edit.finish().1.put.into_iter().chain(tickets.into_iter().map(Entity::Ticket));
+    let mut converted: Entities = all.map(|entity| (entity.id(), entity)).collect();
+    for Policy { id, owner, .. } in policies {
+        if let Some(Entity::Policy(policy)) = converted.get_mut(&EntityId::Policy(id)) {
+            policy.owner = owner;
+        }
+    }
+    if converted.len() > Edit::MAX_ENTITIES {
+        let rule = format!("it has more than {} scopes, resources, policies and tickets", Edit::MAX_ENTITIES);
+        return Err(Error::Invalid { field: "resourceServer".into(), rule });
+    }
+    Ok((converted, problems))
+}
+
+/// Returns an unparsed policy in Keycloak's generic form.
+fn input_of(realm: &RealmView, policy: &Policy) -> PolicyInput {
+    fn texts(ids: &[impl ToString]) -> List<String> {
+        List(ids.iter().map(ToString::to_string).collect())
+    }
+    let config = policy.extra.iter().map(|(name, value)| {
+        let roles = if name == "roles" { without_deleted_roles(realm, value) } else { None };
+        (name.clone(), roles.or_else(|| Some(value.clone())))
+    });
+    PolicyInput {
+        id: Some(policy.id.to_string()),
+        name: Some(policy.name.clone()),
+        description: policy.description.clone(),
+        kind: Some(policy.rule.type_name().to_owned()),
+        logic: Some(policy.logic),
+        decision_strategy: Some(policy.decision_strategy),
+        policies: Some(texts(&policy.policies)),
+        resources: Some(texts(&policy.resources)),
+        scopes: Some(texts(&policy.scopes)),
+        config: Some(AttributesInput(config.collect())),
+        ..PolicyInput::default()
+    }
+}
+
+/// Filters a policy's roles. Keycloak leaves a deleted one in the list and ignores it, even if it is required.
+fn without_deleted_roles(realm: &RealmView, json: &str) -> Option<String> {
+    let mut roles: Vec<RequirementInput> = serde_json::from_str(json).ok()?;
+    roles.retain(|role| role.id.as_deref().is_some_and(|id| realm.roles.find(&id.into()).is_some()));
+    Some(json!(roles).to_string())
+}
+
+/// Writes the entities that differ.
+async fn write(cx: &Context<'_>, server: &ResourceServer, mut wanted: Entities) -> Result<Counts, Error> {
+    let (mut head, stored) = open(cx, server).await?;
+    let (mut removed, mut unchanged) = (Vec::new(), 0);
+    for entity in stored {
+        let id = entity.id();
+        if wanted.get(&id) == Some(&entity) {
+            wanted.remove(&id);
+            unchanged += 1;
+        } else if !wanted.contains_key(&id) {
+            removed.push(id);
+        }
+    }
+    let put: Vec<_> = wanted.into_values().collect();
+    let removals = removed.chunks(BATCH).map(|removed| Update { server, put: &[], removed });
+    let updates: Vec<_> =
+        removals.chain(put.chunks(BATCH).map(|put| Update { server, put, removed: &[] })).collect();
+    for update in &updates {
+        let current = &head;
+        head = cx.db.write(async |tx| rows::update(&tx, &cx.realm.id, current, *update).await).await?;
+    }
+    Ok(Counts { written: put.len(), unchanged, removed: removed.len(), ..Counts::default() })
+}
+
+/// Returns the stored resource server. It begins anew if its settings differ, or if a pending cleanup would remove the
+/// resources of a user who exists again.
+async fn open(cx: &Context<'_>, server: &ResourceServer) -> Result<(Head, Vec<Entity>), Error> {
+    let (realm, client) = (&cx.realm.id, &server.id);
+    let opened = cx.db.write_long(Isolation::Serializable, async |tx| {
+        let mut stored = Vec::new();
+        if let Some(found) = rows::find(&tx, realm, client).await?
+            && found.value.is_converted
+            && found.value.server == *server
+            && cleanups::pending(&tx, realm, client).await?.is_empty()
+        {
+            entities::written_since(&tx, realm, client, 0, &mut |entity| stored.push(entity)).await?;
+            return Ok((found.value, stored));
+        }
+        let epoch = keyraft_crypto::random::uuid();
+        let head = Head { server: server.clone(), epoch, rev: FIRST_REV, is_converted: true };
+        rows::replace(&tx, realm, &head, &[]).await?;
+        Ok((head, stored))
+    });
+    opened.await
+}

@@ -1,0 +1,71 @@
+//! Copies Keycloak's revoked tokens and used links, and sets the realm's [cut-off](keyraft_core::auth::cut_off).
+
+use keyraft_core::{
+    Error,
+    auth::cut_off::{CutOff, Revocations, Route, revocation_id},
+};
+use keyraft_model::EntityKind;
+use keyraft_store::{
+    keycloak::{Snapshot, Version, revocations},
+    migrated_revocations, realms,
+};
+
+use super::context::{Context, Counts};
+
+/// The number of revocations in one transaction.
+const PAGE: i64 = 1_024;
+
+/// The first release that stores a used link in its database. Earlier ones keep that in Infinispan.
+const STORES_USED_LINKS: Version = Version(26, 6);
+
+/// Copies the revocations if the run reads Keycloak's database, and records in the realm which ones it has.
+///
+/// They name no realm, so each realm's counts are those of all realms.
+pub(super) async fn sync(cx: &Context<'_>) -> Result<Counts, Error> {
+    let (counts, revocations) = match cx.snapshot {
+        Some(snapshot) if snapshot.version() >= STORES_USED_LINKS => {
+            (copy(cx, snapshot).await?, Revocations::TokensAndLinks)
+        }
+        Some(snapshot) => {
+            cx.note(
+                "Before 26.6, Keycloak does not store which links were used. Its password reset and execute-actions \
+                 links therefore work only if they must replace a local password that is older than the link.",
+            );
+            (copy(cx, snapshot).await?, Revocations::Tokens)
+        }
+        None => {
+            cx.note(
+                "The admin API does not list revoked tokens or used links. Keycloak's access tokens and emailed links \
+                 are therefore refused: clients must get new access tokens, and links must be sent again.",
+            );
+            (Counts::default(), Revocations::Missing)
+        }
+    };
+    let route = if cx.is_final { Route::FinalRun } else { Route::Rehearsal };
+    let (cut_off, id) = (CutOff { at: cx.now, route, revocations }, &cx.realm.id);
+    cx.db
+        .write(async |tx| {
+            let mut found = realms::find(&tx, id).await?.ok_or(Error::NotFound(EntityKind::Realm))?;
+            cut_off.store_in(&mut found.value);
+            Ok::<_, Error>(realms::update(&tx, &found.value, found.ver).await?)
+        })
+        .await?;
+    Ok(counts)
+}
+
+async fn copy(cx: &Context<'_>, snapshot: &Snapshot) -> Result<Counts, Error> {
+    let stored = migrated_revocations::count(cx.db, cx.now).await?;
+    let (mut after, mut read) = (String::new(), 0);
+    loop {
+        let page = revocations::page(snapshot, &after, cx.now, PAGE).await?;
+        let Some((last, _)) = page.last() else { break };
+        after.clone_from(last);
+        let rows: Vec<_> = page.iter().map(|(id, expires)| (revocation_id(id), *expires)).collect();
+        migrated_revocations::insert_missing(cx.db, &rows).await?;
+        read += rows.len();
+        cx.progress.advance(rows.len());
+    }
+    let added = migrated_revocations::count(cx.db, cx.now).await? - stored;
+    let written = usize::try_from(added).unwrap_or(0).min(read);
+    Ok(Counts { written, unchanged: read - written, ..Counts::default() })
+}

@@ -1,0 +1,138 @@
+//! Moves a realm's online and offline sessions, from Keycloak's database or from its admin API.
+
+mod clients;
+mod convert;
+mod factors;
+mod issuer;
+mod leftovers;
+mod listed;
+mod notes;
+#[cfg(test)]
+mod tests;
+mod upstream;
+mod writer;
+
+use futures::{
+    TryFutureExt as _, TryStreamExt as _,
+    future::{BoxFuture, try_join},
+    stream::BoxStream,
+};
+use keyraft_cluster::session::Kind;
+use keyraft_core::Error;
+use keyraft_store::keycloak::{Snapshot, sessions as keycloak};
+
+use self::{leftovers::KeySet, writer::Writer};
+use super::context::{Context, Counts};
+
+pub use self::{
+    issuer::{check, check_issuer},
+    listed::ListedSession,
+};
+
+/// Pages of sessions from the admin API. A session may occur repeatedly.
+pub type ListedPages<'a> = BoxStream<'a, Result<Vec<ListedSession>, Error>>;
+
+/// The number of listed sessions that one transaction writes.
+const LISTED_BATCH: usize = 500;
+
+/// Makes the realm's sessions equal to Keycloak's. The realm must be closed, and its users written.
+///
+/// With both sources, `listed` decides which online sessions exist: a Keycloak that has stopped persisting them no
+/// longer deletes their rows at logout.
+///
+/// # Errors
+/// The error of a database or of `listed`. No session is removed before all of Keycloak's have been read.
+pub fn sync<'a>(
+    cx: &'a Context<'_>,
+    listed: Option<ListedPages<'a>>,
+) -> BoxFuture<'a, Result<Counts, Error>> {
+    Box::pin(async move {
+        let executions = match cx.snapshot {
+            Some(snapshot) => keycloak::executions(snapshot, &cx.realm.id).await?,
+            None => Vec::new(),
+        };
+        let mut writer = Writer::new(cx, executions);
+        let is_listed = listed.is_some();
+        let lacks_rows = match listed {
+            Some(pages) => move_listed(cx, pages, &mut writer).await?,
+            None => false,
+        };
+        if let Some(snapshot) = cx.snapshot {
+            let is_volatile = lacks_rows || !keycloak::has_online(snapshot).await?;
+            move_stored(cx, snapshot, is_listed, is_volatile, &mut writer).await?;
+        }
+        if !writer.has_read_online {
+            cx.note(if is_listed {
+                "No online session was found."
+            } else {
+                "No online session was found in Keycloak's database. If users are signed in, their sessions live only in \
+                 Infinispan: add --keycloak-url while Keycloak runs without traffic, or they must sign in again."
+            });
+        }
+        writer.finish().await
+    })
+}
+
+async fn move_stored(
+    cx: &Context<'_>,
+    snapshot: &Snapshot,
+    only_offline: bool,
+    is_volatile: bool,
+    writer: &mut Writer<'_>,
+) -> Result<(), Error> {
+    let mut page = keycloak::page(snapshot, &cx.realm.id, None).await?;
+    while let Some(last) = page.last().cloned() {
+        page.retain(|session| session.offline || !only_offline);
+        if is_volatile {
+            complete_volatile(cx, &mut page);
+        }
+        let next = keycloak::page(snapshot, &cx.realm.id, Some(&last)).err_into();
+        page = try_join(next, writer.write(&page)).await?.0;
+    }
+    Ok(())
+}
+
+/// Completes the rows of a Keycloak without `persistent-user-sessions`, whose refreshes update no client session's row.
+fn complete_volatile(cx: &Context<'_>, page: &mut [keycloak::Session]) {
+    for session in page.iter_mut().filter(|session| session.offline) {
+        // Keycloak does the same when it loads them.
+        for client in &mut session.clients {
+            client.last_use = client.last_use.max(session.last_use);
+        }
+    }
+    if cx.realm.revoke_refresh_token && page.iter().any(|session| session.offline) {
+        cx.note(
+            "Without persistent-user-sessions, Keycloak's database does not record which offline tokens are spent. \
+             The first one that is presented is accepted, as after a restart of Keycloak.",
+        );
+    }
+}
+
+/// Returns whether a listed session had no row.
+async fn move_listed(
+    cx: &Context<'_>,
+    mut pages: ListedPages<'_>,
+    writer: &mut Writer<'_>,
+) -> Result<bool, Error> {
+    let (mut seen, mut without_row) = (KeySet::default(), 0);
+    while let Some(mut page) = pages.try_next().await? {
+        page.retain(|one| {
+            (one.kind == Kind::Online || cx.snapshot.is_none()) && seen.insert((&one.id, one.kind))
+        });
+        for batch in page.chunks(LISTED_BATCH) {
+            let ids: Vec<_> = batch.iter().map(|one| one.id.clone()).collect();
+            let mut rows = match cx.snapshot {
+                Some(snapshot) => keycloak::online_among(snapshot, &cx.realm.id, &ids).await?,
+                None => Vec::new(),
+            };
+            let others: Vec<_> = batch.iter().filter(|one| rows.iter().all(|row| row.id != one.id)).collect();
+            without_row += others.len();
+            rows.extend(others.into_iter().map(ListedSession::to_row));
+            writer.write(&rows).await?;
+        }
+    }
+    if without_row > 0 {
+        listed::report(cx, without_row);
+    }
+    Ok(without_row > 0)
+}

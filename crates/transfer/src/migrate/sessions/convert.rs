@@ -1,0 +1,132 @@
+//! Converts one of Keycloak's sessions. Nothing here reads a database or a clock.
+
+use keyraft_cluster::{
+    SmallMap,
+    row::{Row, Version},
+    session::{Kind, UserSession},
+};
+use keyraft_core::{
+    RealmView,
+    auth::migrated::{SID_NOTE, internal_sid, is_keycloak_sid},
+    broker::sessions::PROVIDER_NOTE,
+};
+use keyraft_model::UserId;
+use keyraft_realm::{federation, limits};
+use keyraft_store::keycloak::sessions::Session;
+use serde::Deserialize;
+
+use super::{
+    Context, clients,
+    factors::Executions,
+    notes::{self, KeycloakNotes},
+    upstream::Upstream,
+};
+
+/// The most bytes of an encoded session. One log entry loads up to eight.
+const MAX_PAYLOAD: usize = 256 << 10;
+
+/// The `data` of a user session.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct UserData {
+    pub(super) broker_session_id: Option<String>,
+    pub(super) broker_user_id: Option<String>,
+    ip_address: Option<String>,
+    remember_me: bool,
+    state: Option<String>,
+    pub(super) notes: KeycloakNotes,
+}
+
+/// A session that is ready to be written.
+pub(super) struct Converted {
+    /// Its row, which the loader accepts.
+    pub(super) row: Row,
+    /// Its side at an identity provider.
+    pub(super) upstream: Option<Upstream>,
+    /// The names of the notes that were withheld although a mapper may read them.
+    pub(super) withheld: Vec<String>,
+    /// The number of its client sessions that could not be read.
+    pub(super) unreadable_clients: usize,
+}
+
+/// Converts a session, or returns the reason for skipping it. `not_before` is the user's, if Keyraft stores that user.
+pub(super) fn convert(
+    cx: &Context<'_>,
+    executions: &Executions,
+    source: &Session,
+    not_before: Option<i64>,
+) -> Result<Converted, &'static str> {
+    let data: UserData = serde_json::from_str(&source.data.0).map_err(|_| "unreadable or too large")?;
+    let mut session = live_session(cx, source, &data, not_before)?;
+    let withheld = notes::convert(&data.notes, &mut session.notes);
+    session.notes.extend(executions.notes(&cx.realm, &data.notes));
+    session.notes.insert(SID_NOTE.to_owned(), source.id.clone());
+    let unreadable_clients = clients::attach(cx, &source.clients, &mut session);
+    if source.offline && session.clients.is_empty() {
+        return Err("offline without a client session");
+    }
+    // The lowest version: any flush after the migration replaces the row.
+    let row = Row::of_session(&session, Version::default(), cx.now);
+    if row.payload.len() > MAX_PAYLOAD {
+        return Err("unreadable or too large");
+    }
+    row.loadable(cx.now)
+        .map_err(|_| if source.started > cx.now { "started in the future" } else { "invalid times" })?;
+    // The provider's row refers to the stored user.
+    let upstream = not_before.and_then(|_| Upstream::of(&cx.realm, &session, &data));
+    Ok(Converted { row, upstream, withheld, unreadable_clients })
+}
+
+/// Returns the session without its notes and clients, unless it has ended.
+fn live_session(
+    cx: &Context<'_>,
+    source: &Session,
+    data: &UserData,
+    not_before: Option<i64>,
+) -> Result<UserSession, &'static str> {
+    let Session { id, offline, user, started, last_use, .. } = source;
+    let kind = if *offline { Kind::Offline } else { Kind::Online };
+    let limits = limits::of_session(&cx.realm, kind, data.remember_me);
+    let last_use = *last_use.max(started);
+    let expires = limits.end(*started, last_use);
+    if !is_keycloak_sid(id) {
+        return Err("malformed id");
+    }
+    if !matches!(data.state.as_deref(), None | Some("LOGGED_IN" | "LOGGING_IN")) {
+        return Err("logging out");
+    }
+    if expires <= cx.now {
+        return Err("expired");
+    }
+    // Prevents revival: Keycloak refuses such a session, but keeps its row.
+    if data.notes.get(PROVIDER_NOTE).is_some_and(|alias| cx.realm.identity_provider(alias).is_none()) {
+        return Err("identity provider deleted");
+    }
+    if not_before.is_none() && !is_in_directory(&cx.realm, user) {
+        return Err("unknown user");
+    }
+    // A session that started earlier but was used since has tokens that are still valid.
+    if last_use.secs() < cx.realm.not_before.max(not_before.unwrap_or(0)) {
+        return Err("revoked by not-before");
+    }
+    Ok(UserSession {
+        sid: internal_sid(&cx.realm.id, user, id),
+        kind,
+        realm: cx.realm.id.clone(),
+        user: user.clone(),
+        started: *started,
+        last_use,
+        expires,
+        limits,
+        remember_me: data.remember_me,
+        ip_address: data.ip_address.clone().unwrap_or_default(),
+        notes: SmallMap::default(),
+        clients: SmallMap::default(),
+    })
+}
+
+/// Whether an id names an LDAP user who is not imported, and so is looked up at the session's first use.
+fn is_in_directory(realm: &RealmView, user: &UserId) -> bool {
+    let provider = user.split_external().and_then(|(link, _)| federation::component(realm, link));
+    provider.is_some_and(|provider| federation::is_ldap(&provider))
+}

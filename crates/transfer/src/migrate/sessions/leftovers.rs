@@ -1,0 +1,105 @@
+//! Removes the sessions that ended in Keycloak, and whatever a rehearsal left behind.
+
+use std::{
+    collections::HashSet,
+    hash::{BuildHasher as _, Hash},
+};
+
+use keyraft_core::storage::database_backing;
+use keyraft_store::{Error, broker_sessions::Key, migrated_sessions::rows, sessions};
+
+use super::Context;
+
+/// The number of logout notifications in a page.
+const NOTIFICATIONS: i64 = 500;
+
+/// A set that keeps 64 bits of each key's hash, under a secret that is new in every run.
+///
+/// Among a million keys, another one is mistaken for a member with a chance of 2^-44.
+#[derive(Default)]
+pub(super) struct KeySet(HashSet<u64>);
+
+impl KeySet {
+    /// Adds a key, and returns whether it is new.
+    pub(super) fn insert(&mut self, key: impl Hash) -> bool {
+        self.0.insert(self.0.hasher().hash_one(key))
+    }
+
+    fn contains(&self, key: impl Hash) -> bool {
+        self.0.contains(&self.0.hasher().hash_one(key))
+    }
+}
+
+/// The rows that this run has written or found unchanged.
+#[derive(Default)]
+pub(super) struct Moved {
+    sessions: KeySet,
+    brokered: KeySet,
+}
+
+impl Moved {
+    pub(super) fn add_session(&mut self, sid: &str, offline: bool) {
+        self.sessions.insert((sid, offline));
+    }
+
+    /// Returns whether the key is new.
+    pub(super) fn add_brokered(&mut self, key: &Key) -> bool {
+        self.brokered.insert((&key.user, &key.sid, &key.alias))
+    }
+
+    /// Deletes the realm's other rows, and returns the number of sessions among them.
+    pub(super) async fn remove_others(&self, cx: &Context<'_>) -> Result<usize, Error> {
+        let removed = self.remove_sessions(cx, false).await? + self.remove_sessions(cx, true).await?;
+        self.remove_brokered(cx).await?;
+        remove_notifications(cx).await?;
+        rows::delete_fences(cx.db, &cx.realm.id).await?;
+        Ok(removed)
+    }
+
+    async fn remove_sessions(&self, cx: &Context<'_>, offline: bool) -> Result<usize, Error> {
+        let (mut after, mut removed) = ((String::new(), String::new()), 0);
+        loop {
+            let mut page = rows::keys(cx.db, &cx.realm.id, offline, &after).await?;
+            let others: &Vec<_> = &page
+                .iter()
+                .map(|(_, sid)| sid.as_str())
+                .filter(|sid| !self.sessions.contains((sid, offline)))
+                .collect();
+            if !others.is_empty() {
+                cx.db.write(async |tx| rows::delete(&tx, &cx.realm.id, offline, others).await).await?;
+            }
+            removed += others.len();
+            let Some(last) = page.pop() else { return Ok(removed) };
+            after = last;
+        }
+    }
+
+    async fn remove_brokered(&self, cx: &Context<'_>) -> Result<(), Error> {
+        let mut page = rows::brokered_keys(cx.db, &cx.realm.id, None).await?;
+        while !page.is_empty() {
+            let others: &Vec<_> = &page
+                .iter()
+                .filter(|key| !self.brokered.contains((&key.user, &key.sid, &key.alias)))
+                .collect();
+            if !others.is_empty() {
+                cx.db.write(async |tx| rows::delete_brokered(&tx, &cx.realm.id, others).await).await?;
+            }
+            page = rows::brokered_keys(cx.db, &cx.realm.id, page.last()).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Deletes the realm's pending logout notifications, which would sign real users out of their applications.
+async fn remove_notifications(cx: &Context<'_>) -> Result<(), Error> {
+    let mut page = sessions::list_deliveries(cx.db, "", NOTIFICATIONS).await?;
+    while let Some(last) = page.last() {
+        for row in &page {
+            if database_backing::waiting(row.clone()).realm == cx.realm.id {
+                cx.db.write(async |tx| rows::delete_delivery(&tx, &row.id).await).await?;
+            }
+        }
+        page = sessions::list_deliveries(cx.db, &last.id, NOTIFICATIONS).await?;
+    }
+    Ok(())
+}

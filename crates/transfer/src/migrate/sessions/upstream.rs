@@ -1,0 +1,112 @@
+//! Converts a session's side at an identity provider. Its tokens, which Keycloak keeps in notes, are sealed.
+
+use keyraft_cluster::session::UserSession;
+use keyraft_core::broker::{
+    sessions::{MAX_NAME, PROVIDER_NOTE, key_of, next_check, open_id_token, seal_id_token},
+    tokens::{EXPIRATION, Row},
+};
+use keyraft_crypto::seal::DataKeys;
+use keyraft_federation::{
+    identity::Tokens,
+    saml::{NAME_ID_NOTE, is_saml},
+};
+use keyraft_model::{HasSettings as _, Realm, UnixMs, setting::broker_config};
+use keyraft_store::{broker_sessions::Key, migrated_sessions::rows::Brokered};
+use keyraft_wire::saml::assertion::NameId;
+
+use super::{convert::UserData, notes::KeycloakNotes};
+
+const ID_TOKEN_NOTE: &str = "FEDERATED_ID_TOKEN";
+const EXPIRATION_NOTE: &str = "FEDERATED_TOKEN_EXPIRATION";
+/// Keycloak's notes, and the fields of a token response that they hold.
+const TOKEN_NOTES: [(&str, &str); 3] = [
+    ("FEDERATED_ACCESS_TOKEN", "access_token"),
+    ("FEDERATED_REFRESH_TOKEN", "refresh_token"),
+    (ID_TOKEN_NOTE, "id_token"),
+];
+
+/// A brokered session in clear text.
+pub(super) struct Upstream {
+    pub(super) key: Key,
+    subject: String,
+    sid: String,
+    /// For the logout at the provider.
+    id_token: Option<String>,
+    /// For token exchange.
+    tokens: Option<Tokens>,
+    expires: UnixMs,
+}
+
+impl Upstream {
+    /// Returns `None` unless the session came from a provider that still exists.
+    pub(super) fn of(realm: &Realm, session: &UserSession, data: &UserData) -> Option<Self> {
+        let alias = data.notes.get(PROVIDER_NOTE).or_else(|| data.notes.get("EXTERNAL_IDENTITY_PROVIDER"))?;
+        let provider = realm.identity_provider(alias)?;
+        let is_indexable = |id: &String| id.len() <= MAX_NAME && !id.contains('\0');
+        let unprefixed = |id: Option<&str>| {
+            Some(id?.strip_prefix(alias)?.strip_prefix('.')?.to_owned()).filter(is_indexable)
+        };
+        // A SAML provider's logout names the `NameID`, even if an attribute identifies the user.
+        let named = data.notes.get(NAME_ID_NOTE).and_then(name_id).map(|id| id.value).filter(is_indexable);
+        let is_sent = provider.setting(broker_config::SEND_ID_TOKEN_ON_LOGOUT);
+        Some(Self {
+            key: key_of(session, alias),
+            subject: named.or_else(|| unprefixed(data.broker_user_id.as_deref())).unwrap_or_default(),
+            sid: unprefixed(data.broker_session_id.as_deref()).unwrap_or_default(),
+            id_token: data.notes.get(ID_TOKEN_NOTE).filter(|_| is_sent).map(str::to_owned),
+            // Stored tokens move with the link. A second copy would reuse a rotated refresh token.
+            tokens: tokens(&data.notes).filter(|_| provider.store_token != Some(true) && !is_saml(&provider)),
+            expires: session.expires,
+        })
+    }
+
+    /// Whether a stored row has these contents.
+    pub(super) fn is_stored_as(&self, keys: &DataKeys, row: &Brokered) -> bool {
+        row.key == self.key
+            && row.subject == self.subject
+            && row.upstream_sid == self.sid
+            && open_id_token(keys, &self.key, &row.id_token) == self.id_token
+            && row.tokens.is_empty() == self.tokens.is_none()
+            && (row.tokens.is_empty()
+                || Row::Session(self.key.clone()).open(keys, &row.tokens) == self.tokens)
+    }
+
+    /// Returns its row, and the time of that row's first check.
+    pub(super) fn seal(self, keys: &DataKeys, now: UnixMs) -> (Brokered, UnixMs) {
+        let Self { key, subject, sid, id_token, tokens, expires } = self;
+        let id_token = id_token.map(|token| seal_id_token(keys, &key, &token)).unwrap_or_default();
+        let tokens = tokens.map(|tokens| Row::Session(key.clone()).seal(keys, tokens)).unwrap_or_default();
+        (Brokered { key, subject, upstream_sid: sid, id_token, tokens }, next_check(now, expires))
+    }
+}
+
+/// Whether a note is part of the provider's token response.
+pub(super) fn is_token_note(name: &str) -> bool {
+    name == EXPIRATION_NOTE || TOKEN_NOTES.iter().any(|(note, _)| *note == name)
+}
+
+fn tokens(notes: &KeycloakNotes) -> Option<Tokens> {
+    let fields =
+        TOKEN_NOTES.into_iter().filter_map(|(note, field)| Some((field.to_owned(), notes.get(note)?.into())));
+    let mut tokens = Tokens(fields.collect());
+    if let Some(Ok(secs @ 1..)) = notes.get(EXPIRATION_NOTE).map(str::parse::<i64>) {
+        tokens.0.insert(EXPIRATION.to_owned(), secs.into());
+    }
+    tokens.get("access_token").is_some().then_some(tokens)
+}
+
+/// Reads Keycloak's form of a `NameID`: fields between semicolons, each `N` for none, or `V` and a value in which
+/// semicolons are doubled.
+pub(super) fn name_id(note: &str) -> Option<NameId> {
+    // XML cannot contain NUL, so it can stand in for an escaped semicolon.
+    let note = note.replace(";;", "\0");
+    let mut fields = note.split(';').map(|field| Some(field.strip_prefix('V')?.replace('\0', ";")));
+    let mut next = || fields.next().flatten();
+    Some(NameId {
+        name_qualifier: next(),
+        sp_name_qualifier: next(),
+        value: next()?,
+        format: next(),
+        sp_provided_id: next(),
+    })
+}

@@ -1,0 +1,151 @@
+//! Compares pages of converted sessions with the stored rows, and writes those that differ.
+//!
+//! Rows are looked up by their keys, so the order of Keycloak's pages does not matter.
+
+use std::collections::BTreeSet;
+
+use keyraft_core::{Error, storage::database_backing};
+use keyraft_model::UnixMs;
+use keyraft_store::{
+    Tx,
+    keycloak::sessions::{Execution, Session},
+    migrated_sessions::{
+        self, CHECK_INTERVAL,
+        rows::{self, Brokered},
+    },
+    sessions::{Batch, SessionRow},
+};
+
+use super::{Context, Counts, convert::convert, factors::Executions, leftovers::Moved, upstream::Upstream};
+
+/// The number of sessions from which the planner's statistics matter.
+const MANY: usize = 2_000;
+/// The most names of withheld notes in the report, and the most characters of each.
+const MAX_WITHHELD: usize = 10;
+const MAX_NAME: usize = 60;
+
+/// Writes the sessions of one realm.
+pub(super) struct Writer<'a> {
+    cx: &'a Context<'a>,
+    executions: Executions,
+    moved: Moved,
+    counts: Counts,
+    /// The number of written sessions at which the statistics are refreshed again.
+    analyze_at: usize,
+    withheld: BTreeSet<String>,
+    unreadable_clients: usize,
+    /// Whether Keycloak has an online session, even a skipped one.
+    pub(super) has_read_online: bool,
+}
+
+/// The rows of a page that differ.
+#[derive(Default)]
+struct Changes<'a> {
+    sessions: Vec<SessionRow>,
+    /// Keycloak's id of each of `sessions`.
+    ids: Vec<&'a str>,
+    brokered: Vec<(Brokered, UnixMs)>,
+}
+
+impl<'a> Writer<'a> {
+    pub(super) fn new(cx: &'a Context<'a>, executions: Vec<Execution>) -> Self {
+        Self {
+            cx,
+            executions: Executions::new(&cx.realm, executions),
+            moved: Moved::default(),
+            counts: Counts::default(),
+            analyze_at: 0,
+            withheld: BTreeSet::new(),
+            unreadable_clients: 0,
+            has_read_online: false,
+        }
+    }
+
+    /// Writes a page in one transaction. No session may be passed twice.
+    pub(super) async fn write(&mut self, page: &[Session]) -> Result<(), Error> {
+        let cx = self.cx;
+        let users: Vec<_> = page.iter().map(|session| &session.user).collect();
+        let users = rows::not_before(cx.db, &cx.realm.id, &users).await?;
+        let (mut batch, mut origins) = (Batch::default(), Vec::new());
+        for source in page {
+            self.has_read_online |= !source.offline;
+            match convert(cx, &self.executions, source, users.get(&source.user).copied()) {
+                Ok(converted) => {
+                    database_backing::put(&mut batch, converted.row);
+                    // The online and the offline session share one row, which the first of them decides.
+                    let upstream =
+                        converted.upstream.filter(|upstream| self.moved.add_brokered(&upstream.key));
+                    origins.push((source.id.as_str(), upstream));
+                    self.unreadable_clients += converted.unreadable_clients;
+                    let names = converted.withheld.iter().take(MAX_WITHHELD - self.withheld.len());
+                    self.withheld.extend(names.map(|name| name.chars().take(MAX_NAME).collect::<String>()));
+                }
+                Err(reason) => self.counts.skip(reason),
+            }
+        }
+        let changes = &self.compare(batch.sessions, origins).await?;
+        if !changes.sessions.is_empty() {
+            cx.db.write(async |tx| changes.store(cx, &tx).await).await?;
+        }
+        self.counts.written += changes.sessions.len();
+        cx.progress.advance(page.len());
+        if self.counts.written + self.counts.unchanged >= MANY && self.counts.written >= self.analyze_at {
+            self.analyze_at = (self.counts.written + self.counts.unchanged) * 4;
+            rows::refresh_statistics(cx.db).await?;
+        }
+        Ok(())
+    }
+
+    async fn compare<'p>(
+        &mut self,
+        sessions: Vec<SessionRow>,
+        origins: Vec<(&'p str, Option<Upstream>)>,
+    ) -> Result<Changes<'p>, Error> {
+        let cx = self.cx;
+        // A document contains its session's key.
+        let docs = rows::docs(cx.db, &sessions).await?;
+        let keys: Vec<_> = origins.iter().filter_map(|(_, upstream)| Some(&upstream.as_ref()?.key)).collect();
+        let stored = rows::brokered(cx.db, &cx.realm.id, &keys).await?;
+        let mut changes = Changes::default();
+        for (session, (id, upstream)) in sessions.into_iter().zip(origins) {
+            self.moved.add_session(&session.sid, session.offline);
+            let upstream =
+                upstream.filter(|upstream| !stored.iter().any(|row| upstream.is_stored_as(cx.keys, row)));
+            if upstream.is_none() && session.doc.as_ref().is_some_and(|doc| docs.contains(doc)) {
+                self.counts.unchanged += 1;
+                continue;
+            }
+            changes.sessions.push(session);
+            changes.ids.push(id);
+            changes.brokered.extend(upstream.map(|upstream| upstream.seal(cx.keys, cx.now)));
+        }
+        Ok(changes)
+    }
+
+    /// Removes every session that was not moved, and completes the report.
+    pub(super) async fn finish(self) -> Result<Counts, Error> {
+        if !self.withheld.is_empty() {
+            let names: Vec<_> = self.withheld.iter().map(|name| format!("{name:?}")).collect();
+            self.cx.note(format!(
+                "Session notes that look like credentials or have reserved names were left out: {}.",
+                names.join(", ")
+            ));
+        }
+        if self.unreadable_clients > 0 {
+            self.cx
+                .note(format!("Unreadable client sessions that were left out: {}.", self.unreadable_clients));
+        }
+        let removed = self.moved.remove_others(self.cx).await?;
+        Ok(Counts { removed, ..self.counts })
+    }
+}
+
+impl Changes<'_> {
+    async fn store(&self, cx: &Context<'_>, tx: &Tx) -> Result<(), keyraft_store::Error> {
+        let ids: Vec<_> =
+            self.sessions.iter().zip(&self.ids).map(|(row, id)| (row.sid.as_str(), *id)).collect();
+        rows::put(tx, &self.sessions).await?;
+        migrated_sessions::put(tx, &cx.realm.id, &ids, cx.now.plus(CHECK_INTERVAL)).await?;
+        rows::put_brokered(tx, &cx.realm.id, &self.brokered).await
+    }
+}

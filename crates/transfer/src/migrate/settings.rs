@@ -1,0 +1,73 @@
+//! Replaces a realm's settings and clients with those of the export, and leaves its users in place.
+
+use std::collections::HashMap;
+
+use keyraft_core::{Error, authorization::resource_servers::settings::install_imported};
+use keyraft_crypto::digest::name_uuid;
+use keyraft_model::Flow;
+use keyraft_store::{Isolation, clients, realms, resource_servers};
+
+use super::Context;
+use crate::{import::staged::Staged, realm_data::RealmData};
+
+/// Gives executions, which have no ids in an export, the same ids in every run. Sessions refer to them.
+pub(super) fn derive_execution_ids(flows: &mut [Flow]) {
+    for flow in flows {
+        for (position, execution) in flow.executions.iter_mut().enumerate() {
+            execution.id = name_uuid(format!("{}/{position}", flow.id).as_bytes()).into();
+        }
+    }
+}
+
+/// Writes everything but users and resource servers in one transaction. Another realm of that name is deleted.
+pub(super) async fn replace(cx: &Context<'_>, staged: &mut Staged) -> Result<(), Error> {
+    if cx.snapshot.is_some() {
+        keep_registration_tokens(cx, staged.data_mut()).await?;
+    }
+    let (staged, realm) = (&*staged, &cx.realm);
+    let replaced = cx.db.write_long(Isolation::ReadCommitted, |tx| async move {
+        let earlier = realms::find(&tx, &realm.id).await?.map_or(0, |found| found.ver);
+        let servers = resource_servers::list(&tx, &realm.id).await?;
+        realms::delete_settings(&tx, &realm.id).await?;
+        if let Some(other) = realms::find_by_name(&tx, &realm.name).await? {
+            realms::delete(&tx, &other.value.id).await?;
+        }
+        staged.insert_settings(&tx).await?;
+        realms::raise_above(&tx, &realm.id, earlier).await?;
+        for head in &servers {
+            resource_servers::reattach(&tx, &realm.id, head).await?;
+        }
+        Ok::<_, Error>(())
+    });
+    replaced.await
+}
+
+/// Carries over the tokens that no export has, so that their own steps find what changed.
+async fn keep_registration_tokens(cx: &Context<'_>, data: &mut RealmData) -> Result<(), Error> {
+    let Some(stored) = realms::find(cx.db, &cx.realm.id).await? else { return Ok(()) };
+    let initial = stored.value.initial_access_tokens();
+    if !initial.is_empty() {
+        data.parts.realm.set_initial_access_tokens(&initial);
+    }
+    let registered = clients::containing(cx.db, &cx.realm.id, "registrationAccessToken").await?;
+    let mut tokens: HashMap<_, _> =
+        registered.into_iter().map(|client| (client.id, client.registration_access_token)).collect();
+    for entry in &mut data.clients {
+        entry.client.registration_access_token = tokens.remove(&entry.client.id).flatten();
+    }
+    Ok(())
+}
+
+/// Writes the export's resource servers. Their policies and resources name users, who must be there.
+pub(super) async fn install_resource_servers(cx: &Context<'_>, staged: &mut Staged) -> Result<(), Error> {
+    let (realm, clients) = (&cx.realm.id, staged.data().clients.as_slice());
+    let scripts = staged.data().scripts;
+    let problems = cx
+        .db
+        .write_long(Isolation::ReadCommitted, |tx| async move {
+            install_imported(&tx, realm, clients, scripts).await
+        })
+        .await?;
+    staged.report().unbuilt.extend(problems);
+    Ok(())
+}

@@ -1,0 +1,220 @@
+//! Refuses an export that disagrees with Keycloak's database about who has access.
+//!
+//! An outdated export would bring back a rotated secret, a deleted client or a withdrawn role. The file is compared as it
+//! is, before the import adds what an older release lacks.
+
+use std::collections::BTreeSet;
+
+use keyraft_core::Error;
+use keyraft_model::{RealmId, component::KEY_PROVIDER};
+use keyraft_realm::federation::USER_STORAGE;
+use keyraft_store::keycloak::{
+    Snapshot,
+    settings::{self, Fact, Kind},
+};
+use serde_json::Value;
+
+use super::context::refusal;
+use crate::realm_data::Representation;
+
+/// The number of differences that the error names.
+const SHOWN: usize = 10;
+/// The one client scope whose assignment is compared, because removing it ends offline tokens.
+const OFFLINE_ACCESS: &str = "offline_access";
+
+/// Each kind of entity, with its name in messages and the fields, attributes and configuration keys that are compared.
+#[rustfmt::skip]
+const COMPARED: [(Kind, &str, &[&str]); 9] = [
+    (Kind::Realm, "realm", &[
+        "realm", "enabled", "notBefore", "passwordPolicy", "registrationAllowed", "resetPasswordAllowed", "verifyEmail",
+        "duplicateEmailsAllowed", "revokeRefreshToken", "accessTokenLifespan", "ssoSessionIdleTimeout",
+        "ssoSessionMaxLifespan", "offlineSessionIdleTimeout", "browserFlow", "directGrantFlow", "rememberMe",
+        "ssoSessionIdleTimeoutRememberMe", "ssoSessionMaxLifespanRememberMe", "refreshTokenMaxReuse",
+        "bruteForceProtected", "offlineSessionMaxLifespanEnabled", "offlineSessionMaxLifespan",
+        "clientSessionIdleTimeout", "clientSessionMaxLifespan",
+    ]),
+    (Kind::Client, "client", &[
+        "id", "enabled", "secret", "notBefore", "publicClient", "fullScopeAllowed", "consentRequired",
+        "directAccessGrantsEnabled", "redirectUris", "client.secret.rotated", "jwt.credential.certificate",
+        "jwt.credential.public.key", "jwks.url", "jwks.string", "saml.signing.certificate", OFFLINE_ACCESS,
+    ]),
+    (Kind::ClientScope, "client scope", &["id"]),
+    (Kind::Role, "role", &["id", "composites"]),
+    (Kind::Group, "group", &["id", "parent", "roles"]),
+    (Kind::Organization, "organization", &["id", "enabled"]),
+    (Kind::Component, "provider", &[
+        "id", "enabled", "active", "priority", "secret", "privateKey", "ecdsaPrivateKey", "eddsaPrivateKey",
+        "connectionUrl", "bindCredential",
+    ]),
+    (Kind::IdentityProvider, "identity provider", &["internalId", "enabled", "clientSecret", "signingCertificate"]),
+    (Kind::Flow, "flow", &["executions"]),
+];
+
+/// Compares an exported realm with the database. The error names entities and fields, never values.
+pub(super) async fn check(snapshot: &Snapshot, name: &str, export: &Representation) -> Result<(), Error> {
+    let export = Value::Object(export.clone());
+    let id = RealmId::from(text(&export["id"]));
+    let mut differences = Vec::new();
+    for (kind, label, fields) in COMPARED {
+        let stored = settings::facts(snapshot, &id, kind).await?;
+        if kind == Kind::Realm && stored.is_empty() {
+            let reason =
+                format!("Keycloak's database has no realm with the id {id}; export from that database");
+            return Err(refusal(name, reason));
+        }
+        let mut exported = Exported { fields, facts: Vec::new() };
+        exported.read(kind, &export);
+        let [stored, exported] = [stored, exported.facts].map(|facts| {
+            let is_compared = |fact: &Fact| !fact.value.is_empty() && fields.contains(&fact.field.as_str());
+            facts.into_iter().filter(is_compared).collect::<BTreeSet<_>>()
+        });
+        differences.extend(describe(label, &stored, &exported));
+    }
+    if differences.is_empty() {
+        return Ok(());
+    }
+    if differences.len() > SHOWN {
+        let more = differences.split_off(SHOWN).len();
+        differences.push(format!("and {more} more"));
+    }
+    let differences = differences.join("; ");
+    Err(refusal(
+        name,
+        format!("the export differs from Keycloak's database ({differences}); run kc.sh export again"),
+    ))
+}
+
+fn describe(label: &str, stored: &BTreeSet<Fact>, exported: &BTreeSet<Fact>) -> Vec<String> {
+    let [in_database, in_export] =
+        [stored, exported].map(|facts| facts.iter().map(|fact| &fact.entity).collect::<BTreeSet<_>>());
+    let line = |Fact { entity, field, .. }: &Fact| match (
+        in_database.contains(entity),
+        in_export.contains(entity),
+    ) {
+        (false, _) => format!("{label} {entity:?}: only in the export"),
+        (_, false) => format!("{label} {entity:?}: only in the database"),
+        _ => format!("{label} {entity:?}: {field}"),
+    };
+    let mut lines: Vec<String> = stored.symmetric_difference(exported).map(line).collect();
+    lines.dedup();
+    lines
+}
+
+/// The facts of an export about one kind of entity, in the form that [`Kind`] describes.
+struct Exported {
+    fields: &'static [&'static str],
+    facts: Vec<Fact>,
+}
+
+impl Exported {
+    fn read(&mut self, kind: Kind, realm: &Value) {
+        match kind {
+            Kind::Realm => self.add_fields(&text(&realm["id"]), realm),
+            Kind::Client => {
+                self.add_list(&realm["clients"], "clientId", Some("attributes"));
+                for client in items(&realm["clients"]) {
+                    let mut scopes = items(&client["defaultClientScopes"])
+                        .iter()
+                        .chain(items(&client["optionalClientScopes"]));
+                    if scopes.any(|scope| scope == OFFLINE_ACCESS) {
+                        self.add(&text(&client["clientId"]), OFFLINE_ACCESS, "assigned".to_owned());
+                    }
+                }
+            }
+            Kind::ClientScope => self.add_list(&realm["clientScopes"], "name", None),
+            Kind::Organization => self.add_list(&realm["organizations"], "name", None),
+            Kind::IdentityProvider => self.add_list(&realm["identityProviders"], "alias", Some("config")),
+            Kind::Component => {
+                for provider in [KEY_PROVIDER, USER_STORAGE] {
+                    self.add_list(&realm["components"][provider], "name", Some("config"));
+                }
+            }
+            Kind::Role => {
+                for (prefix, role) in by_client(&realm["roles"]["realm"], &realm["roles"]["client"]) {
+                    let (name, composites) = (prefix + &text(&role["name"]), &role["composites"]);
+                    self.add(&name, "id", text(&role["id"]));
+                    self.add_roles(&name, "composites", &composites["realm"], &composites["client"]);
+                }
+            }
+            Kind::Group => {
+                self.add_groups(&realm["groups"], Some(""));
+                for organization in items(&realm["organizations"]) {
+                    self.add_groups(&organization["groups"], None);
+                }
+            }
+            Kind::Flow => {
+                for flow in items(&realm["authenticationFlows"]) {
+                    for step in items(&flow["authenticationExecutions"]) {
+                        let name = step.get("flowAlias").unwrap_or(&step["authenticator"]);
+                        let value = [&step["priority"], name, &step["requirement"]].map(text).join(" ");
+                        self.add(&text(&flow["alias"]), "executions", value);
+                    }
+                }
+            }
+        }
+    }
+
+    fn add(&mut self, entity: &str, field: &str, value: String) {
+        self.facts.push(Fact { entity: entity.to_owned(), field: field.to_owned(), value });
+    }
+
+    fn add_fields(&mut self, entity: &str, object: &Value) {
+        for field in self.fields {
+            for value in items(&object[*field]) {
+                self.add(entity, field, text(value));
+            }
+        }
+    }
+
+    /// Adds entities that are named by the field `key`, with the entries of their `map`.
+    fn add_list(&mut self, list: &Value, key: &str, map: Option<&str>) {
+        for entity in items(list) {
+            for object in std::iter::once(entity).chain(map.map(|map| &entity[map])) {
+                self.add_fields(&text(&entity[key]), object);
+            }
+        }
+    }
+
+    fn add_roles(&mut self, entity: &str, field: &str, of_realm: &Value, of_clients: &Value) {
+        for (prefix, role) in by_client(of_realm, of_clients) {
+            self.add(entity, field, prefix + &text(role));
+        }
+    }
+
+    /// Adds a tree of groups. Without `parent` they are an organization's, whose parents are not compared.
+    fn add_groups(&mut self, groups: &Value, parent: Option<&str>) {
+        for group in items(groups) {
+            let id = text(&group["id"]);
+            let name = format!("{} ({id})", text(&group["name"]));
+            self.add(&name, "parent", parent.unwrap_or_default().to_owned());
+            self.add_roles(&name, "roles", &group["realmRoles"], &group["clientRoles"]);
+            self.add_groups(&group["subGroups"], parent.and(Some(id.as_str())));
+            self.add(&name, "id", id);
+        }
+    }
+}
+
+/// Returns realm roles and client roles, each with the prefix of its name.
+fn by_client<'a>(of_realm: &'a Value, of_clients: &'a Value) -> Vec<(String, &'a Value)> {
+    let mut roles: Vec<_> = items(of_realm).iter().map(|role| (String::new(), role)).collect();
+    for (client, list) in of_clients.as_object().into_iter().flatten() {
+        roles.extend(items(list).iter().map(|role| (format!("{client}/"), role)));
+    }
+    roles
+}
+
+fn items(value: &Value) -> &[Value] {
+    match value {
+        Value::Array(items) => items,
+        Value::Null => &[],
+        single => std::slice::from_ref(single),
+    }
+}
+
+fn text(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        Value::Null => String::new(),
+        other => other.to_string(),
+    }
+}

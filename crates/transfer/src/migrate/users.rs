@@ -1,0 +1,129 @@
+//! Makes a realm's users equal to Keycloak's, in two passes.
+//!
+//! The first goes through Keyraft's users and deletes those who ended or changed on either side. The second goes through
+//! Keycloak's and inserts those who are missing. So a username or email address is free before its new owner arrives,
+//! and each database is paged in its own order.
+
+mod database;
+mod export;
+mod writer;
+
+use std::collections::HashMap;
+
+use keyraft_core::Error;
+use keyraft_crypto::{encoding, password::Hasher, seal::DataKey};
+use keyraft_store::{Isolation, keycloak::Snapshot, users::migrated};
+use serde::Serialize;
+
+use self::writer::Writer;
+use super::{Context, Counts};
+use crate::{import::staged::Staged, realm_data::UserData};
+
+/// The number of users that are compared at a time.
+const PAGE: i64 = 1024;
+
+type Digest = [u8; 16];
+
+/// The source of a realm's users.
+pub(super) enum Origin<'a> {
+    Database(&'a Snapshot),
+    Export(export::Index),
+}
+
+/// A user to write.
+struct Entry {
+    data: UserData,
+    digest: String,
+}
+
+impl Entry {
+    fn new(data: UserData, digest: Digest) -> Self {
+        Self { data, digest: encoding::base64url(&digest) }
+    }
+}
+
+/// Computes the digests of users. They are keyed, because they cover credentials and are stored unencrypted.
+struct Digester(DataKey);
+
+impl Digester {
+    fn new(cx: &Context<'_>) -> Self {
+        // Both change the rows that the same user becomes.
+        let context = format!("{} {}", env!("CARGO_PKG_VERSION"), cx.realm.duplicate_emails_allowed);
+        Self(cx.keys.current().derive("migrated-user", &context))
+    }
+
+    fn digest(&self, value: &impl Serialize) -> Result<Digest, Error> {
+        let bytes = serde_json::to_vec(value).map_err(|error| Error::Internal(error.to_string()))?;
+        let hash = self.0.keyed_hash(&bytes);
+        Ok(std::array::from_fn(|at| hash[at]))
+    }
+}
+
+impl<'a> Origin<'a> {
+    /// Chooses the source. Reads an export's users once, so that an invalid one is refused before the first write.
+    pub(super) async fn open(cx: &Context<'a>, staged: &mut Staged) -> Result<Self, Error> {
+        match cx.snapshot {
+            Some(snapshot) => Ok(Self::Database(snapshot)),
+            None => export::Index::read(cx, staged).await.map(Self::Export),
+        }
+    }
+
+    /// Returns the digests of those of these users that Keycloak has.
+    async fn digests(&self, cx: &Context<'_>, ids: &[String]) -> Result<HashMap<String, Digest>, Error> {
+        match self {
+            Self::Database(snapshot) => database::digests(cx, snapshot, ids).await,
+            Self::Export(index) => Ok(index.digests(ids)),
+        }
+    }
+}
+
+/// Runs both passes.
+pub(super) async fn sync(
+    cx: &Context<'_>,
+    origin: &Origin<'_>,
+    staged: &mut Staged,
+    hasher: &Hasher,
+) -> Result<Counts, Error> {
+    cx.progress.begin(&cx.realm.name, "comparing users");
+    let mut counts = delete_outdated(cx, origin).await?;
+    cx.progress.begin(&cx.realm.name, "writing users");
+    let mut writer = Writer::new(cx, counts.unchanged > 0);
+    match origin {
+        Origin::Database(snapshot) => {
+            counts += database::insert_missing(cx, snapshot, staged, &mut writer).await?;
+        }
+        Origin::Export(_) => export::insert_missing(cx, staged, hasher, &mut writer).await?,
+    }
+    counts += writer.counts;
+    Ok(counts)
+}
+
+async fn delete_outdated(cx: &Context<'_>, origin: &Origin<'_>) -> Result<Counts, Error> {
+    let (realm, mut counts) = (&cx.realm.id, Counts::default());
+    let mut page = migrated::page(cx.db, realm, "", PAGE).await?;
+    loop {
+        let ids: Vec<String> = page.iter().map(|user| user.id.clone()).collect();
+        let Some(last) = ids.last() else { return Ok(counts) };
+        let (next, digests) =
+            futures::join!(migrated::page(cx.db, realm, last, PAGE), origin.digests(cx, &ids));
+        let digests = digests?;
+        let (mut changed, mut ended) = (Vec::new(), Vec::new());
+        for user in std::mem::replace(&mut page, next?) {
+            match digests.get(&user.id).map(|digest| encoding::base64url(digest)) {
+                None => ended.push(user.id),
+                digest if digest == user.digest => counts.unchanged += 1,
+                Some(_) => changed.push(user.id),
+            }
+        }
+        if !changed.is_empty() || !ended.is_empty() {
+            let (changed, ended) = (changed.as_slice(), ended.as_slice());
+            cx.db
+                .write_long(Isolation::ReadCommitted, |tx| async move {
+                    migrated::delete(&tx, realm, changed, ended).await
+                })
+                .await?;
+        }
+        counts.removed += ended.len();
+        cx.progress.advance(ids.len());
+    }
+}

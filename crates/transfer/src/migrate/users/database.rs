@@ -1,0 +1,159 @@
+//! Takes users from Keycloak's database.
+
+use std::collections::HashMap;
+
+use keyraft_core::Error;
+use keyraft_model::{ClientUuid, Consent, Membership, ScopeId, UnixMs};
+use keyraft_realm::representation::json::strip_nulls;
+use keyraft_store::keycloak::{
+    Snapshot,
+    users::{self as rows, Storage},
+};
+use serde_json::{Value, json};
+
+use super::{Context, Counts, Digest, Digester, Entry, Staged, UserData, Writer};
+use crate::realm_data::USER_BATCH;
+
+/// The number of ids that are listed at a time: 16 batches.
+const ID_PAGE: i64 = 16_384;
+
+/// Returns the digests of those of these users that Keycloak has.
+pub(super) async fn digests(
+    cx: &Context<'_>,
+    snapshot: &Snapshot,
+    ids: &[String],
+) -> Result<HashMap<String, Digest>, Error> {
+    let users = rows::load(snapshot, &cx.realm.id, ids).await?;
+    let digester = Digester::new(cx);
+    users.into_iter().map(|user| digester.digest(&user).map(|digest| (user.id, digest))).collect()
+}
+
+/// Inserts the users that Keyraft lacks, and returns the counts of those that cannot be built.
+pub(super) async fn insert_missing(
+    cx: &Context<'_>,
+    snapshot: &Snapshot,
+    staged: &mut Staged,
+    writer: &mut Writer<'_>,
+) -> Result<Counts, Error> {
+    let (realm, mut skipped, mut batch) = (&cx.realm.id, Counts::default(), Vec::new());
+    for storage in Storage::ALL {
+        let mut ids = rows::ids(snapshot, realm, storage, "", ID_PAGE).await?;
+        while let Some(last) = ids.last() {
+            let (next, kept) =
+                futures::join!(rows::ids(snapshot, realm, storage, last, ID_PAGE), writer.kept(&ids));
+            let kept = kept?;
+            // The federated storage may also index local users.
+            ids.retain(|id| !kept.contains(id) && Storage::of(id) == storage);
+            for missing in ids.chunks(USER_BATCH) {
+                let (written, users) =
+                    futures::join!(writer.write(batch), rows::load(snapshot, realm, missing));
+                written?;
+                batch = build_all(cx, staged, users?, &mut skipped)?;
+            }
+            ids = next?;
+        }
+    }
+    writer.write(batch).await?;
+    Ok(skipped)
+}
+
+fn build_all(
+    cx: &Context<'_>,
+    staged: &mut Staged,
+    users: Vec<rows::User>,
+    skipped: &mut Counts,
+) -> Result<Vec<Entry>, Error> {
+    let (digester, mut batch) = (Digester::new(cx), Vec::with_capacity(users.len()));
+    for user in users {
+        let client = user.service_account_client.as_str();
+        if !client.is_empty() && !cx.clients.contains_key(client) {
+            skipped.skip("service account without a client");
+            continue;
+        }
+        let (digest, path) = (digester.digest(&user)?, format!("users[{:?}]", user.id));
+        match staged.build_user(representation(&user), &path, Storage::of(&user.id) == Storage::Federated) {
+            Ok(Some(data)) => batch.push(Entry::new(with_references(cx, data, user), digest)),
+            Ok(None) => skipped.skip("storage provider is not LDAP"),
+            Err(error @ Error::Invalid { .. }) => {
+                skipped.skip("invalid");
+                cx.note(format!("A user is not moved: {error}."));
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(batch)
+}
+
+/// Returns a user as an export has them, except for what an export refers to by name.
+fn representation(user: &rows::User) -> Value {
+    fn text(value: &str) -> Option<&str> {
+        (!value.is_empty()).then_some(value)
+    }
+    let credentials = user.credentials.iter().map(|credential| {
+        json!({
+            "id": credential.id,
+            "type": credential.kind,
+            "userLabel": text(&credential.user_label),
+            "createdDate": (credential.created_date != 0).then_some(credential.created_date),
+            "secretData": credential.secret_data,
+            "credentialData": credential.credential_data,
+        })
+    });
+    let links = user.links.iter().map(
+        |(alias, (id, name))| json!({"identityProvider": alias, "userId": text(id), "userName": text(name)}),
+    );
+    let mut attributes = user.attributes.clone();
+    if Storage::of(&user.id) == Storage::Local {
+        // Prevents account takeover: the import would let such an attribute replace the column that Keycloak uses.
+        attributes
+            .retain(|name, _| !matches!(name.as_str(), "username" | "email" | "firstName" | "lastName"));
+    }
+    let mut representation = json!({
+        "id": user.id,
+        "username": user.username,
+        "firstName": text(&user.first_name),
+        "lastName": text(&user.last_name),
+        "email": text(&user.email),
+        "emailVerified": user.email_verified,
+        "enabled": user.enabled,
+        "createdTimestamp": user.created_timestamp,
+        "notBefore": user.not_before,
+        "federationLink": text(&user.federation_link),
+        "attributes": attributes,
+        "requiredActions": user.required_actions,
+        "credentials": credentials.collect::<Vec<_>>(),
+        "federatedIdentities": (!user.links.is_empty()).then(|| links.collect::<Vec<_>>()),
+    });
+    if let Some(fields) = representation.as_object_mut() {
+        strip_nulls(fields);
+    }
+    representation
+}
+
+/// Adds what the rows refer to by id. They have no foreign keys, and an id that the realm lacks grants nothing.
+fn with_references(cx: &Context<'_>, mut data: UserData, user: rows::User) -> UserData {
+    let realm = &cx.realm;
+    data.user.service_account_client =
+        Some(ClientUuid::from(user.service_account_client)).filter(|client| !client.is_empty());
+    data.roles = user.roles.into_iter().filter(|id| realm.roles.find(id).is_some()).collect();
+    data.groups = user.groups.into_iter().collect();
+    data.groups.retain(|id| realm.groups.find(id).is_some() || realm.organization_groups.find(id).is_some());
+    data.user.organizations =
+        user.organizations.into_iter().map(|(id, managed)| Membership { id, managed }).collect();
+    let time = |ms| if ms == 0 { cx.now } else { UnixMs(ms) };
+    for (client, consent) in user.consents.into_iter().filter(|(client, _)| cx.clients.contains_key(client)) {
+        let scopes = consent
+            .scopes
+            .into_iter()
+            .filter(|(id, _)| realm.scopes.contains_key(id) || cx.clients.contains_key(id.as_str()))
+            .map(|(id, value)| if value.is_empty() { id } else { ScopeId::from(format!("{id}:{value}")) })
+            .collect();
+        data.consents.push(Consent {
+            client,
+            scopes,
+            created: time(consent.created),
+            updated: time(consent.updated),
+        });
+    }
+    data
+}

@@ -1,0 +1,109 @@
+//! Takes users from the export, when Keycloak's database is not read.
+
+use std::collections::{BTreeSet, HashMap};
+
+use keyraft_core::Error;
+use keyraft_crypto::{Secret, digest::sha256, password::Hasher};
+use keyraft_model::UnixMs;
+
+use super::{Context, Digest, Digester, Entry, Staged, UserData, Writer};
+use crate::{
+    import::{self, hash_passwords},
+    realm_data::USER_BATCH,
+};
+
+/// The digest of each exported user, sorted by a hash of their id: 32 bytes per user.
+pub(in crate::migrate) struct Index(Vec<(Digest, Digest)>);
+
+impl Index {
+    /// Reads and checks all users.
+    pub(super) async fn read(cx: &Context<'_>, staged: &mut Staged) -> Result<Self, Error> {
+        let mut index = Self(Vec::new());
+        index.add(cx, &staged.loaded_users)?;
+        let mut streamed = staged.streamed_users();
+        while let Some(users) = streamed.next_batch().await? {
+            index.add(cx, &users)?;
+        }
+        staged.add_findings(streamed);
+        index.0.sort_unstable();
+        if index.0.windows(2).any(|pair| pair[0].0 == pair[1].0) {
+            return Err(cx.refusal("the export lists a user twice; export into an empty folder"));
+        }
+        Ok(index)
+    }
+
+    fn add(&mut self, cx: &Context<'_>, users: &[UserData]) -> Result<(), Error> {
+        let digester = Digester::new(cx);
+        for data in users {
+            self.0.push((key(data.user.id.as_str()), digest(&digester, data, cx.now)?));
+        }
+        cx.progress.advance(users.len());
+        Ok(())
+    }
+
+    /// Returns the digests of those of these users that the export has.
+    pub(super) fn digests(&self, ids: &[String]) -> HashMap<String, Digest> {
+        let find = |id: &String| {
+            let at = self.0.binary_search_by_key(&key(id), |(key, _)| *key).ok()?;
+            Some((id.clone(), self.0[at].1))
+        };
+        ids.iter().filter_map(find).collect()
+    }
+}
+
+/// Inserts the users that Keyraft lacks.
+pub(super) async fn insert_missing(
+    cx: &Context<'_>,
+    staged: &mut Staged,
+    hasher: &Hasher,
+    writer: &mut Writer<'_>,
+) -> Result<(), Error> {
+    while !staged.loaded_users.is_empty() {
+        let users = staged.loaded_users.split_off(staged.loaded_users.len().saturating_sub(USER_BATCH));
+        insert_batch(cx, users, hasher, writer).await?;
+    }
+    let mut streamed = staged.streamed_users();
+    while let Some(users) = streamed.next_batch().await? {
+        insert_batch(cx, users, hasher, writer).await?;
+    }
+    Ok(())
+}
+
+async fn insert_batch(
+    cx: &Context<'_>,
+    mut users: Vec<UserData>,
+    hasher: &Hasher,
+    writer: &mut Writer<'_>,
+) -> Result<(), Error> {
+    let ids: Vec<String> = users.iter().map(|data| data.user.id.to_string()).collect();
+    let kept = writer.kept(&ids).await?;
+    users.retain(|data| !kept.contains(data.user.id.as_str()));
+    let digester = Digester::new(cx);
+    let digests = users.iter().map(|data| digest(&digester, data, cx.now)).collect::<Result<Vec<_>, _>>()?;
+    let policy = cx.realm.password_policy.as_deref();
+    hash_passwords(hasher, policy, &mut users, cx.now, &import::Progress::default()).await?;
+    let batch = users.into_iter().zip(digests).map(|(data, digest)| Entry::new(data, digest)).collect();
+    writer.write(batch).await
+}
+
+fn key(id: &str) -> Digest {
+    let hash = sha256(id.as_bytes());
+    std::array::from_fn(|at| hash[at])
+}
+
+/// Returns a user's digest. It ignores the order of sets, and the time `now`, which stands in for a missing one.
+fn digest(digester: &Digester, data: &UserData, now: UnixMs) -> Result<Digest, Error> {
+    let (mut user, mut credentials, mut consents) =
+        (data.user.clone(), data.credentials.clone(), data.consents.clone());
+    let times = credentials.iter_mut().map(|credential| &mut credential.created_date);
+    let times = times.chain(consents.iter_mut().flat_map(|one| [&mut one.created.0, &mut one.updated.0]));
+    for time in times.chain([&mut user.created_timestamp]).filter(|time| **time == now.0) {
+        *time = 0;
+    }
+    for consent in &mut consents {
+        consent.scopes.sort_unstable();
+    }
+    let (roles, groups): (BTreeSet<_>, BTreeSet<_>) =
+        (data.roles.iter().collect(), data.groups.iter().collect());
+    digester.digest(&(user, credentials, consents, roles, groups, data.password.as_ref().map(Secret::expose)))
+}

@@ -1,0 +1,38 @@
+//! Moves the scheduled steps of workflows. The workflows themselves are in the export.
+
+use keyraft_core::Error;
+use keyraft_management::workflow_runs::approve_imported;
+use keyraft_store::{
+    keycloak,
+    workflows::runs::{self, Run},
+};
+
+use super::{Context, Counts};
+
+/// The number of steps that one transaction inserts.
+const BATCH: usize = 500;
+
+/// Inserts Keycloak's scheduled steps. Those of an earlier run were deleted with the realm's settings.
+pub(super) async fn copy(cx: &Context<'_>) -> Result<Counts, Error> {
+    let (realm, mut counts, mut valid) = (&cx.realm.id, Counts::default(), Vec::new());
+    // Until the final run, Keycloak performs the steps.
+    if cx.is_final {
+        cx.db.write(async |tx| approve_imported(&tx, realm, &cx.realm.components, cx.now).await).await?;
+    } else if cx.realm.workflows.iter().any(|workflow| workflow.enabled) {
+        cx.note("Workflows are stopped until the final run, because Keycloak still runs them.");
+    }
+    let Some(snapshot) = cx.snapshot else { return Ok(counts) };
+    for row in keycloak::workflows::list(snapshot, realm).await? {
+        if cx.realm.workflow(&row.workflow).and_then(|workflow| workflow.step(&row.step)).is_some() {
+            valid.push(Run::waiting(row.workflow, row.resource, row.step, row.due, cx.now));
+        } else {
+            counts.skip("invalid workflow or unknown step");
+        }
+    }
+    for batch in valid.chunks(BATCH) {
+        cx.db.write(async |tx| runs::insert(&tx, realm, batch).await).await?;
+        counts.written += batch.len();
+        cx.progress.advance(batch.len());
+    }
+    Ok(counts)
+}

@@ -1,0 +1,121 @@
+//! Creates a realm for an administrator, and checks updates of a realm that is not stored yet.
+
+use keyraft_core::{Error, Field, identity::actor::Actor};
+use keyraft_management::realms::{
+    check::{check, is_ssl_required, no_reserved},
+    check_password_policy,
+    input::{RealmDocument, RealmInput},
+    settings::changed,
+    validate_name,
+};
+use keyraft_model::{Conflict, EntityKind, JsonObject};
+use keyraft_realm::{
+    admin_roles::MASTER,
+    authz, branding,
+    policies::password::PasswordPolicy,
+    representation::merge::{invalid, text},
+};
+use keyraft_store::{RolesOf, realms, role_lists};
+
+use super::{
+    Transfer,
+    import::{self, Report, files::Source, preview::Preview},
+};
+
+/// Checks the body of a realm update against a previewed realm, except for its flow bindings.
+///
+/// # Errors
+/// [`Error::Invalid`] with the admin API's message.
+pub fn check_update(preview: &Preview, body: &JsonObject) -> Result<(), Error> {
+    let mut body = body.clone();
+    body.retain(|name, value| !(name.ends_with("Flow") && value.is_string()));
+    let input = RealmInput::from_stored(body)?;
+    if let Some(policy) = &input.password_policy {
+        PasswordPolicy::parse(policy).map_err(|rule| invalid("passwordPolicy", rule))?;
+    }
+    let mut wanted = changed(&preview.view.settings, &input)?;
+    branding::take_images(&mut wanted)?;
+    check(&wanted, &preview.view)
+}
+
+impl Transfer<'_> {
+    /// Creates a realm and returns the import report. Its creator gets the admin roles for it that they do not hold.
+    ///
+    /// As in Keycloak, there is no admin event.
+    ///
+    /// # Errors
+    /// [`Error::Denied`]; [`Error::Conflict`] (`new realm`); [`Error::Invalid`] with Keycloak's message or the JSON path
+    /// of the invalid value.
+    pub async fn create_realm(&self, actor: &Actor, document: RealmDocument) -> Result<Report, Error> {
+        if !actor.may_create_realms() {
+            return Err(Error::Denied("the caller may not create realms"));
+        }
+        let RealmDocument(representation) = document;
+        let name = text(&representation, "realm").unwrap_or_default().to_owned();
+        validate_name(&name)?;
+        super::expansion::check(&representation, 0)?;
+        // An export keeps the id that its realm has.
+        if !representation.contains_key("keycloakVersion") {
+            no_reserved(Field::Name, text(&representation, "id").unwrap_or_default())?;
+        }
+        check_password_policy(text(&representation, "passwordPolicy")).await?;
+        if text(&representation, "sslRequired").is_some_and(|value| !is_ssl_required(value)) {
+            return Err(invalid("sslRequired", "Invalid value for sslRequired"));
+        }
+        let conflict = || Error::Conflict { what: Conflict::NewRealm, name: name.clone() };
+        if self.realm(&name).await?.is_some() {
+            return Err(conflict());
+        }
+        // Prevents privilege escalation: holders of an existing client's roles would become administrators of the new
+        // realm.
+        let management_client_id = format!("{name}-realm");
+        if let Some(master) = self.realm(MASTER).await?
+            && self.client(&master, &management_client_id).await?.is_some()
+        {
+            return Err(Error::Conflict { what: Conflict::Client, name: management_client_id });
+        }
+        let now = self.sessions.view().await?.now();
+        let mut source = Source::from(representation);
+        source.masked_secrets = self.masked_secrets();
+        source.scripts = self.features().deployed_scripts;
+        source.vault = Some(self.vault.clone());
+        source.keystores_folder = self.operator_settings().keystores_folder;
+        let created = import::create_realm_with(&self.store, &self.hasher, source, now).await;
+        if let Err(Error::Conflict { .. }) = created {
+            // A concurrent request took the name, or another realm has the id.
+            let is_name = realms::find_by_name(&self.store, &name).await?.is_some();
+            return Err(if is_name { conflict() } else { Error::Conflict { what: Conflict::RealmId, name } });
+        }
+        let (_, report) = created?;
+        self.grant_roles_to_creator(&name, actor).await?;
+        self.prepare_admin_permissions(&name).await?;
+        Ok(Report { realm: name, ..report })
+    }
+
+    /// Grants the roles of `<realm>-realm` to the administrator who created the realm.
+    async fn grant_roles_to_creator(&self, name: &str, actor: &Actor) -> Result<(), Error> {
+        let Some(creator) = actor.auth_details() else { return Ok(()) };
+        // Both changed with the new realm: its client's roles are new, and `admin` includes them.
+        let master = self.realm(MASTER).await?.ok_or(Error::NotFound(EntityKind::MasterRealm))?;
+        let Some(view) = self.realm(name).await? else { return Ok(()) };
+        let user = self.user(&master, &creator.user_id).await?;
+        let Some(user) = user.filter(|_| creator.realm_id == master.id) else { return Ok(()) };
+        let client = &view.master_admin_client;
+        // Keycloak creates `impersonation` after it has granted the creator's roles, so it never grants that one.
+        let representation = master.roles.of(Some(client)).filter(|role| role.name != "impersonation");
+        let mut missing: Vec<_> = representation.map(|role| role.id.clone()).collect();
+        // Spares a holder of `admin` the resolution of every realm's roles. Stored composites are sorted.
+        for direct in user.roles.iter().filter_map(|id| master.roles.find(id)) {
+            missing.retain(|id| direct.composites.binary_search(id).is_err());
+        }
+        if !missing.is_empty() {
+            let held = authz::held_roles(&master, &user);
+            missing.retain(|id| held.iter().all(|role| role.id != *id));
+        }
+        if !client.is_empty() && !missing.is_empty() {
+            let (of, id, missing) = (&master.id, &user.user.id, &missing);
+            self.write(async |tx| role_lists::add(&tx, of, RolesOf::User(id), missing).await).await?;
+        }
+        Ok(())
+    }
+}

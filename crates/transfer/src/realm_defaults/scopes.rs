@@ -1,0 +1,123 @@
+//! The built-in client scopes.
+
+use keyraft_model::{realm_attribute, text::lower};
+use keyraft_realm::settings::realm::default_settings;
+use serde_json::{Value, json};
+
+use super::{
+    CLIENT_SCOPES,
+    edit::{self, each, list},
+};
+use crate::realm_data::Representation;
+
+/// The client scope that every realm has, and the role that it requires.
+pub(crate) const OFFLINE_ACCESS: &str = "offline_access";
+
+const SERVICE_ACCOUNT: &str = "service_account";
+
+/// The attribute by which a representation with client scopes of its own asks for the built-in ones too.
+const WITH_BUILT_IN_SCOPES: &str = realm_attribute::CREATE_DEFAULT_CLIENT_SCOPES;
+
+/// A client's lists of default and optional client scopes, each with the realm's list that it starts from.
+const LISTS: [(&str, &str); 2] = [
+    ("defaultClientScopes", "defaultDefaultClientScopes"),
+    ("optionalClientScopes", "defaultOptionalClientScopes"),
+];
+
+/// Adds all built-in client scopes to a representation without any, and `offline_access` to every other.
+pub(super) fn complete(representation: &mut Representation) {
+    let attributes = representation.get_mut("attributes").and_then(Value::as_object_mut);
+    let requested = attributes.and_then(|attributes| attributes.shift_remove(WITH_BUILT_IN_SCOPES));
+    let wants_all =
+        edit::is_true(requested.as_ref()) || !representation.get("clientScopes").is_some_and(Value::is_array);
+    let mut added = Vec::new();
+    for scope in CLIENT_SCOPES.as_array().into_iter().flatten() {
+        let name = &scope["name"];
+        if (wants_all || name == OFFLINE_ACCESS)
+            && edit::add(list(representation, "clientScopes"), "name", scope.clone())
+        {
+            added.push(name);
+        }
+    }
+    for (_, of_realm) in LISTS {
+        let usual = default_settings()[of_realm].as_array().into_iter().flatten();
+        let names = list(representation, of_realm);
+        names.retain(|name| !added.contains(&name));
+        names.extend(usual.filter(|name| added.contains(name)).cloned());
+    }
+    if added.iter().any(|name| *name == OFFLINE_ACCESS) {
+        let mapping = json!({"clientScope": OFFLINE_ACCESS, "roles": [OFFLINE_ACCESS]});
+        edit::add(list(representation, "scopeMappings"), "clientScope", mapping);
+    }
+}
+
+/// Adds a built-in client scope to a completed realm, and assigns it to the clients of its protocol that are not
+/// bearer-only, as a default or optional scope like in a new realm. Returns whether it was missing.
+pub(crate) fn add(representation: &mut Representation, name: &str) -> bool {
+    let Some(scope) = edit::find(&CLIENT_SCOPES, "name", name) else { return false };
+    if edit::has(representation, "clientScopes", "name", name) {
+        return false;
+    }
+    spell_out_assignments(representation);
+    list(representation, "clientScopes").push(scope.clone());
+    for (of_client, of_realm) in LISTS {
+        let belongs =
+            default_settings()[of_realm].as_array().is_some_and(|usual| usual.contains(&scope["name"]));
+        let assign = |names: &mut Vec<Value>, is_assigned: bool| {
+            // A reference to the scope from before it existed has no effect.
+            names.retain(|own| own != name);
+            names.extend(is_assigned.then(|| name.into()));
+        };
+        assign(list(representation, of_realm), belongs);
+        for client in each(representation, "clients") {
+            let applies = scope["protocol"] == protocol(client) && !edit::is_true(client.get("bearerOnly"));
+            assign(list(client, of_client), belongs && applies);
+        }
+    }
+    true
+}
+
+/// Assigns the client scope `service_account` to each client whose service account the import will create.
+pub(super) fn assign_to_service_accounts(representation: &mut Representation) {
+    let users = representation.get("users").and_then(Value::as_array).into_iter().flatten();
+    let accounts: Vec<_> =
+        users.map(|user| (user["serviceAccountClientId"].clone(), user["username"].clone())).collect();
+    let gets_account = |client: &&mut Representation| {
+        let id = edit::text(client, "clientId").unwrap_or_default();
+        let username = format!("service-account-{}", lower(id));
+        (edit::is_true(client.get("serviceAccountsEnabled")) || client.contains_key("authorizationSettings"))
+            && !accounts
+                .iter()
+                .any(|(of, name)| of == id || name.as_str().is_some_and(|name| lower(name) == username))
+    };
+    if edit::has(representation, "clientScopes", "name", SERVICE_ACCOUNT)
+        && each(representation, "clients").any(|client| gets_account(&client))
+    {
+        spell_out_assignments(representation);
+        for client in each(representation, "clients").filter(gets_account) {
+            edit::add_name(list(client, LISTS[0].0), SERVICE_ACCOUNT);
+        }
+    }
+}
+
+/// Gives the realm's lists to the clients that name no client scopes, so that the two can change separately.
+fn spell_out_assignments(representation: &mut Representation) {
+    let scopes = representation.get("clientScopes").cloned().unwrap_or_default();
+    let of_realm = LISTS.map(|(_, of_realm)| edit::strings(representation.get(of_realm)));
+    for client in each(representation, "clients") {
+        if LISTS.iter().any(|(of_client, _)| client.get(*of_client).is_some_and(Value::is_array)) {
+            continue;
+        }
+        let protocol = protocol(client).to_owned();
+        let applies = |name: &&String| {
+            edit::find(&scopes, "name", name).is_some_and(|scope| scope["protocol"] == protocol)
+        };
+        for ((of_client, _), names) in LISTS.iter().zip(&of_realm) {
+            client.insert((*of_client).into(), names.iter().filter(applies).cloned().collect());
+        }
+    }
+}
+
+fn protocol(client: &Representation) -> &str {
+    edit::text(client, "protocol").unwrap_or("openid-connect")
+}

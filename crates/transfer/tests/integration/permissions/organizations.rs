@@ -1,0 +1,119 @@
+//! Operations on organizations, their members and their invitations.
+
+use keyraft_core::Error;
+use keyraft_management::{
+    AdministrationExt as _,
+    organizations::{HomeProvider, InvitationInput, Invitations, Members, OrganizationInput, Routing},
+};
+use keyraft_model::{Conflict, Invitation, Organization};
+use serde_json::json;
+
+use super::{
+    Lab, denied,
+    users::{Emails, operator, rule},
+};
+
+async fn lab() -> Lab {
+    Lab::with(json!({
+        "organizationsEnabled": true,
+        "organizations": [
+            {"id": "acme", "name": "acme", "alias": "acme", "enabled": true, "groups": [{"name": "north"}]},
+            {"id": "closed", "name": "closed", "alias": "closed", "enabled": false},
+        ],
+        "identityProviders": [{"alias": "idp", "providerId": "oidc"}],
+        "groups": [{"name": "managers", "clientRoles": {"realm-management": ["manage-organizations"]}}],
+    }))
+    .await
+}
+
+fn organization<'a>(lab: &'a Lab, name: &str) -> &'a Organization {
+    lab.realm.organizations.find_by_name(name).expect("exists")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn organization_operations_deny_unprivileged_actors() {
+    let lab = lab().await;
+    let (realm, acme, alice) = (&*lab.realm, organization(&lab, "acme"), &*lab.record("alice").await);
+    let group = realm.organization_groups.iter().next().expect("exists");
+    let (input, invitation) = (&OrganizationInput::default(), &Invitation::default());
+
+    denied! { lab;
+        write create_organization(realm, input);
+        write update_organization(realm, acme, input);
+        write delete_organization(realm, &acme.id);
+        read list_organization_members(realm, &acme.id, &Members::default(), (0, None));
+        read count_organization_members(realm, &acme.id);
+        write join_organization(realm, acme, &alice.user.id);
+        write leave_organization(realm, acme, &alice.user.id);
+        read list_members(realm, &group.id, 0, None);
+        read count_group_members(realm, &group.id);
+        write join_group(realm, alice, group);
+        write leave_group(realm, alice, group);
+        write link_organization_identity_provider(realm, &acme.id, "idp");
+        write unlink_organization_identity_provider(realm, &acme.id, "idp");
+        write route_organization(realm, acme, "idp", Routing::default());
+        write set_up_organization(realm, input, HomeProvider::Stored("idp"), Routing::default());
+        write invite(realm, acme, &InvitationInput::default(), &Emails);
+        write invite_user(realm, acme, &alice.user.id, &Emails);
+        write resend_invitation(realm, acme, &invitation.id, &Emails);
+        write find_invitation(realm, &acme.id, &invitation.id);
+        write list_invitations(realm, &acme.id, &Invitations::default(), (0, None));
+        write delete_invitation(realm, invitation);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn organization_groups_take_each_member_once() {
+    let lab = lab().await;
+    let (core, realm, actor) = (&lab.core, &*lab.realm, &operator());
+    let group = realm.organization_groups.iter().next().expect("exists");
+    let join = async || core.admin().join_group(actor, realm, &*lab.record("alice").await, group).await;
+
+    assert_eq!(rule(join().await), "User is not member of the organization");
+    core.admin()
+        .join_organization(actor, realm, organization(&lab, "acme"), &"alice".into())
+        .await
+        .expect("joins");
+    join().await.expect("joins");
+    assert!(matches!(join().await, Err(Error::Conflict { what: Conflict::GroupMember, .. })));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn invitations_need_an_enabled_organization_and_reveal_no_user_ids() {
+    let lab = lab().await;
+    let (core, realm, actor) = (&lab.core, &*lab.realm, &operator());
+    let (acme, unknown) = (organization(&lab, "acme"), &"unknown".into());
+    let manager = lab.user_in_group("managers").await;
+
+    let closed = core
+        .admin()
+        .invite(actor, realm, organization(&lab, "closed"), &InvitationInput::default(), &Emails)
+        .await;
+    assert_eq!(rule(closed), "Organization is disabled");
+    assert_eq!(
+        rule(core.admin().invite_user(actor, realm, acme, unknown, &Emails).await),
+        "User does not exist"
+    );
+    let known = core.admin().invite_user(&manager, realm, acme, &"alice".into(), &Emails).await;
+    assert_eq!(rule(known), "User does not have an email address");
+    assert!(matches!(
+        core.admin().invite_user(&manager, realm, acme, unknown, &Emails).await,
+        Err(Error::Denied(_))
+    ));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn identity_providers_belong_to_one_organization() {
+    let lab = lab().await;
+    let (core, actor) = (&lab.core, &operator());
+    let (acme, closed) = (&organization(&lab, "acme").id, &organization(&lab, "closed").id);
+    core.admin().link_organization_identity_provider(actor, &lab.realm, acme, "idp").await.expect("links");
+    let realm = core.realm("lab").await.expect("reads").expect("exists");
+
+    let again = core.admin().link_organization_identity_provider(actor, &realm, acme, "idp").await;
+    assert!(matches!(again, Err(Error::Conflict { .. })), "{again:?}");
+    let second = core.admin().link_organization_identity_provider(actor, &realm, closed, "idp").await;
+    assert_eq!(rule(second), "Identity provider already associated with a different organization");
+    let foreign = core.admin().unlink_organization_identity_provider(actor, &realm, closed, "idp").await;
+    assert!(matches!(foreign, Err(Error::NotFound(_))), "{foreign:?}");
+}

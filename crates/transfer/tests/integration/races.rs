@@ -1,0 +1,185 @@
+//! An update changes only its own fields, even if it was based on a stale read.
+
+use keyraft_core::{Core, Error, identity::actor::Actor};
+use keyraft_management::{
+    AdministrationExt as _,
+    client_scopes::ClientScopeInput,
+    groups::GroupInput,
+    mappers::{MapperInput, MapperOwner},
+};
+use keyraft_model::{Conflict, JsonObject, User, UserId};
+use keyraft_realm::representation::input::Input;
+use serde_json::{Value, json};
+
+use crate::support::{Folder, TestDatabase, fill, node, stop, store};
+
+const ROUNDS: usize = 12;
+
+fn object(value: &Value) -> JsonObject {
+    value.as_object().expect("an object").clone()
+}
+
+fn user_input(value: &Value) -> keyraft_management::users::UserInput {
+    serde_json::from_value(value.clone()).expect("a user")
+}
+
+fn scope_input(value: &Value) -> ClientScopeInput {
+    ClientScopeInput::from_object(object(value)).expect("parses")
+}
+
+async fn each_database(test: impl AsyncFn(&Core)) {
+    let folder = Folder::new();
+    for database in TestDatabase::each(&folder) {
+        fill(&store(&database).await).await;
+        let core = node(&database, &folder.join(database.name()), None).await;
+        test(&core).await;
+        stop(core).await;
+    }
+}
+
+async fn alice(core: &Core) -> User {
+    let realm = core.realm("lab").await.expect("reads").expect("is there");
+    core.user(&realm, &UserId::from("alice")).await.expect("reads").expect("is there").user.clone()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn concurrent_flag_update_does_not_restore_an_old_email_address() {
+    each_database(async |core| {
+        let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Actor::system());
+        let id = UserId::from("alice");
+        for round in 0..ROUNDS {
+            let seen = core.user(&realm, &id).await.expect("reads").expect("is there");
+            let (address, enabled) = (format!("alice{round}@lab.test"), round % 2 == 0);
+            let (renamed, switched) =
+                (user_input(&json!({"email": address})), user_input(&json!({"enabled": enabled})));
+
+            let admin = core.admin();
+            let (first, second) = tokio::join!(
+                admin.update_user(&by, &realm, &seen, &renamed),
+                admin.update_user(&by, &realm, &seen, &switched),
+            );
+
+            first.expect("changes");
+            second.expect("changes");
+            let user = alice(core).await;
+            assert_eq!((user.email, user.enabled), (Some(address), enabled));
+        }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn own_profile_update_keeps_concurrently_changed_fields() {
+    each_database(async |core| {
+        let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Actor::system());
+        let id = UserId::from("alice");
+        for round in 0..ROUNDS {
+            let seen = core.user(&realm, &id).await.expect("reads").expect("is there");
+            let (address, name) = (format!("alice{round}@lab.test"), format!("Alice {round}"));
+            let renamed = user_input(&json!({"email": address, "lastName": "Liddell"}));
+            let owner = Actor::user(&realm.id, &id);
+            let typed = |stored: &keyraft_model::MultiAttributes| {
+                let mut submitted = stored.clone();
+                submitted.insert("firstName".into(), vec![name.clone()]);
+                // Fill in the attributes that the profile requires, if they are still missing.
+                submitted.entry("email".into()).or_insert_with(|| vec![address.clone()]);
+                submitted.entry("lastName".into()).or_insert_with(|| vec!["Liddell".into()]);
+                submitted
+            };
+
+            let admin = core.admin();
+            let (first, second) = tokio::join!(
+                admin.update_user(&by, &realm, &seen, &renamed),
+                admin.update_own_profile(&owner, &realm, &id, &[], typed),
+            );
+
+            first.expect("changes");
+            second.expect("changes");
+            let user = alice(core).await;
+            assert_eq!((user.email, user.first_name), (Some(address), Some(name)));
+        }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn concurrent_mappers_with_the_same_name_add_only_one() {
+    each_database(async |core| {
+        let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Actor::system());
+        let scope = scope_input(&json!({"name": "office", "protocol": "openid-connect"}));
+        let scope = core.admin().create_client_scope(&by, &realm, &scope).await.expect("makes");
+        let realm = core.realm("lab").await.expect("reads").expect("is there");
+        for owner in [MapperOwner::Scope(scope.id), MapperOwner::Client("shop".into())] {
+            let mapper = || {
+                let submitted =
+                    json!({"name": "m", "protocol": "openid-connect", "protocolMapper": "oidc-amr-mapper"});
+                [MapperInput::from_object(object(&submitted)).expect("reads")]
+            };
+            let (one, other) = (mapper(), mapper());
+
+            let admin = core.admin();
+            let done = tokio::join!(
+                admin.add_mappers(&by, &realm, &owner, &one),
+                admin.add_mappers(&by, &realm, &owner, &other),
+            );
+
+            let (added, refused) = if done.0.is_ok() { done } else { (done.1, done.0) };
+            added.expect("adds");
+            assert!(
+                matches!(refused, Err(Error::Conflict { what: Conflict::ProtocolMapper, .. })),
+                "{refused:?}"
+            );
+            let now = core.realm("lab").await.expect("reads").expect("is there");
+            assert_eq!(core.admin().mappers(&now, &owner).await.expect("reads").len(), 1);
+        }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn concurrent_description_update_does_not_undo_a_rename() {
+    each_database(async |core| {
+        let realm = core.realm("lab").await.expect("reads").expect("is there");
+        let scope = scope_input(&json!({"name": "office", "protocol": "openid-connect"}));
+        let id = core.admin().create_client_scope(&Actor::system(), &realm, &scope).await.expect("makes").id;
+        let seen = core.realm("lab").await.expect("reads").expect("is there");
+
+        let renamed = scope_input(&json!({"name": "desk"}));
+        core.admin().update_client_scope(&Actor::system(), &seen, &id, &renamed).await.expect("changes");
+        let described = scope_input(&json!({"description": "where people sit"}));
+        core.admin().update_client_scope(&Actor::system(), &seen, &id, &described).await.expect("changes");
+
+        let realm = core.realm("lab").await.expect("reads").expect("is there");
+        let scope = realm.scopes.get(&id).expect("is there");
+        assert_eq!((scope.name.as_str(), scope.description.as_deref()), ("desk", Some("where people sit")));
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn concurrent_group_moves_never_create_a_cycle() {
+    each_database(async |core| {
+        let (realm, by) = (core.realm("lab").await.expect("reads").expect("is there"), Actor::system());
+        for round in 0..ROUNDS {
+            let made = async |name: &str| {
+                let input = GroupInput { name: Some(format!("{name}{round}")), ..GroupInput::default() };
+                core.admin().create_group(&by, &realm, None, &input).await.expect("makes")
+            };
+            let input = GroupInput::default();
+            let (a, b) = (made("a").await, made("b").await);
+
+            let admin = core.admin();
+            let done = tokio::join!(
+                admin.move_group(&by, &realm, &a, Some(&b.id), &input),
+                admin.move_group(&by, &realm, &b, Some(&a.id), &input),
+            );
+
+            let refused = if done.0.is_ok() { done.1 } else { done.0 };
+            assert!(matches!(refused, Err(Error::Invalid { .. })), "{refused:?}");
+            let now = core.realm("lab").await.expect("reads").expect("is there");
+            let parents = [&a.id, &b.id].map(|id| now.groups.find(id).and_then(|group| group.parent.clone()));
+            assert_eq!(parents.iter().flatten().count(), 1);
+        }
+    })
+    .await;
+}
