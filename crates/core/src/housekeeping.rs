@@ -1,99 +1,34 @@
 //! Lists the background jobs of all layers, for the binary to run.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use crate::{Core, Error, services::jobs::Job};
 
 /// Returns the jobs of this crate.
 pub fn jobs() -> Vec<Job> {
     vec![
-        Job {
-            name: "rows of sessions",
-            every: Duration::from_secs(30),
-            hurries: false,
-            round: Arc::new(|core| Box::pin(reap(core))),
-        },
-        Job {
-            name: "deleted realms",
-            every: Duration::from_secs(10),
-            hurries: false,
-            round: Arc::new(|core| Box::pin(sweep(core))),
-        },
-        Job {
-            name: "deleted organizations",
-            every: Duration::from_secs(30),
-            hurries: false,
-            round: Arc::new(|core| {
-                Box::pin(async move { Ok(keyraft_store::organizations::sweep(&core.store).await?) })
-            }),
-        },
-        Job {
-            name: "shortlists",
-            every: Duration::from_secs(5),
-            hurries: false,
-            round: Arc::new(|core| {
-                Box::pin(async move { Ok(keyraft_store::users::prefix_cache::refresh(&core.store).await?) })
-            }),
-        },
-        Job {
-            name: "planner statistics",
-            every: Duration::from_secs(10),
-            hurries: false,
-            round: Arc::new(|core| Box::pin(refresh_statistics(core))),
-        },
-        Job {
-            name: "old events",
-            every: Duration::from_mins(1),
-            hurries: false,
-            round: Arc::new(|core| Box::pin(crate::services::events::prune(core))),
-        },
-        Job {
-            name: "brokered sessions",
-            every: Duration::from_mins(1),
-            hurries: false,
-            round: Arc::new(|core| Box::pin(crate::broker::sessions::prune(core))),
-        },
-        Job {
-            name: "migrated sessions",
-            every: Duration::from_mins(1),
-            hurries: false,
-            round: Arc::new(|core| Box::pin(prune_migrated_sessions(core))),
-        },
-        Job {
-            name: "unused images",
-            every: Duration::from_hours(1),
-            hurries: false,
-            round: Arc::new(|core| Box::pin(crate::storage::images::prune_round(core))),
-        },
-        Job {
-            name: "abandoned brokered logins",
-            every: Duration::from_mins(1),
-            hurries: false,
-            round: Arc::new(|core| Box::pin(crate::broker::logins::reap_round(core))),
-        },
-        Job {
-            name: "signing keys",
-            every: Duration::from_secs(30),
-            hurries: false,
-            round: Arc::new(|core| Box::pin(crate::services::key_rotation::round(core))),
-        },
-        Job {
-            name: "migrated revocations",
-            every: Duration::from_mins(10),
-            hurries: false,
-            round: Arc::new(|core| Box::pin(crate::auth::cut_off::reap_round(core))),
-        },
+        Job::every(Duration::from_secs(30), "rows of sessions", reap),
+        Job::every(Duration::from_secs(10), "deleted realms", sweep),
+        Job::every(Duration::from_secs(30), "deleted organizations", |core| async move {
+            Ok(keyraft_store::organizations::sweep(&core.store).await?)
+        }),
+        Job::every(Duration::from_secs(5), "shortlists", |core| async move {
+            Ok(keyraft_store::users::prefix_cache::refresh(&core.store).await?)
+        }),
+        Job::every(Duration::from_secs(10), "planner statistics", refresh_statistics),
+        Job::every(Duration::from_mins(1), "old events", crate::services::events::prune),
+        Job::every(Duration::from_mins(1), "brokered sessions", crate::broker::sessions::prune),
+        Job::every(Duration::from_mins(1), "migrated sessions", prune_migrated_sessions),
+        Job::every(Duration::from_hours(1), "unused images", crate::storage::images::prune_round),
+        Job::every(Duration::from_mins(1), "abandoned brokered logins", crate::broker::logins::reap_round),
+        Job::every(Duration::from_secs(30), "signing keys", crate::services::key_rotation::round),
+        Job::every(Duration::from_mins(10), "migrated revocations", crate::auth::cut_off::reap_round),
         crate::directory::sync::schedule::job(),
         crate::services::webhooks::delivery::job(crate::provisioning::converge::send),
         crate::provisioning::reconcile::job(),
-        Job {
-            name: "old provisioning links",
-            every: Duration::from_mins(10),
-            hurries: false,
-            round: Arc::new(|core| {
-                Box::pin(async move { Ok(keyraft_store::provisioning::sweep(&core.store).await?) })
-            }),
-        },
+        Job::every(Duration::from_mins(10), "old provisioning links", |core| async move {
+            Ok(keyraft_store::provisioning::sweep(&core.store).await?)
+        }),
         crate::services::webhooks::retention::job(),
     ]
 }

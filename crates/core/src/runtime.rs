@@ -1,5 +1,6 @@
-//! Spawns and supervises tasks, and reports overload.
+//! Spawns and supervises tasks, and reports their failures and overload.
 
+pub mod failures;
 pub mod overload;
 pub mod slots;
 pub mod spans;

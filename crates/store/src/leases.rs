@@ -1,5 +1,8 @@
 //! Leases: time-limited exclusive locks. The fencing token increases with each new holder.
 
+mod renewal;
+
+pub use self::renewal::{LeaseLoss, LeaseRenewal};
 use crate::{Db, Error, Tx, clock, source::args, sql::statements};
 
 statements! {

@@ -5,18 +5,15 @@
 //! wait. A step whose outcome was lost runs again, which `IF NOT EXISTS` makes harmless. SQLite runs all steps in one
 //! transaction.
 
-use std::{
-    collections::HashSet,
-    sync::LazyLock,
-    time::{Duration, Instant},
-};
+use std::{collections::HashSet, sync::LazyLock, time::Duration};
 
 use tokio::time::{sleep, timeout};
 
 use crate::{
     Db, Error, Flavor, Source, catalog, clock,
     db::Pools,
-    estimates, leases,
+    estimates,
+    leases::{self, LeaseLoss, LeaseRenewal},
     source::{self, args},
     sql::{Sql, statements},
 };
@@ -67,8 +64,8 @@ const FILES: &[(&str, &str)] = &[
 const LEASE: &str = "migrate";
 const LEASE_MS: i64 = 30_000;
 const LEASE_SPAN: Duration = Duration::from_millis(LEASE_MS.unsigned_abs());
-/// The interval at which the lease is renewed while steps run.
-const RENEWAL: Duration = Duration::from_secs(5);
+const RENEWAL: LeaseRenewal =
+    LeaseRenewal { name: LEASE, interval: Duration::from_secs(5), span: LEASE_SPAN };
 /// The interval at which a waiting node checks the lease and the schema.
 const POLL: Duration = Duration::from_millis(200);
 /// The pause after an outage, and the number of outages without progress after which a migration fails.
@@ -213,29 +210,15 @@ async fn attempt(db: &Db, holder: &str, applied: &mut usize) -> Result<bool, Err
     tokio::select! {
         result = apply => result.map(|()| true),
         // Continuing could create an index that the next holder has dropped in a later step.
-        lost = keep_lease(db, holder) => lost.map(|()| false),
+        loss = RENEWAL.until_lost(|_| take_lease(db, holder)) => match loss {
+            LeaseLoss::NotHeld => Ok(false),
+            LeaseLoss::Expired(error) => Err(error),
+        },
     }
 }
 
 async fn take_lease(db: &Db, holder: &str) -> Result<bool, Error> {
     Ok(leases::take(db, LEASE, holder, LEASE_MS).await?.is_some())
-}
-
-/// Renews the lease until another node has taken it.
-///
-/// # Errors
-/// The last failure, once the lease has expired.
-async fn keep_lease(db: &Db, holder: &str) -> Result<(), Error> {
-    let mut renewed = Instant::now();
-    loop {
-        sleep(RENEWAL).await;
-        match take_lease(db, holder).await {
-            Ok(true) => renewed = Instant::now(),
-            Ok(false) => return Ok(()),
-            Err(error) if renewed.elapsed() >= LEASE_SPAN => return Err(error),
-            Err(error) => tracing::debug!(%error, "failed to renew the migration lease"),
-        }
-    }
 }
 
 /// Runs a step. Two `CREATE TABLE IF NOT EXISTS` at once can collide in the catalog, so a failure is retried.

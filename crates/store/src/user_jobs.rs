@@ -215,12 +215,12 @@ pub async fn claim(
     row.map(|row| Ok((row.int(CLAIM, 0)?, row.text(CLAIM, 1)?))).transpose()
 }
 
-/// Extends a lease, unless it is lost.
+/// Extends a lease, and returns whether it is still held.
 ///
 /// # Errors
 /// [`Error::Unavailable`].
-pub async fn renew(db: &Db, Lease { key, holder }: &Lease, until: UnixMs) -> Result<(), Error> {
-    db.exec_autocommit(RENEW, args![key.realm.as_str(), &key.id, holder, until.0]).await.map(drop)
+pub async fn renew(db: &Db, Lease { key, holder }: &Lease, until: UnixMs) -> Result<bool, Error> {
+    Ok(db.exec_autocommit(RENEW, args![key.realm.as_str(), &key.id, holder, until.0]).await? > 0)
 }
 
 /// Stores results with the progress, unless the lease is lost. Returns whether the holder may continue.

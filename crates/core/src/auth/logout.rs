@@ -100,7 +100,7 @@ impl Core {
         }
         self.sessions.end_of_user(&realm.id, user, issuer.as_deref()).await?;
         if issuer.is_some() {
-            self.hurry();
+            self.wake_job();
         }
         Ok(sessions.into_iter().map(Arc::unwrap_or_clone).collect())
     }

@@ -3,14 +3,21 @@
 //! A run counts its removals before it queues anything. Its position is stored with each page's messages, so another
 //! node continues it.
 
-use std::{sync::Arc, time::{Duration, Instant}};
+use std::time::{Duration, Instant};
 
 use keyraft_model::{ComponentId, DurationMs, UnixMs};
-use keyraft_store::{Error as StoreError, Tx, clients, components, provisioning::{self, Phase, Reconciliation, Subject}, webhook_messages::{self, Queue, State}};
 use keyraft_realm::provisioning::Target;
+use keyraft_store::{
+    Error as StoreError, Tx, clients, components,
+    provisioning::{self, Phase, Reconciliation, Subject},
+    webhook_messages::{self, Queue, State},
+};
 
 use super::{scan::Action, scope::Scope};
-use crate::{Core, Error, services::{jobs::Job, webhooks::retention}};
+use crate::{
+    Core, Error,
+    services::{jobs::Job, webhooks::retention},
+};
 
 /// The time between two runs.
 const INTERVAL: DurationMs = DurationMs::from_secs(86_400);
@@ -22,12 +29,7 @@ const TURN: Duration = Duration::from_millis(500);
 const BACKLOG: u16 = 500;
 
 pub(crate) fn job() -> Job {
-    Job {
-        name: "provisioning",
-        every: Duration::from_secs(1),
-        hurries: false,
-        round: Arc::new(|core| Box::pin(run(core))),
-    }
+    Job::every(Duration::from_secs(1), "provisioning", run)
 }
 
 /// Starts a run from its beginning. Permission to remove, and a confirmation, hold only for the rules that they were given for.

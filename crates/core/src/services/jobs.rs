@@ -17,7 +17,10 @@ use keyraft_cluster::{
 use keyraft_model::DurationMs;
 use tokio::{sync::Notify, task::JoinSet};
 
-use crate::{Core, Error, runtime::supervised_tasks::TaskHeartbeat};
+use crate::{
+    Core, Error,
+    runtime::{failures::FailureStreak, supervised_tasks::TaskHeartbeat},
+};
 
 /// The lease's name.
 const LEASE: &str = "jobs";
@@ -30,7 +33,7 @@ const LEASE_INTERVAL: Duration = Duration::from_secs(2);
 #[derive(Clone, Debug, Default)]
 pub(crate) struct JobLease {
     until: Arc<Mutex<Option<Instant>>>,
-    hurry: Arc<Notify>,
+    wake: Arc<Notify>,
     /// Whether this node has released the lease for good. Locked while the lease is requested, so that it is not
     /// reacquired during its release.
     is_released: Arc<tokio::sync::Mutex<bool>>,
@@ -52,9 +55,9 @@ impl JobLease {
 }
 
 impl Core {
-    /// Starts the next round of jobs with [`Job::hurries`] immediately, if this node holds the lease.
-    pub fn hurry(&self) {
-        self.job_lease.hurry.notify_one();
+    /// Starts the next round of the [wakeable](Job::wakeable) job immediately, if this node holds the lease.
+    pub fn wake_job(&self) {
+        self.job_lease.wake.notify_one();
     }
 }
 
@@ -64,14 +67,33 @@ pub struct Job {
     /// Its name, in logs and metrics.
     pub name: &'static str,
     /// The pause between two rounds.
-    pub every: Duration,
-    /// Whether [`Core::hurry`] starts the next round immediately.
-    pub hurries: bool,
+    interval: Duration,
+    is_wakeable: bool,
     /// Runs one round. The next round picks up unfinished work.
     pub round: Arc<dyn Fn(Core) -> BoxFuture<'static, Result<(), Error>> + Send + Sync>,
 }
 
 keyraft_model::redacted_debug!(Job: name);
+
+impl Job {
+    /// Creates a job that pauses for `interval` before each round.
+    pub fn every<F>(
+        interval: Duration,
+        name: &'static str,
+        round: impl Fn(Core) -> F + Send + Sync + 'static,
+    ) -> Self
+    where
+        F: Future<Output = Result<(), Error>> + Send + 'static,
+    {
+        Self { name, interval, is_wakeable: false, round: Arc::new(move |core| round(core).boxed()) }
+    }
+
+    /// Lets [`Core::wake_job`] end the pause. A call wakes one job, so only one should be wakeable.
+    #[must_use]
+    pub fn wakeable(self) -> Self {
+        Self { is_wakeable: true, ..self }
+    }
+}
 
 /// Runs the jobs while this node holds the lease, until the store is closed or the lease is released.
 pub async fn run(core: Core, jobs: Vec<Job>, heartbeat: TaskHeartbeat) {
@@ -147,58 +169,25 @@ pub async fn release_lease(core: &Core) {
     }
 }
 
-/// Whether a job that has failed this many rounds in a row is logged as a warning: the third, then every thirtieth.
-fn is_warned_of(failures: u64) -> bool {
-    failures % 30 == 3
-}
-
 async fn repeat(core: Core, job: Job) {
-    let mut failures = 0;
+    let mut failures = FailureStreak::new(job.name);
     loop {
         tokio::select! {
-            () = tokio::time::sleep(job.every) => {}
-            () = core.job_lease.hurry.notified(), if job.hurries => {}
+            () = tokio::time::sleep(job.interval) => {}
+            () = core.job_lease.wake.notified(), if job.is_wakeable => {}
         }
         if !core.job_lease.is_held() || core.cluster.is_suspended() {
             continue;
         }
         // A round that panics is retried like one that fails.
         let round = std::panic::AssertUnwindSafe((job.round)(core.clone())).catch_unwind().await;
-        let outcome = match round {
-            Ok(Ok(())) => {
-                failures = 0;
-                "done"
-            }
-            Ok(Err(error)) => {
-                failures += 1;
-                let error = keyraft_realm::error::chain(&error);
-                if is_warned_of(failures) {
-                    tracing::warn!(
-                        job = job.name,
-                        failures,
-                        error,
-                        "background job keeps failing; will retry"
-                    );
-                } else {
-                    tracing::debug!(job = job.name, failures, error, "background job failed; will retry");
-                }
-                "failed"
-            }
-            Err(_) => {
-                tracing::error!(job = job.name, "background job panicked");
-                "panicked"
-            }
+        let outcome = if let Ok(result) = round {
+            failures.record(&result);
+            if result.is_ok() { "done" } else { "failed" }
+        } else {
+            tracing::error!(job = job.name, "background job panicked");
+            "panicked"
         };
         metrics::counter!("keyraft_job_rounds_total", "job" => job.name, "outcome" => outcome).increment(1);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn failing_job_is_logged_as_a_warning_but_not_in_every_round() {
-        assert_eq!((1..=70).filter(|failures| is_warned_of(*failures)).collect::<Vec<_>>(), [3, 33, 63]);
     }
 }

@@ -8,7 +8,11 @@ use std::time::{Duration, Instant};
 use keyraft_crypto::random;
 use keyraft_model::RealmId;
 pub use keyraft_store::realm_migrations::{Migration, Phase, Run, find, finish, keep_closed, list_closed};
-use keyraft_store::{Db, Error as StoreError, leases, realm_migrations, realms, sessions};
+use keyraft_store::{
+    Db, Error as StoreError,
+    leases::{self, LeaseLoss, LeaseRenewal},
+    realm_migrations, realms, sessions,
+};
 use tokio::{task::JoinSet, time::sleep};
 
 /// The time for which to wait for running nodes to open a realm, which covers an election.
@@ -90,16 +94,15 @@ impl Lease {
 
     /// Renews the lease until it is lost. A changed fencing token shows that another run had it in between.
     async fn renew(self, fence: i64) -> LeaseError {
-        let mut renewed = Instant::now();
-        loop {
-            sleep(self.span / 5).await;
-            match self.take().await {
-                Ok(Some(held)) if held == fence => renewed = Instant::now(),
-                Ok(_) => return LeaseError::Taken,
-                Err(error) if renewed.elapsed() >= self.span => return error,
-                Err(error) => tracing::debug!(%error, "failed to renew the migration lease"),
-            }
+        let renewal = LeaseRenewal { name: LEASE, interval: self.span / 5, span: self.span };
+        match renewal.until_lost(|_| self.extend(fence)).await {
+            LeaseLoss::NotHeld => LeaseError::Taken,
+            LeaseLoss::Expired(error) => error,
         }
+    }
+
+    async fn extend(&self, fence: i64) -> Result<bool, LeaseError> {
+        Ok(self.take().await? == Some(fence))
     }
 }
 

@@ -34,12 +34,7 @@ const MAX_ATTEMPTS: u32 = 24;
 /// The job that delivers logout notifications.
 pub fn job(protocols: Protocols) -> Job {
     let protocols = Arc::new(protocols);
-    Job {
-        name: "logout notices",
-        every: INTERVAL,
-        hurries: true,
-        round: Arc::new(move |core| Box::pin(deliver(core, Arc::clone(&protocols)))),
-    }
+    Job::every(INTERVAL, "logout notices", move |core| deliver(core, Arc::clone(&protocols))).wakeable()
 }
 
 /// The state of one round of the job.

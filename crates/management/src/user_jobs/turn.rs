@@ -3,11 +3,14 @@
 //! The result of a row that may have changed something is stored before the next row begins, and only by the lease's
 //! holder. So an interruption repeats at most one such row, and a node that has lost the lease finishes at most one.
 
-use std::{convert::Infallible, time::Duration};
+use std::time::Duration;
 
 use keyraft_core::{Core, Error};
 use keyraft_model::{DurationMs, EntityKind};
-use keyraft_store::user_jobs::{self, Key, Lease, rows::StoredResult};
+use keyraft_store::{
+    leases::LeaseRenewal,
+    user_jobs::{self, Key, Lease, rows::StoredResult},
+};
 use tokio::time::Instant;
 
 use super::{
@@ -20,7 +23,9 @@ use crate::AdministrationExt as _;
 
 /// The lease's duration, which is also the pause of a job whose node dies.
 const LEASE: DurationMs = DurationMs::from_secs(10);
-const RENEWAL: Duration = Duration::from_secs(3);
+/// Renewals run beside the work, because one row can wait long for a directory or a mail server.
+const RENEWAL: LeaseRenewal =
+    LeaseRenewal { name: "user job", interval: Duration::from_secs(3), span: LEASE.to_std() };
 /// The time after which a job makes way for those that wait.
 const LENGTH: Duration = Duration::from_secs(5);
 /// The pause after a turn that failed.
@@ -71,7 +76,7 @@ impl Turn {
         tracing::debug!(job = %lease.key, "working on a user job");
         let worked = tokio::select! {
             worked = Box::pin(self.work()) => worked,
-            never = keep_renewing(&core, &lease) => match never {},
+            never = RENEWAL.forever(|| renew(&core, &lease)) => match never {},
         };
         let ended = match worked {
             Ok(end) => self.end(end).await,
@@ -193,13 +198,7 @@ impl Turn {
     }
 }
 
-/// Renews a lease beside the work, because one row can wait long for a directory or a mail server.
-async fn keep_renewing(core: &Core, lease: &Lease) -> Infallible {
-    loop {
-        tokio::time::sleep(RENEWAL).await;
-        let Ok(now) = core.sessions.view().await.map(|view| view.now()) else { continue };
-        if let Err(error) = user_jobs::renew(&core.store, lease, now.plus(LEASE)).await {
-            tracing::debug!(job = %lease.key, %error, "failed to renew the lease of a user job");
-        }
-    }
+async fn renew(core: &Core, lease: &Lease) -> Result<bool, Error> {
+    let now = core.sessions.view().await?.now();
+    Ok(user_jobs::renew(&core.store, lease, now.plus(LEASE)).await?)
 }

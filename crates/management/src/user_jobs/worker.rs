@@ -1,11 +1,11 @@
 //! Claims the jobs that no node is working on. Every node runs this task.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use keyraft_core::{
     Core, Error, RealmView,
-    runtime::supervised_tasks::TaskHeartbeat,
+    runtime::{failures::FailureStreak, supervised_tasks::TaskHeartbeat},
     services::{
         jobs::Job,
         mail::{Message, content::EmailContent},
@@ -35,6 +35,7 @@ pub struct Texts {
 pub fn run(core: Core, texts: Texts, heartbeat: TaskHeartbeat) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let mut turns = JoinSet::new();
+        let mut failures = FailureStreak::new("search for user jobs");
         while !core.store.is_closed() {
             tokio::select! {
                 () = tokio::time::sleep(LOOK_INTERVAL) => {}
@@ -43,8 +44,10 @@ pub fn run(core: Core, texts: Texts, heartbeat: TaskHeartbeat) -> BoxFuture<'sta
                     tracing::error!("user job panicked; it continues when its lease expires");
                 },
             }
-            if let Err(error) = claim(&core, texts, &mut turns).await {
-                tracing::debug!(%error, "failed to look for user jobs");
+            let claimed = claim(&core, texts, &mut turns).await;
+            // No background work is expected of a suspended node.
+            if !core.cluster.is_suspended() {
+                failures.record(&claimed);
             }
             heartbeat.tick();
         }
@@ -72,10 +75,5 @@ pub(crate) async fn prune(core: Core) -> Result<(), Error> {
 
 /// Returns the job that deletes old user jobs.
 pub fn pruning_job() -> Job {
-    Job {
-        name: "old user jobs",
-        every: Duration::from_mins(10),
-        hurries: false,
-        round: Arc::new(|core| Box::pin(prune(core))),
-    }
+    Job::every(Duration::from_mins(10), "old user jobs", prune)
 }

@@ -8,12 +8,12 @@ use futures::future::BoxFuture;
 use keyraft_core::{
     Core, Error, RealmView,
     identity::{actor::RequestInfo, workflows::PrivilegedSteps},
-    runtime::supervised_tasks::TaskHeartbeat,
+    runtime::{failures::FailureStreak, supervised_tasks::TaskHeartbeat},
 };
 use keyraft_model::{DurationMs, RealmId, UnixMs};
 use keyraft_realm::error::chain;
 use keyraft_store::{
-    leases,
+    leases::{self, LeaseRenewal},
     workflows::{
         self, State,
         events::{self, Watcher},
@@ -33,6 +33,8 @@ use crate::user_jobs::worker::Texts;
 const CONCURRENT: usize = 4;
 /// The time after which another node takes over from a dead one.
 const LEASE: DurationMs = DurationMs::from_secs(6);
+const RENEWAL: LeaseRenewal =
+    LeaseRenewal { name: "workflows", interval: Duration::from_secs(2), span: LEASE.to_std() };
 /// The time after which a workflow yields to the others in its realm, and a realm to the other realms.
 const SLICE: Duration = Duration::from_secs(1);
 /// The number of due runs that are read together.
@@ -63,11 +65,10 @@ pub fn record_events(core: &Core) {
 pub fn run(core: Core, settings: Arc<Settings>, heartbeat: TaskHeartbeat) -> BoxFuture<'static, ()> {
     let interval = settings.interval.clamp(Duration::from_millis(100), Duration::from_mins(1));
     Box::pin(async move {
-        let (mut turns, mut busy, permits) = (
-            JoinSet::<bool>::new(),
-            HashMap::<RealmId, tokio::task::Id>::new(),
-            Arc::new(Semaphore::new(CONCURRENT)),
-        );
+        let mut turns = JoinSet::<Option<Result<bool, Error>>>::new();
+        let mut busy = HashMap::<RealmId, BusyRealm>::new();
+        let permits = Arc::new(Semaphore::new(CONCURRENT));
+        let mut search_failures = FailureStreak::new("search for workflow steps");
         let mut ticks = tokio::time::interval(interval);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         while !core.store.is_closed() {
@@ -75,8 +76,14 @@ pub fn run(core: Core, settings: Arc<Settings>, heartbeat: TaskHeartbeat) -> Box
                 _ = ticks.tick() => {}
                 () = core.workflow_watcher.has_work.notified() => {}
                 Some(ended) = turns.join_next_with_id() => {
-                    let (task, has_worked) = ended.unwrap_or_else(|panic| (panic.id(), false));
-                    busy.retain(|_, running| *running != task);
+                    let (task, result) = ended.unwrap_or_else(|panic| (panic.id(), None));
+                    if let Some(realm) = busy.values_mut().find(|realm| realm.turn == Some(task)) {
+                        realm.turn = None;
+                        if let Some(result) = &result {
+                            realm.failures.record(result);
+                        }
+                    }
+                    let has_worked = matches!(result, Some(Ok(true)));
                     if !has_worked {
                         continue;
                     }
@@ -87,15 +94,34 @@ pub fn run(core: Core, settings: Arc<Settings>, heartbeat: TaskHeartbeat) -> Box
                 continue;
             }
             let found = workflows::busy_realms(&core.store, core.workflow_watcher.now()).await;
-            let found =
-                found.inspect_err(|error| tracing::debug!(%error, "failed to look for workflow steps"));
-            for realm in found.unwrap_or_default() {
-                let turn = Turn { core: core.clone(), settings: Arc::clone(&settings), realm: realm.clone() };
-                busy.entry(realm).or_insert_with(|| turns.spawn(turn.take(Arc::clone(&permits))).id());
+            search_failures.record(&found);
+            if let Ok(found) = found {
+                busy.retain(|realm_id, realm| realm.turn.is_some() || found.contains(realm_id));
+                for realm_id in found {
+                    let realm = busy.entry(realm_id.clone()).or_insert_with_key(BusyRealm::new);
+                    if realm.turn.is_none() {
+                        let turn =
+                            Turn { core: core.clone(), settings: Arc::clone(&settings), realm: realm_id };
+                        realm.turn = Some(turns.spawn(turn.take(Arc::clone(&permits))).id());
+                    }
+                }
             }
             heartbeat.tick();
         }
     })
+}
+
+/// A realm whose workflows have work.
+struct BusyRealm {
+    /// The task of this node's current turn in it.
+    turn: Option<tokio::task::Id>,
+    failures: FailureStreak,
+}
+
+impl BusyRealm {
+    fn new(realm_id: &RealmId) -> Self {
+        Self { turn: None, failures: FailureStreak::in_realm("workflows", realm_id.clone()) }
+    }
 }
 
 /// A short spell of work in one realm. Its methods return whether they made progress.
@@ -106,29 +132,28 @@ struct Turn {
 }
 
 impl Turn {
-    async fn take(self, permits: Arc<Semaphore>) -> bool {
+    /// Works under the realm's lease; `None` if another node holds it.
+    async fn take(self, permits: Arc<Semaphore>) -> Option<Result<bool, Error>> {
         let _permit = permits.acquire().await;
-        let (db, name, holder) =
-            (&self.core.store, format!("workflows/{}", self.realm), keyraft_crypto::random::uuid());
-        if !matches!(leases::take(db, &name, &holder, LEASE.0).await, Ok(Some(_))) {
-            return false;
+        let name = format!("workflows/{}", self.realm);
+        let holder = keyraft_crypto::random::uuid();
+        match self.take_lease(&name, &holder).await {
+            Ok(true) => {}
+            Ok(false) => return None,
+            Err(error) => return Some(Err(error)),
         }
-        let renew = async {
-            loop {
-                tokio::time::sleep(LEASE.to_std() / 3).await;
-                let _ = leases::take(db, &name, &holder, LEASE.0).await;
-            }
-        };
         let result = tokio::select! {
             result = Box::pin(self.rounds()) => result,
-            never = renew => never,
+            never = RENEWAL.forever(|| self.take_lease(&name, &holder)) => match never {},
         };
         // A lease that stays behind expires.
-        let _ = leases::delete(db, &name, &holder).await;
-        result.unwrap_or_else(|error| {
-            tracing::debug!(realm = %self.realm, %error, "failed to run workflows; will retry");
-            false
-        })
+        let _ = leases::delete(&self.core.store, &name, &holder).await;
+        Some(result)
+    }
+
+    /// Acquires or renews the lease, and returns whether it is held.
+    async fn take_lease(&self, name: &str, holder: &str) -> Result<bool, Error> {
+        Ok(leases::take(&self.core.store, name, holder, LEASE.0).await?.is_some())
     }
 
     async fn rounds(&self) -> Result<bool, Error> {
@@ -180,7 +205,7 @@ impl Turn {
         for state in &states {
             if realm.components.iter().any(|component| component.id == state.id) {
                 let own = approved.iter().find(|approved| approved.resolved.workflow.id == state.id);
-                has_worked |= self.attend(realm, state, own, &privileged).await?;
+                has_worked |= self.advance_workflow(realm, state, own, &privileged).await?;
             } else {
                 self.purge(state).await?;
                 has_worked = true;
@@ -190,7 +215,7 @@ impl Turn {
     }
 
     /// Performs the due steps of one workflow, and continues its schedule.
-    async fn attend(
+    async fn advance_workflow(
         &self,
         realm: &Arc<RealmView>,
         state: &State,

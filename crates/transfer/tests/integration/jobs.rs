@@ -1,10 +1,7 @@
 //! Background jobs run on one node, and another node takes over when it fails.
 
 use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicU32, Ordering},
-    },
+    sync::atomic::{AtomicU32, Ordering},
     time::Duration,
 };
 
@@ -36,26 +33,16 @@ async fn jobs_run_on_one_node_and_fail_over() {
         Core::new(store, shared.clone(), hasher, keys, Outbound::new(true).expect("is made"))
     };
     let (here, there) = (open().await, open().await);
-    let every = Duration::from_millis(20);
-    let at_here = Job {
-        hurries: false,
-        name: "here",
-        every,
-        round: Arc::new(|_| {
-            HERE.fetch_add(1, Ordering::SeqCst);
-            // A round that panics is retried.
-            Box::pin(async { panic!("as bad as it gets") })
-        }),
-    };
-    let at_there = Job {
-        hurries: false,
-        name: "there",
-        every,
-        round: Arc::new(|_| {
-            THERE.fetch_add(1, Ordering::SeqCst);
-            Box::pin(async { Ok(()) })
-        }),
-    };
+    let interval = Duration::from_millis(20);
+    let at_here = Job::every(interval, "here", |_| {
+        HERE.fetch_add(1, Ordering::SeqCst);
+        // A round that panics is retried.
+        async { panic!("as bad as it gets") }
+    });
+    let at_there = Job::every(interval, "there", |_| {
+        THERE.fetch_add(1, Ordering::SeqCst);
+        async { Ok(()) }
+    });
 
     let first = tokio::spawn(jobs::run(here.clone(), vec![at_here], TaskHeartbeat::new("here")));
     within(Duration::from_secs(5), "the first node works", async || count(&HERE) > 5).await;
@@ -75,15 +62,10 @@ async fn jobs_run_on_one_node_and_fail_over() {
     tokio::time::timeout(Duration::from_secs(5), second).await.expect("its loop ends").expect("in order");
     assert!(shared.view().await.expect("views").lease("jobs").is_none(), "and has not taken it again");
     let third = open().await;
-    let again = Job {
-        hurries: false,
-        name: "again",
-        every,
-        round: Arc::new(|_| {
-            HERE.fetch_add(1, Ordering::SeqCst);
-            Box::pin(async { Ok(()) })
-        }),
-    };
+    let again = Job::every(interval, "again", |_| {
+        HERE.fetch_add(1, Ordering::SeqCst);
+        async { Ok(()) }
+    });
     let after = tokio::spawn(jobs::run(third, vec![again], TaskHeartbeat::new("third")));
     within(Duration::from_secs(3), "a lease given back is free at once", async || count(&HERE) > done).await;
     after.abort();

@@ -53,7 +53,7 @@ pub async fn end_except(
         notify: NotificationTargets { issuer: issuer.to_owned(), clients: Some(clients) },
     };
     let ended = core.sessions.end_and_notify(end).await;
-    core.hurry();
+    core.wake_job();
     ended
 }
 
@@ -79,7 +79,7 @@ pub async fn end_several(
     let clients = Some(clients);
     let ended =
         core.sessions.end_several(which, NotificationTargets { issuer: issuer.to_owned(), clients }).await;
-    core.hurry();
+    core.wake_job();
     ended
 }
 
@@ -114,7 +114,7 @@ impl Core {
         let notify = NotificationTargets { issuer: issuer.clone(), clients: None };
         let end = EndUser { realm: of.clone(), user: user.clone(), notify };
         let ended = self.sessions.end_user_and_notify(end, notifications).await;
-        self.hurry();
+        self.wake_job();
         ended.map(|()| sessions)
     }
 
@@ -145,7 +145,7 @@ impl Core {
                 };
                 self.sessions.end_and_notify(end).await?;
             }
-            self.hurry();
+            self.wake_job();
         }
         let scope = FenceScope::ClientAtUser(of.clone(), user.clone(), id.clone());
         self.sessions.end_before(scope, &BOTH_KINDS).await

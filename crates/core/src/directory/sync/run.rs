@@ -4,17 +4,25 @@ use std::{sync::Arc, time::Duration};
 
 use keyraft_federation::ldap::{Entry, users::UserEntry};
 use keyraft_model::{ComponentId, DurationMs, HasSettings as _, RealmId, UnixMs, setting::directory_config};
-use keyraft_store::{directory_syncs::{self, Lease}, users};
-use tokio::{sync::watch, time::Instant};
 use keyraft_realm::{error::chain, representation::merge::invalid};
+use keyraft_store::{
+    directory_syncs::{self, Lease},
+    leases::LeaseRenewal,
+    users,
+};
+use tokio::{sync::watch, time::Instant};
 
 use super::state::{State, SyncFailure, SyncKind, SyncRun};
-use crate::{Core, Error, RealmView, directory::{LdapProvider, groups::Mapper}};
+use crate::{
+    Core, Error, RealmView,
+    directory::{LdapProvider, groups::Mapper},
+};
 
 /// The duration of the lease, which is also the pause in syncs after its holder dies.
 const LEASE: DurationMs = DurationMs::from_secs(30);
-/// The interval at which a sync renews its lease and stores its progress.
-const HEARTBEAT: Duration = Duration::from_secs(2);
+/// Each renewal also stores the sync's progress.
+const RENEWAL: LeaseRenewal =
+    LeaseRenewal { name: "LDAP sync", interval: Duration::from_secs(2), span: LEASE.to_std() };
 /// The number of new users after which a sync refreshes the database's statistics, and again at each tenfold.
 const STATISTICS_AFTER: u64 = 1_000;
 
@@ -66,7 +74,9 @@ impl LeasedSync {
         let progress = watch::Sender::new(self.run.clone());
         let outcome = tokio::select! {
             outcome = Box::pin(self.work(&progress)) => outcome,
-            lost = self.keep_lease(&progress) => Err(lost),
+            _ = RENEWAL.until_lost(|expires| self.renew_before(expires, &progress)) => {
+                Err(invalid("", "the sync lost its lease"))
+            }
         };
         let (realm, provider, action) = (&self.lease.realm, &self.lease.provider, self.run.kind.action());
         let run = progress.borrow().clone();
@@ -91,19 +101,13 @@ impl LeasedSync {
         Ok(self.core.write(async |tx| directory_syncs::update(&tx, lease, until, doc).await).await?)
     }
 
-    /// Renews the lease until that fails for as long as the lease lasts, or another sync has it.
-    async fn keep_lease(&self, progress: &watch::Sender<SyncRun>) -> Error {
-        let mut expires = Instant::now() + LEASE.to_std();
-        loop {
-            tokio::time::sleep(HEARTBEAT).await;
-            let (requested, run) = (Instant::now(), progress.borrow().clone());
-            match tokio::time::timeout_at(expires, self.renew(run)).await {
-                Ok(Ok(true)) => expires = requested + LEASE.to_std(),
-                Ok(Err(error)) if Instant::now() + HEARTBEAT < expires => {
-                    tracing::debug!(%error, "failed to renew the lease of an LDAP sync");
-                }
-                _ => return invalid("", "the sync lost its lease"),
-            }
+    /// Renews the lease, or gives it up by the time it expires, because the sync's writes do not check it.
+    async fn renew_before(&self, expires: Instant, progress: &watch::Sender<SyncRun>) -> Result<bool, Error> {
+        let run = progress.borrow().clone();
+        match tokio::time::timeout_at(expires, self.renew(run)).await {
+            Ok(Ok(is_held)) => Ok(is_held),
+            Ok(Err(error)) if Instant::now() + RENEWAL.interval < expires => Err(error),
+            _ => Ok(false),
         }
     }
 

@@ -3,9 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use keyraft_model::{Component, DurationMs, HasSettings as _, UnixMs, setting::directory_config};
+use keyraft_realm::federation::USER_STORAGE;
 use keyraft_store::directory_syncs;
 use tokio::sync::Semaphore;
-use keyraft_realm::federation::USER_STORAGE;
 
 use super::state::{Attempt, State, SyncKind};
 use crate::{Core, Error, services::jobs::Job};
@@ -18,12 +18,7 @@ const RETRY: DurationMs = DurationMs::from_secs(300);
 /// Returns the job. A round only starts syncs, so a slow directory delays no other provider's.
 pub(crate) fn job() -> Job {
     let permits = Arc::new(Semaphore::new(CONCURRENT));
-    Job {
-        name: "directory syncs",
-        every: Duration::from_secs(5),
-        hurries: false,
-        round: Arc::new(move |core| Box::pin(round(core, Arc::clone(&permits)))),
-    }
+    Job::every(Duration::from_secs(5), "directory syncs", move |core| round(core, Arc::clone(&permits)))
 }
 
 /// The periods of a provider's full and changed syncs.

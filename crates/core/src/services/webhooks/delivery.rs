@@ -3,13 +3,28 @@
 //! Each endpoint has a task of its own, so a slow one delays only its own messages. A message stays pending until its
 //! result is stored: if the node dies first, the next holder of the job lease sends it again.
 
-use std::{collections::HashMap, sync::{Arc, Mutex, MutexGuard, PoisonError, atomic::{AtomicUsize, Ordering}}, time::Duration};
+use std::{
+    collections::HashMap,
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
 
 use futures::future::{BoxFuture, join_all};
 use keyraft_model::{ComponentId, DurationMs, UnixMs};
-use keyraft_store::{Error as StoreError, Tx, components, provisioning, webhook_messages::{self, Message, Queue, State}};
-use tokio::{sync::Semaphore, task::{Id, JoinSet}};
-use keyraft_realm::{endpoints::Endpoint as _, event_senders::LISTENER, provisioning::Target, webhooks::Webhook};
+use keyraft_realm::{
+    endpoints::Endpoint as _, event_senders::LISTENER, provisioning::Target, webhooks::Webhook,
+};
+use keyraft_store::{
+    Error as StoreError, Tx, components, provisioning,
+    webhook_messages::{self, Message, Queue, State},
+};
+use tokio::{
+    sync::Semaphore,
+    task::{Id, JoinSet},
+};
 
 use super::request::{self, Outcome};
 use crate::{Core, Error, RealmView, services::jobs::Job};
@@ -88,12 +103,7 @@ impl<'a> Receiver<'a> {
 
 pub(crate) fn job(provision: Provision) -> Job {
     let memory = Arc::<Mutex<Memory>>::default();
-    Job {
-        name: "webhooks",
-        every: INTERVAL,
-        hurries: false,
-        round: Arc::new(move |core| Box::pin(run(core, Arc::clone(&memory), provision))),
-    }
+    Job::every(INTERVAL, "webhooks", move |core| run(core, Arc::clone(&memory), provision))
 }
 
 /// The state that a node keeps between rounds. The next holder of the lease starts without it.

@@ -1,10 +1,13 @@
 //! The job that bounds each endpoint's queue and delivery log, and deletes those of deleted endpoints.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use keyraft_model::{ComponentId, DurationMs, UnixMs};
-use keyraft_store::{Tx, components, provisioning, webhook_messages::{self, Queue, State}};
 use keyraft_realm::provisioning::Target;
+use keyraft_store::{
+    Tx, components, provisioning,
+    webhook_messages::{self, Queue, State},
+};
 
 use crate::{Core, Error, services::jobs::Job};
 
@@ -21,12 +24,7 @@ pub const fn kept(state: State) -> i64 {
 }
 
 pub(crate) fn job() -> Job {
-    Job {
-        name: "old webhook messages",
-        every: Duration::from_secs(30),
-        hurries: false,
-        round: Arc::new(|core| Box::pin(run(core))),
-    }
+    Job::every(Duration::from_secs(30), "old webhook messages", run)
 }
 
 async fn run(core: Core) -> Result<(), Error> {
