@@ -7,7 +7,7 @@
 mod bundle;
 mod format;
 mod languages;
-pub(crate) mod properties;
+pub mod properties;
 mod themed;
 
 use std::borrow::Cow;

@@ -8,7 +8,6 @@ pub(super) mod features;
 pub(super) mod home;
 pub(super) mod ignored;
 pub(super) mod layers;
-mod properties;
 pub(super) mod stored;
 pub(super) mod unsupported;
 

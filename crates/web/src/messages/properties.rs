@@ -54,28 +54,46 @@ pub(crate) fn encode(entries: &BTreeMap<String, String>) -> String {
     file
 }
 
-/// Parses comments, keys that end at `=`, `:` or a blank, line continuations and escapes.
+/// One `key=value` of a file. It has no `Debug`, because the value may be a password.
+pub struct Property {
+    /// The key, with its escapes resolved.
+    pub key: String,
+    /// The value, with its escapes resolved.
+    pub value: String,
+    /// The line on which it starts, counted from 1.
+    pub line: usize,
+}
+
+/// Returns the last value of each key.
 pub(super) fn parse(source: &str) -> HashMap<String, String> {
+    entries(source).into_iter().map(|property| (property.key, property.value)).collect()
+}
+
+/// Returns the properties in the order of the file. Every input is valid.
+///
+/// The format has comments, keys that end at `=`, `:` or a blank, line continuations and escapes.
+pub fn entries(source: &str) -> Vec<Property> {
+    let source = source.trim_start_matches('\u{feff}');
     let is_continued = |line: &str| line.bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 1;
-    let mut texts = HashMap::new();
+    let mut properties = Vec::new();
     let mut lines =
-        source.lines().flat_map(|line| line.split('\r')).map(|line| line.trim_start_matches(BLANKS));
-    while let Some(mut part) = lines.next() {
+        source.lines().flat_map(|line| line.split('\r')).map(|line| line.trim_start_matches(BLANKS)).zip(1..);
+    while let Some((mut part, number)) = lines.next() {
         if part.is_empty() || part.starts_with(['#', '!']) {
             continue;
         }
         let mut line = String::new();
         while is_continued(part) {
             line.push_str(&part[..part.len() - 1]);
-            part = lines.next().unwrap_or_default();
+            part = lines.next().map_or("", |(next, _)| next);
         }
         line.push_str(part);
         let (key, rest) = line.split_at(key_end(&line));
         let rest = rest.trim_start_matches(BLANKS);
         let value = rest.strip_prefix(['=', ':']).unwrap_or(rest).trim_start_matches(BLANKS);
-        texts.insert(unescaped(key), unescaped(value));
+        properties.push(Property { key: unescaped(key), value: unescaped(value), line: number });
     }
-    texts
+    properties
 }
 
 fn key_end(line: &str) -> usize {
@@ -100,9 +118,15 @@ fn unescaped(text: &str) -> String {
             Some(Some('r')) => '\r',
             Some(Some('t')) => '\t',
             Some(Some('u')) => {
-                let digits: String = letters.by_ref().take(4).collect();
-                units.push(u16::from_str_radix(&digits, 16).unwrap_or(0xfffd));
-                continue;
+                match letters.as_str().get(..4).and_then(|hex| u16::from_str_radix(hex, 16).ok()) {
+                    Some(unit) => {
+                        units.push(unit);
+                        letters.nth(3);
+                        continue;
+                    }
+                    // Java rejects the whole file. Here it is read like any other unknown escape.
+                    None => 'u',
+                }
             }
             Some(Some(other)) => other,
             Some(None) => break,
@@ -142,5 +166,25 @@ mod tests {
             let texts = parse(&["# a", "b=c\\", " d", "e=f", ""].join(end));
             assert_eq!((texts.len(), &*texts["b"], &*texts["e"]), (2, "cd", "f"), "{end:?}");
         }
+    }
+
+    #[test]
+    fn entries_keep_their_order_and_line_numbers() {
+        let text = "\u{feff}# no\n! no\r\n a = b=c\r\nd:e\\\n   f\ng h\\\\\ni=\\u00e9\\t\\:\\uZ\nj\nk=\\";
+
+        let parsed = entries(text);
+
+        let found: Vec<_> = parsed.iter().map(|it| (&*it.key, &*it.value, it.line)).collect();
+        assert_eq!(
+            found,
+            [
+                ("a", "b=c", 3),
+                ("d", "ef", 4),
+                ("g", "h\\", 6),
+                ("i", "é\t:uZ", 7),
+                ("j", "", 8),
+                ("k", "", 9)
+            ]
+        );
     }
 }

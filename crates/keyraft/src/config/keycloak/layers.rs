@@ -3,11 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use keyraft_crypto::Secret;
+use keyraft_web::messages::properties;
 
 use super::{
     expression::{self, Found},
     ignored::Ignored,
-    properties, upper_snake_case, variable_of,
+    upper_snake_case, variable_of,
 };
 use crate::config::{
     Problem, Sources,
@@ -176,7 +177,7 @@ impl<'a> Options<'a> {
 
     fn collect_file(&mut self, path: &Path, problems: &mut Vec<Problem>) {
         let text = read_config_file(path, problems).unwrap_or_default();
-        for property in properties::parse(&text) {
+        for property in properties::entries(&text) {
             let origin = Origin::File(path.to_owned(), property.line);
             self.raw.push(RawOption {
                 variable: variable_of(&property.key),
