@@ -1,4 +1,4 @@
-//! Encodes and decodes base64url, base64, hex and base32.
+//! Encodes and decodes base64url, base64, hex and base32, and quotes strings.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD, URL_SAFE_NO_PAD};
@@ -30,6 +30,20 @@ pub fn from_base64(text: &str) -> Option<Vec<u8>> {
     let mut bare = text.to_owned();
     bare.retain(|c| !c.is_ascii_whitespace());
     STANDARD_NO_PAD.decode(bare.trim_end_matches('=')).ok()
+}
+
+/// Quotes a string as one unambiguous part of a hash's input. Nodes of different releases must agree on the result.
+pub fn quoted(text: &str) -> String {
+    let mut quoted = String::from('"');
+    for letter in text.chars() {
+        match letter {
+            '"' | '\\' => quoted.extend(['\\', letter]),
+            ' '..='~' => quoted.push(letter),
+            _ => quoted.extend(letter.escape_debug()),
+        }
+    }
+    quoted.push('"');
+    quoted
 }
 
 /// Encodes as lower-case hexadecimal.
@@ -111,5 +125,11 @@ mod tests {
         assert_eq!(from_base64("Zm9vYg").as_deref(), Some(&b"foob"[..]));
         assert_eq!(from_hex(&hex(&[0, 171, 255])), Some(vec![0, 171, 255]));
         assert_eq!((from_hex("0"), from_hex("zz")), (None, None));
+    }
+
+    #[test]
+    fn quoted_strings_keep_their_released_form() {
+        assert_eq!(quoted("a'\"\\ é日"), r#""a'\"\\ é日""#);
+        assert_eq!(quoted("\0\t\r\n\u{7f}\u{a0}e\u{301}"), r#""\0\t\r\n\u{7f}\u{a0}e\u{301}""#);
     }
 }

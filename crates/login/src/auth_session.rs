@@ -267,10 +267,18 @@ impl Sealing {
         for (execution, kind) in &auth_session.passed {
             data.extend_from_slice(format!("|{execution}={kind}").as_bytes());
         }
-        data.extend_from_slice(
-            format!("|{:?}|{}|{:?}", auth_session.user, auth_session.started_at.0, auth_session.binding)
-                .as_bytes(),
-        );
+        // These spellings are fixed: during an upgrade, a node of another release checks the code.
+        let user =
+            auth_session.user.as_ref().map_or_else(|| "None".to_owned(), |id| format!("Some(UserId({id}))"));
+        let binding = match auth_session.binding {
+            FlowBinding::SignIn => "SignIn",
+            FlowBinding::ResetCredentials => "ResetCredentials",
+            FlowBinding::Registration => "Registration",
+            FlowBinding::Link => "Link",
+            FlowBinding::FirstBrokerLogin => "FirstBrokerLogin",
+            FlowBinding::PostBrokerLogin => "PostBrokerLogin",
+        };
+        data.extend_from_slice(format!("|{user}|{}|{binding}", auth_session.started_at.0).as_bytes());
         encoding::base64url(&self.keys.current().keyed_hash(&data))
     }
 

@@ -6,6 +6,7 @@
 use std::collections::HashSet;
 
 use keyraft_core::Error;
+use keyraft_crypto::encoding::quoted;
 use keyraft_management::revisions::FieldChange;
 use serde_json::{Map, Value};
 
@@ -139,8 +140,12 @@ impl<'a> Draft<'a> {
 
     /// A digest of the changes. The preview carries it, to show that the user has seen them.
     pub(super) fn fingerprint(&self) -> String {
-        let changes = self.changes().map(|entry| (&entry.field.key, entry.field.describe(&entry.text)));
-        baseline::digest(&format!("{:?}", changes.collect::<Vec<_>>()))
+        // This form is fixed, because a node of another release may receive the confirmation.
+        let changes = self.changes().map(|entry| {
+            let lines: Vec<_> = entry.field.describe(&entry.text).iter().map(|line| quoted(line)).collect();
+            format!("({}, [{}])", quoted(&entry.field.key), lines.join(", "))
+        });
+        baseline::digest(&format!("[{}]", changes.collect::<Vec<_>>().join(", ")))
     }
 
     /// Builds the body to save, and lists the fields whose text is not valid. Those keep their stored values.
@@ -244,6 +249,13 @@ mod tests {
         let draft = Draft::new(&now, Some(&posted));
         assert!(draft.entries.iter().all(|entry| !entry.is_conflict));
         assert_eq!(draft.body(), (json!({"name": "b", "enabled": false}), vec![]));
+    }
+
+    #[test]
+    fn fingerprint_keeps_its_released_value() {
+        let form = Form::edit(json!({})).fields([Field::text("a", ""), Field::lines("b", "")]);
+        let draft = Draft::new(&form, Some(&posted(&form, &[("a", "x"), ("b", "y\nz")])));
+        assert_eq!(draft.fingerprint(), baseline::digest(r#"[("a", ["x"]), ("b", ["y", "z"])]"#));
     }
 
     #[test]
