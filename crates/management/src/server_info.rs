@@ -2,6 +2,8 @@
 //!
 //! Providers are read from the registries that the server itself uses.
 
+mod feature_table;
+
 use keyraft_crypto::{
     jose::jwe::{ContentEncryption, KeyManagement},
     keys::Algorithm,
@@ -9,7 +11,7 @@ use keyraft_crypto::{
 use keyraft_model::{ProviderDescriptor, component::USER_PROFILE_PROVIDER, script, workflow};
 use keyraft_realm::{
     client_policies,
-    features::{AdminPermissions, Features},
+    features::Features,
     flows::{
         catalog as steps,
         providers::{self, Provider},
@@ -24,6 +26,7 @@ use keyraft_realm::{
 };
 use keyraft_wire::oauth::token_request::GrantType;
 
+use self::feature_table::{FEATURES, FeatureSource};
 use crate::{components, events::settings::LISTENERS, identity_providers, workflows};
 
 /// The identity providers that Keycloak groups as "User-defined". The others are "Social".
@@ -42,49 +45,23 @@ pub struct Feature {
     /// Keycloak's type, such as `PREVIEW`.
     pub kind: &'static str,
     /// The features that it depends on.
-    pub dependencies: Vec<&'static str>,
+    pub dependencies: &'static [&'static str],
 }
-
-const FEATURES: &str = include_str!("server_info/features.txt");
 
 /// Lists Keycloak's features.
 pub fn features(switches: Features) -> impl Iterator<Item = Feature> {
     let providers: Vec<_> = providers().into_iter().flat_map(|spi| spi.providers).collect();
-    FEATURES.lines().filter(|line| !line.starts_with('#')).filter_map(move |line| {
-        let mut words = line.split(' ');
-        let (name, source, kind) = (words.next()?, words.next()?, words.next()?);
-        let is_enabled =
-            switch(switches, name).unwrap_or_else(|| source == "+" || providers.contains(&(source, true)));
-        let is_switchable = source == "switch";
-        Some(Feature { is_enabled, is_switchable, name, kind, dependencies: words.collect() })
-    })
-}
-
-/// The state of a feature that the operator can switch.
-fn switch(switches: Features, feature: &str) -> Option<bool> {
-    Some(match feature {
-        "AUTHORIZATION" => switches.authorization,
-        "ADMIN_FINE_GRAINED_AUTHZ" => switches.admin_permissions == Some(AdminPermissions::V1),
-        "ADMIN_FINE_GRAINED_AUTHZ_V2" => switches.admin_permissions == Some(AdminPermissions::V2),
-        "RESOURCE_INDICATORS" => switches.resource_indicators,
-        "TOKEN_EXCHANGE" => switches.legacy_token_exchange,
-        "TOKEN_EXCHANGE_STANDARD_V2" => switches.standard_token_exchange,
-        "JWT_AUTHORIZATION_GRANT" => switches.jwt_authorization_grant,
-        "CLIENT_AUTH_FEDERATED" => switches.federated_client_authentication,
-        "KUBERNETES_SERVICE_ACCOUNTS" => switches.kubernetes_service_accounts,
-        "CIBA" => switches.ciba,
-        "CIMD" => switches.client_id_metadata_documents,
-        "PARAMETERIZED_SCOPES" => switches.parameterized_scopes,
-        "SPIFFE" => switches.spiffe,
-        "ACCOUNT_V3" => switches.account,
-        "ACCOUNT_API" => switches.account_api,
-        "ADMIN_V2" => switches.admin,
-        "DEVICE_FLOW" => switches.device_flow,
-        "WORKFLOWS" => switches.workflows,
-        "SCIM_API" => switches.scim_api,
-        "SCRIPTS" => switches.scripts,
-        "IMPERSONATION" => switches.impersonation,
-        _ => return None,
+    FEATURES.iter().map(move |row| Feature {
+        is_enabled: match row.source {
+            FeatureSource::Switch(is_on) => is_on(switches),
+            FeatureSource::Provider(id) => providers.contains(&(id, true)),
+            FeatureSource::Always => true,
+            FeatureSource::Unsupported => false,
+        },
+        is_switchable: matches!(row.source, FeatureSource::Switch(_)),
+        name: row.name,
+        kind: row.kind,
+        dependencies: row.dependencies,
     })
 }
 
@@ -204,17 +181,9 @@ mod tests {
     #[test]
     fn feature_state_follows_its_switch_or_its_provider() {
         let switches = Features::default();
-        let sources =
-            FEATURES.lines().filter(|line| !line.starts_with('#')).map(|line| line.split(' ').nth(1));
         let mut unbuilt = Vec::new();
-        for (feature, source) in features(switches).zip(sources) {
-            assert_eq!(
-                switch(switches, feature.name).is_some(),
-                source == Some("switch"),
-                "{}",
-                feature.name
-            );
-            if !feature.is_enabled && !matches!(source, Some("switch" | "-")) {
+        for (feature, row) in features(switches).zip(FEATURES) {
+            if !feature.is_enabled && matches!(row.source, FeatureSource::Provider(_)) {
                 unbuilt.push(feature.name);
             }
         }
