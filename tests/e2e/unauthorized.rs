@@ -134,7 +134,7 @@ async fn every_admin_route_rejects_unauthorized_callers() -> Result<()> {
         let person = ask(&keyraft, row, &path, Some(&stranger)).await?.status;
         let foreign = ask(&keyraft, row, &path, Some(&neighbour)).await?.status;
         let refused = match (row.path.starts_with('~'), row.right.as_str()) {
-            (true, "Anyone") => nobody == 401 && person >= 400 && foreign >= 400,
+            (true, "CheckedByHandler") => nobody == 401 && person >= 400 && foreign >= 400,
             (true, _) => nobody == 401 && person == 403 && foreign == 403,
             // Server-level operations: any realm's administrator may read them, and sees only that realm.
             (false, _) => nobody == 401 && person >= 400,

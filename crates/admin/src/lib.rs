@@ -42,9 +42,9 @@ mod installation;
 mod json;
 mod key_files;
 mod keys;
-mod later;
 mod localization;
 mod management_permissions;
+mod newer_keycloak;
 mod nulls;
 mod openapi;
 mod organizations;
@@ -86,8 +86,14 @@ use keyraft_oidc::Oidc;
 /// The implemented operations: method, path (`~` stands for `/admin/realms/{realm}`) and required permission.
 pub fn operations()
 -> impl Iterator<Item = (&'static str, &'static str, keyraft_realm::admin_roles::Permission)> {
-    let built = routes::all().filter(|route| route.is_built() && !route.is_in_later_keycloak());
+    let built = routes::all().filter(|route| route.is_built() && !route.is_in_newer_keycloak());
     built.map(|route| (route.method, route.path, route.permission))
+}
+
+/// The method and path of each operation that can grant permissions, and must check that its caller has them.
+pub fn granting_operations() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let granting = routes::all().filter(|route| route.grants == Some(routes::Grants::Permissions));
+    granting.map(|route| (route.method, route.path))
 }
 
 /// The paths of the operations that take more than the default size of a body, each with its limit in bytes.

@@ -1,4 +1,4 @@
-//! The route table of the admin API: method, path, required permission and handler.
+//! The route table of the admin API: method, path, required permission, handler, and what a write can grant.
 //!
 //! It lists every Keycloak operation; unimplemented ones return 501. Path segments are decoded separately, so a role
 //! may be called `a b/c`. If no route matches, the response is Keycloak's: 405 if the resource has no operation with
@@ -26,6 +26,20 @@ use crate::{context::Context, error::Error, reply::Reply};
 /// The handler of an operation.
 pub(crate) type Operation = fn(Context) -> Pin<Box<dyn Future<Output = Result<Reply, Error>> + Send>>;
 
+/// The privileges that a write can grant, which decide how it prevents privilege escalation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Grants {
+    /// It only deletes, names, orders or configures.
+    Nothing,
+    /// Permissions that the caller must have. `tests/e2e/escalation.rs` tries it with a caller who lacks them.
+    Permissions,
+    /// Control of how users authenticate or which keys sign, so it requires `manage-realm`; see
+    /// `docs/internals/decisions/0020-manage-realm-is-full-control.md`.
+    RealmControl,
+    /// A workflow, which acts for its author on any user, so it requires every permission in the realm.
+    Automation,
+}
+
 /// One row of the table.
 pub(crate) struct Route {
     /// `GET`, `POST`, `PUT`, `PATCH` or `DELETE`.
@@ -36,6 +50,8 @@ pub(crate) struct Route {
     pub(crate) permission: Permission,
     /// The handler; `None` if the operation is not implemented.
     pub(crate) operation: Option<Operation>,
+    /// The privileges that it can grant. Every implemented `POST`, `PUT` and `PATCH` states them.
+    pub(crate) grants: Option<Grants>,
     /// The handler's module.
     module: &'static str,
 }
@@ -52,8 +68,8 @@ impl Route {
     }
 
     /// Whether Keycloak does not have the operation yet either, so that it always returns 405.
-    pub(crate) fn is_in_later_keycloak(&self) -> bool {
-        self.module == "later"
+    pub(crate) fn is_in_newer_keycloak(&self) -> bool {
+        self.module == "newer_keycloak"
     }
 
     /// Returns the path with `~` expanded.
@@ -63,18 +79,23 @@ impl Route {
 }
 
 /// Writes rows: `METHOD "path" Permission => module::function;`, without the arrow for one that is not built.
+///
+/// A write ends with `, grants` and a variant of [`Grants`].
 macro_rules! routes {
-    ($($method:ident $path:literal $permission:ident $(=> $module:ident :: $function:ident)?;)*) => {
+    ($($method:ident $path:literal $permission:ident $(=> $module:ident :: $function:ident)? $(, grants $grants:ident)?;)*) => {
         pub(super) static ROUTES: &[Route] = &[$(Route {
             method: stringify!($method),
             path: $path,
             permission: keyraft_realm::admin_roles::Permission::$permission,
-            operation: routes!(@ $($module $function)?),
+            operation: routes!(@handler $($module $function)?),
+            grants: routes!(@grants $($grants)?),
             module: concat!($(stringify!($module))?),
         }),*];
     };
-    (@) => { None };
-    (@ $module:ident $function:ident) => { Some(|context| Box::pin($module::$function(context))) };
+    (@grants) => { None };
+    (@grants $grants:ident) => { Some($crate::routes::Grants::$grants) };
+    (@handler) => { None };
+    (@handler $module:ident $function:ident) => { Some(|context| Box::pin($module::$function(context))) };
 }
 use routes;
 

@@ -8,9 +8,6 @@ use serde_json::json;
 use super::Scene;
 use crate::forge::Forge;
 
-/// Every write of the admin API, grouped by what it can grant.
-const JUDGED: &str = include_str!("../../../crates/admin/src/routes/judged.txt");
-
 /// Routes that take a file, which are tested below.
 const UPLOADS: [&str; 2] = ["upload", "upload-certificate"];
 
@@ -33,8 +30,8 @@ async fn every_write_that_can_grant_permissions_is_attempted() -> Result<()> {
         tried.push((http::Method::POST, format!("/clients/x/certificates/x/{upload}"), json!({})));
     }
 
-    let gives = JUDGED.split("\n= ").find_map(|part| part.strip_prefix("gives\n")).unwrap_or_default();
-    let rows: Vec<_> = gives.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
+    let rows: Vec<_> =
+        keyraft_admin::granting_operations().map(|(method, path)| format!("{method} {path}")).collect();
     let is_tried = |row: &str| tried.iter().any(|(method, path, _)| fits(row, method.as_str(), path));
     let forgotten: Vec<_> = rows.iter().filter(|row| !is_tried(row)).collect();
 

@@ -8,27 +8,29 @@ use crate::{
 
 routes! {
     GET "~/branding/images" AnyAdmin => branding::list;
-    POST "~/branding/images" ManageBrandingImages => branding::upload;
+    // An image is served in a sandbox, and shown only once a realm or client names it.
+    POST "~/branding/images" ManageBrandingImages => branding::upload, grants Nothing;
     GET "~/branding/images/{id}" AnyAdmin => branding::read;
     DELETE "~/branding/images/{id}" ManageBrandingImages => branding::remove;
     GET "~/removed-users" ViewUsers => user_storage::removed_users;
     DELETE "~/removed-users/{id}" ManageUsers => user_storage::forget_removed_user;
     GET "~/scim-tokens" ViewRealm => scim_tokens::list;
-    POST "~/scim-tokens" ManageRealm => scim_tokens::create;
+    POST "~/scim-tokens" ManageRealm => scim_tokens::create, grants RealmControl;
     GET "~/scim-tokens/{id}" ViewRealm => scim_tokens::read;
     DELETE "~/scim-tokens/{id}" ManageRealm => scim_tokens::revoke;
     GET "~/clients/{client-uuid}/provisioning" ViewClients => provisioning::read;
-    PUT "~/clients/{client-uuid}/provisioning" ManageClients => provisioning::configure;
+    // An application receives only users, and the caller must be able to read all of them.
+    PUT "~/clients/{client-uuid}/provisioning" ManageClients => provisioning::configure, grants Nothing;
     DELETE "~/clients/{client-uuid}/provisioning" ManageClients => provisioning::remove;
     GET "~/clients/{client-uuid}/provisioning/messages" ViewClients => webhooks::messages;
     GET "~/clients/{client-uuid}/provisioning/messages/count" ViewClients => webhooks::count;
     GET "~/clients/{client-uuid}/provisioning/messages/{message-id}" ViewClients => webhooks::message;
-    POST "~/clients/{client-uuid}/provisioning/messages/{message-id}/resend" ManageClients => webhooks::resend;
+    POST "~/clients/{client-uuid}/provisioning/messages/{message-id}/resend" ManageClients => webhooks::resend, grants Nothing;
     GET "~/clients/{client-uuid}/provisioning/preview" ViewClients => provisioning::preview;
     GET "~/clients/{client-uuid}/provisioning/reconciliation" ViewClients => provisioning::status;
-    POST "~/clients/{client-uuid}/provisioning/reconciliation" ManageClients => provisioning::reconcile;
-    POST "~/clients/{client-uuid}/provisioning/resend-failed" ManageClients => webhooks::resend_failed;
-    POST "~/clients/{client-uuid}/provisioning/test" ManageClients => provisioning::test;
+    POST "~/clients/{client-uuid}/provisioning/reconciliation" ManageClients => provisioning::reconcile, grants Nothing;
+    POST "~/clients/{client-uuid}/provisioning/resend-failed" ManageClients => webhooks::resend_failed, grants Nothing;
+    POST "~/clients/{client-uuid}/provisioning/test" ManageClients => provisioning::test, grants Nothing;
     GET "~/ui-ext/authentication-management/flows" ViewRealm => ui_ext::flows;
     GET "~/ui-ext/authentication-management/required-actions" ViewRealm => ui_ext::required_actions;
     GET "~/ui-ext/authentication-management/{type}/{id}" ViewRealm => ui_ext::used;
@@ -38,47 +40,51 @@ routes! {
     GET "~/ui-ext/effective-roles/{kind}/{id}" ViewRealm => ui_ext::effective;
     GET "~/ui-ext/info" AnyAdmin => ui_ext::info;
     GET "~/ui-ext/realms/names" AnyAdmin => ui_ext::realm_names;
-    POST "~/ui-ext/role-mapping-delete/{type}/{id}" ManageRealm => ui_ext::delete;
+    POST "~/ui-ext/role-mapping-delete/{type}/{id}" ManageRealm => ui_ext::delete, grants Nothing;
     GET "~/ui-ext/role-mappings/{kind}/{id}" ViewRealm => ui_ext::mappings;
     GET "~/ui-ext/sessions" ViewRealm => ui_ext::sessions;
     GET "~/ui-ext/sessions/client" ViewRealm => ui_ext::client_sessions;
     GET "~/user-jobs" ViewUsers => user_jobs::list;
-    POST "~/user-jobs" ManageUsers => user_jobs::create;
+    POST "~/user-jobs" ManageUsers => user_jobs::create, grants Permissions;
     GET "~/user-jobs/{id}" ViewUsers => user_jobs::read;
-    POST "~/user-jobs/{id}/cancel" ManageUsers => user_jobs::cancel;
+    POST "~/user-jobs/{id}/cancel" ManageUsers => user_jobs::cancel, grants Nothing;
     GET "~/user-jobs/{id}/rows" ViewUsers => user_jobs::rows;
-    POST "~/user-jobs/{id}/run" ManageUsers => user_jobs::run;
+    POST "~/user-jobs/{id}/run" ManageUsers => user_jobs::run, grants Permissions;
     GET "~/user-storage/{id}/name" ViewRealm => user_storage::name;
-    POST "~/user-storage/{id}/remove-imported-users" ManageRealm => user_storage::remove_imported;
-    POST "~/user-storage/{id}/sync" SyncUsers => user_storage::sync;
-    POST "~/user-storage/{id}/unlink-users" ManageRealm => user_storage::unlink;
-    POST "~/user-storage/{parentId}/mappers/{id}/sync" SyncUsers => user_storage::sync_mapper;
+    // Stops at a user who has more permissions than the caller.
+    POST "~/user-storage/{id}/remove-imported-users" ManageRealm => user_storage::remove_imported, grants Nothing;
+    // The mappers decide what a sync grants, as at a sign-in. A sync to the directory requires `manage-realm`.
+    POST "~/user-storage/{id}/sync" SyncUsers => user_storage::sync, grants Nothing;
+    // Stops at a user who has more permissions than the caller.
+    POST "~/user-storage/{id}/unlink-users" ManageRealm => user_storage::unlink, grants Nothing;
+    POST "~/user-storage/{parentId}/mappers/{id}/sync" SyncUsers => user_storage::sync_mapper, grants Nothing;
     GET "~/hooks" ViewRealm => hooks::list;
-    POST "~/hooks" ManageRealm => hooks::create;
+    POST "~/hooks" ManageRealm => hooks::create, grants RealmControl;
     GET "~/hooks/{name}" ViewRealm => hooks::read;
-    PUT "~/hooks/{name}" ManageRealm => hooks::update;
+    PUT "~/hooks/{name}" ManageRealm => hooks::update, grants RealmControl;
     DELETE "~/hooks/{name}" ManageRealm => hooks::remove;
-    POST "~/hooks/{name}/secret" ManageRealm => hooks::rotate;
-    POST "~/hooks/{name}/test" ManageRealm => hooks::test;
+    POST "~/hooks/{name}/secret" ManageRealm => hooks::rotate, grants RealmControl;
+    POST "~/hooks/{name}/test" ManageRealm => hooks::test, grants RealmControl;
     GET "~/webhooks" ViewEvents => webhooks::list;
-    POST "~/webhooks" ManageEvents => webhooks::create;
+    // A webhook receives only events that manage-events can store and read.
+    POST "~/webhooks" ManageEvents => webhooks::create, grants Nothing;
     GET "~/webhooks/{id}" ViewEvents => webhooks::read;
-    PUT "~/webhooks/{id}" ManageEvents => webhooks::update;
+    PUT "~/webhooks/{id}" ManageEvents => webhooks::update, grants Nothing;
     DELETE "~/webhooks/{id}" ManageEvents => webhooks::remove;
     GET "~/webhooks/{id}/messages" ViewEvents => webhooks::messages;
     GET "~/webhooks/{id}/messages/count" ViewEvents => webhooks::count;
     GET "~/webhooks/{id}/messages/{message-id}" ViewEvents => webhooks::message;
-    POST "~/webhooks/{id}/messages/{message-id}/resend" ManageEvents => webhooks::resend;
-    POST "~/webhooks/{id}/resend-failed" ManageEvents => webhooks::resend_failed;
-    POST "~/webhooks/{id}/secret" ManageEvents => webhooks::rotate;
-    POST "~/webhooks/{id}/test" ManageEvents => webhooks::test;
+    POST "~/webhooks/{id}/messages/{message-id}/resend" ManageEvents => webhooks::resend, grants Nothing;
+    POST "~/webhooks/{id}/resend-failed" ManageEvents => webhooks::resend_failed, grants Nothing;
+    POST "~/webhooks/{id}/secret" ManageEvents => webhooks::rotate, grants Nothing;
+    POST "~/webhooks/{id}/test" ManageEvents => webhooks::test, grants Nothing;
     GET "~/workflows" RealmAdmin => workflows::list;
-    POST "~/workflows" RealmAdmin => workflows::create;
-    POST "~/workflows/migrate" RealmAdmin => workflows::migrate;
+    POST "~/workflows" RealmAdmin => workflows::create, grants Automation;
+    POST "~/workflows/migrate" RealmAdmin => workflows::migrate, grants Automation;
     GET "~/workflows/scheduled/{resource-id}" RealmAdmin => workflows::scheduled;
     GET "~/workflows/{id}" RealmAdmin => workflows::read;
-    PUT "~/workflows/{id}" RealmAdmin => workflows::update;
+    PUT "~/workflows/{id}" RealmAdmin => workflows::update, grants Automation;
     DELETE "~/workflows/{id}" RealmAdmin => workflows::remove;
-    POST "~/workflows/{id}/activate/{type}/{resourceId}" RealmAdmin => workflows::activate;
-    POST "~/workflows/{id}/deactivate/{type}/{resourceId}" RealmAdmin => workflows::deactivate;
+    POST "~/workflows/{id}/activate/{type}/{resourceId}" RealmAdmin => workflows::activate, grants Automation;
+    POST "~/workflows/{id}/deactivate/{type}/{resourceId}" RealmAdmin => workflows::deactivate, grants Automation;
 }

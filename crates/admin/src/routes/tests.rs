@@ -102,29 +102,16 @@ fn held(role: AdminRole) -> AdminRoles {
     }
 }
 
-/// Every write, classified by the permissions that it can grant: `= heading`, then `METHOD path`.
-const JUDGED: &str = include_str!("judged.txt");
-
 #[test]
 fn every_write_is_classified_for_privilege_escalation() {
-    let mut judged = std::collections::HashMap::new();
-    let mut heading = "";
-    for line in JUDGED.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
-        match line.strip_prefix("= ") {
-            Some(next) => heading = next,
-            None => assert_eq!(judged.insert(line, heading), None, "{line} is listed twice"),
-        }
-    }
-    let is_write =
-        |route: &&Route| matches!(route.method, "POST" | "PUT" | "PATCH") && route.operation.is_some();
-    for route in all().filter(is_write).filter(|route| route.module != "unbuilt") {
+    for route in all() {
         let row = format!("{} {}", route.method, route.path);
-        match judged.remove(row.as_str()) {
-            Some("manage-realm") => assert_eq!(route.permission, Permission::ManageRealm, "{row}"),
-            Some("realm-admin") => assert_eq!(route.permission, Permission::RealmAdmin, "{row}"),
-            Some("gives" | "gives nothing") => {}
-            other => panic!("{row} is not classified: {other:?}"),
+        let is_write = matches!(route.method, "POST" | "PUT" | "PATCH") && route.is_built();
+        assert_eq!(route.grants.is_some(), is_write, "{row}: exactly the writes state what they grant");
+        match route.grants {
+            Some(Grants::RealmControl) => assert_eq!(route.permission, Permission::ManageRealm, "{row}"),
+            Some(Grants::Automation) => assert_eq!(route.permission, Permission::RealmAdmin, "{row}"),
+            Some(Grants::Permissions | Grants::Nothing) | None => {}
         }
     }
-    assert!(judged.is_empty(), "no such writes: {judged:#?}");
 }

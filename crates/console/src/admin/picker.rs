@@ -90,7 +90,7 @@ fn rank(name: &str, search: &str) -> (bool, bool) {
 }
 
 pub(super) fn routes() -> Vec<Route> {
-    vec![Route::page("names/{kind}", Permission::Anyone, answer)]
+    vec![Route::page("names/{kind}", Permission::CheckedByHandler, answer)]
 }
 
 /// Answers the picker's script.

@@ -134,7 +134,7 @@ impl AdminRoles {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Permission {
     /// Any valid token; the operation makes further checks.
-    Anyone,
+    CheckedByHandler,
     /// Any admin role but `impersonation`.
     AnyAdmin,
     /// Reading the realm's settings.
@@ -231,7 +231,7 @@ impl Permission {
         use AdminRole as R;
         let any = |list: &[AdminRole]| roles.has_any(list);
         match self {
-            Self::Anyone => true,
+            Self::CheckedByHandler => true,
             Self::AnyAdmin => roles.iter().any(|role| role != R::Impersonation),
             Self::ViewRealm => any(&[R::ViewRealm, R::ManageRealm]),
             Self::ManageRealm => any(&[R::ManageRealm]),

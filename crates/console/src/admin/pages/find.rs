@@ -18,7 +18,7 @@ const MAX_OF_KIND: usize = 6;
 const MAX_QUERY: usize = 255;
 
 pub(super) fn routes() -> Vec<Route> {
-    vec![Route::page("find", Permission::Anyone, show)]
+    vec![Route::page("find", Permission::CheckedByHandler, show)]
 }
 
 /// One result.

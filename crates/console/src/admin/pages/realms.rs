@@ -22,13 +22,13 @@ pub(super) const fn import_form(file: BodyLimit) -> BodyLimit {
 }
 
 pub(super) fn routes() -> Vec<Route> {
-    use Permission::{Anyone, ManageRealm};
+    use Permission::{CheckedByHandler, ManageRealm};
     vec![
-        Route::page("realms", Anyone, list).api(["GET /admin/realms"]),
-        Route::action("realms/new", Anyone, create)
+        Route::page("realms", CheckedByHandler, list).api(["GET /admin/realms"]),
+        Route::action("realms/new", CheckedByHandler, create)
             .only_for(|_, actor| actor.may_create_realms())
             .api(["POST /admin/realms"]),
-        Route::action("realms/import", Anyone, transfer::import)
+        Route::action("realms/import", CheckedByHandler, transfer::import)
             .only_for(|_, actor| actor.may_create_realms())
             .max_body(import_form(BodyLimit::REALM_IMPORT))
             .fresh()

@@ -7,7 +7,7 @@ use crate::admin::prelude::*;
 
 pub(super) fn routes() -> Vec<Route> {
     // Only an administrator of some realm reaches any route.
-    vec![Route::page("server", Permission::Anyone, show).api(["GET /admin/serverinfo"])]
+    vec![Route::page("server", Permission::CheckedByHandler, show).api(["GET /admin/serverinfo"])]
 }
 
 async fn show(cx: Context) -> Result<Page, Error> {
