@@ -53,5 +53,5 @@ pub(crate) async fn service_account(cx: Context) -> Result<Reply, Error> {
     let gone =
         || Error::plain("The client's service account was deleted: update the client to make a new one");
     let account = cx.core.service_account(&cx.realm, &client.id).await?.ok_or_else(gone)?;
-    Ok(Reply::Json(representation::user(&cx.realm, &account.user, Some(false)).into()))
+    Ok(Reply::Json(json!(representation::user(&cx.realm, &account.user, Some(false)))))
 }

@@ -15,9 +15,7 @@ use crate::{
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let groups = visible_defaults(&cx.realm, &cx.actor).into_iter();
     let shape = GroupShape { full: None, counted: false, access: None };
-    Ok(Reply::Json(
-        groups.map(|group| representation::group(&cx.realm, group, shape, vec![])).collect::<Value>(),
-    ))
+    Ok(Reply::Json(groups.map(|group| representation::group(&cx.realm, group, shape)).collect::<Value>()))
 }
 
 /// `PUT default-groups/{groupId}`.

@@ -6,7 +6,7 @@ use http::StatusCode;
 use keyraft_core::{Error as CoreError, identity::actor::Resource};
 use keyraft_management::{AdministrationExt as _, groups::GroupInput};
 use keyraft_model::{ClientUuid, Group, GroupId};
-use keyraft_realm::admin_roles::Permission;
+use keyraft_realm::{admin_roles::Permission, representation::group::GroupRepresentation};
 use serde_json::{Value, json};
 
 use crate::{
@@ -125,19 +125,23 @@ async fn represent<'a>(
     let names = if wanted.full { client_ids(cx, groups).await? } else { HashMap::new() };
     let shape =
         GroupShape { full: wanted.full.then_some(&names), counted: wanted.counted, access: Some(&cx.actor) };
-    let owned = |group: &Group| inner(group).into_iter().cloned().collect::<Vec<_>>();
-    Ok(Reply::Json(groups.iter().map(|group| tree(cx, group, shape, &owned)).collect::<Value>()))
+    Ok(Reply::Json(groups.iter().map(|group| json!(tree(cx, group, shape, inner))).collect::<Value>()))
 }
 
 /// Represents a group with the subgroups that `inner` selects.
-fn tree(cx: &Context, group: &Group, shape: GroupShape<'_>, inner: &dyn Fn(&Group) -> Vec<Group>) -> Value {
-    let below = inner(group).iter().map(|child| tree(cx, child, shape, inner)).collect();
-    if cx.may_view_group(group) {
-        return representation::group(&cx.realm, group, shape, below);
-    }
+fn tree<'a, 'realm: 'a>(
+    cx: &'a Context,
+    group: &'a Group,
+    shape: GroupShape<'a>,
+    inner: &dyn Fn(&Group) -> Vec<&'realm Group>,
+) -> GroupRepresentation<'a> {
     // A hidden ancestor of a search result shows only what the result's path does.
-    let named = Group { description: None, ..group.clone() };
-    representation::group(&cx.realm, &named, GroupShape { full: None, ..shape }, below)
+    let is_visible = cx.may_view_group(group);
+    let own_shape = GroupShape { full: shape.full.filter(|_| is_visible), ..shape };
+    let mut shown = own_shape.represent(&cx.realm, group);
+    shown.description = shown.description.filter(|_| is_visible);
+    shown.sub_groups = inner(group).into_iter().map(|child| tree(cx, child, shape, inner)).collect();
+    shown
 }
 
 /// Whether a group's name equals `text` or, unless `exact`, contains it ignoring case, with `*` as a wildcard.
@@ -199,7 +203,7 @@ pub(crate) async fn add_child(cx: Context) -> Result<Reply, Error> {
     let group = cx.core.admin().create_group(&cx.actor, &cx.realm, Some(&parent), &input).await?;
     let realm = cx.core.realm(&cx.realm.name).await?.ok_or_else(Error::no_path)?;
     let shape = GroupShape { full: Some(&HashMap::new()), counted: false, access: Some(&cx.actor) };
-    let shown = representation::group(&realm, &group, shape, vec![]);
+    let shown = representation::group(&realm, &group, shape);
     let address = format!(
         "{}/admin/realms/{}/groups",
         cx.origin.admin(),
@@ -230,7 +234,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let group = cx.group_from_path("group-id", "Could not find group by id")?;
     let names = client_ids(&cx, &[group]).await?;
     let shape = GroupShape { full: Some(&names), counted: true, access: Some(&cx.actor) };
-    Ok(Reply::Json(representation::group(&cx.realm, group, shape, vec![])))
+    Ok(Reply::Json(representation::group(&cx.realm, group, shape)))
 }
 
 /// `PUT groups/{group-id}`.
@@ -288,7 +292,7 @@ pub(crate) async fn by_path(cx: Context) -> Result<Reply, Error> {
     let group = group.ok_or_else(|| Error::not_found("Group path does not exist"))?;
     let names = client_ids(&cx, &[group]).await?;
     let shape = GroupShape { full: Some(&names), counted: true, access: None };
-    Ok(Reply::Json(representation::group(&cx.realm, group, shape, vec![])))
+    Ok(Reply::Json(representation::group(&cx.realm, group, shape)))
 }
 
 /// Maps the error for a concurrently deleted group to Keycloak's response.

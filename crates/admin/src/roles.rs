@@ -137,6 +137,6 @@ pub(crate) async fn groups(cx: Context) -> Result<Reply, Error> {
     let names = client_ids(&cx, &holders).await?;
     let full = (cx.query.flag("briefRepresentation") == Some(false)).then_some(&names);
     let shape = GroupShape { full, counted: false, access: None };
-    let shown = holders.iter().map(|group| representation::group(&cx.realm, group, shape, vec![]));
+    let shown = holders.iter().map(|group| representation::group(&cx.realm, group, shape));
     Ok(Reply::Json(shown.collect::<Value>()))
 }

@@ -21,7 +21,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let names = client_ids(&cx, &groups).await?;
     let full = (cx.query.flag("briefRepresentation") == Some(false)).then_some(&names);
     let shape = GroupShape { full, counted: false, access: None };
-    let shown = groups.iter().map(|group| representation::group(&cx.realm, group, shape, vec![]));
+    let shown = groups.iter().map(|group| representation::group(&cx.realm, group, shape));
     Ok(Reply::Json(shown.collect::<Value>()))
 }
 

@@ -6,6 +6,7 @@ use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_core::{ClientView, Error as CoreError, UserRecord, auth::consent_screen};
 use keyraft_management::AdministrationExt as _;
 use keyraft_model::UserId;
+use keyraft_realm::representation::user::AdminUserRepresentation;
 use serde_json::{Value, json};
 
 use crate::{context::Context, error::Error, reply::Reply, representation};
@@ -37,25 +38,21 @@ async fn represent(cx: &Context, record: &UserRecord, sessions: &[Arc<UserSessio
     Ok(Reply::Json(shown.collect::<Value>()))
 }
 
-/// Adds `lastSignInTimestamp` to one shown user or a list of them, if the query has `lastSignIn=true`.
+/// Adds `lastSignInTimestamp` to users if the query has `lastSignIn=true`.
 ///
 /// It is opt-in because Keycloak's Java client rejects a `UserRepresentation` with an unknown field.
-pub(crate) async fn with_last_sign_in(cx: &Context, mut shown: Value) -> Result<Reply, Error> {
+pub(crate) async fn add_last_sign_ins(
+    cx: &Context,
+    users: &mut [AdminUserRepresentation<'_>],
+) -> Result<(), Error> {
     if cx.query.flag("lastSignIn") == Some(true) {
-        let users = match &mut shown {
-            Value::Array(users) => users.as_mut_slice(),
-            user => std::slice::from_mut(user),
-        };
-        let ids: Vec<UserId> =
-            users.iter().map(|user| user["id"].as_str().unwrap_or_default().into()).collect();
+        let ids: Vec<UserId> = users.iter().map(|user| user.id.clone()).collect();
         let times = cx.core.admin().last_sign_ins(&cx.actor, &cx.realm, &ids).await?;
-        for (user, id) in users.iter_mut().zip(&ids) {
-            if let Some(at) = times.get(id) {
-                user["lastSignInTimestamp"] = at.0.into();
-            }
+        for user in users {
+            user.details.last_sign_in_timestamp = times.get(user.id).map(|at| at.0);
         }
     }
-    Ok(Reply::Json(shown))
+    Ok(())
 }
 
 /// `POST …/logout`: ends all sessions except offline ones, as in Keycloak, and revokes issued access tokens.

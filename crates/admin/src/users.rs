@@ -9,8 +9,12 @@ use keyraft_management::{
     },
 };
 use keyraft_model::User;
-use keyraft_realm::{admin_roles::Permission, representation::input::Input, user_profile::Editor};
-use serde_json::{Value, json};
+use keyraft_realm::{
+    admin_roles::Permission,
+    representation::{input::Input, user::UserAccess},
+    user_profile::Editor,
+};
+use serde_json::json;
 
 use crate::{
     context::Context,
@@ -19,6 +23,7 @@ use crate::{
     query::{DEFAULT_MAX, Page, Query},
     reply::Reply,
     representation,
+    user_sessions::add_last_sign_ins,
 };
 
 /// `GET users`. It lists only the users whom the caller may view.
@@ -65,19 +70,17 @@ pub(crate) async fn list_reply(cx: &Context, users: &[User], access: bool) -> Re
     let brief = cx.query.flag("briefRepresentation").unwrap_or(false);
     let with_otp =
         if brief { None } else { Some(cx.core.admin().with_otp(&cx.actor, &cx.realm, users).await?) };
-    let mut manageable = Vec::with_capacity(users.len());
+    let mut list = Vec::with_capacity(users.len());
     for user in users {
-        manageable.push(access && may_manage(cx, user).await?);
-    }
-    let shown = users.iter().zip(manageable).map(|(user, manage)| {
         let totp = with_otp.as_ref().map(|with_otp| with_otp.contains(&user.id));
-        let mut user = representation::user(&cx.realm, user, totp);
+        let mut shown = representation::user(&cx.realm, user, totp);
         if access {
-            representation::put(&mut user, "access", json!({"manage": manage}));
+            shown.details.access = Some(UserAccess::Brief { manage: may_manage(cx, user).await? });
         }
-        Value::Object(user)
-    });
-    crate::user_sessions::with_last_sign_in(cx, shown.collect()).await
+        list.push(shown);
+    }
+    add_last_sign_ins(cx, &mut list).await?;
+    Ok(Reply::Json(json!(list)))
 }
 
 async fn may_manage(cx: &Context, user: &User) -> Result<bool, Error> {
@@ -210,17 +213,15 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let totp = has_otp(&cx, &record.user).await?;
     let mut shown = representation::user(&cx.realm, &record.user, Some(totp));
     if cx.realm.identity_providers.iter().next().is_some() {
-        let links = federated_identities::of_user(&cx.realm, &record.user);
-        let not_before = shown.shift_remove("notBefore");
-        representation::put(&mut shown, "federatedIdentities", json!(links));
-        representation::put_some(&mut shown, "notBefore", not_before);
+        shown.details.federated_identities = Some(federated_identities::of_user(&cx.realm, &record.user));
     }
     if cx.query.flag("userProfileMetadata") == Some(true) {
         let editable = cx.realm.edit_username_allowed;
-        representation::put(&mut shown, "userProfileMetadata", profile.metadata(Editor::Admin, editable));
+        shown.details.user_profile_metadata = Some(profile.metadata(Editor::Admin, editable));
     }
-    representation::put(&mut shown, "access", representation::access(&cx.realm, &record, &cx.actor));
-    crate::user_sessions::with_last_sign_in(&cx, shown.into()).await
+    shown.details.access = Some(representation::access(&cx.realm, &record, &cx.actor));
+    add_last_sign_ins(&cx, std::slice::from_mut(&mut shown)).await?;
+    Ok(Reply::Json(json!(shown)))
 }
 
 /// `PUT users/{user-id}`.

@@ -4,6 +4,7 @@ use anyhow::Context as _;
 use http::{Method, StatusCode};
 use keyraft_core::identity::fine_grained;
 use keyraft_model::{client_attribute, saml_attribute};
+use keyraft_realm::representation::client::{DERIVED, OBSOLETE, RELATIONS};
 use serde_json::{Value, from_value, json};
 
 use super::{
@@ -23,29 +24,10 @@ use crate::admin_client::{has_status, segment};
 /// The field with a client's own flow bindings.
 pub(crate) const OVERRIDES: &str = "authenticationFlowBindingOverrides";
 
-/// Fields that have endpoints of their own, or that the server derives.
-const SEPARATE: [&str; 10] = [
-    "access",
-    "authorizationSettings",
-    "defaultClientScopes",
-    "defaultRoles",
-    "id",
-    "optionalClientScopes",
-    "origin",
-    "protocolMappers",
-    "registeredNodes",
-    "registrationAccessToken",
-];
-
-/// Fields that are not compared: obsolete ones, and the overrides, which hold IDs.
-const NOT_COMPARED: [&str; 6] = [
-    OVERRIDES,
-    "clientTemplate",
-    "directGrantsOnly",
-    "useTemplateConfig",
-    "useTemplateMappers",
-    "useTemplateScope",
-];
+/// Returns the fields that the server sets, or that have endpoints of their own.
+fn separate_fields() -> Vec<&'static str> {
+    [DERIVED, RELATIONS, &["id", "registeredNodes", "registrationAccessToken"]].concat()
+}
 
 /// Attributes that the server maintains.
 const SERVER_ATTRIBUTES: [&str; 4] = [
@@ -133,7 +115,8 @@ fn secrets_differ(wanted: &Value, has: &Value) -> bool {
 
 /// Returns the file's fields that the server returns as they were written.
 fn comparable(client: &Node<'_, Client>, has: &Client) -> anyhow::Result<Value> {
-    let mut wanted = without(&client.wanted(&SEPARATE), &NOT_COMPARED);
+    // The overrides hold IDs, so they are compared separately.
+    let mut wanted = without(&client.wanted(&separate_fields()), &[OBSOLETE, &[OVERRIDES]].concat());
     retain(wanted.get_mut("attributes"), |name| !SERVER_ATTRIBUTES.contains(&name));
     let after: Client = from_value(diff::merged(&has.json, &wanted))?;
     retain(wanted.get_mut("attributes"), |name| {
@@ -158,7 +141,7 @@ fn comparable(client: &Node<'_, Client>, has: &Client) -> anyhow::Result<Value> 
 
 /// Changes some fields of a client. The request repeats the others, because Keycloak resets some that it omits.
 pub(crate) async fn put(pass: &mut Pass<'_>, has: &Client, changes: &Value) -> anyhow::Result<()> {
-    let mut body = diff::merged(&without(&has.json, &SEPARATE), changes);
+    let mut body = diff::merged(&without(&has.json, &separate_fields()), changes);
     schema::remove_masks(&mut body);
     check(pass, &has.client_id, &body)?;
     pass.put(&path_of("clients", &has.id), "ClientRepresentation", body).await
@@ -215,8 +198,7 @@ pub(crate) async fn create(pass: &mut Pass<'_>, has_policies: bool) -> anyhow::R
             continue;
         }
         let title = format!("client {name}");
-        let mut body =
-            without(&full.json, &["id", "access", "origin", "defaultRoles", "registrationAccessToken"]);
+        let mut body = without(&full.json, &[DERIVED, &["id", "registrationAccessToken"]].concat());
         let mut lines = Vec::new();
         body[OVERRIDES] = overrides(pass, &client, &Value::Null, &mut lines).await?;
         body["protocolMappers"] = mappers::request(&full.protocol_mappers, full.protocol.as_deref());
@@ -249,7 +231,7 @@ pub(crate) async fn create(pass: &mut Pass<'_>, has_policies: bool) -> anyhow::R
 async fn post(pass: &mut Pass<'_>, name: &str, client: Value, has_policies: bool) -> anyhow::Result<()> {
     if !has_policies {
         let roles = pass.realm.full.roles.of(Some(name));
-        let bodies: Value = roles.iter().map(|role| without(&role.json, &roles::DERIVED)).collect();
+        let bodies: Value = roles.iter().map(|role| without(&role.json, &roles::separate_fields())).collect();
         let mut body = json!({ "ifResourceExists": "FAIL", "clients": [client], "roles": { "client": { name: bodies } } });
         let mut users = pass.realm.users.iter();
         if let Some(account) = users.find(|user| user.service_account_client_id.as_deref() == Some(name)) {

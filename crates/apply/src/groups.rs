@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use http::Method;
+use keyraft_realm::representation::group::{DERIVED, RELATIONS};
 use serde_json::json;
 
 use super::{
@@ -14,9 +15,10 @@ use super::{
 };
 use crate::admin_client::segment;
 
-/// Fields that follow from the tree or have endpoints of their own.
-const SEPARATE: [&str; 8] =
-    ["access", "clientRoles", "id", "parentId", "path", "realmRoles", "subGroupCount", "subGroups"];
+/// Returns the fields that the server sets, or that have endpoints of their own.
+fn separate_fields() -> Vec<&'static str> {
+    [DERIVED, RELATIONS, &["id"]].concat()
+}
 
 /// A tree that is being applied.
 pub(crate) struct Tree<'a> {
@@ -61,10 +63,11 @@ impl Tree<'_> {
             if parent.is_empty() { self.suffix.to_owned() } else { format!(" in {parent}{}", self.suffix) };
         for group in wanted {
             let name = &group.name;
-            let (title, changes) = (format!("group {name}{within}"), without(&group.json, &SEPARATE));
+            let (title, changes) =
+                (format!("group {name}{within}"), without(&group.json, &separate_fields()));
             let id = if let Some(has) = find(&has, name) {
                 if let Some(body) = pass.changed(&title, &changes, &has.json) {
-                    let body = without(&body, &SEPARATE);
+                    let body = without(&body, &separate_fields());
                     pass.put(&path_of(self.base, &has.id), "GroupRepresentation", body).await?;
                 }
                 has.id.clone()

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use http::Method;
+use keyraft_realm::representation::organization::RELATIONS;
 use serde_json::json;
 
 use super::{
@@ -14,8 +15,10 @@ use super::{
     providers, settings, users,
 };
 
-/// Fields that have endpoints of their own.
-const SEPARATE: [&str; 4] = ["groups", "id", "identityProviders", "members"];
+/// Returns the fields that the server sets, or that have endpoints of their own.
+fn separate_fields() -> Vec<&'static str> {
+    [RELATIONS, &["id"]].concat()
+}
 
 pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     let wanted = &pass.realm.full.organizations;
@@ -40,7 +43,7 @@ pub(crate) async fn reconcile(pass: &mut Pass<'_>) -> anyhow::Result<()> {
     }
     for organization in wanted.iter() {
         let title = format!("organization {}", organization.key());
-        let changes = without(&organization.json, &SEPARATE);
+        let changes = without(&organization.json, &separate_fields());
         let path = if let Some(has) = has.iter().find(|has| is_same(organization, has)) {
             let path = path_of("organizations", &has.id);
             if let Some(body) = pass.changed(&title, &changes, &has.json) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use http::Method;
-use keyraft_realm::admin_roles::MASTER;
+use keyraft_realm::{admin_roles::MASTER, representation::role::DERIVED};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -15,9 +15,10 @@ use super::{
 };
 use crate::admin_client::segment;
 
-/// Fields of a role that the server derives, or that [`composites`] handles.
-pub(crate) const DERIVED: [&str; 6] =
-    ["id", "containerId", "composite", "composites", "clientRole", "scopeParamRequired"];
+/// Returns the fields of a role that the server sets or ignores, or that [`composites`] handles.
+pub(crate) fn separate_fields() -> Vec<&'static str> {
+    [DERIVED, &["id", "composites", "scopeParamRequired"]].concat()
+}
 
 /// The prefix of the name that a server gives to a realm's default role.
 const DEFAULT_ROLES: &str = "default-roles-";
@@ -132,12 +133,16 @@ async fn definitions(pass: &mut Pass<'_>, client: Option<&str>) -> anyhow::Resul
             create(pass, &path, client, &role.full.name, &role.full.json).await?;
             continue;
         };
-        let changes = without(&role.wanted(&DERIVED), &["name"]);
+        let changes = without(&role.wanted(&separate_fields()), &["name"]);
         if has.id != PLANNED
             && let Some(body) = pass.changed(&title(client, &name), &changes, &has.json)
         {
-            pass.put(&path_of("roles-by-id", &has.id), "RoleRepresentation", without(&body, &DERIVED))
-                .await?;
+            pass.put(
+                &path_of("roles-by-id", &has.id),
+                "RoleRepresentation",
+                without(&body, &separate_fields()),
+            )
+            .await?;
         }
     }
     Ok(())
@@ -151,7 +156,7 @@ async fn create(
     name: &str,
     role: &Value,
 ) -> anyhow::Result<String> {
-    pass.create(&title(client, name), path, &without(role, &DERIVED)).await?;
+    pass.create(&title(client, name), path, &without(role, &separate_fields())).await?;
     let mut found: Vec<Role> = Vec::new();
     if pass.writes() {
         // `Location` has the name, and mappings need the ID.

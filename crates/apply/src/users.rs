@@ -5,7 +5,10 @@ use std::collections::{BTreeMap, HashSet};
 use anyhow::{Context as _, ensure};
 use http::{Method, StatusCode};
 use keyraft_model::{action_id, user_attribute};
-use keyraft_realm::user_profile::{ROOT, Unmanaged, input::UserProfileInput};
+use keyraft_realm::{
+    representation::{organization::MembershipType, user::CALLER_SPECIFIC},
+    user_profile::{ROOT, Unmanaged, input::UserProfileInput},
+};
 use keyraft_transfer::import::preview::check_passwords;
 use serde_json::{Value, json};
 
@@ -139,7 +142,7 @@ async fn update(pass: &mut Pass<'_>, user: &User, has: &User) -> anyhow::Result<
     if has.id != PLANNED {
         let wanted = comparable(pass, user, has).await?;
         if let Some(body) = pass.changed(&title, &wanted, &has.json) {
-            let mut body = without(&body, &["access", "userProfileMetadata"]);
+            let mut body = without(&body, CALLER_SPECIFIC);
             retain(Some(&mut body), |name| {
                 name != "enabled" || !diff::satisfies(&wanted[name], &has.json[name])
             });
@@ -211,7 +214,9 @@ fn is_blocked_member(pass: &Pass<'_>, user: &User) -> bool {
     let disabled =
         realm.organizations.iter().filter(|one| one.enabled == Some(false) || !realm.organizations_enabled);
     let mut members = disabled.flat_map(|organization| organization.members.iter());
-    members.any(|member| member.membership_type == "MANAGED" && member.username == user.username)
+    members.any(|member| {
+        member.membership_type == MembershipType::Managed.as_str() && member.username == user.username
+    })
 }
 
 async fn identities(pass: &mut Pass<'_>, user: &User, path: &str) -> anyhow::Result<()> {

@@ -69,26 +69,6 @@ const SERVICE_ACCOUNT_SCOPE: &str = "service_account";
 const BUILT_IN: [&str; 6] =
     ["account", "account-console", "admin-cli", "broker", REALM_MANAGEMENT, "security-admin-console"];
 
-/// The fields of a representation that are handled separately instead of being merged.
-const UNMERGED_FIELDS: [&str; 16] = [
-    "id",
-    "attributes",
-    "authenticationFlowBindingOverrides",
-    "defaultClientScopes",
-    "optionalClientScopes",
-    "protocolMappers",
-    "registrationAccessToken",
-    "access",
-    "defaultRoles",
-    "directGrantsOnly",
-    "authorizationSettings",
-    "origin",
-    "clientTemplate",
-    "useTemplateConfig",
-    "useTemplateScope",
-    "useTemplateMappers",
-];
-
 /// Whether every realm must have a client with that `client_id`.
 pub fn is_built_in(client_id: &str) -> bool {
     BUILT_IN.contains(&client_id)

@@ -251,13 +251,13 @@ pub fn representation(data: &RealmData, options: Options) -> Result<Representati
     }
     // Keycloak's partial export has none; a backup needs them even without their members.
     if !matches!(options.secrets, Secrets::Masked) && !data.parts.organizations.is_empty() {
-        members.insert("organizations".into(), parts::organizations(data, &labels, options.users)?);
+        members.insert("organizations".into(), parts::organizations(data, &labels, options.users));
     }
     if options.clients {
-        members.insert("clients".into(), clients::clients(data, &labels, options.secrets)?);
+        members.insert("clients".into(), clients::clients(data, &labels, options.secrets));
     }
     members.extend(clients::scope_mappings(data, &labels, options.clients));
-    let people = if options.users { users(data, &labels)? } else { users::accounts(data, &labels, options)? };
+    let people = if options.users { users(data, &labels)? } else { users::accounts(data, &labels, options) };
     if !people.is_empty() {
         members.insert("users".into(), Value::Array(people));
     }

@@ -51,7 +51,7 @@ async fn represent(cx: &Context, groups: Vec<&Group>, may_be_full: bool) -> Resu
     let names = if full { client_ids(cx, &groups).await? } else { HashMap::new() };
     let counted = cx.query.flag("subGroupsCount") == Some(true);
     let shape = GroupShape { full: full.then_some(&names), counted, access: None };
-    let shown = groups.into_iter().map(|group| representation::group(&cx.realm, group, shape, vec![]));
+    let shown = groups.into_iter().map(|group| representation::group(&cx.realm, group, shape));
     Ok(Reply::Json(shown.collect::<Value>()))
 }
 
@@ -109,7 +109,7 @@ async fn created(cx: &Context, made: Option<Group>, full: bool) -> Result<Reply,
     let realm = cx.core.realm(&cx.realm.name).await?.ok_or_else(Error::no_path)?;
     let names = HashMap::new();
     let shape = GroupShape { full: full.then_some(&names), counted: false, access: None };
-    let shown = representation::group(&realm, &group, shape, vec![]);
+    let shown = representation::group(&realm, &group, shape);
     Ok(Reply::CreatedWith(cx.child_url(group.id.as_str()), shown))
 }
 
@@ -136,7 +136,7 @@ pub(crate) async fn by_path(cx: Context) -> Result<Reply, Error> {
     let group = group.ok_or_else(|| Error::not_found("Group path does not exist"))?;
     let counted = cx.query.flag("subGroupsCount") == Some(true);
     let shape = GroupShape { full: None, counted, access: None };
-    Ok(Reply::Json(representation::group(&cx.realm, group, shape, vec![])))
+    Ok(Reply::Json(representation::group(&cx.realm, group, shape)))
 }
 
 /// `GET …/{group-id}`.
@@ -145,7 +145,7 @@ pub(crate) async fn read(cx: Context) -> Result<Reply, Error> {
     let names = client_ids(&cx, &[group]).await?;
     let counted = cx.query.flag("subGroupsCount") == Some(true);
     let shape = GroupShape { full: Some(&names), counted, access: None };
-    Ok(Reply::Json(representation::group(&cx.realm, group, shape, vec![])))
+    Ok(Reply::Json(representation::group(&cx.realm, group, shape)))
 }
 
 /// `PUT …/{group-id}`.

@@ -5,20 +5,11 @@ use std::sync::Arc;
 use keyraft_core::{Error as CoreError, UserRecord, identity::actor::Resource};
 use keyraft_management::{AdministrationExt as _, organizations::Members};
 use keyraft_model::{EntityKind, Organization, User, UserId};
-use keyraft_realm::admin_roles::Permission;
+use keyraft_realm::{admin_roles::Permission, representation::organization::MembershipType};
 use serde_json::{Value, json};
 
 use super::{DEFAULT_MAX, find_organization, require_enabled};
-use crate::{
-    context::Context,
-    error::Error,
-    reply::Reply,
-    representation::{self, put},
-};
-
-/// The membership types. A managed user exists only for the organization; an unmanaged one is independent and outlives
-/// it.
-const KINDS: [(&str, bool); 2] = [("MANAGED", true), ("UNMANAGED", false)];
+use crate::{context::Context, error::Error, reply::Reply, representation};
 
 /// Returns the member in the path.
 pub(super) async fn member(cx: &Context) -> Result<Arc<UserRecord>, Error> {
@@ -39,10 +30,8 @@ async fn user(cx: &Context) -> Result<Arc<UserRecord>, Error> {
 /// form.
 fn as_member(cx: &Context, user: &User, organization: &Organization, totp: Option<bool>) -> Value {
     let mut shown = representation::user(&cx.realm, user, totp);
-    let managed = user.membership(&organization.id).is_some_and(|membership| membership.managed);
-    let kind = KINDS.iter().find(|(_, of_managed)| *of_managed == managed);
-    put(&mut shown, "membershipType", kind.map_or("", |(name, _)| *name));
-    Value::Object(shown)
+    shown.details.membership_type = Some(MembershipType::of_member(user, &organization.id));
+    json!(shown)
 }
 
 /// Represents a list of members; the brief form omits credential data. A caller who may only query users gets an empty
@@ -70,8 +59,8 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     let organization = find_organization(&cx)?;
     let kind = cx.query.filled("membershipType").map(|kind| {
-        let known = KINDS.iter().find(|(name, _)| name.eq_ignore_ascii_case(kind));
-        known.map(|(_, managed)| *managed).ok_or_else(Error::malformed)
+        let known = MembershipType::ALL.into_iter().find(|known| known.as_str().eq_ignore_ascii_case(kind));
+        known.map(|known| known == MembershipType::Managed).ok_or_else(Error::malformed)
     });
     let query = Members {
         search: cx.query.filled("search").unwrap_or_default().to_owned(),

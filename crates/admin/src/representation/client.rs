@@ -4,32 +4,30 @@ use keyraft_core::{
     RealmView,
     identity::actor::{Actor, Resource},
 };
-use keyraft_management::clients::{self, VisibleClient};
+use keyraft_management::clients::VisibleClient;
 use keyraft_model::{ClientScope, ProtocolMapper};
-use keyraft_realm::admin_roles::Permission;
-use serde_json::{Value, json};
+use keyraft_realm::{
+    admin_roles::Permission,
+    representation::client::{ClientAccess, ClientRepresentation},
+};
+use serde_json::Value;
 
 use super::{JsonFields, plain, put, put_some};
 
 /// A client as Keycloak's `ClientRepresentation`, with the caller's `access`.
 pub(crate) fn client(realm: &RealmView, visible: &VisibleClient, permissions: &Actor) -> JsonFields {
-    let mut output = clients::representation(realm, &visible.client);
+    let mut shown = ClientRepresentation::for_admin(realm, &visible.client);
     let may = |permission| permissions.may(realm, permission, Resource::Client(&visible.client.id));
     if !permissions.may(realm, Permission::ViewClients, Resource::AllClients) {
-        output.shift_remove("defaultClientScopes");
-        output.shift_remove("optionalClientScopes");
+        shown.scopes = None;
     }
     let is_changeable = !visible.is_management;
-    put(
-        &mut output,
-        "access",
-        json!({
-            "view": may(Permission::ViewClients),
-            "configure": is_changeable && may(Permission::ConfigureClients),
-            "manage": is_changeable && may(Permission::ManageClients),
-        }),
-    );
-    output
+    shown.access = Some(ClientAccess {
+        view: may(Permission::ViewClients),
+        configure: is_changeable && may(Permission::ConfigureClients),
+        manage: is_changeable && may(Permission::ManageClients),
+    });
+    shown.to_object()
 }
 
 /// A client scope as Keycloak's `ClientScopeRepresentation`.

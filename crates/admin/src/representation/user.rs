@@ -6,8 +6,12 @@ use keyraft_core::{
     identity::actor::{Actor, Resource},
 };
 use keyraft_model::{Credential, User};
-use keyraft_realm::{admin_roles::Permission, federation, user_profile::Editor};
-use serde_json::{Value, json};
+use keyraft_realm::{
+    admin_roles::Permission,
+    federation,
+    representation::user::{AdminUserRepresentation, UserAccess},
+    user_profile::Editor,
+};
 
 use super::{JsonFields, put, put_some};
 
@@ -18,45 +22,32 @@ const BRIEF_ATTRIBUTES: [&str; 3] = ["LDAP_ID", "LDAP_ENTRY_DN", "KERBEROS_PRINC
 ///
 /// `totp` is whether the user has an OTP credential, or `None` for the brief form. `enabled` is also false while the
 /// user's organization or federation provider is disabled.
-pub(crate) fn user(realm: &RealmView, user: &User, totp: Option<bool>) -> JsonFields {
+pub(crate) fn user<'a>(realm: &RealmView, user: &'a User, totp: Option<bool>) -> AdminUserRepresentation<'a> {
     let profile = realm.profile_of(user);
-    let mut output = JsonFields::new();
     let visible = |name: &str| profile.may_view(name, Editor::Admin);
-    put(&mut output, "id", user.id.as_str());
-    put(&mut output, "username", user.username.as_str());
-    put_some(&mut output, "firstName", user.first_name.clone().filter(|_| visible("firstName")));
-    put_some(&mut output, "lastName", user.last_name.clone().filter(|_| visible("lastName")));
-    put_some(&mut output, "email", user.email.clone().filter(|_| visible("email")));
-    put(&mut output, "emailVerified", user.email_verified);
+    let mut shown = AdminUserRepresentation::for_admin(user, totp);
+    shown.first_name = shown.first_name.filter(|_| visible("firstName"));
+    shown.last_name = shown.last_name.filter(|_| visible("lastName"));
+    shown.email = shown.email.filter(|_| visible("email"));
     if totp.is_some() || user.federation_link.is_some() {
-        let mut attributes = profile.visible(user, Editor::Admin);
-        attributes.retain(|name, _| totp.is_some() || BRIEF_ATTRIBUTES.contains(&name.as_str()));
-        put_some(&mut output, "attributes", (!attributes.is_empty()).then(|| json!(attributes)));
+        shown.attributes = profile.visible(user, Editor::Admin);
+        shown.attributes.retain(|name, _| totp.is_some() || BRIEF_ATTRIBUTES.contains(&name.as_str()));
     }
-    put(&mut output, "enabled", eligibility::check_account(realm, user).is_ok());
-    put_some(&mut output, "origin", user.federation_link.clone());
-    put(&mut output, "createdTimestamp", user.created_timestamp);
-    put_some(&mut output, "totp", totp);
-    put_some(&mut output, "federationLink", user.federation_link.clone());
-    if totp.is_some() {
-        put(&mut output, "disableableCredentialTypes", json!([]));
-        put(&mut output, "requiredActions", json!(user.required_actions));
-        put(&mut output, "notBefore", user.not_before);
-    }
-    output
+    shown.enabled = eligibility::check_account(realm, user).is_ok();
+    shown
 }
 
 /// Returns the `access` field: the caller's permissions on a user.
-pub(crate) fn access(realm: &RealmView, record: &UserRecord, actor: &Actor) -> Value {
+pub(crate) fn access(realm: &RealmView, record: &UserRecord, actor: &Actor) -> UserAccess {
     let may = |permission| actor.may(realm, permission, Resource::UserRecord(record));
-    json!({
-        "manageGroupMembership": may(Permission::ManageGroupMembership),
-        "resetPassword": may(Permission::ResetPassword),
-        "view": may(Permission::ViewUsers),
-        "mapRoles": may(Permission::MapRoles),
-        "impersonate": may(Permission::Impersonate),
-        "manage": may(Permission::ManageUsers),
-    })
+    UserAccess::Full {
+        manage_group_membership: may(Permission::ManageGroupMembership),
+        reset_password: may(Permission::ResetPassword),
+        view: may(Permission::ViewUsers),
+        map_roles: may(Permission::MapRoles),
+        impersonate: may(Permission::Impersonate),
+        manage: may(Permission::ManageUsers),
+    }
 }
 
 /// Returns Keycloak's `CredentialRepresentation`, with the credential's metadata but never its secret.

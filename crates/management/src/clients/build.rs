@@ -10,14 +10,13 @@ use keyraft_model::{
 use keyraft_realm::{
     pattern_settings::HasPatterns as _,
     representation::{
+        client::{DERIVED, OBSOLETE, RELATIONS},
         input::{Input, List},
         merge::{fits, invalid, merge},
     },
 };
 
-use super::{
-    ClientInput, SERVICE_ACCOUNT_SCOPE, UNMERGED_FIELDS, access, authorization, levels, rules, session_limits,
-};
+use super::{ClientInput, SERVICE_ACCOUNT_SCOPE, access, authorization, levels, rules, session_limits};
 use crate::mappers::{initial_mappers_of, replaced_mappers};
 
 fn empty_client() -> Client {
@@ -52,7 +51,7 @@ pub(crate) fn requested_client(
     let scopes =
         RealmScopes { defaults: &realm.default_scopes, optionals: &realm.optional_scopes, is_for: &is_for };
     let mut client = new_client(Origin::Request, normalize(representation), &scopes, now, |fields| {
-        let mut client: Client = merge(&base, &fields, &UNMERGED_FIELDS)?;
+        let mut client: Client = merge(&base, &fields, &unmerged_fields())?;
         if let Some(only) = representation.direct_grants_only {
             (client.standard_flow_enabled, client.direct_access_grants_enabled) = (!only, only);
         }
@@ -128,7 +127,7 @@ pub(super) fn changed_client(
     representation: &ClientInput,
     now: UnixMs,
 ) -> Result<Client, Error> {
-    let mut client: Client = merge(current, &normalize(representation), &UNMERGED_FIELDS)?;
+    let mut client: Client = merge(current, &normalize(representation), &unmerged_fields())?;
     merge_attributes(&mut client, representation);
     if representation.redirect_uris.is_some()
         && representation.web_origins.is_none()
@@ -193,4 +192,10 @@ pub(super) fn check_change(realm: &RealmView, stored: &Client, client: &Client) 
     results.extend(super::ciba::validate(realm, client));
     results.push(access::validate_in_realm(realm, client));
     rules::check_request(stored, client, results)
+}
+
+/// Returns the fields of a representation that are ignored or handled separately instead of being merged.
+fn unmerged_fields() -> Vec<&'static str> {
+    let separate = ["id", "attributes", "authenticationFlowBindingOverrides", "registrationAccessToken"];
+    [DERIVED, RELATIONS, OBSOLETE, &separate].concat()
 }

@@ -9,13 +9,12 @@ use keyraft_core::{
     Error, RealmView, UserRecord,
     identity::actor::{Actor, Resource},
 };
-use keyraft_model::{Client, JsonObject, ScopeId, UserId, secrets::mask};
+use keyraft_model::{Client, JsonObject, UserId, secrets::mask};
 use keyraft_realm::{
     admin_roles::Permission,
     client_policies::{Event, check_access},
-    representation::merge_patch::fields,
+    representation::client::ClientRepresentation,
 };
-use serde_json::Value;
 
 use crate::Administration;
 
@@ -139,14 +138,5 @@ pub(crate) fn masked(client: &Client, may_read_secrets: bool) -> Client {
 
 /// Keycloak's `ClientRepresentation` of a client whose credentials are already masked, without `access`.
 pub fn representation(realm: &RealmView, client: &Client) -> JsonObject {
-    let mut shown = fields(client).unwrap_or_default();
-    // As in Keycloak, only an export has the policies. An earlier release may have stored them with the client.
-    shown.shift_remove(keyraft_core::authorization::resource_servers::settings::FIELD);
-    let names = |ids: &[ScopeId]| realm.scopes_of(ids).map(|scope| scope.name.as_str()).collect::<Value>();
-    shown.insert("defaultClientScopes".to_owned(), names(&client.default_client_scopes));
-    shown.insert("optionalClientScopes".to_owned(), names(&client.optional_client_scopes));
-    if client.registered_nodes().next().is_none() {
-        shown.shift_remove(Client::REGISTERED_NODES);
-    }
-    shown
+    ClientRepresentation::for_admin(realm, client).to_object()
 }

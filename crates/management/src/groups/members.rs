@@ -239,7 +239,7 @@ impl Administration<'_> {
         let shape = GroupShape { full: client_ids.as_ref(), counted: false, access: None };
         Ok(actor
             .audit(realm, operation, resource, path)
-            .representation(GroupInput::CLASS, || representation::group(realm, group, shape, Vec::new()))
+            .representation(GroupInput::CLASS, || representation::group(realm, group, shape))
             .detail("email", user.email.as_deref().unwrap_or_default())
             .detail("username", &user.username))
     }

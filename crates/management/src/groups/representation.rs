@@ -7,8 +7,14 @@ use keyraft_core::{
     identity::actor::{Actor, Resource},
 };
 use keyraft_model::{ClientUuid, Group};
-use keyraft_realm::admin_roles::Permission;
-use serde_json::{Map, Value, json};
+use keyraft_realm::{
+    admin_roles::Permission,
+    representation::{
+        group::{GroupAccess, GroupRepresentation},
+        role::RoleNames,
+    },
+};
+use serde_json::{Value, json};
 
 /// The level of detail of a group representation.
 #[derive(Clone, Copy, Debug)]
@@ -21,71 +27,57 @@ pub struct GroupShape<'a> {
     pub access: Option<&'a Actor>,
 }
 
-/// Returns Keycloak's `GroupRepresentation` with the given subgroups.
-pub fn group(realm: &RealmView, group: &Group, shape: GroupShape<'_>, inner: Vec<Value>) -> Value {
-    let (tree, mut shown) = (realm.tree_of(&group.id), Map::new());
-    let mut put = |name: &str, value: Value| shown.insert(name.to_owned(), value);
-    put("id", group.id.as_str().into());
-    put("name", group.name.as_str().into());
-    if let Some(description) = &group.description {
-        put("description", json!(description));
-    }
-    put("path", tree.path(&group.id).into());
-    if let Some(parent) = &group.parent {
-        put("parentId", json!(parent));
-    }
-    if shape.counted {
-        let count = match shape.access.filter(|by| by.has_grants()) {
-            Some(by) => tree
+/// Returns a group as JSON, without subgroups.
+pub fn group(realm: &RealmView, group: &Group, shape: GroupShape<'_>) -> Value {
+    json!(shape.represent(realm, group))
+}
+
+impl<'a> GroupShape<'a> {
+    /// Returns a group at this level of detail, without subgroups.
+    pub fn represent(self, realm: &'a RealmView, group: &'a Group) -> GroupRepresentation<'a> {
+        let tree = realm.tree_of(&group.id);
+        let path = Some(tree.path(&group.id));
+        let mut shown = match self.full {
+            Some(client_ids) => GroupRepresentation::full(group, path, role_names(realm, group, client_ids)),
+            None => GroupRepresentation::brief(group, path),
+        };
+        shown.sub_group_count = self.counted.then(|| match self.access.filter(|actor| actor.has_grants()) {
+            Some(actor) => tree
                 .iter_children(Some(&group.id))
-                .filter(|child| by.may(realm, Permission::ViewGroups, Resource::Group(&child.id)))
+                .filter(|child| actor.may(realm, Permission::ViewGroups, Resource::Group(&child.id)))
                 .count(),
             None => tree.count_children(Some(&group.id)),
-        };
-        put("subGroupCount", count.into());
+        });
+        shown.access = self.access.map(|actor| access(realm, group, actor));
+        shown
     }
-    put("subGroups", inner.into());
-    if let Some(client_ids) = shape.full {
-        put("attributes", json!(group.attributes));
-        let (realm_roles, client_roles) = role_names(realm, group, client_ids);
-        put("realmRoles", realm_roles.into());
-        put("clientRoles", client_roles.into());
-    }
-    if let Some(by) = shape.access {
-        put("access", access(realm, group, by));
-    }
-    shown.into()
 }
 
-fn role_names(
-    realm: &RealmView,
-    group: &Group,
-    client_ids: &HashMap<ClientUuid, String>,
-) -> (Vec<String>, Map<String, Value>) {
-    let mut of_realm = Vec::new();
-    let mut of_clients = Map::new();
-    for role in group.roles.iter().filter_map(|id| realm.roles.find(id)) {
-        match role.client.as_ref() {
-            None => of_realm.push(role.name.clone()),
-            Some(client) => {
-                let Some(client_id) = client_ids.get(client) else { continue };
-                let names = of_clients.entry(client_id.clone()).or_insert_with(|| json!([]));
-                if let Value::Array(names) = names {
-                    names.push(role.name.clone().into());
-                }
-            }
-        }
-    }
-    (of_realm, of_clients)
+/// Omits the roles of clients that are not in `client_ids`, which the caller may not view.
+fn role_names<'a>(
+    realm: &'a RealmView,
+    group: &'a Group,
+    client_ids: &'a HashMap<ClientUuid, String>,
+) -> RoleNames<'a> {
+    let roles = group.roles.iter().filter_map(|id| realm.roles.find(id));
+    roles
+        .filter_map(|role| {
+            let client_id = match &role.client {
+                Some(client) => Some(client_ids.get(client)?.as_str()),
+                None => None,
+            };
+            Some((client_id, role.name.as_str()))
+        })
+        .collect()
 }
 
-fn access(realm: &RealmView, group: &Group, by: &Actor) -> Value {
-    let may = |permission| by.may(realm, permission, Resource::Group(&group.id));
-    json!({
-        "view": may(Permission::ViewGroups),
-        "viewMembers": may(Permission::ViewUsers),
-        "manageMembers": may(Permission::ManageGroupMembers),
-        "manage": may(Permission::ManageUsers),
-        "manageMembership": may(Permission::ManageGroupMembership),
-    })
+fn access(realm: &RealmView, group: &Group, actor: &Actor) -> GroupAccess {
+    let may = |permission| actor.may(realm, permission, Resource::Group(&group.id));
+    GroupAccess {
+        view: may(Permission::ViewGroups),
+        view_members: may(Permission::ViewUsers),
+        manage_members: may(Permission::ManageGroupMembers),
+        manage: may(Permission::ManageUsers),
+        manage_membership: may(Permission::ManageGroupMembership),
+    }
 }

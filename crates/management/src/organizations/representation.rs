@@ -1,7 +1,10 @@
 //! The input for organizations, and their representation in the admin API and in admin events.
 
 use keyraft_model::{JsonObject, Organization};
-use keyraft_realm::representation::input::{Input, List, MultiAttributesInput};
+use keyraft_realm::representation::{
+    input::{Input, List, MultiAttributesInput},
+    organization::OrganizationRepresentation,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -44,19 +47,7 @@ pub struct DomainInput {
 
 /// Builds Keycloak's `OrganizationRepresentation`. A brief one has no attributes.
 pub fn representation(organization: &Organization, brief: bool) -> Value {
-    let Organization { id, name, alias, enabled, .. } = organization;
-    let mut fields = json!({"id": id, "name": name, "alias": alias, "enabled": enabled});
-    if let Some(description) = &organization.description {
-        fields["description"] = json!(description);
-    }
-    if let Some(url) = &organization.redirect_url {
-        fields["redirectUrl"] = json!(url);
-    }
-    if !brief {
-        fields["attributes"] = json!(organization.attributes);
-    }
-    if !organization.domains.is_empty() {
-        fields["domains"] = json!(organization.domains);
-    }
-    fields
+    let mut shown = OrganizationRepresentation::brief(organization);
+    shown.attributes = (!brief).then_some(&organization.attributes);
+    json!(shown)
 }

@@ -1,26 +1,15 @@
 //! Builds Keycloak's `RoleRepresentation`, for the admin API and for admin events.
 
 use keyraft_core::RealmView;
-use keyraft_model::{JsonObject, Role};
+use keyraft_model::Role;
+use keyraft_realm::representation::role::RoleRepresentation;
 use serde_json::{Value, json};
 
 /// One role, with its attributes unless `brief` is set.
 pub fn role(realm: &RealmView, role: &Role, brief: bool) -> Value {
-    let container = role.client.as_ref().map_or(realm.id.as_str(), |client| client.as_str());
-    let fields = [
-        ("id", Some(json!(role.id))),
-        ("name", Some(json!(role.name))),
-        ("description", role.description.as_ref().map(|description| json!(description))),
-        ("composite", Some(json!(!role.composites.is_empty()))),
-        ("clientRole", Some(json!(role.client.is_some()))),
-        ("containerId", Some(json!(container))),
-        ("attributes", (!brief).then(|| json!(role.attributes))),
-    ];
-    fields
-        .into_iter()
-        .filter_map(|(name, value)| Some((name.to_owned(), value?)))
-        .collect::<JsonObject>()
-        .into()
+    let mut shown = RoleRepresentation::brief(&realm.id, role);
+    shown.attributes = (!brief).then_some(&role.attributes);
+    json!(shown)
 }
 
 /// A list of roles, sorted by name.

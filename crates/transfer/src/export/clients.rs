@@ -1,47 +1,44 @@
 //! Exports clients and scope mappings.
 
-use keyraft_core::Error;
 use keyraft_model::{JsonObject, RoleId, Secrets as _, secrets::mask};
-use keyraft_realm::view::ClientData;
+use keyraft_realm::{
+    representation::{
+        client::{ClientRepresentation, ClientScopeNames},
+        role::RoleNames,
+    },
+    view::ClientData,
+};
 use serde_json::{Value, json};
 
-use super::{Labels, Secrets, object};
+use super::{Labels, Secrets};
 use crate::realm_data::RealmData;
 
-pub(super) fn clients(data: &RealmData, labels: &Labels<'_>, secrets: Secrets) -> Result<Value, Error> {
-    data.clients
-        .iter()
-        .map(|entry| client(entry, labels, secrets))
-        .collect::<Result<Vec<_>, _>>()
-        .map(Value::Array)
+pub(super) fn clients(data: &RealmData, labels: &Labels<'_>, secrets: Secrets) -> Value {
+    data.clients.iter().map(|entry| client(entry, labels, secrets)).collect()
 }
 
-fn client(entry: &ClientData, labels: &Labels<'_>, secrets: Secrets) -> Result<Value, Error> {
+fn client(entry: &ClientData, labels: &Labels<'_>, secrets: Secrets) -> JsonObject {
     let mut client = entry.client.clone();
     if secrets == Secrets::Masked {
         client.visit_secrets(&mut |_, text| mask(text));
     }
-    let mut fields = object(&client)?;
-    for (name, list) in [
-        ("defaultClientScopes", &client.default_client_scopes),
-        ("optionalClientScopes", &client.optional_client_scopes),
-    ] {
-        let names: Vec<_> = list.iter().filter_map(|id| labels.scope(id)).collect();
-        fields.insert(name.into(), json!(names));
-    }
-    Ok(Value::Object(fields))
+    let scopes = ClientScopeNames {
+        default: labels.scope_names(&client.default_client_scopes),
+        optional: labels.scope_names(&client.optional_client_scopes),
+    };
+    ClientRepresentation::exported(&client, scopes).to_object()
 }
 
 /// Returns the non-empty `scopeMappings` and `clientScopeMappings` of client scopes and, optionally, of clients.
 pub(super) fn scope_mappings(data: &RealmData, labels: &Labels<'_>, of_clients_too: bool) -> JsonObject {
     let (mut of_realm, mut of_clients) = (Vec::new(), JsonObject::new());
     let mut add = |holder: &str, name: &str, roles: &[RoleId]| {
-        let (realm, client) = super::parts::held(roles, labels);
+        let RoleNames { realm, client } = labels.role_names(roles);
         if !realm.is_empty() {
             of_realm.push(json!({holder: name, "roles": realm}));
         }
-        for (of, roles) in client {
-            if let Value::Array(list) = of_clients.entry(of).or_insert_with(|| json!([])) {
+        for (client_id, roles) in client {
+            if let Value::Array(list) = of_clients.entry(client_id).or_insert_with(|| json!([])) {
                 list.push(json!({holder: name, "roles": roles}));
             }
         }

@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use keyraft_model::{GroupId, RoleId, ScopeId};
+use keyraft_realm::representation::role::RoleNames;
 
 use crate::realm_data::RealmData;
 
@@ -58,8 +59,12 @@ impl<'a> Labels<'a> {
         self.clients.get(id).copied()
     }
 
-    pub(super) fn role(&self, id: &RoleId) -> Option<(Option<&'a str>, &'a str)> {
-        self.roles.get(id.as_str()).copied()
+    pub(super) fn role_names(&self, ids: &[RoleId]) -> RoleNames<'a> {
+        ids.iter().filter_map(|id| self.roles.get(id.as_str()).copied()).collect()
+    }
+
+    pub(super) fn scope_names(&self, ids: &[ScopeId]) -> Vec<&'a str> {
+        ids.iter().filter_map(|id| self.scope(id)).collect()
     }
 
     /// Returns a client scope's name, or a client's if the consent was given to the client itself.

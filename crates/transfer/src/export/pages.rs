@@ -6,7 +6,7 @@ use keyraft_store::{
     Error as StoreError, Tx, organizations,
     users::{self as user_rows, holdings},
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{Labels, parts, users};
 use crate::realm_data::{RealmData, UserData};
@@ -65,7 +65,7 @@ impl<'a> Pages<'a> {
         page.sort_by(|(a, _), (b, _)| a.username.cmp(&b.username));
         Ok(page
             .iter()
-            .map(|(user, groups)| parts::member(user, groups, organization, &self.labels))
+            .map(|(user, groups)| json!(parts::member(user, groups, organization, &self.labels)))
             .collect())
     }
 }

@@ -8,10 +8,17 @@ use std::{
 use keyraft_core::Error;
 use keyraft_management::identity_providers;
 use keyraft_model::{
-    Component, Group, GroupId, JsonObject, ListKey, OrganizationId, Role, RoleId, Secrets as _, User,
+    Component, Group, GroupId, JsonObject, ListKey, Organization, OrganizationId, Role, Secrets as _, User,
     component::KEY_PROVIDER, secrets::mask,
 };
-use keyraft_realm::key_providers::java_keystore;
+use keyraft_realm::{
+    key_providers::java_keystore,
+    representation::{
+        group::GroupRepresentation,
+        organization::{ExportedMember, ExportedProviderLink, MembershipType, OrganizationRepresentation},
+        role::RoleRepresentation,
+    },
+};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -67,51 +74,39 @@ fn tree(data: &RealmData) -> Tree<'_> {
 }
 
 /// Organizations with their members, groups and identity providers.
-pub(super) fn organizations(
-    data: &RealmData,
-    labels: &Labels<'_>,
-    with_members: bool,
-) -> Result<Value, Error> {
+pub(super) fn organizations(data: &RealmData, labels: &Labels<'_>, with_members: bool) -> Value {
     let users = if with_members { data.users.as_slice() } else { &[] };
     let users =
         by_key(users.iter().flat_map(|entry| entry.user.organizations.iter().map(move |of| (&of.id, entry))));
     let tree = tree(data);
-    let shown = data.parts.organizations.iter().map(|one| {
-        let mut members = object(one)?;
-        let own = users.get(&one.id).into_iter().flatten();
-        let people: Vec<_> = own.map(|entry| member(&entry.user, &entry.groups, &one.id, labels)).collect();
-        let mut own: Vec<_> =
-            data.parts.realm.identity_providers.with(ListKey::Organization, one.id.as_str()).collect();
-        own.sort_by_key(|idp| &idp.alias);
-        let providers: Vec<_> = own
-            .iter()
-            .map(|idp| json!({"alias": idp.alias, "enabled": idp.is_enabled(), "config": {}}))
-            .collect();
-        let groups = children(&tree, labels, Some(one.id.as_str()), 0);
-        for (name, list) in [("members", people), ("identityProviders", providers), ("groups", groups)] {
-            if !list.is_empty() {
-                members.insert(name.into(), list.into());
-            }
-        }
-        Ok(Value::Object(members))
-    });
-    shown.collect()
+    let represent = |organization: &Organization| {
+        let id = &organization.id;
+        let mut shown = OrganizationRepresentation::exported(organization);
+        let members = users.get(id).into_iter().flatten();
+        shown.members = members.map(|entry| member(&entry.user, &entry.groups, id, labels)).collect();
+        let mut providers: Vec<_> =
+            data.parts.realm.identity_providers.with(ListKey::Organization, id.as_str()).collect();
+        providers.sort_by_key(|provider| &provider.alias);
+        shown.identity_providers = providers.into_iter().map(ExportedProviderLink::from).collect();
+        shown.groups = children(&tree, labels, Some(id.as_str()), 0);
+        json!(shown)
+    };
+    data.parts.organizations.iter().map(represent).collect()
 }
 
 /// Returns an organization member, with the ids of their groups in that organization.
-pub(super) fn member(user: &User, groups: &[GroupId], of: &OrganizationId, labels: &Labels<'_>) -> Value {
-    let kind = if user.membership(of).is_some_and(|membership| membership.managed) {
-        "MANAGED"
-    } else {
-        "UNMANAGED"
-    };
-    let mut shown = json!({"username": user.username, "membershipType": kind});
-    let is_own = |id: &&GroupId| labels.organization_of(id) == Some(of.as_str());
-    let groups: Vec<_> = groups.iter().filter(is_own).collect();
-    if !groups.is_empty() {
-        shown["groups"] = json!(groups);
+pub(super) fn member<'a>(
+    user: &'a User,
+    groups: &'a [GroupId],
+    organization_id: &OrganizationId,
+    labels: &Labels<'_>,
+) -> ExportedMember<'a> {
+    let is_own = |id: &&GroupId| labels.organization_of(id) == Some(organization_id.as_str());
+    ExportedMember {
+        username: &user.username,
+        membership_type: MembershipType::of_member(user, organization_id),
+        groups: groups.iter().filter(is_own).collect(),
     }
-    shown
 }
 
 pub(super) fn values<T: Serialize>(entities: &[T]) -> Result<Value, Error> {
@@ -126,28 +121,15 @@ pub(super) fn values<T: Serialize>(entities: &[T]) -> Result<Value, Error> {
 pub(super) fn default_role(data: &RealmData) -> Value {
     let role = data.parts.roles.iter().find(|role| role.id == data.parts.realm.default_role);
     role.map_or(Value::Null, |role| {
-        let mut members = brief(data, role);
-        members.shift_remove("attributes");
-        members.shift_remove("composites");
-        Value::Object(members)
+        let mut shown = RoleRepresentation::brief(&data.parts.realm.id, role);
+        shown.extra = Some(&role.extra);
+        json!(shown)
     })
 }
 
 pub(super) fn roles(data: &RealmData, labels: &Labels<'_>, with_clients: bool) -> Value {
     let role = |role: &Role| {
-        let mut members = brief(data, role);
-        if !role.composites.is_empty() {
-            let (realm, client) = held(&role.composites, labels);
-            let mut composites = JsonObject::new();
-            if !realm.is_empty() {
-                composites.insert("realm".into(), json!(realm));
-            }
-            if !client.is_empty() {
-                composites.insert("client".into(), Value::Object(client));
-            }
-            members.insert("composites".into(), Value::Object(composites));
-        }
-        Value::Object(members)
+        json!(RoleRepresentation::exported(&data.parts.realm.id, role, labels.role_names(&role.composites)))
     };
     let of_realm: Vec<_> = data.parts.roles.iter().filter(|role| role.client.is_none()).map(role).collect();
     let by_client = by_key(data.parts.roles.iter().filter_map(|role| Some((role.client.as_ref()?, role))));
@@ -159,65 +141,24 @@ pub(super) fn roles(data: &RealmData, labels: &Labels<'_>, with_clients: bool) -
     if with_clients { json!({"realm": of_realm, "client": of_clients}) } else { json!({"realm": of_realm}) }
 }
 
-fn brief(data: &RealmData, role: &Role) -> JsonObject {
-    let container = role.client.as_ref().map_or(data.parts.realm.id.as_str(), |client| client.as_str());
-    let mut members = JsonObject::new();
-    members.insert("id".into(), json!(role.id));
-    members.insert("name".into(), json!(role.name));
-    if let Some(description) = &role.description {
-        members.insert("description".into(), json!(description));
-    }
-    members.insert("composite".into(), json!(!role.composites.is_empty()));
-    members.insert("clientRole".into(), json!(role.client.is_some()));
-    members.insert("containerId".into(), json!(container));
-    members.insert("attributes".into(), json!(role.attributes));
-    members.extend(role.extra.clone());
-    members
-}
-
-/// Names of realm roles, and of client roles by client.
-pub(super) fn held<'a>(ids: &[RoleId], labels: &Labels<'a>) -> (Vec<&'a str>, JsonObject) {
-    let (mut realm, mut client) = (Vec::new(), JsonObject::new());
-    for id in ids {
-        match labels.role(id) {
-            Some((None, name)) => realm.push(name),
-            Some((Some(of), name)) => {
-                if let Value::Array(names) = client.entry(of).or_insert_with(|| json!([])) {
-                    names.push(json!(name));
-                }
-            }
-            None => {}
-        }
-    }
-    (realm, client)
-}
-
 pub(super) fn groups(data: &RealmData, labels: &Labels<'_>) -> Value {
-    children(&tree(data), labels, None, 0).into()
+    json!(children(&tree(data), labels, None, 0))
 }
 
-fn children(tree: &Tree<'_>, labels: &Labels<'_>, parent: Option<&str>, depth: usize) -> Vec<Value> {
+fn children<'a>(
+    tree: &Tree<'a>,
+    labels: &Labels<'a>,
+    parent: Option<&'a str>,
+    depth: usize,
+) -> Vec<GroupRepresentation<'a>> {
     if depth > MAX_DEPTH {
         return Vec::new();
     }
     let own = tree.get(&parent).into_iter().flatten();
-    own.map(|group| {
-        let (realm, client) = held(&group.roles, labels);
-        let mut members = group.extra.clone();
-        members.insert("id".into(), json!(group.id));
-        members.insert("name".into(), json!(group.name));
-        if let Some(description) = &group.description {
-            members.insert("description".into(), json!(description));
-        }
-        members.insert("path".into(), json!(labels.path(&group.id)));
-        if let Some(parent) = &group.parent {
-            members.insert("parentId".into(), json!(parent));
-        }
-        members.insert("subGroups".into(), children(tree, labels, Some(group.id.as_str()), depth + 1).into());
-        members.insert("attributes".into(), json!(group.attributes));
-        members.insert("realmRoles".into(), json!(realm));
-        members.insert("clientRoles".into(), Value::Object(client));
-        Value::Object(members)
+    own.map(|&group| {
+        let path = labels.path(&group.id).map(str::to_owned);
+        let sub_groups = children(tree, labels, Some(group.id.as_str()), depth + 1);
+        GroupRepresentation::exported(group, path, labels.role_names(&group.roles), sub_groups)
     })
     .collect()
 }
@@ -229,8 +170,7 @@ pub(super) fn client_scopes(data: &RealmData, labels: &Labels<'_>) -> Result<Jso
         ("defaultDefaultClientScopes", &data.parts.default_scopes),
         ("defaultOptionalClientScopes", &data.parts.optional_scopes),
     ] {
-        let names: Vec<_> = list.iter().filter_map(|id| labels.scope(id)).collect();
-        members.insert(name.into(), json!(names));
+        members.insert(name.into(), json!(labels.scope_names(list)));
     }
     Ok(members)
 }

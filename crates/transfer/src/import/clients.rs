@@ -6,7 +6,10 @@ use keyraft_core::{
 };
 use keyraft_management::clients::{access, authorization, check_imported_urls, saml};
 use keyraft_model::{Client, ClientUuid, HasSettings as _, JsonObject, UnixMs, client_attribute};
-use keyraft_realm::view::ClientData;
+use keyraft_realm::{
+    representation::client::{AUTHORIZATION_SETTINGS, DEFAULT_SCOPES, DERIVED, OPTIONAL_SCOPES},
+    view::ClientData,
+};
 use serde_json::{Value, json};
 
 use super::{
@@ -15,9 +18,6 @@ use super::{
     shape::{assign_id, coerce_to_strings, entity, invalid_at, members, text},
 };
 use crate::realm_data::Representation;
-
-/// The fields of a client's representation that are derived or not stored.
-const DERIVED: [&str; 3] = ["access", "origin", "defaultRoles"];
 
 /// Assigns each client an id and records its name. Must run before anything that refers to a client is read.
 pub(super) fn register_names(representation: &mut Representation, names: &mut Names) -> Result<(), Error> {
@@ -71,15 +71,15 @@ fn client(
     }
     assign_mapper_ids(&mut representation);
     let template = representation.remove("_template").and_then(|name| name.as_str().map(str::to_owned));
-    if representation.get("authorizationSettings").is_some_and(Value::is_object) {
+    if representation.get(AUTHORIZATION_SETTINGS).is_some_and(Value::is_object) {
         for name in ["authorizationServicesEnabled", "serviceAccountsEnabled"] {
             representation.insert(name.into(), json!(true));
         }
     }
     resolve_flow_overrides(&mut representation, path, names);
     let mut client = new_client(Origin::Import, representation, realm, now, |mut fields| {
-        let default_client_scopes = take_named(&mut fields, "defaultClientScopes", path, names)?;
-        let optional_client_scopes = take_named(&mut fields, "optionalClientScopes", path, names)?;
+        let default_client_scopes = take_named(&mut fields, DEFAULT_SCOPES, path, names)?;
+        let optional_client_scopes = take_named(&mut fields, OPTIONAL_SCOPES, path, names)?;
         Ok(Client { default_client_scopes, optional_client_scopes, ..entity(fields, path)? })
     })?;
     // Management clients in `master` have no protocol, and are exported without one.

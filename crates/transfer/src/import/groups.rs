@@ -2,6 +2,7 @@
 
 use keyraft_core::Error;
 use keyraft_model::{Group, GroupId, OrganizationId};
+use keyraft_realm::representation::group::DERIVED;
 use serde_json::Value;
 
 use super::{
@@ -13,9 +14,6 @@ use crate::realm_data::Representation;
 
 /// Deeper trees are rejected, because readers of the tree would truncate them.
 const MAX_DEPTH: usize = 60;
-
-/// The fields that are derived from the tree.
-const DERIVED: [&str; 5] = ["path", "parentId", "subGroupCount", "access", "subGroups"];
 
 /// Takes the groups out of a representation, parents before their children.
 pub(super) fn build(representation: &mut Representation, names: &mut Names) -> Result<Vec<Group>, Error> {

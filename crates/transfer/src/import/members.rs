@@ -2,6 +2,7 @@
 
 use indexmap::IndexSet;
 use keyraft_model::{GroupId, JsonObject, Membership, OrganizationId, text::lower};
+use keyraft_realm::representation::organization::MembershipType;
 use serde_json::Value;
 
 use super::report::Findings;
@@ -40,7 +41,8 @@ impl Members {
             }
         }
         let text = |name: &str| member.get(name).and_then(Value::as_str).unwrap_or_default();
-        let (kind, _) = self.kinds.insert_full((organization, text("membershipType") == "MANAGED", groups));
+        let is_managed = text("membershipType") == MembershipType::Managed.as_str();
+        let (kind, _) = self.kinds.insert_full((organization, is_managed, groups));
         self.entries.push((lower(text("username")).into(), kind));
     }
 

@@ -2,6 +2,7 @@
 
 use keyraft_core::Error;
 use keyraft_model::{JsonObject, Role};
+use keyraft_realm::representation::role::DERIVED;
 use serde_json::Value;
 
 use super::{
@@ -16,9 +17,6 @@ struct PendingRole {
     composites: Representation,
     path: String,
 }
-
-/// The derived fields of a role's representation.
-const DERIVED: [&str; 4] = ["composite", "clientRole", "containerId", "client"];
 
 /// Takes the roles out of a representation.
 pub(super) fn build(representation: &mut Representation, names: &mut Names) -> Result<Vec<Role>, Error> {
@@ -43,6 +41,8 @@ fn role(value: Value, client: Option<String>, path: String, names: &mut Names) -
     let composites = take_object(&mut representation, "composites", &path)?;
     let name = text(&representation, "name", &path)?.to_owned();
     representation.retain(|name, _| !DERIVED.contains(&name.as_str()));
+    // The list that holds the role decides its client.
+    representation.shift_remove("client");
     assign_id(&mut representation);
     coerce_to_lists(&mut representation, "attributes");
     let mut role: Role = entity(representation, &path)?;

@@ -8,7 +8,7 @@ use keyraft_model::{
     Consent, Credential, GroupId, JsonObject, RoleId, ScopeId, UnixMs, User, action_id, credential_type,
     text::lower,
 };
-use keyraft_realm::view::ClientData;
+use keyraft_realm::{representation::user::DERIVED, view::ClientData};
 use serde_json::{Value, json};
 
 use super::{
@@ -17,19 +17,6 @@ use super::{
     shape::{assign_id, coerce_to_lists, entity, invalid_at, members, take_list, take_strings, text},
 };
 use crate::realm_data::{RealmData, Representation, UserData};
-
-/// The fields of a user's representation that are derived or not stored.
-const DERIVED: [&str; 9] = [
-    "totp",
-    "access",
-    "self",
-    "origin",
-    "disableableCredentialTypes",
-    "userProfileMetadata",
-    "socialLinks",
-    "applicationRoles",
-    "serviceAccountClientId",
-];
 
 /// The field that carries the file, line and JSON path of a user, for messages.
 pub(super) const PLACE: &str = "_place";
@@ -193,6 +180,8 @@ fn build_user(
     let mut data = UserData { roles, groups, consents, ..UserData::default() };
     let must_change = credentials(&mut representation, path, &username, names, now, &mut data)?;
     representation.retain(|name, _| !DERIVED.contains(&name.as_str()));
+    representation.shift_remove("socialLinks");
+    representation.shift_remove("serviceAccountClientId");
     data.user = entity(representation, path)?;
     data.user.email = data.user.email.as_deref().map(lower).filter(|email| !email.is_empty());
     data.user.attributes.retain(|_, values| !values.is_empty());

@@ -7,17 +7,34 @@ use std::borrow::Cow;
 
 use futures::future::BoxFuture;
 use keyraft_authz::{Edit, PolicySet};
-use keyraft_model::{Client, ClientUuid, EntityKind, RealmId, UserId, authorization::{Entity, ResourceServer}, script::Catalog, text};
-use keyraft_store::{Db, Error as StoreError, Isolation, Tx, clients, realm_parts::{self, RealmParts}, resource_servers::{self as rows, FIRST_REV, Head}, users};
+use keyraft_model::{
+    Client, ClientUuid, EntityKind, RealmId, UserId,
+    authorization::{Entity, ResourceServer},
+    script::Catalog,
+    text,
+};
+use keyraft_realm::{
+    representation::{input::Input as _, merge::invalid},
+    view::ClientData,
+};
+use keyraft_store::{
+    Db, Error as StoreError, Isolation, Tx, clients,
+    realm_parts::{self, RealmParts},
+    resource_servers::{self as rows, FIRST_REV, Head},
+    users,
+};
 use serde::Deserialize as _;
 use serde_json::Value;
-use keyraft_realm::{view::ClientData, representation::{input::Input as _, merge::invalid}};
 
 use super::revision::Revision;
-use crate::{Error, RealmView, authorization::representation::{self, ImportMode, Mentioned, Names, ResourceServerInput, mentioned}, storage::read::is_unstorable};
+use crate::{
+    Error, RealmView,
+    authorization::representation::{self, ImportMode, Mentioned, Names, ResourceServerInput, mentioned},
+    storage::read::is_unstorable,
+};
 
 /// The field of a client's representation.
-pub const FIELD: &str = "authorizationSettings";
+pub const FIELD: &str = keyraft_realm::representation::client::AUTHORIZATION_SETTINGS;
 
 /// Whether authorization services are switched on for a client.
 pub fn is_enabled(client: &Client) -> bool {

@@ -52,7 +52,7 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
     let tree = Tree::of(&cx)?;
     let group = tree.group()?;
     let shape = GroupShape { full: None, counted: false, access: None };
-    let mut current = representation::group(&cx.realm, group, shape, Vec::new());
+    let mut current = representation::group(&cx.realm, group, shape);
     current["attributes"] = json!(group.attributes);
     let form = Form::edit(current).fields(fields());
     let uses = used_by::sentence(&cx, Names::of_group(&cx.core.store, &cx.realm, group).await).await;
