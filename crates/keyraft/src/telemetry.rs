@@ -2,6 +2,7 @@
 
 mod http_metrics;
 mod http_spans;
+mod moved_targets;
 mod otlp;
 mod process;
 mod text;
@@ -89,6 +90,7 @@ fn filter(level: &LogLevels) -> Targets {
     Targets::new()
         .with_default(level.root)
         .with_targets(quiet.map(|(target, most)| (target, most.min(level.root))))
+        .with_targets(moved_targets::levels(&level.targets))
         .with_targets(level.targets.clone())
 }
 
@@ -142,6 +144,29 @@ mod tests {
     use tracing::{Level, level_filters::LevelFilter};
 
     use super::*;
+
+    #[test]
+    fn released_log_targets_cover_moved_modules() {
+        for (verbose, silent, module, is_logged) in [
+            ("keyraft_core", "keyraft", "keyraft_management::users", true),
+            ("keyraft_core", "keyraft", "keyraft_realm::keys", true),
+            ("keyraft_core", "keyraft", "keyraft_transfer::import", true),
+            ("keyraft_core", "keyraft", "keyraft_account::rest", false),
+            ("keyraft_console", "keyraft", "keyraft_account::rest", true),
+            ("keyraft_core::admin", "keyraft_core", "keyraft_management::users", true),
+            ("keyraft_core::admin", "keyraft_core", "keyraft_transfer::import", false),
+            ("keyraft_core::admin::users", "keyraft", "keyraft_management::users", true),
+            ("keyraft_core::admin::users", "keyraft", "keyraft_management::roles", false),
+            ("keyraft_core::realm", "keyraft_core", "keyraft_core::services::vault", true),
+            ("keyraft_core", "keyraft_management", "keyraft_management::users", false),
+        ] {
+            let targets =
+                vec![(verbose.to_owned(), LevelFilter::DEBUG), (silent.to_owned(), LevelFilter::OFF)];
+            let levels = LogLevels { root: LevelFilter::INFO, targets };
+
+            assert_eq!(filter(&levels).would_enable(module, &Level::DEBUG), is_logged, "{verbose}: {module}");
+        }
+    }
 
     #[test]
     fn noisy_log_targets_are_suppressed_unless_named() {

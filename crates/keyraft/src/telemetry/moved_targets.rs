@@ -1,0 +1,30 @@
+//! Keeps `log.level` working for modules that have moved since a release. A log target is a module's path.
+
+use tracing::level_filters::LevelFilter;
+
+/// The released and the current path of each moved module that logs.
+const MOVED: [(&str, &str); 6] = [
+    ("keyraft_console::account", "keyraft_account"),
+    ("keyraft_console::welcome", "keyraft_account::welcome"),
+    ("keyraft_core::admin", "keyraft_management"),
+    ("keyraft_core::realm", "keyraft_realm"),
+    ("keyraft_core::realm::vault", "keyraft_core::services::vault"),
+    ("keyraft_core::transfer", "keyraft_transfer"),
+];
+
+/// Returns the levels that the configured targets give to moved modules. Of two for one path, the later is more specific.
+pub(super) fn levels(configured: &[(String, LevelFilter)]) -> Vec<(String, LevelFilter)> {
+    let mut configured = configured.to_vec();
+    configured.sort_by_key(|(target, _)| target.len());
+    let mut levels = Vec::new();
+    for (target, level) in configured {
+        for (released, current) in MOVED {
+            if let Some(rest) = target.strip_prefix(released) {
+                levels.push((format!("{current}{rest}"), level));
+            } else if released.starts_with(&target) && !current.starts_with(&target) {
+                levels.push((current.to_owned(), level));
+            }
+        }
+    }
+    levels
+}
