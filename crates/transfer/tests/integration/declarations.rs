@@ -76,7 +76,21 @@ fn every_module_of_settings_is_listed() {
 #[test]
 fn every_own_name_in_the_code_is_known_to_the_spelling_check() {
     let literal = Regex::new(r#""(keyraft\.[\w.-]*\w)""#).expect("a pattern");
-    let crates = ["model", "core", "login", "oidc", "saml", "scim", "federation", "admin", "console"];
+    let crates = [
+        "model",
+        "realm",
+        "core",
+        "management",
+        "transfer",
+        "account",
+        "login",
+        "oidc",
+        "saml",
+        "scim",
+        "federation",
+        "admin",
+        "console",
+    ];
     let mut names = Vec::new();
     // The attributes of users are data, and not settings.
     for (_, code) in crates

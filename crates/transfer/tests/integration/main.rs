@@ -1,4 +1,6 @@
-//! Integration tests of `core`, with a real store and cluster. One binary, so that it is linked once.
+//! Integration tests of `core`, `management` and `transfer`, with a real store and cluster.
+//!
+//! They are here because this crate creates realms, and in one binary so that it is linked once.
 
 mod audit;
 mod branding_images;
@@ -9,7 +11,6 @@ mod entities;
 mod events;
 mod exports;
 mod jobs;
-mod layers;
 #[path = "../../../../tests/fixtures/leaves.rs"]
 mod leaves;
 mod permissions;
@@ -25,4 +26,6 @@ mod settings;
 #[path = "../../../../tests/harness/skip.rs"]
 #[expect(unreachable_pub, reason = "the end-to-end harness exports this module")]
 mod skip;
+#[path = "../../../../tests/fixtures/sources.rs"]
+mod sources;
 mod support;

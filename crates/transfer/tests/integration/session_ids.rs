@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::support::sources;
+use crate::sources::sources;
 
 /// The files that read a session's internal id, and how often: for commands, comparisons and sealed state only.
 const INTERNAL_USES: &[(&str, usize)] = &[
-    ("console/account/devices.rs", 7),
-    ("console/account/rest/sessions.rs", 1),
+    ("account/devices.rs", 7),
+    ("account/rest/sessions.rs", 1),
     ("console/admin/pages/sessions/table.rs", 1),
     ("login/actions.rs", 3),
     ("login/auth_context.rs", 1),
@@ -39,7 +39,7 @@ const INTERNAL_USES: &[(&str, usize)] = &[
 #[test]
 fn protocols_and_interfaces_read_the_internal_session_id_only_where_listed() {
     let mut found = Vec::new();
-    for name in ["admin", "console", "login", "oidc", "saml"] {
+    for name in ["account", "admin", "console", "login", "oidc", "saml"] {
         for (path, source) in sources(&format!("../{name}/src")) {
             let uses = source.matches("session.sid").count() + source.matches("ended.sid").count();
             found.push((format!("{name}/{path}"), uses));

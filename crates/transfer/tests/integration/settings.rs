@@ -196,7 +196,17 @@ fn settings_that_are_declared_to_run_occur_in_the_source() {
             missing.extend(keys.into_iter().chain(id).filter(|name| !is_read(&code, name)));
         }
     }
-    let code = sources(&["core/src", "oidc/src", "saml/src", "login/src", "web/src", "model/src"]);
+    let code = sources(&[
+        "realm/src",
+        "core/src",
+        "management/src",
+        "transfer/src",
+        "oidc/src",
+        "saml/src",
+        "login/src",
+        "web/src",
+        "model/src",
+    ]);
     let keycloak: Value = serde_json::from_str(KEYCLOAK_SETTINGS).expect("JSON");
     for (kind, not_running) in SETTINGS {
         let running = names(&keycloak[kind]).filter(|name| Settings::find(not_running, name).is_none());

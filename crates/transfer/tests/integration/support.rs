@@ -310,23 +310,3 @@ fn programs() -> Option<PathBuf> {
         |folder: &PathBuf| ["initdb", "postgres", "pg_ctl"].iter().all(|name| folder.join(name).exists());
     installed.into_iter().find(has_all)
 }
-
-/// The relative path and the contents of each Rust file below a folder of this crate.
-#[expect(clippy::disallowed_methods, reason = "a synchronous test has no runtime to block")]
-pub(crate) fn sources(folder: &str) -> Vec<(String, String)> {
-    let mut files = Vec::new();
-    for entry in std::fs::read_dir(format!("{}/{folder}", env!("CARGO_MANIFEST_DIR"))).expect("lists") {
-        let path = entry.expect("lists").path();
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        if path.is_dir() {
-            files.extend(
-                sources(&format!("{folder}/{name}"))
-                    .into_iter()
-                    .map(|(below, text)| (format!("{name}/{below}"), text)),
-            );
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            files.push((name.into_owned(), std::fs::read_to_string(&path).expect("reads")));
-        }
-    }
-    files
-}

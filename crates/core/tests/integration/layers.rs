@@ -1,16 +1,15 @@
 //! Checks that no module of this crate uses one in a layer above its own.
 
-use crate::support::sources;
+use crate::sources::sources;
 
 /// The top-level modules of each layer, from the bottom. `docs/internals/architecture.md` describes them.
-const LAYERS: [&[&str]; 8] = [
-    &["realm", "representation", "error", "features", "operator", "runtime"],
+const LAYERS: [&[&str]; 7] = [
+    &["operator", "runtime"],
     &["storage"],
     &["services"],
     &["identity", "authorization"],
     &["auth", "broker", "directory", "provisioning", "references", "saml", "sharing"],
-    &["admin"],
-    &["transfer"],
+    &["account"],
     &["lib", "housekeeping"],
 ];
 
@@ -86,11 +85,11 @@ fn no_module_uses_a_layer_above_it() {
 #[test]
 fn upward_imports_and_calls_are_found() {
     let files = [
-        ("auth.rs", "use crate::realm;\nimpl Core {\n    fn sign_in() {}\n}\n"),
-        ("realm/a.rs", "use crate::{realm::{x, admin}, storage::y};\nuse super::super::services;"),
+        ("auth.rs", "use crate::runtime;\nimpl Core {\n    fn sign_in() {}\n}\n"),
+        ("runtime/a.rs", "use crate::{runtime::{x, account}, storage::y};\nuse super::super::services;"),
         ("storage.rs", "\nimpl Core {\n    fn read() { self\n.sign_in() }\n}\n"),
     ];
     let found = upward_uses(&files.map(|(path, source)| (path.to_owned(), source.to_owned())));
 
-    assert_eq!(found, ["realm/a.rs: storage", "realm/a.rs: services", "storage.rs: sign_in"]);
+    assert_eq!(found, ["runtime/a.rs: storage", "runtime/a.rs: services", "storage.rs: sign_in"]);
 }

@@ -1,0 +1,5 @@
+//! Checks of this crate's source. The tests that need a realm are in `transfer`, which creates realms.
+
+mod layers;
+#[path = "../../../../tests/fixtures/sources.rs"]
+mod sources;
