@@ -18,8 +18,8 @@ use keyraft_harness::{Keyraft, Mailbox, Realm};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::KEYRAFT;
 use crate::recorder::Recorder;
+use crate::server_binary;
 
 /// Reads that fail, by the crate's method names: not implemented (501) or not found.
 const REFUSED: &str = include_str!("keycloak_crate/refused.txt");
@@ -224,7 +224,7 @@ async fn sign_in(realm: &Realm<'_>, password: &str) -> Result<Value> {
 
 #[tokio::test]
 async fn the_keycloak_crate_manages_the_server() -> Result<()> {
-    let keyraft = Keyraft::start(KEYRAFT).await?;
+    let keyraft = Keyraft::start(&server_binary()?).await?;
     let mailbox = Arc::new(Mailbox::start().await?);
     let recorder = Recorder::of(&keyraft, Some(&mailbox)).await?;
     let realm = keyraft.realm_to_be("typed");

@@ -15,7 +15,6 @@ mod encryption;
 mod fapi;
 mod forward_auth;
 mod in_the_browser;
-mod keycloak_crate;
 mod keycloak_node;
 mod keycloak_python;
 mod mcp;

@@ -13,6 +13,16 @@ fn packages(selection: &[&str]) -> BTreeSet<String> {
 }
 
 #[test]
+fn this_package_alone_selects_the_features_of_cargo_run() {
+    let run = packages(&["--edges", "normal,build"]);
+    let alone = packages(&["--package", env!("CARGO_PKG_NAME"), "--edges", "normal,build"]);
+
+    // An empty line separates the trees of several packages.
+    let built_twice: Vec<_> = run.difference(&alone).filter(|line| !line.is_empty()).collect();
+    assert!(built_twice.is_empty(), "{built_twice:#?}");
+}
+
+#[test]
 fn cargo_run_and_the_tests_use_the_same_features() {
     let run = packages(&["--edges", "normal,build"]);
     let tests = packages(&["--workspace", "--edges", "normal,build,dev"]);

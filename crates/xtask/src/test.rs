@@ -87,7 +87,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     }
     let mut results = Results::open(options.resume, options.full);
     let began = Instant::now();
-    let programs = Program::build(plan.iter().map(|(part, _)| *part))?;
+    let programs = Program::build(&plan, &tiers)?;
     results.build_seconds += began.elapsed().as_secs_f64();
 
     let mut runner = Runner::new(&programs, options.full);

@@ -6,11 +6,18 @@ use std::{
     process::{Command, Stdio},
 };
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use serde_json::Value;
 
-use super::suites::{Part, Suite};
-use crate::command::{self, print_line, shown};
+use super::{
+    suites::{Part, Suite},
+    tiers::{Tier, Tiers},
+};
+use crate::{
+    command::{self, print_line, root, shown},
+    needs,
+    postgres::Server,
+};
 
 /// A compiled test program.
 #[derive(Debug)]
@@ -24,14 +31,9 @@ pub(super) struct Program {
 
 impl Program {
     /// Builds the programs of all parts with one command, so that Cargo keeps every core busy.
-    pub(super) fn build<'a>(parts: impl Iterator<Item = &'a Part>) -> Result<Vec<Self>> {
-        let mut selection = BTreeSet::new();
-        for part in parts {
-            selection.extend(part.targets().iter().map(|target| format!("--test={target}")));
-            if part.suite == Suite::Unit {
-                selection.extend(["--lib", "--bins"].map(str::to_owned));
-            }
-        }
+    pub(super) fn build(plan: &[(&Part, Tier)], tiers: &Tiers) -> Result<Vec<Self>> {
+        let has_postgres = Server::named().is_some() || needs::postgres_binaries().is_some();
+        let selection = selection(plan, tiers, has_postgres)?;
         if selection.is_empty() {
             return Ok(Vec::new());
         }
@@ -76,5 +78,66 @@ impl Program {
     pub(super) fn list(&self) -> Result<Vec<String>> {
         let list = command::output(self.command().args(["--list", "--format=terse"]))?;
         Ok(list.lines().filter_map(|line| line.strip_suffix(": test")).map(str::to_owned).collect())
+    }
+}
+
+/// Returns the arguments of `cargo test --workspace` that select the programs of a plan.
+fn selection(plan: &[(&Part, Tier)], tiers: &Tiers, has_postgres: bool) -> Result<BTreeSet<String>> {
+    let mut arguments = BTreeSet::new();
+    for &(part, tier) in plan {
+        if tier == Tier::Quick && part.database.is_some() && !has_postgres {
+            continue;
+        }
+        arguments.extend(part.targets().iter().map(|target| format!("--test={target}")));
+        if part.suite == Suite::Unit {
+            arguments.extend(["--lib", "--bins"].map(str::to_owned));
+        }
+        for folder in tiers.of(part).unbuilt_crates(tier) {
+            if folder == "features" {
+                // While this package is selected, excluding another changes the features of no library.
+                arguments.remove("--test=features");
+            } else {
+                arguments.insert(format!("--exclude={}", package_name(folder)?));
+            }
+        }
+    }
+    Ok(arguments)
+}
+
+/// Returns the name of the package in a folder of `crates` or `tests`.
+fn package_name(folder: &str) -> Result<String> {
+    let read = |parent: &str| std::fs::read_to_string(root().join(parent).join(folder).join("Cargo.toml"));
+    let text =
+        read("crates").or_else(|_| read("tests")).with_context(|| format!("{folder} is not a crate"))?;
+    let manifest: toml::Table = text.parse()?;
+    let name = manifest.get("package").and_then(|package| package.get("name")?.as_str());
+    name.map(str::to_owned).with_context(|| format!("the manifest of {folder} has no package name"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::test::Options;
+
+    fn arguments(options: &Options, has_postgres: bool) -> BTreeSet<String> {
+        let tiers = Tiers::read().unwrap();
+        selection(&options.plan(&tiers), &tiers, has_postgres).unwrap()
+    }
+
+    #[test]
+    fn only_the_quick_tier_leaves_crates_out() {
+        let quick = arguments(&Options::default(), true);
+        let ci = arguments(&Options { ci: true, ..Options::default() }, true);
+
+        assert!(quick.contains("--exclude=keyraft-console") && quick.contains("--exclude=bench"));
+        assert!(!quick.iter().any(|argument| argument.contains("features")), "{quick:?}");
+        assert!(!ci.iter().any(|argument| argument.starts_with("--exclude")), "{ci:?}");
+        assert!(ci.contains("--test=features"));
+    }
+
+    #[test]
+    fn quick_tier_builds_the_cluster_suite_only_with_postgres() {
+        assert!(arguments(&Options::default(), true).contains("--test=cluster"));
+        assert!(!arguments(&Options::default(), false).contains("--test=cluster"));
     }
 }

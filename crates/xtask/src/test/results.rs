@@ -73,7 +73,7 @@ pub(super) struct PartResults {
     pub(super) seconds: f64,
     /// Counts of things that are not tests, such as replayed responses.
     pub(super) reports: Vec<String>,
-    /// The prerequisites that were missing.
+    /// The prerequisites that were missing, and the tests that were not built.
     pub(super) missing: Vec<String>,
     /// The failures that belong to no single test.
     pub(super) errors: Vec<String>,

@@ -104,10 +104,18 @@ impl<'a> Runner<'a> {
                 .collect();
             listed.push((program, prefix, tests));
         }
-        ensure!(!listed.is_empty(), "Cargo built no test program");
+        let can_run = self.can_run(part);
+        if listed.is_empty() {
+            ensure!(!can_run, "Cargo built no test program");
+            results.missing.push(format!("all tests: {MISSING}"));
+            return Ok(());
+        }
+        let unbuilt = table.unbuilt_crates(tier);
+        if !unbuilt.is_empty() {
+            results.missing.push(format!("the tests of {}: {}", unbuilt.join(", "), Tier::Ci.reason()));
+        }
         let tiers = table
             .assign(&listed.iter().flat_map(|(.., tests)| tests).map(String::as_str).collect::<Vec<_>>())?;
-        let can_run = self.can_run(part);
         for (program, prefix, tests) in &listed {
             let pending: Vec<_> = tests.iter().filter(|test| !results.has_passed(test)).collect();
             let (mut together, mut alone) = (Vec::new(), Vec::new());

@@ -35,6 +35,9 @@ impl Tier {
 #[serde(deny_unknown_fields)]
 pub(super) struct Table {
     default: Tier,
+    /// The folders of the crates whose tests the quick tier does not compile.
+    #[serde(default)]
+    ci_crates: Vec<String>,
     #[serde(default)]
     quick: Vec<String>,
     #[serde(default)]
@@ -61,6 +64,17 @@ impl Table {
         self.prefixes().map(|(_, tier)| tier).fold(unlisted, Ord::min)
     }
 
+    /// Returns the folders of the crates whose tests `tier` does not compile.
+    pub(super) fn unbuilt_crates(&self, tier: Tier) -> &[String] {
+        if tier == Tier::Quick { &self.ci_crates } else { &[] }
+    }
+
+    /// Whether `prefix` belongs to a crate that was left out of the build which has these tests.
+    fn is_unbuilt(&self, prefix: &str, tests: &[&str]) -> bool {
+        let mut crates = self.ci_crates.iter().map(|folder| format!("{folder}::"));
+        crates.any(|start| prefix.starts_with(&start) && !tests.iter().any(|test| test.starts_with(&start)))
+    }
+
     pub(super) fn is_exclusive(&self, test: &str) -> bool {
         self.exclusive.iter().any(|prefix| test.starts_with(prefix))
     }
@@ -70,7 +84,8 @@ impl Table {
     /// Fails if a prefix matches no test, so that a renamed test does not change its tier unnoticed.
     pub(super) fn assign<'a>(&self, tests: &[&'a str]) -> Result<BTreeMap<&'a str, Tier>> {
         for prefix in self.prefixes().map(|(prefix, _)| prefix).chain(&self.exclusive) {
-            ensure!(tests.iter().any(|test| test.starts_with(prefix)), "{FILE}: {prefix} matches no test");
+            let has_test = tests.iter().any(|test| test.starts_with(prefix));
+            ensure!(has_test || self.is_unbuilt(prefix, tests), "{FILE}: {prefix} matches no test");
         }
         let (mut tiers, mut modules) = (BTreeMap::new(), BTreeSet::new());
         for &test in tests {
@@ -144,6 +159,15 @@ mod tests {
         assert!(table().assign(&["saml::sso::a"]).is_ok());
         let error = table().assign(&["saml::login::a"]).unwrap_err();
         assert_eq!(error.to_string(), "tests/tiers.toml: saml::sso:: matches no test");
+    }
+
+    #[test]
+    fn prefix_of_a_ci_crate_is_checked_only_when_the_crate_is_built() {
+        let table: Table =
+            toml::from_str("default = 'quick'\nci_crates = ['saml']\nfull = ['saml::sso::']").unwrap();
+
+        assert!(table.assign(&["core::a"]).is_ok());
+        assert!(table.assign(&["core::a", "saml::logout::a"]).is_err());
     }
 
     #[test]
