@@ -41,7 +41,7 @@ fn find_component(cx: &Context) -> Result<&Component, Error> {
     found.ok_or_else(|| Error::not_found("Could not find component"))
 }
 
-/// Gives Keycloak's answer to a write of a workflow or step, which `core` refuses too.
+/// Gives Keycloak's answer to a write of a workflow or step, which `management` refuses too.
 fn refuse_internal(provider_type: Option<&str>) -> Result<(), Error> {
     let message = "Components managed through internal APIs cannot be managed through the component endpoint";
     if provider_type.is_some_and(is_internal) {

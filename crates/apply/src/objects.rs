@@ -1,7 +1,7 @@
 //! Typed views of the objects in a file and on a server.
 //!
 //! Each type declares the fields that `apply` reads, and keeps the whole object in `json` for comparisons and requests.
-//! The inputs of `core` describe single requests, so they lack most of the nested lists of a realm file.
+//! The inputs of `management` describe single requests, so they lack most of the nested lists of a realm file.
 
 #![expect(clippy::struct_field_names, reason = "the fields have Keycloak's names")]
 

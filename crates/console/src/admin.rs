@@ -3,7 +3,7 @@
 //! A page's URL is `/admin/{home}/console/{realm}/{path}`: the administrator signed in to `home` and administers
 //! `realm`. `dispatch` authenticates a request, finds its row in the table of `route`, checks that row's permission and
 //! calls its handler in `pages`. A handler describes its page with the components of `ui`, and changes data only
-//! through a `form`, by calling `core` with the administrator's `Actor`.
+//! through a `form`, by calling `management` with the administrator's `Actor`.
 
 mod access;
 mod context;

@@ -1,7 +1,7 @@
 //! The SCIM server at `/realms/{realm}/scim/v2`.
 //!
 //! The order of checks is Keycloak's: the realm and its switch, the token, the path, the permission. The operations of
-//! `core` check permissions and write admin events, as they do for the admin API.
+//! `management` check permissions and write admin events, as they do for the admin API.
 
 mod authentication;
 mod context;

@@ -1,7 +1,7 @@
 //! Forms: the only way in which the console changes data.
 //!
 //! A handler describes a [`Form`] as fields over a Keycloak representation, and passes [`Form::serve`] the call of
-//! `core` that saves it. Rendering, parsing, errors at their fields, the preview of changes, the detection of
+//! `management` that saves it. Rendering, parsing, errors at their fields, the preview of changes, the detection of
 //! concurrent edits and "Show as API call" are the same for every form.
 
 mod api;
@@ -229,7 +229,7 @@ impl<'a> Form<'a> {
     }
 }
 
-/// Converts a form's body into an input of `core`, or into a struct with the form's own fields.
+/// Converts a form's body into an input of `management`, or into a struct with the form's own fields.
 pub(super) fn parse_body<T: DeserializeOwned>(body: &Value) -> Result<T, Error> {
     serde_json::from_value(body.clone()).map_err(|error| invalid("representation", error.to_string()))
 }

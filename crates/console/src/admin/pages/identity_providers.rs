@@ -142,7 +142,7 @@ pub(super) fn undescribed(config: &Value, known: &[Field]) -> Vec<Field> {
     fields.filter(|field| known.iter().all(|own| own.key != field.key)).collect()
 }
 
-/// Moves an error of `core` to its field, where Keycloak's message names the field differently.
+/// Moves an error of `management` to its field, where Keycloak's message names the field differently.
 pub(super) fn at_field(error: Error) -> Error {
     let (field, rule) = match error {
         Error::Invalid { field, rule } => (field, rule),

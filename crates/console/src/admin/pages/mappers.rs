@@ -280,7 +280,7 @@ async fn settings(cx: Context) -> Result<Reply, Error> {
     } else {
         Form::edit(json!(mapper)).field(Field::pairs("config", "Configuration"))
     };
-    // `core` refuses to change a mapper of an unknown type.
+    // `management` refuses to change a mapper of an unknown type.
     let form = form.read_only(owner.is_read_only || registry::type_of(cx.realm.scripts, &mapper).is_none());
     form.serve(&cx, frame(&cx, &owner, &mapper), async |submission| {
         cx.core

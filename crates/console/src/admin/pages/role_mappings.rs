@@ -71,7 +71,7 @@ impl Holder {
         Self::new(HolderId::Role(role.id.clone()), &role.name, &role.composites)
     }
 
-    /// Hides the buttons, for a holder that `core` refuses to change.
+    /// Hides the buttons, for a holder that `management` refuses to change.
     pub(super) fn read_only(self, is_read_only: bool) -> Self {
         Self { is_read_only, ..self }
     }

@@ -1,7 +1,7 @@
 //! `client-id-metadata-document`: the client ID is the URL of the client's metadata
 //! (draft-ietf-oauth-client-id-metadata-document).
 //!
-//! This module has the rules. `admin::client_registration::documents` fetches the document and stores the client.
+//! This module has the rules. `management::client_registration::documents` fetches the document and stores the client.
 
 use keyraft_model::{JsonObject, Setting, setting::Kind, settings};
 use keyraft_wire::oauth::RedirectUris;

@@ -227,7 +227,7 @@ fn with_fields<'a>(cx: &'a Context, form: Form<'a>, groups: Groups, config: &Val
         .folded("Other configuration")
         .fields(other)
         .map_body(|body| {
-            // `core` reports a flow that was deleted as an internal error, as Keycloak does.
+            // `management` reports a flow that was deleted as an internal error, as Keycloak does.
             let is_missing = |alias: &str| !alias.is_empty() && cx.realm.flow_by_alias(alias).is_none();
             match FLOWS.iter().find(|(key, _)| body[key].as_str().is_some_and(is_missing)) {
                 Some((key, _)) => Err(invalid(key, "This flow does not exist. Choose another.")),

@@ -64,7 +64,7 @@ fn check(cx: &Context, changes: &mut JsonObject) -> Result<(), Error> {
             return at(smtp_config::AUTH.key, "Turn this on, or the username and password are not stored.");
         }
         if changes.contains_key(smtp_config::AUTH.key) {
-            // Otherwise `core` would ask for a secret again if the server changes too, only to drop it.
+            // Otherwise `management` would ask for a secret again if the server changes too, only to drop it.
             changes.extend(Realm::SMTP_SECRETS.map(|key| (key.to_owned(), Value::Null)));
         }
     }
@@ -80,7 +80,7 @@ fn check(cx: &Context, changes: &mut JsonObject) -> Result<(), Error> {
     }
 }
 
-/// Moves the errors of `core` to their fields.
+/// Moves the errors of `management` to their fields.
 fn at_field(error: Error) -> Error {
     match error {
         Error::Invalid { field: keyraft_core::Field::SmtpServer, .. } => {
@@ -138,7 +138,7 @@ fn own_address(cx: &Context) -> Option<&str> {
 }
 
 async fn test_unsaved(cx: &Context, submission: Submission) -> Result<Vec<Notice>, Error> {
-    // Prevents sending a stored secret to another host: `core` unmasks it only if the server and user are unchanged.
+    // Prevents sending a stored secret to another host: `management` unmasks it only if the server and user are unchanged.
     let mut settings: Attributes =
         parse_body(&take(&mut stored(cx), "smtpServer").unwrap_or_else(|| json!({})))?;
     for (key, value) in submission.body["smtpServer"].as_object().into_iter().flatten() {

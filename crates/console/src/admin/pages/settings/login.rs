@@ -93,7 +93,7 @@ pub(super) async fn edit(cx: Context) -> Result<Reply, Error> {
             )
         }),
     );
-    // `core` would resolve the contradiction by changing a setting that the preview does not show.
+    // `management` would resolve the contradiction by changing a setting that the preview does not show.
     let form = form(current.clone(), fields(), |patch| {
         let is_on = |name: &str| *patch.get(name).unwrap_or(&current[name]) == true;
         if is_on(DUPLICATES) && NEED_UNIQUE.into_iter().any(is_on) {

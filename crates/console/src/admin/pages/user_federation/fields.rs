@@ -133,7 +133,7 @@ pub(super) fn new(
 
 /// The form that edits a component.
 ///
-/// It sends an untouched secret as its mask, so that `core` refuses to keep the secret for another server.
+/// It sends an untouched secret as its mask, so that `management` refuses to keep the secret for another server.
 pub(super) fn edit(component: &Component, kind: Option<&AdaptedProvider>) -> Form<'static> {
     let masked = components::masked(component);
     with_fields(Form::edit(json!(masked)), &component.provider_type, kind, &json!(masked.config))

@@ -6,7 +6,7 @@ use keyraft_realm::user_profile::input::UserProfileInput;
 use super::{serve, subpage, take};
 use crate::admin::prelude::*;
 
-/// The key of the editor, which is also the field of `core`'s errors.
+/// The key of the editor, which is also the field of `management`'s errors.
 const PROFILE: &str = "profile";
 
 /// The notice for a stored profile that cannot be read.
