@@ -1,11 +1,13 @@
 //! The account pages.
 
 use anyhow::Result;
-use keyraft_harness::{App, Browser, Keyraft, Window};
+use keyraft_harness::{App, Browser, Keyraft, Window, eventually, ready_if};
 use serde_json::json;
 
-use crate::KEYRAFT;
-use crate::page::{accessible, eventually, fits};
+use crate::{
+    KEYRAFT,
+    page::{accessible, fits},
+};
 
 #[tokio::test]
 async fn account_page_signs_out_all_other_devices() -> Result<()> {
@@ -33,7 +35,7 @@ async fn account_page_signs_out_all_other_devices() -> Result<()> {
     }
 
     desktop.press("[name=others]").await?;
-    eventually("no other device is left", async || Ok(!desktop.has("[name=others]").await?)).await?;
+    eventually(async || ready_if!(!desktop.has("[name=others]").await?, "another device is left")).await?;
 
     phone.go(&format!("{}/refresh", shop.url)).await?;
     assert!(phone.text("#error").await?.starts_with("invalid_grant"));

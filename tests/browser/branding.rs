@@ -2,11 +2,13 @@
 
 use anyhow::{Context as _, Result};
 use http::Method;
-use keyraft_harness::{App, Browser, Keyraft, Window};
+use keyraft_harness::{App, Browser, Keyraft, Window, eventually, ready_if};
 use serde_json::{Value, json};
 
-use crate::KEYRAFT;
-use crate::page::{accessible, eventually, fits};
+use crate::{
+    KEYRAFT,
+    page::{accessible, fits},
+};
 
 const THEMES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/examples/themes");
 const BACKGROUND: &str =
@@ -59,11 +61,12 @@ async fn branded_page_is_accessible_and_previewed_in_both_schemes() -> Result<()
     browser.arrive(&page).await?;
     let shows =
         async |expected: &Value, frame: usize| anyhow::Ok(browser.run(SAMPLES).await?[frame] == *expected);
-    eventually("the dark sample", async || shows(&json!([buttons[1], true]), 1).await).await?;
+    eventually(async || ready_if!(shows(&json!([buttons[1], true]), 1).await?, "no dark sample")).await?;
     // An emulated preference applies to every frame, whatever its `color-scheme`.
     browser.set_window(Window::default()).await?;
     browser.fill("[name='attributes/keyraft.branding.accent']", "#9a3412").await?;
-    eventually("the typed accent", async || shows(&json!(["rgb(154, 52, 18)", false]), 0).await).await
+    let accent = json!(["rgb(154, 52, 18)", false]);
+    eventually(async || ready_if!(shows(&accent, 0).await?, "the typed accent is not shown")).await
 }
 
 #[tokio::test]

@@ -4,13 +4,13 @@ use std::{path::PathBuf, process::Command};
 
 use anyhow::{Context as _, Result, ensure};
 use keyraft_harness::{
-    App, Browser, Keyraft, Mailbox, Realm, Window, code_now, folder, node_modules, skip_without,
+    App, Browser, Keyraft, Mailbox, Realm, Window, code_now, eventually, folder, node_modules, ready_if,
+    skip_without,
 };
 use serde_json::json;
 
 use crate::{
     KEYRAFT,
-    page::eventually,
     passkeys::{Authenticator, policy, sign_out},
 };
 
@@ -139,7 +139,8 @@ impl Visit<'_> {
     async fn wait_for_module(&self, name: &str) -> Result<()> {
         let is_inserted =
             format!("return [...document.scripts].some(script => script.text.includes('{name}'))");
-        eventually(name, async || Ok(self.browser.run(&is_inserted).await? == true)).await?;
+        eventually(async || ready_if!(self.browser.run(&is_inserted).await? == true, "no module {name}"))
+            .await?;
         let module = format!("import(kcContext.url.resourcesPath + '/js/{name}')");
         self.browser
             .run(&format!("return {module}.then(() => new Promise(done => setTimeout(done)))"))

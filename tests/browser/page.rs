@@ -1,9 +1,9 @@
 //! Checks that apply to every page.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail, ensure};
-use keyraft_harness::{Browser, folder, node_modules};
+use anyhow::{Context as _, Result, ensure};
+use keyraft_harness::{Browser, Wait, folder, node_modules, ready_if};
 use serde_json::Value;
 
 /// Runs all rules of the axe accessibility checker and fails on any finding.
@@ -34,27 +34,11 @@ pub(crate) async fn fits(browser: &Browser) -> Result<()> {
 /// Follows the page's continue links until the browser is at `url`.
 pub(crate) async fn continue_to(browser: &Browser, url: &str) -> Result<()> {
     for _ in 0..3 {
-        if let Ok(()) = soon(async || Ok(browser.url().await?.starts_with(url)), Duration::from_secs(2)).await
-        {
+        let has_arrived = async || ready_if!(browser.url().await?.starts_with(url), "not at {url}");
+        if Wait::within(Duration::from_secs(2)).until(has_arrived).await.is_ok() {
             return Ok(());
         }
         browser.press("#loginContinueLink, main a.primary, #kc-form-login [name=login], a").await?;
     }
     browser.arrive(url).await
-}
-
-/// Waits until a condition holds.
-pub(crate) async fn eventually(what: &str, is_so: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
-    soon(is_so, Duration::from_secs(20)).await.with_context(|| format!("not so: {what}"))
-}
-
-async fn soon(mut is_so: impl AsyncFnMut() -> Result<bool>, patience: Duration) -> Result<()> {
-    let since = Instant::now();
-    while since.elapsed() < patience {
-        if is_so().await? {
-            return Ok(());
-        }
-        tokio::time::sleep(Duration::from_millis(40)).await;
-    }
-    bail!("waited for {patience:?}")
 }

@@ -2,12 +2,10 @@
 
 use anyhow::{Context as _, Result};
 use http::Method;
-use keyraft_harness::{App, Browser, Keyraft, Realm, Window};
+use keyraft_harness::{App, Browser, Keyraft, Realm, Window, eventually, ready_if};
 use serde_json::{Value, json};
 
-use crate::KEYRAFT;
-use crate::every_page::check_page;
-use crate::page::eventually;
+use crate::{KEYRAFT, every_page::check_page};
 
 const SMALL: Window = Window { size: (320, 640), dark: false, script: true };
 const BUTTON: &str = "#authenticateWebAuthnButton:not([hidden])";
@@ -97,8 +95,9 @@ async fn offered_passkey_signs_in_by_button_and_by_autofill_with_each_algorithm(
     realm.change(policy("ES256", "none")).await?;
     browser.go(&shop.sign_in()).await?;
     browser.press(BUTTON).await?;
-    eventually("the passkey is gone", async || {
-        Ok(authenticator.send("getCredentials", json!({})).await?["credentials"] == json!([]))
+    eventually(async || {
+        let stored = authenticator.send("getCredentials", json!({})).await?;
+        ready_if!(stored["credentials"] == json!([]), "the passkey is still there")
     })
     .await
 }

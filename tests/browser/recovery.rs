@@ -1,12 +1,10 @@
 //! Password reset and required actions emailed by an administrator, in Chromium.
 
 use anyhow::Result;
-use keyraft_harness::{App, Browser, Keyraft, Mailbox, Window};
+use keyraft_harness::{App, Browser, Keyraft, Mailbox, Window, eventually, ready_if};
 use serde_json::json;
 
-use crate::KEYRAFT;
-use crate::every_page::check_page;
-use crate::page::eventually;
+use crate::{KEYRAFT, every_page::check_page};
 
 /// A phone of 2010, and a page at 400 % on a laptop.
 const SMALL: (u32, u32) = (320, 640);
@@ -90,7 +88,7 @@ async fn execute_actions_link_leads_through_the_requested_actions() -> Result<()
     browser.find("#kc-info-message").await?;
     check_page(&keyraft, &browser).await?;
 
-    eventually("the page offers a way on", async || browser.has("main a.primary").await).await?;
+    eventually(async || ready_if!(browser.has("main a.primary").await?, "the page offers no way on")).await?;
     browser.go(&shop.sign_in()).await?;
     browser.find("#password").await?;
     Ok(())

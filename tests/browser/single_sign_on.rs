@@ -2,11 +2,10 @@
 
 use anyhow::Result;
 use http::Method;
-use keyraft_harness::{App, Browser, Keyraft, Window};
+use keyraft_harness::{App, Browser, Keyraft, Window, eventually, ready_if};
 use serde_json::json;
 
 use crate::KEYRAFT;
-use crate::page::eventually;
 
 #[tokio::test]
 async fn single_sign_on_shows_no_login_page_for_a_second_application() -> Result<()> {
@@ -46,7 +45,8 @@ async fn login_page_whose_cookie_another_tab_replaced_accepts_the_first_password
 
     browser.run("dispatchEvent(new Event('focusin'))").await?;
 
-    eventually("the page loads again", async || Ok(browser.url().await?.contains("tab_id="))).await?;
+    eventually(async || ready_if!(browser.url().await?.contains("tab_id="), "the page did not reload"))
+        .await?;
     browser.sign_in(&alice).await?;
     browser.arrive(&shop.url).await
 }
@@ -70,7 +70,7 @@ async fn signing_out_of_one_application_signs_out_of_all() -> Result<()> {
     browser.find("#in").await?;
     assert!(browser.url().await?.starts_with(&shop.url), "comes back to the application");
 
-    eventually("the bank is told", async || Ok(bank.told().len() == 1)).await?;
+    eventually(async || ready_if!(bank.told().len() == 1, "the bank was not notified once")).await?;
     browser.go(&format!("{}/refresh", bank.url)).await?;
     assert!(browser.text("#error").await?.starts_with("invalid_grant"));
     browser.go(&format!("{}?prompt=none", bank.sign_in())).await?;

@@ -3,10 +3,9 @@
 use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
-use keyraft_harness::{Browser, Child, Person, Window, free_port};
+use keyraft_harness::{Browser, Child, Person, Window, eventually, free_port, ready_if};
 
 use crate::KEYRAFT;
-use crate::page::eventually;
 
 /// `keyraft start-dev` on an empty folder, with no setting but free ports.
 async fn newcomer() -> Result<(Child, String, Person)> {
@@ -64,9 +63,9 @@ async fn welcome_page_leads_to_sign_in_account_and_sign_out() -> Result<()> {
     if browser.has("#kc-logout").await? {
         browser.press("#kc-logout").await?;
     }
-    eventually("the account is shut", async || {
+    eventually(async || {
         browser.go(&format!("{place}realms/master/account/")).await?;
-        browser.has("#password").await
+        ready_if!(browser.has("#password").await?, "the account page is still open")
     })
     .await
 }

@@ -1,12 +1,9 @@
 //! The Python package `standardwebhooks` receives events: signatures, rotation, retries, resending and isolation.
 
-use std::time::Duration;
-
 use anyhow::{Context as _, Result};
 use http::Method;
-use keyraft_harness::{Keyraft, Realm, WebhookReceiver};
+use keyraft_harness::{Keyraft, Realm, WebhookReceiver, eventually, ready_if};
 use serde_json::{Value, json};
-use tokio::time::{sleep, timeout};
 
 async fn post(realm: &Realm<'_>, path: &str, body: Option<Value>) -> Result<Value> {
     let response =
@@ -77,14 +74,16 @@ async fn standard_webhooks_are_retried_and_resent_beside_an_endpoint_that_hangs(
     realm.create("/groups", json!({"name": "first"})).await?;
     let id = receiver.until("hang", 504, 1).await?[0]["id"].as_str().context("no id")?.to_owned();
     let enable_after = async |failed: u64| -> Result<()> {
-        while read("gone/messages/count").await?["failed"] != failed {
-            sleep(Duration::from_millis(50)).await;
-        }
+        eventually(async || {
+            let counts = read("gone/messages/count").await?;
+            ready_if!(counts["failed"] == failed, "expected {failed} failed messages: {counts}")
+        })
+        .await?;
         assert_eq!(read("gone").await?["enabled"], false);
         let enabled = Some(json!({"enabled": true}));
         keyraft.admin(Method::PUT, &realm.path("/webhooks/gone"), enabled).await.map(drop)
     };
-    timeout(Duration::from_mins(1), enable_after(1)).await??;
+    enable_after(1).await?;
     realm.create("/groups", json!({"name": "second"})).await?;
     receiver.until("accept", 204, 2).await?;
     let hanging = read(&format!("hang/messages/{id}")).await?;
@@ -97,7 +96,7 @@ async fn standard_webhooks_are_retried_and_resent_beside_an_endpoint_that_hangs(
     assert_eq!(read(&format!("redirect/messages/{id}")).await?["attempts"][0]["status"], 307);
     assert!(receiver.received("redirected").await?.is_empty());
 
-    timeout(Duration::from_mins(1), enable_after(2)).await??;
+    enable_after(2).await?;
     assert_eq!(read("gone/messages/count").await?, json!({"pending": 0, "delivered": 0, "failed": 2}));
     receiver.set("gone", &secrets[3], "accept").await?;
     post(&realm, &format!("gone/messages/{id}/resend"), None).await?;

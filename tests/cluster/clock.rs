@@ -3,11 +3,14 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use keyraft_harness::{Nodes, Setup};
+use keyraft_harness::{Nodes, Setup, Wait, not_yet, ready_if};
 use serde_json::{Value, json};
 
-use super::shop::{Reply, Shop, now_ms};
-use super::{is_healthy, ran, skipped};
+use super::{
+    is_healthy, ran,
+    shop::{Reply, Shop, now_ms},
+    skipped,
+};
 
 /// An hour, in milliseconds.
 const HOUR: i64 = 3_600_000;
@@ -23,22 +26,16 @@ fn is_noticed(status: &Value, name: &str) -> bool {
 
 /// Checks that all sessions work on every node. A node may answer 503, but never reject one.
 async fn check_sessions_refresh(shop: &Shop, nodes: &Nodes, kept: &[String], what: &str) -> Result<()> {
-    let began = Instant::now();
+    let wait = Wait::within(Duration::from_mins(1));
     for place in 0..nodes.count() {
         for token in kept {
-            loop {
-                let reply = shop.refresh(place, token).await;
-                match reply.as_ref().map(|reply| reply.status) {
-                    Ok(200) => {
-                        check_issued_now(&reply?).with_context(|| format!("{what}, node {place}"))?;
-                        break;
-                    }
-                    Ok(503) | Err(_) if began.elapsed() < Duration::from_mins(1) => {
-                        tokio::time::sleep(Duration::from_millis(100)).await;
-                    }
-                    _ => anyhow::bail!("{what}, node {place}: {reply:?}\n{}", nodes.log(place)),
-                }
-            }
+            let refreshed = wait.until(async || {
+                let reply = shop.refresh(place, token).await.map_err(not_yet)?;
+                ready_if!(reply.status != 503, "{reply:?}")?;
+                ensure!(reply.status == 200, "{reply:?}");
+                check_issued_now(&reply)
+            });
+            refreshed.await.with_context(|| format!("{what}, node {place}:\n{}", nodes.log(place)))?;
         }
     }
     Ok(())

@@ -5,11 +5,14 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use futures::future::join_all;
 use http::Method;
-use keyraft_harness::{Agent, Condition, Keyraft, Nodes, Person, Realm};
+use keyraft_harness::{Agent, Condition, Keyraft, Nodes, Person, Realm, Wait, ready_if};
 use serde_json::{Value, json};
 
-use super::shop::{Reply, Shop, now_ms, sid};
-use super::{ran, skipped, three};
+use super::{
+    ran,
+    shop::{Reply, Shop, now_ms, sid},
+    skipped, three,
+};
 
 /// The time limit for a change to reach its row: batches of 200 ms, on a busy machine.
 const FLUSHED: Duration = Duration::from_secs(10);
@@ -27,15 +30,12 @@ pub(crate) fn row(nodes: &Nodes, sid: &str, offline: bool) -> Result<Option<(boo
 
 /// Waits until a session's row marks it as active, or as ended.
 pub(crate) async fn followed(nodes: &Nodes, sid: &str, offline: bool, ended: bool) -> Result<()> {
-    let began = Instant::now();
-    loop {
-        let found = row(nodes, sid, offline)?;
-        if found.is_some_and(|(is_ended, _)| is_ended == ended) {
-            return Ok(());
-        }
-        ensure!(began.elapsed() < FLUSHED, "the row of {sid} says {found:?}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    Wait::within(FLUSHED)
+        .until(async || {
+            let found = row(nodes, sid, offline)?;
+            ready_if!(found.is_some_and(|(is_ended, _)| is_ended == ended), "the row of {sid} says {found:?}")
+        })
+        .await
 }
 
 async fn change(server: &Keyraft, realm: &Realm<'_>, path: &str, body: Value) -> Result<()> {
@@ -200,13 +200,14 @@ async fn database_outage_serves_cached_users_and_persists_afterwards() -> Result
     ensure!(shop.post(1, "logout", &form).await?.status == 204, "an end waits for no database");
     nodes.set_database_condition(Condition::Clear);
 
-    let back = Instant::now();
+    let recovery = Wait::within(Duration::from_secs(10));
     for place in 0..3 {
         nodes.ready(place).await?;
-        while shop.sign_in(place, &bob, "openid").await?.status != 200 {
-            ensure!(back.elapsed() < Duration::from_secs(10), "node {place}:\n{}", nodes.log(place));
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+        let signed_in = recovery.until(async || {
+            let reply = shop.sign_in(place, &bob, "openid").await?;
+            ready_if!(reply.status == 200, "{reply:?}")
+        });
+        signed_in.await.with_context(|| format!("node {place}:\n{}", nodes.log(place)))?;
     }
     followed(&nodes, &sid(&early[0])?, false, true).await?;
     for tokens in early[1..].iter().chain(&late) {

@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use http::Method;
-use keyraft_harness::{Nodes, Replication, Setup};
+use keyraft_harness::{Nodes, Replication, Setup, Wait, not_yet, ready_if};
 use serde_json::json;
 
 use super::{all_stay_signed_in, ran, sign_in_everywhere, skipped};
@@ -36,18 +36,21 @@ async fn fail_over(url: fn(u16, u16) -> String, lose_primary: fn(&Replication) -
     servers.promote()?;
 
     let promoted = Instant::now();
+    let recovery = Wait::within(RECOVERY);
     for (place, admin) in admins.iter().enumerate() {
         // A node that has written nothing since must not go on reading from the old primary.
-        while admin.read(&format!("{users}/count")).await.ok() != Some(json!(4 + place)) {
-            ensure!(promoted.elapsed() < RECOVERY, "node {place} reads old data\n{}", nodes.log(place));
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+        let read = recovery.until(async || {
+            let count = admin.read(&format!("{users}/count")).await.map_err(not_yet)?;
+            ready_if!(count == json!(4 + place), "it reads old data: {count} users")
+        });
+        read.await.with_context(|| format!("node {place}:\n{}", nodes.log(place)))?;
         let user = json!({ "username": format!("after-{place}") });
-        while let Err(error) = admin.admin(Method::POST, users, Some(user.clone())).await {
-            ensure!(error.to_string().contains(": 503"), "node {place}: {error}");
-            ensure!(promoted.elapsed() < RECOVERY, "node {place}: {error}\n{}", nodes.log(place));
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+        let written =
+            recovery.until(async || match admin.admin(Method::POST, users, Some(user.clone())).await {
+                Err(error) if error.to_string().contains(": 503") => Err(not_yet(error)),
+                result => result.map(drop),
+            });
+        written.await.with_context(|| format!("node {place}:\n{}", nodes.log(place)))?;
     }
     let took = promoted.elapsed();
     for (place, admin) in admins.iter().enumerate() {

@@ -5,19 +5,28 @@
 //! acknowledged admin write. The default is three rounds. `KEYRAFT_MINUTES` sets a duration, `KEYRAFT_FIRST_SEED` the
 //! first seed, and `KEYRAFT_HISTORY` the folder for histories that fail the check.
 
-use std::io::Write as _;
-use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::{
+    io::Write as _,
+    path::PathBuf,
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicBool, AtomicU64, Ordering},
+    },
+    time::{Duration, Instant},
+};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use futures::future::{join_all, try_join_all};
-use keyraft_harness::{Agent, Nodes, Observation, Op, Person, Realm, Setup, violation};
+use keyraft_harness::{
+    Agent, Nodes, Observation, Op, Person, Realm, Setup, Wait, not_yet, skip_without_proc, violation,
+};
 use serde_json::json;
 
-use super::shop::{Reply, Shop};
-use super::{ran, skipped};
+use super::{
+    ran,
+    shop::{Reply, Shop},
+    skipped,
+};
 
 /// Rounds of the short form.
 const ROUNDS: u64 = 3;
@@ -228,15 +237,13 @@ async fn disturb(nodes: &mut Nodes, fault: Fault, place: usize) -> Result<()> {
 
 /// Retries a step between two faults, because a busy machine may answer 503.
 async fn retry<T>(mut what: impl AsyncFnMut() -> Result<T>) -> Result<T> {
-    let began = Instant::now();
-    loop {
-        match what().await {
-            Err(error) if format!("{error:#}").contains("503") && began.elapsed() < ROUND => {
-                tokio::time::sleep(Duration::from_millis(100)).await;
-            }
-            done => return done,
-        }
-    }
+    Wait::within(ROUND)
+        .every(Duration::from_millis(100))
+        .until(async || match what().await {
+            Err(error) if format!("{error:#}").contains("503") => Err(not_yet(error)),
+            done => done,
+        })
+        .await
 }
 
 /// Checks that every node serves an acknowledged admin write.
@@ -341,6 +348,9 @@ fn say(line: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn history_is_linearizable_under_random_faults() -> Result<()> {
+    if skip_without_proc() {
+        return Ok(());
+    }
     let began = Instant::now();
     let setup = Setup { edges: true, ..Setup::three() };
     let Some(mut nodes) = Nodes::start_as(env!("CARGO_BIN_EXE_keyraft"), &setup).await? else {

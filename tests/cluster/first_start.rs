@@ -1,12 +1,9 @@
 //! The first start of a cluster: its log, its listeners on IPv6, and its interruption.
 
-use std::{
-    fs,
-    time::{Duration, Instant},
-};
+use std::fs;
 
-use anyhow::{Result, ensure};
-use keyraft_harness::{Condition, Nodes, Setup, skip};
+use anyhow::{Context as _, Result, ensure};
+use keyraft_harness::{Condition, Nodes, Setup, Wait, ready_if, skip};
 
 use super::{all_stay_signed_in, is_healthy, sign_in_everywhere, skipped};
 
@@ -51,12 +48,11 @@ async fn nodes_form_a_cluster_over_ipv6_with_the_default_listener() -> Result<()
 
 /// Waits until any node has logged `text`.
 async fn until_logged(nodes: &Nodes, text: &str) -> Result<()> {
-    let began = Instant::now();
-    while !(0..nodes.count()).any(|place| nodes.log(place).contains(text)) {
-        ensure!(began.elapsed() < Duration::from_mins(2), "no node logs {text:?}:\n{}", nodes.log(0));
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    Ok(())
+    let is_logged = || (0..nodes.count()).any(|place| nodes.log(place).contains(text));
+    Wait::timeouts(2)
+        .until(async || ready_if!(is_logged(), "no node logs {text:?}"))
+        .await
+        .with_context(|| nodes.log(0))
 }
 
 fn restart_without_database(nodes: &mut Nodes) -> Result<()> {
@@ -122,11 +118,11 @@ async fn an_interrupted_first_start_finishes_when_the_database_returns() -> Resu
     nodes.start_again(1)?;
     nodes.ready(1).await?;
     let attempts = || nodes.log(0).matches("failed to finish the start").count();
-    let (before, began) = (attempts(), Instant::now());
-    while attempts() == before {
-        ensure!(began.elapsed() < Duration::from_mins(2), "no further attempt:\n{}", nodes.log(0));
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    let before = attempts();
+    Wait::timeouts(2)
+        .until(async || ready_if!(attempts() != before, "no further attempt"))
+        .await
+        .with_context(|| nodes.log(0))?;
     ensure!(!nodes.is_ready(0).await, "ready with the keys of another database");
     Ok(())
 }

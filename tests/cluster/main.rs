@@ -69,8 +69,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Result, ensure};
-use keyraft_harness::{Nodes, skip};
+use anyhow::{Context as _, Result, bail, ensure};
+use keyraft_harness::{Nodes, Wait, eventually, not_yet, ready_if, skip};
 
 /// Starts three nodes; without PostgreSQL, reports a skip and returns `None`.
 async fn three() -> Result<Option<Nodes>> {
@@ -96,12 +96,11 @@ fn ran(row: &str, began: Instant) {
 
 /// Waits until a node has written something.
 async fn until_logged(nodes: &Nodes, place: usize, what: &str) -> Result<()> {
-    let began = Instant::now();
-    while !nodes.log(place).contains(what) {
-        ensure!(began.elapsed() < Duration::from_mins(1), "never: {what}\n{}", nodes.log(place));
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    Ok(())
+    eventually(async || {
+        let log = nodes.log(place);
+        ready_if!(log.contains(what), "not logged: {what}\n{log}")
+    })
+    .await
 }
 
 /// A refresh token from each node.
@@ -115,41 +114,32 @@ async fn sign_in_everywhere(nodes: &Nodes) -> Result<Vec<String>> {
 
 /// Retries an operation until it succeeds or times out.
 async fn retry<T>(ask: impl AsyncFn() -> Result<T>) -> Result<T> {
-    let began = Instant::now();
-    loop {
-        match ask().await {
-            Err(_) if began.elapsed() < Duration::from_secs(30) => {
-                tokio::time::sleep(Duration::from_millis(100)).await;
-            }
-            answer => return answer,
-        }
-    }
+    Wait::timeouts(1).every(Duration::from_millis(100)).until(async || ask().await.map_err(not_yet)).await
 }
 
 /// Signs in at a node, once there is a majority again.
 async fn signed_in(nodes: &Nodes, place: usize) -> Result<String> {
-    let began = Instant::now();
-    loop {
-        match nodes.sign_in(place).await {
-            Ok(Ok(token)) => return Ok(token),
-            Ok(Err(503)) | Err(_) if began.elapsed() < Duration::from_mins(2) => {
-                tokio::time::sleep(Duration::from_millis(100)).await;
-            }
-            other => anyhow::bail!("signing in at node {place}: {other:?}"),
-        }
-    }
+    Wait::timeouts(2)
+        .every(Duration::from_millis(100))
+        .until(async || match nodes.sign_in(place).await.map_err(not_yet)? {
+            Ok(token) => Ok(token),
+            Err(503) => Err(not_yet("status 503")),
+            Err(status) => bail!("status {status}"),
+        })
+        .await
+        .with_context(|| format!("signing in at node {place}"))
 }
 
 /// Checks that all tokens work at a node. Retries on 503, because a busy machine may be electing a leader.
 async fn all_stay_signed_in(nodes: &Nodes, place: usize, tokens: &[String]) -> Result<()> {
-    let began = Instant::now();
+    let wait = Wait::within(Duration::from_secs(10));
     for token in tokens {
-        let mut answer = nodes.refresh(place, token).await?;
-        while answer == Err(503) && began.elapsed() < Duration::from_secs(10) {
-            tokio::time::sleep(Duration::from_millis(100)).await;
-            answer = nodes.refresh(place, token).await?;
-        }
-        ensure!(answer.is_ok(), "node {place}: {answer:?}\n{}", nodes.log(place));
+        let refreshed = wait.until(async || match nodes.refresh(place, token).await? {
+            Ok(_) => Ok(()),
+            Err(503) => Err(not_yet("status 503")),
+            Err(status) => bail!("status {status}"),
+        });
+        refreshed.await.with_context(|| format!("refreshing at node {place}:\n{}", nodes.log(place)))?;
     }
     Ok(())
 }

@@ -4,11 +4,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use http::Method;
-use keyraft_harness::{Agent, Answer, Condition, Nodes, Person, code_now};
+use keyraft_harness::{Agent, Answer, Condition, Nodes, Person, Wait, code_now, not_yet, ready_if};
 use serde_json::{Value, json};
 
-use super::shop::{Reply, Shop};
-use super::{ran, retry, skipped};
+use super::{
+    ran, retry,
+    shop::{Reply, Shop},
+    skipped,
+};
 
 /// The time within which a node must stop answering 503.
 const LONG: Duration = Duration::from_mins(1);
@@ -21,17 +24,15 @@ async fn check_sessions_refresh(
     kept: &[Reply],
     when: &str,
 ) -> Result<()> {
-    let began = Instant::now();
+    let wait = Wait::within(LONG);
     for tokens in kept {
-        loop {
-            match shop.refresh(place, tokens.text("refresh_token")?).await {
-                Ok(reply) if reply.status == 200 => break,
-                Ok(reply) if reply.status == 503 && began.elapsed() < LONG => {}
-                Err(_) if began.elapsed() < LONG => {}
-                other => anyhow::bail!("{when}, node {place}: {other:?}\n{}", nodes.log(place)),
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+        let refreshed = wait.until(async || {
+            let reply = shop.refresh(place, tokens.text("refresh_token")?).await.map_err(not_yet)?;
+            ready_if!(reply.status != 503, "{reply:?}")?;
+            ensure!(reply.status == 200, "{reply:?}");
+            Ok(())
+        });
+        refreshed.await.with_context(|| format!("{when}, node {place}:\n{}", nodes.log(place)))?;
     }
     Ok(())
 }
@@ -78,11 +79,11 @@ async fn sessions_survive_node_restarts_during_a_database_outage() -> Result<()>
     ensure!(unknown.status == 503, "what cannot be known is 503, never no: {unknown:?}");
 
     nodes.set_database_condition(Condition::Clear);
-    let back = Instant::now();
-    while shop.sign_in(leader, &bob, "openid").await?.status != 200 {
-        ensure!(back.elapsed() < Duration::from_secs(10), "{}", nodes.log(leader));
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    let recovered = Wait::within(Duration::from_secs(10)).until(async || {
+        let reply = shop.sign_in(leader, &bob, "openid").await?;
+        ready_if!(reply.status == 200, "{reply:?}")
+    });
+    recovered.await.with_context(|| nodes.log(leader))?;
     ran("all nodes started one after the other while the database is away", began);
     Ok(())
 }

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail, ensure};
-use keyraft_harness::{Mailbox, Nodes, Setup, SilentMailServer};
+use anyhow::{Result, bail};
+use keyraft_harness::{Mailbox, Nodes, Setup, SilentMailServer, Wait, ready_if};
 use serde_json::json;
 
 use super::{is_healthy, ran, retry, skipped};
@@ -48,14 +48,14 @@ async fn import_survives_the_loss_of_its_node_without_a_duplicate() -> Result<()
 
     let survivor = nodes.server((killed + 1) % 3)?;
     let read = async |path: &str| retry(async || survivor.read(&realm.path(path)).await).await;
-    let job = loop {
-        let job = read(&format!("/user-jobs/{id}")).await?;
-        if job["state"] != "running" {
-            break job;
-        }
-        ensure!(began.elapsed() < Duration::from_mins(4), "{job}");
-        tokio::time::sleep(Duration::from_millis(250)).await;
-    };
+    let job = Wait::timeouts(4)
+        .every(Duration::from_millis(250))
+        .until(async || {
+            let job = read(&format!("/user-jobs/{id}")).await?;
+            ready_if!(job["state"] != "running", "{job}")?;
+            Ok(job)
+        })
+        .await?;
     assert_eq!(job["counts"], json!({"created": ROWS, "done": 0, "skipped": 0, "failed": 0}));
     assert_eq!(read("/users/count").await?, ROWS);
     let events = read("/admin-events?operationTypes=CREATE&resourceTypes=USER&max=1000").await?;

@@ -1,9 +1,9 @@
 //! Every node resolves a vault expression from its own reading of the files.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Result, ensure};
-use keyraft_harness::{Child, Nodes, Setup};
+use anyhow::{Context as _, Result, ensure};
+use keyraft_harness::{Child, Nodes, Setup, Wait, ready_if};
 use serde_json::json;
 
 use super::skipped;
@@ -23,17 +23,18 @@ async fn changed_vault_entry_takes_effect_on_every_node() -> Result<()> {
     for secret in ["first-of-the-vault", "second-of-the-vault"] {
         tokio::fs::write(folder.join(format!("{}_app", realm.name())), secret).await?;
         let form = [("grant_type", "client_credentials"), ("client_id", "app"), ("client_secret", secret)];
-        let began = Instant::now();
+        let wait = Wait::within(Duration::from_mins(1)).every(Duration::from_secs(1));
         for place in 0..3 {
             let url = format!(
                 "{}/realms/{}/protocol/openid-connect/token",
                 nodes.server(place)?.url(),
                 realm.name()
             );
-            while !server.http().post(&url).form(&form).send().await?.status().is_success() {
-                ensure!(began.elapsed() < Duration::from_mins(1), "{}", nodes.log(place));
-                tokio::time::sleep(Duration::from_secs(1)).await;
-            }
+            let accepted = wait.until(async || {
+                let status = server.http().post(&url).form(&form).send().await?.status();
+                ready_if!(status.is_success(), "node {place} refuses the new secret: {status}")
+            });
+            accepted.await.with_context(|| nodes.log(place))?;
             ensure!(!nodes.log(place).contains(secret));
         }
     }

@@ -1,13 +1,10 @@
 //! Every step of a workflow takes effect once while the leader and then each other node is killed.
 
-use std::{
-    collections::HashSet,
-    time::{Duration, Instant},
-};
+use std::{collections::HashSet, time::Instant};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use http::Method;
-use keyraft_harness::{Nodes, Realm, Setup};
+use keyraft_harness::{Nodes, Realm, Setup, Wait, ready_if};
 use serde_json::{Value, json};
 
 use super::{is_healthy, ran, retry, skipped};
@@ -25,16 +22,16 @@ async fn changes(
     count: usize,
 ) -> Result<Vec<Value>> {
     let path = realm.path(&format!("/admin-events?resourcePath=users/*/groups/{group}*&max=1000"));
-    let (server, began) = (nodes.server(place)?, Instant::now());
-    loop {
-        let events = retry(async || server.read(&path).await).await?;
-        let events = events.as_array().context("no list")?;
-        if events.len() >= count {
-            return Ok(events.clone());
-        }
-        ensure!(began.elapsed() < Duration::from_mins(2), "{} changes\n{}", events.len(), nodes.log(place));
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    let server = nodes.server(place)?;
+    Wait::timeouts(2)
+        .until(async || {
+            let events = retry(async || server.read(&path).await).await?;
+            let events = events.as_array().context("no list")?;
+            ready_if!(events.len() >= count, "{} of {count} changes", events.len())?;
+            Ok(events.clone())
+        })
+        .await
+        .with_context(|| nodes.log(place))
 }
 
 #[tokio::test(flavor = "multi_thread")]

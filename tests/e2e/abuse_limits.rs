@@ -2,12 +2,12 @@
 //!
 //! All requests come from loopback. Other IP addresses appear only as values of `X-Forwarded-For`.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use futures::future::try_join_all;
 use http::HeaderMap;
-use keyraft_harness::{Agent, Answer, Keyraft, Mailbox, Realm, code_now};
+use keyraft_harness::{Agent, Answer, Keyraft, Mailbox, Realm, code_now, eventually, ready_if};
 use serde_json::{Value, json};
 
 use crate::{
@@ -103,17 +103,14 @@ impl<'a> Caller<'a> {
 
 /// Waits until the realm has stored `count` refusals of an event type, and returns them, the newest first.
 async fn refusals(realm: &Realm<'_>, kind: &str, count: usize) -> Result<Vec<Value>> {
-    let began = Instant::now();
-    loop {
+    eventually(async || {
         let events = realm.keyraft().read(&realm.path(&format!("/events?type={kind}"))).await?;
         let events = events.as_array().into_iter().flatten();
         let events: Vec<_> = events.filter(|event| event["error"] == "rate_limited").cloned().collect();
-        if events.len() == count {
-            return Ok(events);
-        }
-        ensure!(began.elapsed() < Duration::from_secs(30), "expected {count} of {kind}: {events:?}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        ready_if!(events.len() == count, "expected {count} of {kind}: {events:?}")?;
+        Ok(events)
+    })
+    .await
 }
 
 /// The scenarios share one server, because it needs settings of its own.

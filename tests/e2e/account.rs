@@ -1,10 +1,8 @@
 //! The account REST API, which applications call for the signed-in user.
 
-use std::time::{Duration, Instant};
-
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use http::Method;
-use keyraft_harness::{Agent, Keyraft, Person};
+use keyraft_harness::{Agent, Keyraft, Person, eventually, ready_if};
 use serde_json::{Value, json};
 
 use crate::{
@@ -334,7 +332,6 @@ async fn account_changes_emit_events() -> Result<()> {
             .await?;
     }
 
-    let begun = Instant::now();
     for (kind, detail, text) in [
         ("UPDATE_PROFILE", "previous_email", "alice@example.com"),
         ("REMOVE_TOTP", "credential_type", "otp"),
@@ -344,10 +341,11 @@ async fn account_changes_emit_events() -> Result<()> {
         ("REVOKE_GRANT", "revoked_client", "shop"),
     ] {
         let path = realm.path(&format!("/events?client=account&type={kind}"));
-        while keyraft.read(&path).await?[0]["details"][detail] != text {
-            ensure!(begun.elapsed() < Duration::from_secs(20), "no {kind} with {detail}");
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+        eventually(async || {
+            let events = keyraft.read(&path).await?;
+            ready_if!(events[0]["details"][detail] == text, "no {kind} with {detail}: {events}")
+        })
+        .await?;
     }
     Ok(())
 }

@@ -1,10 +1,10 @@
 //! The clients that receive back-channel logout notifications.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use http::Method;
-use keyraft_harness::{Agent, App};
+use keyraft_harness::{Agent, App, Wait, ready_if};
 use serde_json::{Value, json};
 
 use crate::{
@@ -15,11 +15,9 @@ use crate::{
 
 /// Waits for that many logout tokens and returns their audiences.
 async fn told(ear: &App, count: usize) -> Result<Vec<Value>> {
-    let begun = Instant::now();
-    while ear.told().len() < count {
-        ensure!(begun.elapsed() < Duration::from_secs(20), "nobody is told");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    Wait::within(Duration::from_secs(20))
+        .until(async || ready_if!(ear.told().len() >= count, "fewer than {count} logout tokens arrived"))
+        .await?;
     ear.told().iter().map(|token| Ok(claims(token)?["aud"].clone())).collect()
 }
 

@@ -1,11 +1,11 @@
 //! One row that cannot be read, written or deleted holds up no other.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use futures::future::try_join_all;
 use http::Method;
-use keyraft_harness::{Database, Keyraft, skip};
+use keyraft_harness::{Database, Keyraft, Wait, ready_if, skip};
 use serde_json::json;
 
 use crate::{account::AccountClient, shop::Shop};
@@ -38,16 +38,14 @@ async fn user_applications_are_listed_without_reading_other_clients() -> Result<
     Ok(())
 }
 
-async fn until(database: &Database, query: &str, rows: &[&str]) -> Result<()> {
-    let begun = Instant::now();
-    loop {
-        let found = database.rows(query)?;
-        if found == rows {
-            return Ok(());
-        }
-        ensure!(begun.elapsed() < Duration::from_secs(40), "{query}: {found:?}");
-        tokio::time::sleep(Duration::from_millis(250)).await;
-    }
+async fn expect_rows(database: &Database, query: &str, rows: &[&str]) -> Result<()> {
+    Wait::timeouts(1)
+        .every(Duration::from_millis(250))
+        .until(async || {
+            let found = database.rows(query)?;
+            ready_if!(found == rows, "{query}: {found:?}")
+        })
+        .await
 }
 
 #[tokio::test]
@@ -59,7 +57,7 @@ async fn background_job_continues_after_a_failing_realm() -> Result<()> {
          INSERT INTO doomed_realm VALUES ('first'), ('second'); INSERT INTO hook VALUES ('first')",
     )?;
 
-    until(&database, "SELECT id FROM doomed_realm", &["first"]).await
+    expect_rows(&database, "SELECT id FROM doomed_realm", &["first"]).await
 }
 
 #[tokio::test]
@@ -73,7 +71,7 @@ async fn an_event_that_cannot_be_stored_is_dropped_alone() -> Result<()> {
     let form = [("grant_type", "client_credentials")];
     try_join_all(shops.iter().cycle().take(20).map(|shop| shop.token(&form))).await?;
 
-    until(&database, "SELECT client_id FROM event", &["good"; 10]).await?;
+    expect_rows(&database, "SELECT client_id FROM event", &["good"; 10]).await?;
     assert!(keyraft.whole_log().contains("failed to store an event; dropping it"));
     Ok(())
 }

@@ -11,9 +11,9 @@ mod post_login;
 mod sign_in;
 mod stored_tokens;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, ensure};
 use http::Method;
-use keyraft_harness::{Agent, Answer, Person, Realm, provider::Provider};
+use keyraft_harness::{Agent, Answer, Person, Realm, eventually, not_yet, provider::Provider};
 use serde_json::{Value, json};
 
 use crate::{
@@ -110,14 +110,12 @@ pub(crate) async fn event_where(
     kind: &str,
     is_wanted: impl Fn(&Value) -> bool,
 ) -> Result<Value> {
-    let (path, mut events) = (realm.path(&format!("/events?type={kind}")), Value::Null);
+    let path = realm.path(&format!("/events?type={kind}"));
     // Events are written after the response.
-    for _ in 0..200 {
-        events = realm.keyraft().read(&path).await?;
-        if let Some(event) = events.as_array().into_iter().flatten().find(|event| is_wanted(event)) {
-            return Ok(event.clone());
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(25)).await;
-    }
-    bail!("no such {kind} event among {events}")
+    eventually(async || {
+        let events = realm.keyraft().read(&path).await?;
+        let event = events.as_array().into_iter().flatten().find(|event| is_wanted(event));
+        event.cloned().ok_or_else(|| not_yet(format!("no such {kind} event among {events}")))
+    })
+    .await
 }

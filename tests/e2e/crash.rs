@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use keyraft_harness::{Agent, Keyraft, free_port, skip};
+use keyraft_harness::{Agent, Keyraft, eventually, free_port, ready_if, skip};
 use serde_json::json;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -136,12 +136,8 @@ async fn pending_back_channel_logout_is_delivered_after_a_crash() -> Result<()> 
     let out = shop.post("logout", &[("refresh_token", tokens.text("refresh_token")?)]).await?;
     assert_eq!(out.status, 204);
     // Wait for the first attempt to fail: after a crash during it, the notification would not be retried for a minute.
-    let tried = timeout(Duration::from_secs(20), async {
-        while !keyraft.whole_log().contains("back-channel logout delivery failed") {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    });
-    tried.await?;
+    let has_failed = || keyraft.whole_log().contains("back-channel logout delivery failed");
+    eventually(async || ready_if!(has_failed(), "no delivery was attempted")).await?;
 
     keyraft.crash().await?;
 

@@ -4,7 +4,7 @@ mod causes;
 mod email;
 
 use anyhow::{Context as _, Result};
-use keyraft_harness::{Agent, Keyraft};
+use keyraft_harness::{Agent, Keyraft, eventually, ready_if};
 use serde_json::json;
 
 use crate::{
@@ -67,14 +67,12 @@ async fn stored_event_has_the_details_of_the_request() -> Result<()> {
     agent.send(&form).await?;
 
     // Events are written after the response.
-    let mut kept = json!([]);
-    for _ in 0..100 {
-        kept = keyraft.read(&realm.path("/events?type=LOGIN_ERROR")).await?;
-        if kept[0].is_object() {
-            break;
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
+    let kept = eventually(async || {
+        let kept = keyraft.read(&realm.path("/events?type=LOGIN_ERROR")).await?;
+        ready_if!(kept[0].is_object(), "no LOGIN_ERROR event")?;
+        Ok(kept)
+    })
+    .await?;
     let details = &kept[0]["details"];
     assert_eq!(kept[0]["clientId"], "shop", "{kept}");
     assert_eq!((&details["auth_method"], &details["auth_type"]), (&json!("openid-connect"), &json!("code")));

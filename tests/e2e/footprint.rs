@@ -1,16 +1,13 @@
 //! Anonymous requests leave no state in memory or on disk.
 
-use std::{
-    path::Path,
-    time::{Duration, Instant},
-};
+use std::{path::Path, time::Duration};
 
 use anyhow::{Context as _, Result};
 use futures::future::try_join_all;
 use keyraft_harness::{
-    Agent, Keyraft,
+    Agent, Keyraft, Wait, ready_if,
     saml::{IdentityProvider, Message, ServiceProvider},
-    skip,
+    skip, skip_without_proc,
 };
 use serde_json::json;
 
@@ -66,20 +63,18 @@ fn files(folder: &Path) -> Result<Vec<(String, u64)>> {
 async fn settle(server: &Counted) -> Result<()> {
     const ROUNDS: &[&str] = &[r#"keyraft_job_rounds_total{job="shortlists",outcome="done"}"#];
     // The next round may have begun already.
-    let (enough, began) = (server.sum(ROUNDS).await? + 2, Instant::now());
-    while server.sum(ROUNDS).await? < enough {
-        anyhow::ensure!(began.elapsed() < Duration::from_mins(1), "the job does not run");
-        tokio::time::sleep(Duration::from_millis(200)).await;
-    }
-    Ok(())
+    let enough = server.sum(ROUNDS).await? + 2;
+    Wait::timeouts(1)
+        .every(Duration::from_millis(200))
+        .until(async || ready_if!(server.sum(ROUNDS).await? >= enough, "the job does not run"))
+        .await
 }
 
 async fn leave_no_trace(times: usize) -> Result<()> {
     let server = Counted::start().await?;
     let keyraft = &server.keyraft;
     let (process, data) = keyraft.inside().context("a server of the test's own")?;
-    if !Path::new("/proc/self/status").exists() {
-        skip("no /proc here");
+    if skip_without_proc() {
         return Ok(());
     }
     let realm = keyraft.realm("walks", json!({})).await?;
@@ -139,25 +134,27 @@ async fn guesses_at_unknown_usernames_leave_nothing_on_disk() -> Result<()> {
 
 #[tokio::test]
 async fn new_server_uses_little_anonymous_memory() -> Result<()> {
+    if skip_without_proc() {
+        return Ok(());
+    }
     let keyraft =
         keyraft_harness::Keyraft::start_with(env!("CARGO_BIN_EXE_keyraft"), &["start-dev"], &[]).await?;
     let (process, _) = keyraft.inside().context("a server of the test's own")?;
 
     // The memory of the first password hash is returned to the kernel after a while.
-    for _ in 0..120 {
-        if memory(process, "RssAnon:")? < 24 * 1_024 {
-            return Ok(());
-        }
-        tokio::time::sleep(Duration::from_secs(1)).await;
-    }
-    anyhow::bail!("{} KiB", memory(process, "RssAnon:")?)
+    Wait::within(Duration::from_mins(2))
+        .every(Duration::from_secs(1))
+        .until(async || {
+            let kib = memory(process, "RssAnon:")?;
+            ready_if!(kib < 24 * 1_024, "{kib} KiB")
+        })
+        .await
 }
 
 /// Runs a numbered visit 2,000 times, and checks that the last 1,500 leave the server's memory as it was.
 async fn assert_flat_memory(keyraft: &Keyraft, visit: impl AsyncFn(usize) -> Result<()>) -> Result<()> {
     let (process, _) = keyraft.inside().context("a server of the test's own")?;
-    if !Path::new("/proc/self/status").exists() {
-        skip("no /proc here");
+    if skip_without_proc() {
         return Ok(());
     }
     // The memory of a password hash is returned later, which would hide a rise.

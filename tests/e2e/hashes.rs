@@ -1,9 +1,7 @@
 //! Password hashes from Keycloak keep working, and are rehashed by the realm's policy at the next login.
 
-use std::time::{Duration, Instant};
-
-use anyhow::{Context as _, Result, ensure};
-use keyraft_harness::Keyraft;
+use anyhow::{Context as _, Result};
+use keyraft_harness::{Keyraft, eventually, ready_if};
 use serde_json::{Value, json};
 
 use crate::{
@@ -81,11 +79,10 @@ async fn keycloak_password_hash_signs_in_and_is_rehashed() -> Result<()> {
 
     for (name, ..) in PEOPLE {
         assert_eq!(sign_in(&keyraft, name).await?, 200, "{name}: {}", server.child.log());
-        let begun = Instant::now();
-        while algorithm(&keyraft, name).await? != "argon2" {
-            ensure!(begun.elapsed() < Duration::from_mins(1), "{name} keeps the old hash");
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+        eventually(async || {
+            ready_if!(algorithm(&keyraft, name).await? == "argon2", "{name} keeps the old hash")
+        })
+        .await?;
         assert_eq!(sign_in(&keyraft, name).await?, 200, "{name} by the new hash");
     }
 

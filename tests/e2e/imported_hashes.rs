@@ -1,9 +1,8 @@
 //! Imported bcrypt and scrypt hashes. The values come from the Python packages `bcrypt` and `hashlib`.
 
-use std::time::{Duration, Instant};
-
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use http::Method;
+use keyraft_harness::{eventually, ready_if};
 use serde_json::{Value, json};
 
 use crate::{keyraft, shop::Shop};
@@ -51,11 +50,7 @@ async fn bcrypt_and_scrypt_hashes_sign_in_count_as_history_and_are_rehashed() ->
     for name in ["bea", "sam"] {
         assert!(set(name, "walks").await.is_err_and(|error| error.to_string().contains("last 2 passwords")));
         assert!(!signs_in(name, "runs").await? && signs_in(name, "walks").await?, "{name}");
-        let begun = Instant::now();
-        while !has_argon2(name).await? {
-            ensure!(begun.elapsed() < Duration::from_mins(1), "{name} keeps the old hash");
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        eventually(async || ready_if!(has_argon2(name).await?, "{name} keeps the old hash")).await?;
         assert!(signs_in(name, "walks").await?, "{name} by the new hash");
     }
     assert!(!has_argon2("long").await?, "the end of this password was not verified");

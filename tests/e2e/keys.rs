@@ -1,11 +1,11 @@
 //! Realm keys: generation on import, rotation, and client key caching.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use http::Method;
-use keyraft_harness::{Child, Keyraft, Realm};
+use keyraft_harness::{Child, Keyraft, Realm, Wait, ready_if};
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
@@ -118,15 +118,12 @@ async fn rotated_key_still_verifies_its_tokens() -> Result<()> {
     // Three days later.
     std::fs::write(&clock, (3 * DAY * 1_000).to_string())?;
     keyraft.crash().await?;
-    let began = Instant::now();
-    let after = loop {
+    let rotated = Wait::timeouts(2).every(Duration::from_millis(500)).until(async || {
         let after = shop.sign_in(&alice).await?;
-        if kid(after.text("access_token")?)? != old {
-            break after;
-        }
-        ensure!(began.elapsed() < Duration::from_mins(2), "the key still signs:\n{}", keyraft.log());
-        tokio::time::sleep(Duration::from_millis(500)).await;
-    };
+        ready_if!(kid(after.text("access_token")?)? != old, "the old key still signs")?;
+        Ok(after)
+    });
+    let after = rotated.await.with_context(|| keyraft.log())?;
 
     let published: Value = keyraft.http().get(realm.endpoint("certs")).send().await?.json().await?;
     for kid in [&old, &kid(after.text("access_token")?)?] {

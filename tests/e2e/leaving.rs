@@ -6,11 +6,11 @@ mod scim;
 mod table;
 mod user_store;
 
-use std::time::Duration;
-
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, ensure};
 use http::{Method, StatusCode};
-use keyraft_harness::{Keyraft, Realm, hooks::MockHook, provider::overridden, recorder::Recorder};
+use keyraft_harness::{
+    Keyraft, Realm, eventually, hooks::MockHook, provider::overridden, ready_if, recorder::Recorder,
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -116,17 +116,15 @@ impl<'a> Listener<'a> {
 
     /// Waits for that many logout tokens for a user.
     async fn until_notified(&self, user: &str, sessions: usize) -> Result<()> {
-        for _ in 0..300 {
+        eventually(async || {
             let requests = self.recorder.requests();
             let tokens = requests
                 .iter()
                 .filter_map(|request| claims(request.body().strip_prefix("logout_token=")?).ok());
-            if tokens.filter(|token| token["sub"] == user).count() == sessions {
-                return Ok(());
-            }
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-        bail!("the application did not get {sessions} logout tokens for {user}")
+            let count = tokens.filter(|token| token["sub"] == user).count();
+            ready_if!(count == sessions, "{count} logout tokens arrived for {user}, not {sessions}")
+        })
+        .await
     }
 }
 

@@ -5,9 +5,9 @@
 mod browsers;
 mod tokens;
 
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use aws_lc_rs::hmac;
 use keyraft_cluster::{
     row::{Row, Version},
@@ -21,7 +21,7 @@ use keyraft_core::{
     storage::{migration, seal},
 };
 use keyraft_crypto::{encoding, random, seal::MasterKeys};
-use keyraft_harness::{Keyraft, Person, Realm, provider::overridden};
+use keyraft_harness::{Keyraft, Person, Realm, eventually, not_yet, provider::overridden, ready_if};
 use keyraft_model::{ClientUuid, RealmId, UnixMs, UserId};
 use keyraft_store::{
     Settings, migrated_sessions, realms,
@@ -126,7 +126,11 @@ impl Moved<'_> {
         .await?;
         migration::finish(&db, &run).await?;
         let (keyraft, path) = (self.realm.keyraft(), self.realm.path(""));
-        until(async || keyraft.read(&path).await.is_ok_and(|realm| realm["displayName"] == "Migrated")).await
+        eventually(async || {
+            let realm = keyraft.read(&path).await.map_err(not_yet)?;
+            ready_if!(realm["displayName"] == "Migrated", "the server has not noticed the migration")
+        })
+        .await
     }
 
     /// The claims of one of Alice's tokens for the client `shop`. `null` removes a claim.
@@ -166,13 +170,4 @@ fn hs512(claims: &Value) -> String {
 /// Signs without a `kid`.
 fn hs256(claims: &Value) -> String {
     mac(hmac::HMAC_SHA256, &HMAC_KEY, r#"{"alg":"HS256","typ" : "JWT"}"#, &claims.to_string())
-}
-
-async fn until(is_so: impl AsyncFn() -> bool) -> Result<()> {
-    let began = Instant::now();
-    while !is_so().await {
-        ensure!(began.elapsed() < Duration::from_mins(1), "the condition never held");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    Ok(())
 }

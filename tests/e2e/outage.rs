@@ -8,7 +8,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use futures::future::join_all;
 use http::Method;
-use keyraft_harness::{Agent, Condition, Database, Fault, FaultProxy, Keyraft, Point, skip};
+use keyraft_harness::{
+    Agent, Condition, Database, Fault, FaultProxy, Keyraft, Point, Wait, not_yet, ready_if, skip,
+    skip_without_proc,
+};
 use serde_json::{Value, json};
 
 use crate::{
@@ -103,6 +106,9 @@ async fn ask(
 
 #[tokio::test]
 async fn hanging_database_returns_503_in_time_without_leaks_and_recovers() -> Result<()> {
+    if skip_without_proc() {
+        return Ok(());
+    }
     let Some(fixture) = Fixture::open().await? else { return Ok(()) };
     let realm = fixture.keyraft.realm("outage", json!({})).await?;
     let (shop, alice) = (Shop::open(&realm, "shop").await?, realm.person("alice").await?);
@@ -132,27 +138,23 @@ async fn hanging_database_returns_503_in_time_without_leaks_and_recovers() -> Re
             fixture.proxy.strand();
         }
         fixture.proxy.set(Condition::Clear);
-        let began = Instant::now();
-        while !shop.is_served().await? {
-            ensure!(began.elapsed() < Duration::from_secs(10), "still away: {}", fixture.keyraft.log());
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+        Wait::within(Duration::from_secs(10))
+            .until(async || ready_if!(shop.is_served().await?, "still unavailable"))
+            .await
+            .with_context(|| fixture.keyraft.log())?;
     }
 
     let page = Agent::new(&fixture.keyraft).sign_in(&shop.authorize(&[])?, &alice).await?;
     assert!(page.query().is_some_and(|query| query.contains("code=")), "{page}");
     assert!(fixture.proxy.connections() <= CONNECTIONS, "{} connections", fixture.proxy.connections());
     // Idle blocking threads exit after ten seconds; leaked ones remain.
-    let began = Instant::now();
-    loop {
-        let after = fixture.footprint()?;
-        if after.0 <= before.0 + 2 && after.1 <= before.1 + CONNECTIONS + 4 {
-            break;
-        }
-        ensure!(began.elapsed() < Duration::from_secs(20), "{before:?}, then {after:?}");
-        tokio::time::sleep(Duration::from_millis(200)).await;
-    }
-    Ok(())
+    Wait::within(Duration::from_secs(20))
+        .until(async || {
+            let after = fixture.footprint()?;
+            let is_released = after.0 <= before.0 + 2 && after.1 <= before.1 + CONNECTIONS + 4;
+            ready_if!(is_released, "threads and files: {before:?}, then {after:?}")
+        })
+        .await
 }
 
 #[tokio::test]
@@ -222,14 +224,16 @@ async fn code_remains_valid_after_a_503() -> Result<()> {
             std::fs::remove_dir_all(folder.path())?;
         }
     }
-    let mut answer = shop.redeem(&code).await?;
+    let answer = shop.redeem(&code).await?;
     assert_eq!(answer.status, 503, "{}", answer.body);
     fixture.proxy.set(Condition::Clear);
-    let began = Instant::now();
-    while answer.status == 503 && began.elapsed() < Duration::from_secs(20) {
-        tokio::time::sleep(Duration::from_millis(50)).await;
-        answer = shop.redeem(&code).await?;
-    }
+    let answer = Wait::within(Duration::from_secs(20))
+        .until(async || {
+            let answer = shop.redeem(&code).await?;
+            ready_if!(answer.status != 503, "{answer:?}")?;
+            Ok(answer)
+        })
+        .await?;
 
     assert_eq!(answer.status, 200, "{}", answer.body);
     Ok(())
@@ -320,14 +324,13 @@ async fn cockroach_outages_lose_no_event_and_do_not_stop_a_restart() -> Result<(
         assert_eq!(shop.token(&password).await?.status, 200, "{weather:?}");
 
         fixture.proxy.set(Condition::Clear);
-        let (began, logins) = (Instant::now(), realm.path(&format!("/events?type=LOGIN&user={}", alice.id)));
-        while fixture.database_health().await? != "UP"
-            || fixture.keyraft.read(&logins).await.ok().and_then(|all| all.as_array().map(Vec::len))
-                != Some(3 + 2 * round)
-        {
-            ensure!(began.elapsed() < Duration::from_secs(30), "{weather:?}: {}", fixture.keyraft.log());
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+        let logins = realm.path(&format!("/events?type=LOGIN&user={}", alice.id));
+        let recovered = Wait::within(Duration::from_secs(30)).until(async || {
+            ready_if!(fixture.database_health().await? == "UP", "the database is reported as down")?;
+            let stored = fixture.keyraft.read(&logins).await.map_err(not_yet)?;
+            ready_if!(stored.as_array().map(Vec::len) == Some(3 + 2 * round), "stored logins: {stored}")
+        });
+        recovered.await.with_context(|| format!("{weather:?}: {}", fixture.keyraft.log()))?;
     }
 
     for weather in [Condition::Refusing("XXUUU"), Condition::Stalled] {

@@ -11,7 +11,7 @@ use anyhow::{Result, ensure};
 use axum::{Json, Router, http::Uri};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use http::Method;
-use keyraft_harness::{Agent, Keyraft, Realm};
+use keyraft_harness::{Agent, Keyraft, Realm, eventually, ready_if};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
@@ -109,11 +109,7 @@ async fn outbound_guard_keeps_registered_clients_out_of_unlisted_networks() -> R
     let (before, alice) = (refusals(), realm.person("alice").await?);
     registered.sign_in(&alice).await?;
     keyraft.admin(Method::POST, &realm.path(&format!("/users/{}/logout", alice.id)), None).await?;
-    let deadline = std::time::Instant::now() + std::time::Duration::from_secs(30);
-    while refusals() == before {
-        ensure!(std::time::Instant::now() < deadline, "the back-channel logout was not refused");
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
+    eventually(async || ready_if!(refusals() != before, "the back-channel logout was not refused")).await?;
     assert_eq!(mock.take(), [""; 0]);
 
     // The same URLs work for an administrator's client, except the one that the request chose.

@@ -9,7 +9,7 @@ use keyraft_crypto::{
     Secret,
     password::{HashParameters, Hasher},
 };
-use keyraft_harness::{Agent, Answer, Mailbox, Realm, ldap::OpenLdap};
+use keyraft_harness::{Agent, Answer, Mailbox, Realm, eventually, ldap::OpenLdap, ready_if};
 use serde_json::{Value, json};
 
 use crate::{
@@ -42,16 +42,6 @@ async fn overloaded<T>(hasher: &Hasher, requests: impl Future<Output = Result<T>
     hasher.set_paused(false);
     other.await?;
     answer
-}
-
-async fn until(condition: impl AsyncFn() -> Result<bool>) -> Result<()> {
-    for _ in 0..3_000 {
-        if condition().await? {
-            return Ok(());
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    bail!("the condition was never met")
 }
 
 async fn grant(realm: &Realm<'_>, username: &str, password: &str) -> Result<reqwest::Response> {
@@ -104,7 +94,8 @@ async fn shed_password_grant_has_retry_after_and_is_no_failed_login() -> Result<
     }
 
     assert_eq!(grant(&realm, "alice", &alice.password).await?.status(), 200);
-    until(async || Ok(keyraft.read(&realm.path("/events?type=LOGIN")).await? != json!([]))).await?;
+    let logins = realm.path("/events?type=LOGIN");
+    eventually(async || ready_if!(keyraft.read(&logins).await? != json!([]), "no LOGIN event")).await?;
     assert_eq!(keyraft.read(&realm.path("/events?type=LOGIN_ERROR")).await?, json!([]));
     assert!(!keyraft.whole_log().contains("internal error"), "{}", keyraft.log());
     Ok(())
@@ -142,9 +133,10 @@ async fn login_whose_client_stops_waiting_is_no_failed_login() -> Result<()> {
     // Alice has one attempt, so the second login is queued only once the first has released it.
     for _ in 0..2 {
         let before = hasher.waiting();
+        let queued = eventually(async || ready_if!(hasher.waiting() > before, "the login is not queued"));
         tokio::select! {
             answer = grant(&realm, "alice", &alice.password) => bail!("answered without a hash: {answer:?}"),
-            queued = until(async || Ok(hasher.waiting() > before)) => queued?,
+            result = queued => result?,
         }
     }
     hasher.set_paused(false);

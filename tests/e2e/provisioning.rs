@@ -3,13 +3,14 @@
 mod settings;
 mod withheld;
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail};
 use http::{Method, StatusCode};
 use keyraft_harness::{
-    Keyraft, Realm,
+    Keyraft, Realm, eventually,
     provisioning::{Application, CLIENT_SECRET, Mode},
+    ready_if,
 };
 use serde_json::{Value, json};
 
@@ -69,11 +70,13 @@ impl<'a> Sending<'a> {
     }
 
     async fn until(&self, below: &str, is_so: impl Fn(&Value) -> bool) -> Result<()> {
-        let began = Instant::now();
-        while !is_so(&self.read(below).await?) {
-            let is_early = began.elapsed() < Duration::from_secs(40);
-            ensure!(is_early, "{below}: {}\n{}", self.read(below).await?, self.read("/messages").await?);
-            tokio::time::sleep(Duration::from_millis(50)).await;
+        let result = eventually(async || {
+            let found = self.read(below).await?;
+            ready_if!(is_so(&found), "{below}: {found}")
+        })
+        .await;
+        if let Err(error) = result {
+            bail!("{error:#}\n{}", self.read("/messages").await?);
         }
         Ok(())
     }

@@ -1,10 +1,8 @@
 //! A link that can set a password is void once another reset link was used or the password changed.
 
-use std::time::{Duration, Instant};
-
 use anyhow::{Context as _, Result, ensure};
 use http::Method;
-use keyraft_harness::{Agent, Answer, Keyraft, Mailbox, Person, Realm};
+use keyraft_harness::{Agent, Answer, Keyraft, Mailbox, Person, Realm, eventually, ready_if};
 use serde_json::{Value, json};
 
 use crate::{
@@ -140,15 +138,12 @@ async fn reset_link_survives_a_password_hash_upgrade() -> Result<()> {
         .change(json!({ "passwordPolicy": "hashAlgorithm(pbkdf2-sha256) and hashIterations(1000)" }))
         .await?;
     shop.sign_in(&alice).await?;
-    let began = Instant::now();
-    loop {
+    eventually(async || {
         let credential = password_credential(&realm, &alice).await?;
-        if credential["credentialData"].as_str().context("no credential")?.contains("pbkdf2") {
-            break;
-        }
-        ensure!(began.elapsed() < Duration::from_mins(1), "the hash was not upgraded: {credential}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        let data = credential["credentialData"].as_str().context("no credential")?;
+        ready_if!(data.contains("pbkdf2"), "the hash was not upgraded: {credential}")
+    })
+    .await?;
 
     assert!(is_valid(&keyraft, &link).await?);
     Ok(())

@@ -1,11 +1,11 @@
 //! Rotating refresh tokens after a backup is restored without the Raft log, and a database without `master`.
 
-use std::{fs, path::Path, time::Duration};
+use std::{fs, path::Path};
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use futures::future::join_all;
 use keyraft::in_process::Server;
-use keyraft_harness::{Agent, Keyraft};
+use keyraft_harness::{Agent, Keyraft, eventually, ready_if};
 use serde_json::json;
 
 use crate::{
@@ -79,12 +79,7 @@ async fn sign_in(keyraft: &Keyraft) -> Result<Vec<Chain>> {
 async fn flush(data: &Path) -> Result<()> {
     let server =
         Server::start(env!("CARGO_BIN_EXE_keyraft"), data, &["--bootstrap-admin-password=admin"]).await?;
-    let flushed = async {
-        while server.dirty_count() > 0 {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_mins(1), flushed).await.context("the sessions were not written")
+    eventually(async || ready_if!(server.dirty_count() == 0, "the sessions were not written")).await
 }
 
 /// Copies the database and the master key, but not the folder of the Raft log.

@@ -1,10 +1,10 @@
 //! Script providers: their deployment, their data and their worker processes.
 
-use std::{collections::BTreeMap, fs, time::Duration};
+use std::{collections::BTreeMap, fs};
 
 use anyhow::{Result, bail};
 use futures::future::join_all;
-use keyraft_harness::{Child, Keyraft, Realm};
+use keyraft_harness::{Child, Keyraft, Realm, Wait, ready_if};
 use serde_json::{Value, json};
 
 use crate::{
@@ -89,16 +89,6 @@ async fn token(shop: &Shop<'_>) -> Result<Reply> {
 
 fn claim(reply: &Reply) -> Result<Value> {
     Ok(claims(reply.text("access_token")?)?["out"].take())
-}
-
-async fn until(what: &str, is_so: impl Fn() -> bool) -> Result<()> {
-    for _ in 0..3000 {
-        if is_so() {
-            return Ok(());
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    bail!("not so: {what}")
 }
 
 #[tokio::test]
@@ -186,7 +176,7 @@ async fn endless_script_holds_only_its_share_of_the_workers() -> Result<()> {
     let ann = realm.person("ann").await?;
     let running = || keyraft.whole_log().matches("spinning").count();
     let login = async {
-        until("the endless script runs", || running() > 0).await?;
+        Wait::timeouts(2).until(async || ready_if!(running() > 0, "the endless script does not run")).await?;
         anyhow::Ok((claim(&good.sign_in(&ann).await?)?, running()))
     };
 
@@ -218,7 +208,8 @@ async fn worker_starts_on_demand_is_confined_and_ends_with_the_server() -> Resul
     assert_eq!(find_worker(), None);
 
     let inspect = async {
-        until("the script runs", || keyraft.whole_log().contains("spinning")).await?;
+        let runs = async || ready_if!(keyraft.whole_log().contains("spinning"), "the script does not run");
+        Wait::timeouts(2).until(runs).await?;
         let worker = find_worker().context("a worker")?;
         let limits = fs::read_to_string(worker.join("limits"))?.replace(' ', "");
         assert!(limits.contains("Maxopenfiles00") && !limits.contains("Maxdatasizeunlimited"), "{limits}");
@@ -227,7 +218,9 @@ async fn worker_starts_on_demand_is_confined_and_ends_with_the_server() -> Resul
         let server = rustix::process::Pid::from_raw(server.try_into()?).context("a process id")?;
         rustix::process::kill_process(server, rustix::process::Signal::KILL)?;
         // A process that has ended has no memory, even if it is not reaped.
-        until("the worker has ended", || !status(&worker).contains("VmSize")).await
+        let has_ended = async || ready_if!(!status(&worker).contains("VmSize"), "the worker still runs");
+        // Well before the script's time limit would end it.
+        Wait::within(std::time::Duration::from_mins(2)).until(has_ended).await
     };
     tokio::join!(token(&shop), inspect).1
 }

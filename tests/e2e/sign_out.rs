@@ -1,10 +1,8 @@
 //! Logout and revocation.
 
-use std::time::{Duration, Instant};
-
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use http::Method;
-use keyraft_harness::{Agent, App};
+use keyraft_harness::{Agent, App, eventually, ready_if};
 use serde_json::json;
 
 use crate::{
@@ -145,11 +143,7 @@ async fn password_change_logout_uses_each_clients_subject() -> Result<()> {
     form.fields = fields.map(|(name, text)| (name.to_owned(), text.to_owned())).into();
     agent.send(&form).await?;
 
-    let begun = Instant::now();
-    while ear.told().is_empty() {
-        ensure!(begun.elapsed() < Duration::from_secs(20), "nobody is told");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    eventually(async || ready_if!(!ear.told().is_empty(), "no logout token arrived")).await?;
     assert_eq!(claims(&ear.told()[0])?["sub"], elsewhere["sub"]);
     assert_ne!(elsewhere["sub"], alice.id);
     Ok(())

@@ -3,10 +3,11 @@
 use std::{
     path::{Path, PathBuf},
     process::{Command, Output, Stdio},
+    time::Duration,
 };
 
 use anyhow::{Context as _, Result, ensure};
-use keyraft_harness::{Child, free_port};
+use keyraft_harness::{Child, Wait, eventually, free_port, not_yet, ready_if};
 
 const KEY: &str = "3q2+796tvu/erb7v3q2+796tvu/erb7v3q2+796tvu8=";
 
@@ -275,17 +276,6 @@ fn signal(process: &std::process::Child, name: &str) -> Result<()> {
     Ok(())
 }
 
-/// Asks until the answer is the wanted one; fails after ten seconds.
-async fn until(what: &str, mut is_so: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
-    for _ in 0..1_000 {
-        if is_so().await? {
-            return Ok(());
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
-    }
-    anyhow::bail!("still not so: {what}")
-}
-
 #[tokio::test]
 async fn graceful_shutdown_finishes_requests_in_flight() -> Result<()> {
     let folder = Folder::new()?;
@@ -298,22 +288,24 @@ async fn graceful_shutdown_finishes_requests_in_flight() -> Result<()> {
         .env("KEYRAFT_DATA_DIR", folder.path().join("data"));
     let mut process = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
     let management = format!("http://127.0.0.1:{management}");
-    until("ready", async || Ok(status(&format!("{management}/health/ready")).await.is_ok_and(|s| s == 200)))
-        .await?;
+    let ready = format!("{management}/health/ready");
+    eventually(async || ready_if!(status(&ready).await.map_err(not_yet)? == 200, "not ready")).await?;
 
     // A request of which the server has the head and half the body.
     let mut slow = tokio::net::TcpStream::connect(("127.0.0.1", port)).await?;
     let head = "POST /realms/master/protocol/openid-connect/token HTTP/1.1\r\nHost: localhost\r\n\
                 Content-Type: application/x-www-form-urlencoded\r\nContent-Length: 22\r\n\r\ngrant_type";
     tokio::io::AsyncWriteExt::write_all(&mut slow, head.as_bytes()).await?;
-    until("the request has begun", async || {
+    eventually(async || {
         let metrics = client()?.get(format!("{management}/metrics")).send().await?.text().await?;
-        Ok(metrics.lines().any(|line| line == "http_server_active_requests 1"))
+        ready_if!(metrics.lines().any(|line| line == "http_server_active_requests 1"), "no active request")
     })
     .await?;
 
     signal(&process, "TERM")?;
-    until("not ready", async || Ok(status(&format!("{management}/health/ready")).await? == 503)).await?;
+    Wait::within(Duration::from_secs(10))
+        .until(async || ready_if!(status(&ready).await? == 503, "still ready"))
+        .await?;
     tokio::io::AsyncWriteExt::write_all(&mut slow, b"=nothing+at+").await?;
     let mut answer = String::new();
     tokio::io::AsyncReadExt::read_to_string(&mut slow, &mut answer).await?;

@@ -5,7 +5,7 @@ use std::{
     io::Read as _,
     process::Command,
     sync::{Arc, Mutex, PoisonError},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use anyhow::{Context as _, Result, ensure};
@@ -19,7 +19,7 @@ use hyper_util::{
     rt::{TokioExecutor, TokioIo},
     server::conn::auto,
 };
-use keyraft_harness::{Keyraft, Mailbox};
+use keyraft_harness::{Keyraft, Mailbox, eventually, not_yet, ready_if};
 use opentelemetry_proto::tonic::{
     collector::trace::v1::ExportTraceServiceRequest,
     trace::v1::{Span, span::SpanKind},
@@ -110,15 +110,6 @@ fn terminate(keyraft: &Keyraft) -> Result<()> {
     Ok(())
 }
 
-async fn wait_for(what: &str, is_done: impl Fn() -> bool) -> Result<()> {
-    let began = Instant::now();
-    while !is_done() {
-        ensure!(began.elapsed() < Duration::from_mins(1), "timed out waiting for {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    Ok(())
-}
-
 fn traceparent(trace: u128, flags: u8) -> String {
     format!("00-{trace:032x}-{CALLER:016x}-{flags:02x}")
 }
@@ -154,7 +145,11 @@ async fn exports_at_shutdown(settings: &[(&str, &str)], path: &str) -> Result<()
     assert_eq!(refused.header("traceparent", traceparent(TRACE + 1, 1)).send().await?.status(), 400);
     terminate(&keyraft)?;
     let is_last = |span: &Span| span.trace_id == (TRACE + 1).to_be_bytes() && span.kind() == SpanKind::Server;
-    wait_for("the flush", || collector.spans().is_ok_and(|spans| spans.iter().any(is_last))).await?;
+    eventually(async || {
+        let spans = collector.spans().map_err(not_yet)?;
+        ready_if!(spans.iter().any(is_last), "the last span was not flushed")
+    })
+    .await?;
 
     let spans = collector.spans()?;
     let named =
@@ -215,7 +210,7 @@ async fn traces_follow_the_callers_sampling_flag_with_a_parent_based_sampler() -
     }
     terminate(&keyraft)?;
 
-    wait_for("the flush", || !collector.requests().is_empty()).await?;
+    eventually(async || ready_if!(!collector.requests().is_empty(), "no span was flushed")).await?;
     assert!(collector.spans()?.iter().all(|span| span.trace_id == TRACE.to_be_bytes()));
     Ok(())
 }
@@ -234,6 +229,6 @@ async fn traces_for_a_collector_that_hangs_delay_neither_requests_nor_shutdown()
     }
     terminate(&keyraft)?;
 
-    wait_for("the flush to give up", || keyraft.whole_log().contains("failed to export the remaining spans"))
-        .await
+    let has_given_up = || keyraft.whole_log().contains("failed to export the remaining spans");
+    eventually(async || ready_if!(has_given_up(), "the flush did not give up")).await
 }

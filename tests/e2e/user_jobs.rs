@@ -4,11 +4,9 @@ mod bulk;
 mod import;
 mod lifecycle;
 
-use std::time::{Duration, Instant};
-
 use anyhow::{Context as _, Result, ensure};
 use http::Method;
-use keyraft_harness::{Person, Realm};
+use keyraft_harness::{Person, Realm, eventually, ready_if};
 use serde_json::{Value, json};
 
 /// An administrator's view of a realm's jobs.
@@ -59,15 +57,13 @@ impl<'a> Jobs<'a> {
     }
 
     async fn until(&self, path: &str, is_so: impl Fn(&Value) -> bool) -> Result<Value> {
-        let began = Instant::now();
-        loop {
+        eventually(async || {
             let job = self.get(path).await?;
-            if is_so(&job) {
-                return Ok(job);
-            }
-            ensure!(began.elapsed() < Duration::from_secs(50), "{job}\n{}", self.realm.keyraft().log());
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+            ready_if!(is_so(&job), "{job}")?;
+            Ok(job)
+        })
+        .await
+        .with_context(|| self.realm.keyraft().log())
     }
 
     /// Waits for a job to finish, and returns its results.

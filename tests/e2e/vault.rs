@@ -2,16 +2,17 @@
 
 use std::{
     path::PathBuf,
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
 use anyhow::{Context as _, Result, ensure};
 use aws_lc_rs::hmac::HMAC_SHA256;
 use http::Method;
 use keyraft_harness::{
-    Agent, Child, Keyraft, Mailbox, Realm, WebhookReceiver,
+    Agent, Child, Keyraft, Mailbox, Realm, Wait, WebhookReceiver,
     ldap::OpenLdap,
     provider::{CLIENT_SECRET, overridden},
+    ready_if,
 };
 use serde_json::{Value, json};
 
@@ -53,13 +54,12 @@ impl Drop for Folder {
     }
 }
 
-async fn until(is_so: impl AsyncFn() -> Result<bool>) -> Result<()> {
-    let began = Instant::now();
-    while !is_so().await? {
-        ensure!(began.elapsed() < Duration::from_mins(1), "the changed file has no effect");
-        tokio::time::sleep(Duration::from_millis(400)).await;
-    }
-    Ok(())
+/// Waits for the server's cache of the vault to expire.
+async fn takes_effect(is_so: impl AsyncFn() -> Result<bool>) -> Result<()> {
+    Wait::within(Duration::from_mins(1))
+        .every(Duration::from_millis(400))
+        .until(async || ready_if!(is_so().await?, "the changed file has no effect"))
+        .await
 }
 
 async fn status(realm: &Realm<'_>, secret: &str) -> Result<u16> {
@@ -116,8 +116,8 @@ async fn vault_client_secret_follows_its_file_and_stays_in_its_realm() -> Result
 
     folder.put("next").await?;
 
-    until(async || Ok(status(&shop, SECRET).await? == 401)).await?;
-    until(async || Ok(status(&shop, "next").await? == 200)).await
+    takes_effect(async || Ok(status(&shop, SECRET).await? == 401)).await?;
+    takes_effect(async || Ok(status(&shop, "next").await? == 200)).await
 }
 
 #[tokio::test]
@@ -250,7 +250,7 @@ async fn vault_bind_credential_reaches_the_directory_and_follows_its_file() -> R
 
     folder.put(OpenLdap::BIND_PASSWORD).await?;
 
-    until(signs_in).await?;
+    takes_effect(signs_in).await?;
     for (secret, expected) in [(NAMED, 204), (MISSING, 400)] {
         let test = json!({
             "action": "testAuthentication", "connectionUrl": ldap.url(), "authType": "simple",

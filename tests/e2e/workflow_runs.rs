@@ -7,11 +7,11 @@ mod steps;
 mod timing;
 mod triggers;
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use http::Method;
-use keyraft_harness::{Keyraft, Realm};
+use keyraft_harness::{Keyraft, Realm, eventually, ready_if};
 use serde_json::{Value, json};
 
 use crate::{
@@ -92,15 +92,13 @@ impl<'a> Firm<'a> {
     }
 
     async fn until(&self, path: &str, is_so: impl Fn(&Value) -> bool) -> Result<Value> {
-        let began = Instant::now();
-        loop {
+        eventually(async || {
             let found = self.read(path).await?;
-            if is_so(&found) {
-                return Ok(found);
-            }
-            ensure!(began.elapsed() < Duration::from_secs(30), "{path}: {found}\n{}", self.0.keyraft().log());
-            tokio::time::sleep(Duration::from_millis(30)).await;
-        }
+            ready_if!(is_so(&found), "{path}: {found}")?;
+            Ok(found)
+        })
+        .await
+        .with_context(|| self.0.keyraft().log())
     }
 
     /// Waits until a user or client is in exactly these workflows.

@@ -2,21 +2,29 @@
 //!
 //! Every browser has its own temporary profile. Lookups use the page's content and wait for it to load.
 
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
-use std::process::Command;
-use std::time::{Duration, Instant};
+use std::{
+    io::{Read as _, Write as _},
+    net::TcpStream,
+    process::Command,
+    time::Duration,
+};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::{Value, json};
-use thirtyfour::extensions::query::ElementQueryable as _;
-use thirtyfour::{By, ChromiumLikeCapabilities as _, DesiredCapabilities, WebDriver, WebElement};
+use thirtyfour::{
+    By, ChromiumLikeCapabilities as _, DesiredCapabilities, WebDriver, WebElement,
+    extensions::query::ElementQueryable as _,
+};
 
-use crate::child::{Child, free_port};
-use crate::otp::code_now;
-use crate::realm::Person;
-use crate::skip::skip;
-use crate::tools::find_program;
+use crate::{
+    child::{Child, free_port},
+    eventually, not_yet,
+    otp::code_now,
+    ready_if,
+    realm::Person,
+    skip::skip,
+    tools::find_program,
+};
 
 /// The time limit for a page.
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -199,15 +207,13 @@ impl Browser {
     pub async fn press(&self, css: &str) -> Result<()> {
         let pressed = self.find(css).await?;
         pressed.click().await.with_context(|| format!("pressing {css}"))?;
-        let since = Instant::now();
-        while since.elapsed() < TIMEOUT {
-            // An error is a navigation under way.
-            if matches!(pressed.is_present().await, Ok(false)) {
-                return Ok(());
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
+        // An error is a navigation under way.
+        let left =
+            eventually(async || ready_if!(!pressed.is_present().await.map_err(not_yet)?, "still there"));
+        if left.await.is_err() {
+            bail!("{css} leads nowhere from {}: {}", self.url().await?, self.words().await?);
         }
-        bail!("{css} leads nowhere from {}: {}", self.url().await?, self.words().await?)
+        Ok(())
     }
 
     /// Ticks a box, or takes the tick away.
@@ -223,14 +229,11 @@ impl Browser {
     /// # Errors
     /// It does not.
     pub async fn arrive(&self, start: &str) -> Result<()> {
-        let since = Instant::now();
-        while since.elapsed() < TIMEOUT {
-            if self.url().await?.starts_with(start) {
-                return Ok(());
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
+        let arrived = eventually(async || ready_if!(self.url().await?.starts_with(start), "not at {start}"));
+        if let Err(error) = arrived.await {
+            bail!("{error:#}; the browser is at {}: {}", self.url().await?, self.words().await?);
         }
-        bail!("not at {start} but at {}: {}", self.url().await?, self.words().await?)
+        Ok(())
     }
 
     /// Runs script in the page and returns what it returns; it works on pages that may not run their own.

@@ -1,23 +1,31 @@
 //! A process that a test starts, and that ends with the test.
 
-use std::fs::File;
-use std::net::TcpListener;
-use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus, Stdio};
-use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::{
+    fs::File,
+    net::TcpListener,
+    path::{Path, PathBuf},
+    process::{Command, ExitStatus, Stdio},
+    sync::{Mutex, PoisonError},
+    time::{Duration, Instant},
+};
 
 use anyhow::{Context as _, Result, bail};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use uuid::Uuid;
+
+use crate::{eventually, not_yet, ready_if};
 
 /// Raises the open file limit of this process and its future children to the hard limit. Some systems default to 1,024.
 ///
 /// # Errors
 /// The system refuses.
 pub fn many_files() -> Result<()> {
+    /// macOS may refuse its own hard limit, which is "unlimited", but accepts this one.
+    const OPEN_MAX: u64 = 10_240;
+
     let limit = getrlimit(Resource::Nofile);
-    Ok(setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit })?)
+    let current = limit.maximum.or_else(|| limit.current.map(|current| current.max(OPEN_MAX)));
+    Ok(setrlimit(Resource::Nofile, Rlimit { current, ..limit })?)
 }
 
 /// A running program with a folder of its own; both go away when the value is dropped.
@@ -36,7 +44,9 @@ impl Child {
     /// # Errors
     /// A file system error.
     pub fn folder(name: &str) -> Result<PathBuf> {
-        let folder = std::env::temp_dir().join(format!("keyraft-test-{name}-{}", Uuid::new_v4().simple()));
+        // Short, because a node's control socket is below it: macOS allows 104 bytes, of which `TMPDIR` takes 49.
+        let (random, ..) = Uuid::new_v4().as_fields();
+        let folder = std::env::temp_dir().join(format!("keyraft-test-{name}-{random:08x}"));
         std::fs::create_dir_all(&folder).with_context(|| format!("making {}", folder.display()))?;
         Ok(folder)
     }
@@ -59,19 +69,19 @@ impl Child {
     /// Waits until `ready` returns true.
     ///
     /// # Errors
-    /// The program has ended, or is not ready after a minute; the error carries the end of its log.
+    /// The program has ended, or is not ready in time; the error carries the end of its log.
     pub async fn wait_until(&mut self, mut ready: impl AsyncFnMut() -> bool) -> Result<()> {
-        let started = Instant::now();
-        while started.elapsed() < Duration::from_mins(1) {
+        eventually(async || {
             if ready().await {
                 return Ok(());
             }
             if let Some(status) = self.process.try_wait()? {
-                bail!("{} ended ({status}):\n{}", self.name, self.log());
+                bail!("it ended ({status})");
             }
-            tokio::time::sleep(Duration::from_millis(30)).await;
-        }
-        bail!("{} is not ready after a minute:\n{}", self.name, self.log())
+            Err(not_yet("it is still starting"))
+        })
+        .await
+        .with_context(|| format!("{} is not ready:\n{}", self.name, self.log()))
     }
 
     /// Kills the program and starts `command` in its place, appending to the log.
@@ -96,17 +106,12 @@ impl Child {
     /// Asks the program to end, and waits until it has.
     ///
     /// # Errors
-    /// It does not end within a minute.
+    /// It does not end in time.
     pub async fn terminate(&mut self) -> Result<()> {
         self.ask_to_end();
-        let asked = Instant::now();
-        while asked.elapsed() < Duration::from_mins(1) {
-            if self.process.try_wait()?.is_some() {
-                return Ok(());
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-        bail!("{} does not end:\n{}", self.name, self.log())
+        eventually(async || ready_if!(self.has_ended()?, "it still runs"))
+            .await
+            .with_context(|| format!("{} does not end:\n{}", self.name, self.log()))
     }
 
     /// Starts `command` in the place of the program that has ended; the log goes on.

@@ -22,7 +22,7 @@ use uuid::Uuid;
 use crate::{
     child::{Child, free_port, tail},
     database::Database,
-    pool,
+    eventually, not_yet, pool,
     realm::Realm,
     realm_keys, skip,
 };
@@ -279,17 +279,16 @@ impl Keyraft {
 
     async fn wait(&self) -> Result<()> {
         let door = format!("{}/realms/master", self.base);
-        let started = Instant::now();
-        while started.elapsed() < Duration::from_mins(1) {
+        eventually(async || {
             if self.http.get(&door).send().await.is_ok_and(|answer| answer.status().is_success()) {
                 return Ok(());
             }
             if let Some(mut process) = self.process() {
                 process.child.still_runs()?;
             }
-            tokio::time::sleep(Duration::from_millis(30)).await;
-        }
-        bail!("keyraft is not ready after a minute:\n{}", self.log())
+            Err(not_yet(format!("keyraft is not ready:\n{}", self.log())))
+        })
+        .await
     }
 
     fn process(&self) -> Option<MutexGuard<'_, Process>> {

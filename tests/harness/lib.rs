@@ -49,6 +49,7 @@ mod skip;
 pub mod sms;
 mod tools;
 mod visitor;
+mod wait;
 mod webauthn_page;
 mod webhooks;
 
@@ -78,8 +79,9 @@ pub use saml_program::SamlProgram;
 pub use scim::{ScimReceiver, scim_python};
 pub use security_key::{Ceremony, KeyAlgorithm, SecurityKey};
 pub use silent_mail::SilentMailServer;
-pub use skip::skip;
+pub use skip::{skip, skip_without_proc};
 pub use tools::{conda_program, find_program, folder, node_modules, python_with, skip_without};
 pub use visitor::ClusterClient;
+pub use wait::{Wait, eventually, not_yet};
 pub use webauthn_page::WebAuthnPage;
 pub use webhooks::WebhookReceiver;

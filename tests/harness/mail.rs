@@ -3,21 +3,18 @@
 //! It listens on a free port, accepts and records any credential that does not contain `revoked`, and returns messages decoded.
 
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, bail};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use anyhow::{Context as _, Result};
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
-use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::task::JoinHandle;
+use tokio::{
+    io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader},
+    net::{TcpListener, TcpStream},
+    task::JoinHandle,
+};
 use tokio_rustls::TlsAcceptor;
 
-use crate::certificate::Certificate;
-
-/// The time limit for a message to arrive.
-const TIMEOUT: Duration = Duration::from_secs(10);
+use crate::{certificate::Certificate, eventually, not_yet};
 
 /// A message as it arrived.
 #[derive(Clone, Debug, Default)]
@@ -161,14 +158,12 @@ impl Mailbox {
     /// # Errors
     /// It does not come.
     pub async fn get(&self, number: usize) -> Result<Mail> {
-        let since = Instant::now();
-        while since.elapsed() < TIMEOUT {
-            if let Some(mail) = self.all().into_iter().nth(number) {
-                return Ok(mail);
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-        bail!("there are {} messages and no {number}th", self.all().len())
+        eventually(async || {
+            let all = self.all();
+            let count = all.len();
+            all.into_iter().nth(number).ok_or_else(|| not_yet(format!("no message {number} among {count}")))
+        })
+        .await
     }
 }
 

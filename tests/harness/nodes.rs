@@ -2,31 +2,40 @@
 
 mod node;
 
-use std::ffi::OsStr;
-use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::time::{Duration, Instant};
+use std::{
+    ffi::OsStr,
+    path::{Path, PathBuf},
+    process::Command,
+    time::Duration,
+};
 
 use anyhow::{Context as _, Result, bail};
 use reqwest::Client;
 use serde_json::Value;
 
-use crate::child::{Child, free_port, free_ports};
-use crate::database::Database;
-use crate::dns::Dns;
-use crate::edges::Edges;
-use crate::fault_proxy::{Condition, FaultProxy};
-use crate::front::LoadBalancer;
-use crate::keyraft::Keyraft;
-use crate::visitor::{ADMINISTRATOR, ClusterClient, PASSWORD};
-use node::Node;
+use self::node::Node;
+use crate::{
+    Wait,
+    child::{Child, free_port, free_ports},
+    database::Database,
+    dns::Dns,
+    edges::Edges,
+    fault_proxy::{Condition, FaultProxy},
+    front::LoadBalancer,
+    keyraft::Keyraft,
+    not_yet, ready_if,
+    visitor::{ADMINISTRATOR, ClusterClient, PASSWORD},
+};
 
 /// The public URL of all nodes.
 const PUBLIC: &str = "http://localhost:8080";
 /// The file that holds a node's clock offset.
 const CLOCK: &str = "clock";
-/// Waiting longer than this means that something is wrong, however busy the machine.
-const LATEST: Duration = Duration::from_mins(3);
+
+/// Begins a wait that is long enough for a cluster to form, however busy the machine.
+fn cluster_wait() -> Wait {
+    Wait::timeouts(3).every(Duration::from_millis(100))
+}
 
 /// The speed of failure detection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -242,19 +251,14 @@ impl Nodes {
     /// # Errors
     /// It is not ready in time; the error carries its log.
     pub async fn ready(&mut self, place: usize) -> Result<()> {
-        let began = Instant::now();
-        while began.elapsed() < LATEST {
+        let ready = cluster_wait().until(async || {
             for node in self.members.iter_mut().filter(|node| node.runs) {
                 node.child()?.still_runs().with_context(|| format!("{} ended by itself", node.name))?;
             }
-            let node = &self.members[place];
-            if self.http.get(&node.health).send().await.is_ok_and(|answer| answer.status().is_success()) {
-                return Ok(());
-            }
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-        let node = &self.members[place];
-        bail!("{} is not ready:\n{}", node.name, self.end_of_log(place))
+            let status = self.http.get(&self.members[place].health).send().await.map_err(not_yet)?.status();
+            ready_if!(status.is_success(), "{status}")
+        });
+        ready.await.with_context(|| format!("{} is not ready:\n{}", self.name(place), self.end_of_log(place)))
     }
 
     /// Kills a node.
@@ -298,13 +302,10 @@ impl Nodes {
     /// # Errors
     /// It keeps running.
     pub async fn until_ended(&mut self, place: usize) -> Result<String> {
-        let began = Instant::now();
-        while !self.members[place].child()?.has_ended()? {
-            if began.elapsed() > LATEST {
-                bail!("{} does not end:\n{}", self.members[place].name, self.end_of_log(place));
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+        cluster_wait()
+            .until(async || ready_if!(self.members[place].child()?.has_ended()?, "it still runs"))
+            .await
+            .with_context(|| format!("{} does not end:\n{}", self.name(place), self.end_of_log(place)))?;
         self.members[place].runs = false;
         Ok(self.end_of_log(place))
     }
@@ -406,14 +407,13 @@ impl Nodes {
     /// # Errors
     /// It does not in time.
     pub async fn alive(&self, place: usize) -> Result<()> {
-        let began = Instant::now();
-        while self.http.get(&self.members[place].health).send().await.is_err() {
-            if began.elapsed() > LATEST {
-                bail!("{} does not answer:\n{}", self.name(place), self.end_of_log(place));
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-        Ok(())
+        cluster_wait()
+            .every(Duration::from_millis(20))
+            .until(async || {
+                self.http.get(&self.members[place].health).send().await.map(drop).map_err(not_yet)
+            })
+            .await
+            .with_context(|| format!("{} does not answer:\n{}", self.name(place), self.end_of_log(place)))
     }
 
     /// Whether a node reports that it is ready.
@@ -453,13 +453,7 @@ impl Nodes {
     /// # Errors
     /// The node is not reachable in time, or the command fails.
     pub async fn until_said(&self, place: usize, arguments: &[&str]) -> Result<String> {
-        let began = Instant::now();
-        loop {
-            match self.command(place, arguments) {
-                Err(_) if began.elapsed() < LATEST => tokio::time::sleep(Duration::from_millis(100)).await,
-                said => return said,
-            }
-        }
+        cluster_wait().until(async || self.command(place, arguments).map_err(not_yet)).await
     }
 
     /// Returns the cluster status as a running node reports it.
@@ -475,18 +469,15 @@ impl Nodes {
     /// # Errors
     /// It does not become so in time.
     pub async fn until(&self, place: usize, what: &str, is_so: impl Fn(&Value) -> bool) -> Result<Value> {
-        let began = Instant::now();
-        let mut last = Value::Null;
-        while began.elapsed() < LATEST {
-            if let Ok(status) = self.status(place) {
-                if is_so(&status) {
-                    return Ok(status);
-                }
-                last = status;
-            }
-            tokio::time::sleep(Duration::from_millis(300)).await;
-        }
-        bail!("{what}: not in {LATEST:?}: {last:#}\n{}", self.end_of_log(place))
+        cluster_wait()
+            .every(Duration::from_millis(300))
+            .until(async || {
+                let status = self.status(place).map_err(not_yet)?;
+                ready_if!(is_so(&status), "{status:#}")?;
+                Ok(status)
+            })
+            .await
+            .with_context(|| format!("expected: {what}\n{}", self.end_of_log(place)))
     }
 
     /// Returns the index of the leader, according to the first running node.

@@ -1,20 +1,23 @@
 //! A provisioned application: a real SCIM server behind a relay that records requests and injects faults.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant},
+};
 
-use anyhow::{Context as _, Result, ensure};
-use axum::Router;
-use axum::body::Bytes;
-use axum::extract::State;
-use axum::response::{IntoResponse as _, Response};
+use anyhow::{Context as _, Result};
+use axum::{
+    Router,
+    body::Bytes,
+    extract::State,
+    response::{IntoResponse as _, Response},
+};
 use http::{HeaderMap, Method, StatusCode, Uri, header};
 use serde_json::{Value, json};
-use tokio::net::TcpListener;
-use tokio::task::JoinHandle;
+use tokio::{net::TcpListener, task::JoinHandle};
 
-use crate::{Keyraft, Realm};
+use crate::{Keyraft, Realm, Wait, not_yet, ready_if};
 
 /// The secret of the client `directory` in a receiving realm.
 pub const CLIENT_SECRET: &str = "directory-canary";
@@ -156,20 +159,15 @@ impl Application {
     /// Waits until [`Self::contents`] is as expected.
     ///
     /// # Errors
-    /// It is not within a minute.
+    /// It is not in time.
     pub async fn until(&self, expected: &str) -> Result<()> {
-        let began = Instant::now();
-        loop {
-            let found = self.contents().await;
-            if found.as_ref().is_ok_and(|found| found == expected) {
-                return Ok(());
-            }
-            ensure!(
-                began.elapsed() < Duration::from_mins(1),
-                "the application has {found:?}, not {expected:?}"
-            );
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+        Wait::timeouts(1)
+            .every(Duration::from_millis(100))
+            .until(async || {
+                let found = self.contents().await.map_err(not_yet)?;
+                ready_if!(found == expected, "the application has {found:?}, not {expected:?}")
+            })
+            .await
     }
 }
 

@@ -1,19 +1,18 @@
 //! Runs the programs of `tests/clients/saml`, in which third-party SAML software uses a server.
 
-use std::ffi::OsStr;
-use std::process::Command;
-use std::time::{Duration, Instant};
+use std::{ffi::OsStr, process::Command};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 
-use crate::child::Child;
-use crate::keyraft::Keyraft;
-use crate::skip::skip;
-use crate::tools::{find_program, folder, python_with};
-
-/// A program that takes longer hangs, however busy the machine.
-const TIMEOUT: Duration = Duration::from_mins(10);
+use crate::{
+    Wait,
+    child::Child,
+    keyraft::Keyraft,
+    not_yet,
+    skip::skip,
+    tools::{find_program, folder, python_with},
+};
 
 /// A Python program that sets up its own realms, and fails if a check does.
 #[derive(Debug)]
@@ -64,14 +63,11 @@ impl SamlProgram {
         let folder = Child::folder("saml")?;
         self.command.current_dir(&folder);
         let mut program = Child::start("python", folder, &mut self.command)?;
-        let started = Instant::now();
-        loop {
-            if let Some(status) = program.exit_status()? {
-                ensure!(status.success(), "{}", program.whole_log());
-                return Ok(());
-            }
-            ensure!(started.elapsed() < TIMEOUT, "the program hangs:\n{}", program.whole_log());
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+        let status = Wait::timeouts(10)
+            .until(async || program.exit_status()?.ok_or_else(|| not_yet("the program hangs")))
+            .await
+            .with_context(|| program.whole_log())?;
+        ensure!(status.success(), "{}", program.whole_log());
+        Ok(())
     }
 }

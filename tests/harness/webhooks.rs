@@ -1,16 +1,19 @@
 //! A webhook receiver that verifies requests with the Python package `standardwebhooks`.
 
 use std::process::Command;
-use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use http::Method;
 use serde_json::{Value, json};
 
-use crate::child::{Child, free_port};
-use crate::realm::Realm;
-use crate::skip::skip;
-use crate::tools::{find_program, folder, python_with};
+use crate::{
+    Wait,
+    child::{Child, free_port},
+    ready_if,
+    realm::Realm,
+    skip::skip,
+    tools::{find_program, folder, python_with},
+};
 
 /// A running `tests/clients/python/webhook_receiver.py`. It stops when it is dropped.
 #[derive(Debug)]
@@ -86,23 +89,18 @@ impl WebhookReceiver {
     /// Waits until an endpoint has answered `count` different messages with `status`, and returns them.
     ///
     /// # Errors
-    /// It does not within two minutes.
+    /// It does not in time.
     pub async fn until(&self, id: &str, status: u16, count: usize) -> Result<Vec<Value>> {
-        let began = Instant::now();
-        loop {
-            let mut found = self.received(id).await?;
-            found.retain(|request| request["status"] == status);
-            found.sort_by_key(|request| request["id"].to_string());
-            found.dedup_by(|a, b| a["id"] == b["id"]);
-            if found.len() >= count {
-                return Ok(found);
-            }
-            ensure!(
-                began.elapsed() < Duration::from_mins(2),
-                "{id} has only {found:?}\n{}",
-                self.process.log()
-            );
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+        Wait::timeouts(2)
+            .until(async || {
+                let mut found = self.received(id).await?;
+                found.retain(|request| request["status"] == status);
+                found.sort_by_key(|request| request["id"].to_string());
+                found.dedup_by(|a, b| a["id"] == b["id"]);
+                ready_if!(found.len() >= count, "{id} has only {found:?}")?;
+                Ok(found)
+            })
+            .await
+            .with_context(|| self.process.log())
     }
 }

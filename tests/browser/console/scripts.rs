@@ -1,15 +1,12 @@
 //! The console by keyboard alone, its scripts, and its weight.
 
 use anyhow::{Context as _, Result, bail, ensure};
-use keyraft_harness::{Browser, Keyraft, Window};
+use keyraft_harness::{Browser, Keyraft, Window, eventually, not_yet, ready_if};
 use serde_json::json;
 use thirtyfour::Key;
 
 use super::sign_in;
-use crate::{
-    KEYRAFT,
-    page::{accessible, eventually},
-};
+use crate::{KEYRAFT, page::accessible};
 
 const WIDE: Window = Window { size: (1280, 800), dark: false, script: true };
 
@@ -41,9 +38,11 @@ async fn tab_to(browser: &Browser, css: &str) -> Result<()> {
 
 async fn shows(browser: &Browser, css: &str, text: &str) -> Result<()> {
     let script = format!("return document.querySelector({})?.textContent ?? ''", json!(css));
-    let is_there =
-        async || Ok(browser.run(&script).await.is_ok_and(|found| found.to_string().contains(text)));
-    eventually(&format!("{css} shows {text}"), is_there).await
+    eventually(async || {
+        let found = browser.run(&script).await.map_err(not_yet)?;
+        ready_if!(found.to_string().contains(text), "{css} shows {found}, not {text}")
+    })
+    .await
 }
 
 #[tokio::test]

@@ -1,9 +1,9 @@
 //! The fixture of the login test: one public URL, and the node that currently serves it.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use keyraft_harness::{Agent, Answer, LoadBalancer, Nodes, Person, Realm};
+use keyraft_harness::{Agent, Answer, LoadBalancer, Nodes, Person, Realm, Wait, not_yet, ready_if};
 
 use crate::shop::{Reply, Shop};
 
@@ -48,13 +48,15 @@ impl Stage<'_> {
     /// Routes the public URL to a node, and waits until old connections are gone.
     async fn lead(&self, node: usize) -> Result<()> {
         self.nodes.lead(self.front, node)?;
-        let (began, keyraft) = (Instant::now(), self.realm.keyraft());
+        let keyraft = self.realm.keyraft();
         let page = format!("{}/realms/{}/.well-known/openid-configuration", keyraft.url(), self.realm.name());
-        while !keyraft.http().get(&page).send().await.is_ok_and(|answer| answer.status().is_success()) {
-            ensure!(began.elapsed() < LONG, "node {node} does not answer");
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-        Ok(())
+        Wait::within(LONG)
+            .until(async || {
+                let status = keyraft.http().get(&page).send().await.map_err(not_yet)?.status();
+                ready_if!(status.is_success(), "{status}")
+            })
+            .await
+            .with_context(|| format!("node {node} does not answer"))
     }
 
     /// Kills a node and has another answer, once there is a leader again.
@@ -94,14 +96,9 @@ impl Stage<'_> {
     /// Counts the user's sessions at a live node.
     pub(super) async fn sessions(&self) -> Result<usize> {
         let path = self.realm.path(&format!("/users/{}/sessions", self.alice.id));
-        let began = Instant::now();
-        loop {
-            match self.realm.keyraft().read(&path).await {
-                Ok(sessions) => return Ok(sessions.as_array().map_or(0, Vec::len)),
-                Err(_) if began.elapsed() < LONG => tokio::time::sleep(Duration::from_millis(50)).await,
-                Err(error) => return Err(error),
-            }
-        }
+        let read = async || self.realm.keyraft().read(&path).await.map_err(not_yet);
+        let sessions = Wait::within(LONG).until(read).await?;
+        Ok(sessions.as_array().map_or(0, Vec::len))
     }
 
     pub(super) fn request(&self) -> Result<String> {
@@ -110,34 +107,30 @@ impl Stage<'_> {
 
     /// Redeems a code, retrying on 503. After a retry the code may be consumed without tokens.
     pub(super) async fn redeem(&self, places: [usize; 2], code: &str, fate: Fate) -> Result<Option<Reply>> {
-        let (began, mut fate) = (Instant::now(), fate);
-        loop {
-            match self.shop.redeem(places[0], code).await {
-                Ok(reply) if reply.status == 200 => return Ok(Some(reply)),
-                Ok(reply) if reply.status == 400 && fate == Fate::Unknown => return Ok(None),
+        let mut may_be_used = fate == Fate::Unknown;
+        Wait::within(LONG)
+            .until(async || match self.shop.redeem(places[0], code).await {
+                Ok(reply) if reply.status == 200 => Ok(Some(reply)),
+                Ok(reply) if reply.status == 400 && may_be_used => Ok(None),
                 Ok(reply) if reply.status != 503 => bail!("a code that nobody has used: {reply:?}"),
-                Ok(_) | Err(_) if began.elapsed() < LONG => fate = Fate::Unknown,
-                other => bail!("the code cannot be redeemed: {other:?}"),
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+                other => {
+                    may_be_used = true;
+                    Err(not_yet(format!("the code cannot be redeemed: {other:?}")))
+                }
+            })
+            .await
     }
 
     /// Uses a refresh token at both nodes.
     pub(super) async fn refresh(&self, places: [usize; 2], tokens: &Reply) -> Result<()> {
         for place in places {
-            let began = Instant::now();
-            loop {
-                match self.shop.refresh(place, tokens.text("refresh_token")?).await {
-                    Ok(reply) if reply.status == 200 => break,
-                    Ok(reply) if reply.status != 503 => {
-                        bail!("a session that stands, node {place}: {reply:?}")
-                    }
-                    Ok(_) | Err(_) if began.elapsed() < LONG => {}
-                    other => bail!("the session cannot be used at node {place}: {other:?}"),
-                }
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
+            let refreshed = Wait::within(LONG).until(async || {
+                let reply = self.shop.refresh(place, tokens.text("refresh_token")?).await.map_err(not_yet)?;
+                ready_if!(reply.status != 503, "{reply:?}")?;
+                ensure!(reply.status == 200, "{reply:?}");
+                Ok(())
+            });
+            refreshed.await.with_context(|| format!("the session cannot be used at node {place}"))?;
         }
         Ok(())
     }
@@ -152,16 +145,12 @@ impl Stage<'_> {
 
 /// Opens a URL, retrying on 503.
 pub(super) async fn opened(browser: &mut Agent, url: &str) -> Result<Answer> {
-    let began = Instant::now();
-    loop {
-        match browser.open(url).await {
-            Ok(answer) if answer.status != 503 => return Ok(answer),
-            Ok(_) | Err(_) if began.elapsed() < LONG => {
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-            other => bail!("{url}: {other:?}"),
-        }
-    }
+    Wait::within(LONG)
+        .until(async || match browser.open(url).await {
+            Ok(answer) if answer.status != 503 => Ok(answer),
+            other => Err(not_yet(format!("{url}: {other:?}"))),
+        })
+        .await
 }
 
 /// The code with which a browser is sent back, if it is.

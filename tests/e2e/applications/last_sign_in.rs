@@ -1,10 +1,8 @@
 //! The time of a user's last sign-in.
 
-use std::time::{Duration, Instant};
-
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use http::Method;
-use keyraft_harness::{Person, Realm};
+use keyraft_harness::{Person, Realm, eventually, not_yet};
 use serde_json::json;
 
 use crate::{
@@ -16,14 +14,12 @@ const FIELD: &str = "lastSignInTimestamp";
 
 /// Waits until the user's last sign-in is later than `after`.
 async fn signed_in_after(realm: &Realm<'_>, person: &Person, after: i64) -> Result<i64> {
-    let (begun, path) = (Instant::now(), realm.path(&format!("/users/{}?lastSignIn=true", person.id)));
-    loop {
-        if let Some(at) = realm.keyraft().read(&path).await?[FIELD].as_i64().filter(|at| *at > after) {
-            return Ok(at);
-        }
-        ensure!(begun.elapsed() < Duration::from_secs(30), "no sign-in after {after}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    let path = realm.path(&format!("/users/{}?lastSignIn=true", person.id));
+    eventually(async || {
+        let at = realm.keyraft().read(&path).await?[FIELD].as_i64();
+        at.filter(|at| *at > after).ok_or_else(|| not_yet(format!("no sign-in after {after}")))
+    })
+    .await
 }
 
 #[tokio::test]

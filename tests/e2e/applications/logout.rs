@@ -1,10 +1,8 @@
 //! Back-channel logout after an administrator's changes.
 
-use std::time::{Duration, Instant};
-
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use http::Method;
-use keyraft_harness::{App, Person, Realm};
+use keyraft_harness::{App, Person, Realm, eventually, ready_if};
 use serde_json::json;
 
 use crate::{
@@ -31,11 +29,11 @@ async fn offline(shop: &Shop<'_>, person: &Person) -> Result<Reply> {
 
 /// Waits for one logout token for each of the sessions.
 async fn assert_notified(app: &App, realm: &Realm<'_>, sessions: &[&Reply]) -> Result<()> {
-    let begun = Instant::now();
-    while app.told().len() < sessions.len() {
-        ensure!(begun.elapsed() < Duration::from_secs(30), "{} logout tokens arrived", app.told().len());
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    eventually(async || {
+        let arrived = app.told().len();
+        ready_if!(arrived >= sessions.len(), "{arrived} logout tokens arrived")
+    })
+    .await?;
     let tokens = app.told().iter().map(|token| claims(token)).collect::<Result<Vec<_>>>()?;
     assert_eq!(tokens.len(), sessions.len());
     for session in sessions {

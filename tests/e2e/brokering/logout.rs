@@ -1,12 +1,11 @@
 //! Logout at the identity provider, and back-channel logout from it.
 
-use std::time::Duration;
-
 use anyhow::Result;
 use http::Method;
 use keyraft_harness::{
-    Agent, App,
+    Agent, App, eventually,
     provider::{CLIENT_ID, overridden, person},
+    ready_if,
 };
 use serde_json::{Value, json};
 use url::Url;
@@ -170,12 +169,7 @@ async fn logout_token_ends_only_the_named_sessions_of_its_provider_once() -> Res
     assert_eq!(broker.post_logout_token(&valid).await?.status, 400);
     assert!(!broker.is_signed_in(&one).await? && broker.is_signed_in(&two).await?);
     assert_eq!(broker.event("LOGOUT").await?["sessionId"], one.text("session_state")?);
-    let notified = async {
-        while app.told().is_empty() {
-            tokio::time::sleep(Duration::from_millis(25)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(20), notified).await?;
+    eventually(async || ready_if!(!app.told().is_empty(), "no logout token arrived")).await?;
 
     broker.post_logout_token(&broker.logout_token(&json!({ "sub": "alice-upstream" }))?).await?;
     assert!(!broker.is_signed_in(&two).await? && broker.is_signed_in(&offline).await?);

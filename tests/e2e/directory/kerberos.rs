@@ -3,9 +3,9 @@
 mod mit;
 mod tickets;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use http::{HeaderMap, Method, header};
-use keyraft_harness::{Agent, Answer, Realm, base32, code_now, ldap::OpenLdap};
+use keyraft_harness::{Agent, Answer, Realm, base32, code_now, eventually, ldap::OpenLdap, not_yet};
 use serde_json::{Value, json};
 
 use self::tickets::Tickets;
@@ -50,16 +50,13 @@ async fn signed_in(realm: &Realm<'_>, shop: &Shop<'_>, back: &Answer) -> Result<
 
 /// Waits for a stored event that has `value` at the JSON `pointer`.
 async fn event_with(realm: &Realm<'_>, pointer: &str, value: &str) -> Result<Value> {
-    let mut events = Value::Null;
-    for _ in 0..200 {
-        events = realm.keyraft().read(&realm.path("/events")).await?;
+    eventually(async || {
+        let events = realm.keyraft().read(&realm.path("/events")).await?;
         let mut all = events.as_array().into_iter().flatten();
-        if let Some(event) = all.find(|event| event.pointer(pointer).is_some_and(|found| found == value)) {
-            return Ok(event.clone());
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(25)).await;
-    }
-    bail!("no event with {value} among {events}")
+        let event = all.find(|event| event.pointer(pointer).is_some_and(|found| found == value));
+        event.cloned().ok_or_else(|| not_yet(format!("no event with {value} among {events}")))
+    })
+    .await
 }
 
 async fn spnego_requirement(realm: &Realm<'_>) -> Result<Value> {

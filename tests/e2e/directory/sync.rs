@@ -7,13 +7,12 @@ mod groups;
 mod renames;
 mod roles;
 
-use std::time::{Duration, Instant};
-
 use anyhow::{Context as _, Result, ensure};
 use http::Method;
 use keyraft_harness::{
-    Keyraft, Realm,
+    Keyraft, Realm, eventually,
     ldap::{OpenLdap, mapper},
+    ready_if,
 };
 use serde_json::{Value, json};
 
@@ -102,12 +101,11 @@ impl<'a> Lab<'a> {
     }
 
     async fn until_users(&self, count: u64) -> Result<()> {
-        let began = Instant::now();
-        while self.read("/users/count").await? != count {
-            ensure!(began.elapsed() < Duration::from_secs(40), "{count} users were not imported");
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-        Ok(())
+        eventually(async || {
+            let found = self.read("/users/count").await?;
+            ready_if!(found == count, "{found} users were imported, not {count}")
+        })
+        .await
     }
 }
 

@@ -1,11 +1,9 @@
 //! `keyraft-email-code`.
 
-use std::time::{Duration, Instant};
-
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use futures::future::try_join_all;
 use http::Method;
-use keyraft_harness::{Agent, Answer, Keyraft, Mailbox, Realm};
+use keyraft_harness::{Agent, Answer, Keyraft, Mailbox, Realm, eventually, ready_if};
 use serde_json::{Value, json};
 
 use super::{acr, assert_page, has_code, realm_with, submit};
@@ -52,16 +50,13 @@ pub(super) async fn change_user(realm: &Realm<'_>, id: &str, changes: Value) -> 
 
 /// Waits until the realm has stored `count` events of a type, and returns them.
 pub(super) async fn events(realm: &Realm<'_>, kind: &str, count: usize) -> Result<Vec<Value>> {
-    let began = Instant::now();
-    loop {
+    eventually(async || {
         let found = realm.keyraft().read(&realm.path(&format!("/events?type={kind}"))).await?;
         let found: Vec<Value> = serde_json::from_value(found)?;
-        if found.len() == count {
-            return Ok(found);
-        }
-        ensure!(began.elapsed() < Duration::from_secs(30), "expected {count} of {kind}: {found:?}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        ready_if!(found.len() == count, "expected {count} of {kind}: {found:?}")?;
+        Ok(found)
+    })
+    .await
 }
 
 /// The visible text of a page without its digits, which the times differ in.

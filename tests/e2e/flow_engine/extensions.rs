@@ -1,11 +1,11 @@
 //! The provider ids of Keycloak extensions.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use http::{Method, StatusCode};
 use keyraft_crypto::{digest, encoding};
-use keyraft_harness::{Agent, Mailbox, code_now, recorder::Recorder};
+use keyraft_harness::{Agent, Mailbox, code_now, eventually, ready_if, recorder::Recorder};
 use serde_json::{Value, json};
 
 use super::{
@@ -236,11 +236,8 @@ async fn extension_event_listener_posts_bare_events_with_its_signature() -> Resu
 
     // The next full scan finds the new queue.
     keyraft.advance(Duration::from_secs(31)).await?;
-    let began = Instant::now();
-    while receiver.requests().len() < 2 {
-        ensure!(began.elapsed() < Duration::from_secs(30), "received only {:?}", receiver.requests());
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    eventually(async || ready_if!(receiver.requests().len() >= 2, "received only {:?}", receiver.requests()))
+        .await?;
     let mut events: Vec<Value> = Vec::new();
     for request in receiver.requests() {
         let signature = encoding::hex(&digest::hmac_sha256(b"hunter2", request.body().as_bytes()));

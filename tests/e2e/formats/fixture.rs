@@ -3,18 +3,18 @@
 use std::{
     path::{Path, PathBuf},
     process::Command,
-    time::{Duration, Instant, UNIX_EPOCH},
+    time::{Duration, UNIX_EPOCH},
 };
 
 use anyhow::{Context as _, Result, ensure};
-use keyraft_harness::{Agent, Child, Database, Keyraft, folder, free_port};
+use keyraft_harness::{Agent, Child, Database, Keyraft, eventually, folder, free_port, ready_if};
 use url::Url;
 
 use super::manifest::{Manifest, Strings};
 use crate::shop::{Reply, reply};
 
 const BINARY: &str = env!("CARGO_BIN_EXE_keyraft");
-const POLL: Duration = Duration::from_millis(50);
+const REFORM_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Whether the node still has its Raft log, snapshot and disk cache.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -98,12 +98,12 @@ impl Fixture {
 
     async fn wait_until_ready(&self) -> Result<()> {
         let url = format!("http://127.0.0.1:{}/health/ready", self.settings["KC_HTTP_MANAGEMENT_PORT"]);
-        let started = Instant::now();
-        while !self.keyraft.http().get(&url).send().await?.status().is_success() {
-            ensure!(started.elapsed() < Duration::from_mins(1), "not ready:\n{}", self.keyraft.log());
-            tokio::time::sleep(POLL).await;
-        }
-        Ok(())
+        eventually(async || {
+            let status = self.keyraft.http().get(&url).send().await?.status();
+            ready_if!(status.is_success(), "not ready: {status}")
+        })
+        .await
+        .with_context(|| self.keyraft.log())
     }
 
     /// Runs another command with the server's settings.
@@ -154,7 +154,7 @@ fn local_settings(data: &Path, database: Option<&Database>) -> Result<Strings> {
 /// Runs `cluster reform` once the node listens. Without it, a node with an empty disk waits for a minute.
 async fn reform(settings: &Strings) -> std::convert::Infallible {
     loop {
-        tokio::time::sleep(4 * POLL).await;
+        tokio::time::sleep(REFORM_INTERVAL).await;
         if run(settings, &["cluster", "reform"]).is_ok() {
             return std::future::pending().await;
         }

@@ -1,9 +1,7 @@
 //! Reads and writes with the recorded SCIM token. Its new user starts the recorded workflow, whose approval is sealed.
 
-use std::time::Duration;
-
 use anyhow::{Context as _, Result, bail};
-use keyraft_harness::Keyraft;
+use keyraft_harness::{Keyraft, Wait, ready_if};
 use serde_json::json;
 
 use super::{
@@ -39,11 +37,10 @@ pub(super) async fn check(fixture: &Fixture) -> Result<()> {
     let created = reply(request.json(&json!({"userName": "bob", "active": true}))).await?;
     let id = created.body["id"].as_str().with_context(|| format!("{created:?}"))?;
     let path = format!("/admin/realms/joiners/users/{id}");
-    for _ in 0..600 {
-        if keyraft.read(&path).await?["requiredActions"][0] == "UPDATE_PASSWORD" {
-            return Ok(());
-        }
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    bail!("the workflow did not run its first step")
+    Wait::timeouts(2)
+        .until(async || {
+            let user = keyraft.read(&path).await?;
+            ready_if!(user["requiredActions"][0] == "UPDATE_PASSWORD", "the workflow ran no step: {user}")
+        })
+        .await
 }

@@ -1,11 +1,11 @@
 //! Single-use values after the Raft log is lost: those from before are refused, and new ones work.
 
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Result, ensure};
 use aws_lc_rs::hmac::HMAC_SHA256;
 use http::Method;
-use keyraft_harness::{Mailbox, Realm, base32, code_at};
+use keyraft_harness::{Mailbox, Realm, Wait, base32, code_at, ready_if};
 use serde_json::json;
 
 use super::{
@@ -93,15 +93,13 @@ fn new_jti() -> Result<String> {
 }
 
 async fn until_accepted(request: impl AsyncFn() -> Result<Reply>) -> Result<()> {
-    let began = Instant::now();
-    loop {
-        let reply = request().await?;
-        if reply.status == 200 {
-            return Ok(());
-        }
-        ensure!(began.elapsed() < Duration::from_mins(1), "a new value is refused: {reply:?}");
-        tokio::time::sleep(Duration::from_millis(200)).await;
-    }
+    Wait::within(Duration::from_mins(1))
+        .every(Duration::from_millis(200))
+        .until(async || {
+            let reply = request().await?;
+            ready_if!(reply.status == 200, "a new value is refused: {reply:?}")
+        })
+        .await
 }
 
 /// Sends client credentials grants.

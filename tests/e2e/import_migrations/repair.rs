@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use keyraft_harness::{Wait, ready_if};
 use serde_json::{Value, json};
 
 use super::old_export;
@@ -70,13 +71,13 @@ async fn repair_ends_a_lockout_while_the_server_runs() -> Result<()> {
 
     site.run("repair")?;
 
-    for _ in 0..300 {
-        if admin_status(&server, "ada").await? == 200 {
-            return Ok(());
-        }
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    anyhow::bail!("the administrator is still locked out")
+    Wait::timeouts(2)
+        .every(Duration::from_millis(100))
+        .until(async || {
+            let status = admin_status(&server, "ada").await?;
+            ready_if!(status == 200, "the administrator is still locked out: {status}")
+        })
+        .await
 }
 
 #[tokio::test]

@@ -1,12 +1,12 @@
 //! New users with the id of one whose deletion left sessions behind.
 
-use std::{path::Path, time::Duration};
+use std::path::Path;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use http::Method;
 use keyraft_core::storage::seal;
 use keyraft_crypto::seal::MasterKeys;
-use keyraft_harness::Realm;
+use keyraft_harness::{Realm, Wait, ready_if};
 use keyraft_model::{RealmId, UserId};
 use keyraft_store::{Settings, users};
 use serde_json::{Value, json};
@@ -23,13 +23,12 @@ async fn delete_row(data: &Path, realm: &Realm<'_>, id: &str) -> Result<()> {
     let id = &UserId::from(id);
     db.write(async |tx| users::delete(&tx, of, id).await).await?;
     db.close().await;
-    for _ in 0..600 {
-        if call(realm, Method::GET, &format!("/users/{id}"), &Value::Null).await?.status == 404 {
-            return Ok(());
-        }
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    bail!("the server did not notice the deletion of {id}")
+    Wait::timeouts(2)
+        .until(async || {
+            let status = call(realm, Method::GET, &format!("/users/{id}"), &Value::Null).await?.status;
+            ready_if!(status == 404, "the server did not notice the deletion of {id}")
+        })
+        .await
 }
 
 #[tokio::test]

@@ -1,8 +1,8 @@
 //! The tables of origins by effects in `docs/guides/offboarding.md`, cell by cell.
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use http::Method;
-use keyraft_harness::{Agent, Realm, ldap::OpenLdap};
+use keyraft_harness::{Agent, Realm, eventually, ldap::OpenLdap, ready_if};
 use serde_json::{Value, json};
 
 use super::{
@@ -123,13 +123,8 @@ async fn until_no_permission(realm: &Realm<'_>) -> Result<()> {
     let clients = read(realm, "/clients?clientId=admin-permissions").await?;
     let path =
         format!("/clients/{}/authz/resource-server/permission", clients[0]["id"].as_str().context("no id")?);
-    for _ in 0..100 {
-        if read(realm, &path).await? == json!([]) {
-            return Ok(());
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
-    }
-    bail!("an admin permission is left")
+    eventually(async || ready_if!(read(realm, &path).await? == json!([]), "an admin permission is left"))
+        .await
 }
 
 pub(super) async fn offline_sessions(shop: &Shop<'_>) -> Result<Value> {

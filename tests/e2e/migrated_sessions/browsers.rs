@@ -6,15 +6,16 @@ use anyhow::{Context as _, Result};
 use keyraft_cluster::session::Kind;
 use keyraft_crypto::{cipher, digest, encoding::base64url};
 use keyraft_harness::{
-    Agent, Answer, Form,
+    Agent, Answer, Form, eventually, not_yet,
     provider::overridden,
+    ready_if,
     saml::{Message, ServiceProvider, complete_login},
 };
 use keyraft_login::identity::session_digest;
 use serde_json::{Value, json};
 use url::Url;
 
-use super::{AES_KEY, Moved, SID, Server, UUID, hs256, hs512, until};
+use super::{AES_KEY, Moved, SID, Server, UUID, hs256, hs512};
 use crate::{
     console::Console,
     shop::{REDIRECT, Shop, claims, parameter},
@@ -136,7 +137,11 @@ async fn later_logins_logouts_events_and_the_console_use_keycloaks_id() -> Resul
     let renewed = claims(mobile.refresh(offline.text("refresh_token")?).await?.text("refresh_token")?)?;
     assert_eq!([&renewed["typ"], &renewed["sid"]], ["Offline", SID]);
     let events = async |kind: &str| server.keyraft.read(&realm.path(&format!("/events?{kind}"))).await;
-    until(async || events("type=LOGOUT").await.is_ok_and(|found| found[0]["sessionId"] == SID)).await?;
+    eventually(async || {
+        let found = events("type=LOGOUT").await.map_err(not_yet)?;
+        ready_if!(found[0]["sessionId"] == SID, "no LOGOUT event of the session: {found:?}")
+    })
+    .await?;
     for kind in ["LOGIN", "CODE_TO_TOKEN", "CODE_TO_TOKEN_ERROR"] {
         let event = &events(&format!("client=mobile&type={kind}")).await?[0];
         assert_eq!([&event["sessionId"], &event["details"]["code_id"]], [SID; 2], "{kind}");

@@ -5,11 +5,11 @@ use futures::future::try_join_all;
 use http::Method;
 use keyraft_cluster::session::Kind;
 use keyraft_core::auth::migrated;
-use keyraft_harness::App;
+use keyraft_harness::{App, eventually, ready_if};
 use keyraft_model::UnixMs;
 use serde_json::json;
 
-use super::{SID, Server, UUID, hs256, hs512, until};
+use super::{SID, Server, UUID, hs256, hs512};
 use crate::{
     account::AccountClient,
     shop::{Shop, claims},
@@ -194,9 +194,9 @@ async fn apis_and_back_channel_logout_use_keycloaks_id() -> Result<()> {
     let account = AccountClient::with(&shop, &shop.refresh(&last).await?)?;
 
     keyraft.admin(Method::DELETE, &realm.path(&format!("/sessions/{SID}")), None).await?;
-    until(async || ear.told().len() == 1).await?;
+    eventually(async || ready_if!(ear.told().len() == 1, "expected one logout token")).await?;
     account.ask(Method::DELETE, &format!("/sessions/{UUID}"), None).await?;
-    until(async || ear.told().len() == 2).await?;
+    eventually(async || ready_if!(ear.told().len() == 2, "expected two logout tokens")).await?;
 
     for (token, sid) in ear.told().iter().zip([SID, UUID]) {
         assert_eq!(claims(token)?["sid"], sid);

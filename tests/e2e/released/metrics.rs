@@ -2,14 +2,10 @@
 //!
 //! Metrics of a healthy node are scraped. Those that need a failure or several nodes are looked up in the source.
 
-use std::{
-    collections::BTreeSet,
-    path::Path,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeSet, path::Path, time::Duration};
 
 use anyhow::Result;
-use keyraft_harness::{Keyraft, free_port};
+use keyraft_harness::{Keyraft, Wait, free_port, ready_if, skip_without_proc};
 
 use super::{BINARY, List, in_repository};
 
@@ -54,6 +50,10 @@ fn add_metric_names(path: &Path, names: &mut BTreeSet<String>) -> Result<()> {
 /// On PostgreSQL the node is a cluster of one, which adds the membership metrics.
 #[tokio::test]
 async fn released_metrics_are_still_exported_with_their_types_and_labels() -> Result<()> {
+    // The `process_*` metrics exist only on Linux.
+    if skip_without_proc() {
+        return Ok(());
+    }
     let is_cluster = std::env::var_os("KEYRAFT_TEST_DB").is_some();
     let (management, cluster) = (free_port()?.to_string(), free_port()?.to_string());
     let nodes = format!("127.0.0.1:{cluster}");
@@ -74,16 +74,20 @@ async fn released_metrics_are_still_exported_with_their_types_and_labels() -> Re
     keyraft.admin(http::Method::PUT, "/admin/realms/master", Some(change)).await?;
 
     let mut list = List::read(if is_cluster { "metrics-cluster.txt" } else { "metrics-single-node.txt" })?;
-    let started = Instant::now();
-    loop {
-        let scrape = keyraft.http().get(format!("http://127.0.0.1:{management}/metrics")).send().await?;
-        let exported = describe(&scrape.text().await?);
-        // Some gauges are published every few seconds.
-        if list.missing_from(&exported).is_empty() || started.elapsed() > Duration::from_secs(20) {
-            return list.require_all_in(&exported);
-        }
-        tokio::time::sleep(Duration::from_millis(200)).await;
+    let mut exported = BTreeSet::new();
+    // Some gauges are published every few seconds.
+    let scraped = Wait::timeouts(1)
+        .every(Duration::from_millis(200))
+        .until(async || {
+            let scrape = keyraft.http().get(format!("http://127.0.0.1:{management}/metrics")).send().await?;
+            exported = describe(&scrape.text().await?);
+            ready_if!(list.missing_from(&exported).is_empty(), "metrics are missing")
+        })
+        .await;
+    if exported.is_empty() {
+        return scraped;
     }
+    list.require_all_in(&exported)
 }
 
 /// The lines `NAME type TYPE` and `NAME label LABEL` for Prometheus's text format.

@@ -4,11 +4,9 @@ mod back_channel;
 mod bindings;
 mod guards;
 
-use std::time::Duration;
-
-use anyhow::{Result, bail};
+use anyhow::Result;
 use keyraft_harness::{
-    Agent, Answer, Person, Realm,
+    Agent, Answer, Person, Realm, eventually, not_yet,
     saml::{Message, ServiceProvider, post_form},
 };
 use serde_json::{Value, json};
@@ -45,14 +43,11 @@ pub(super) fn assert_names(request: &Message, login: &Message) {
 
 /// Waits for the newest stored event of a type.
 pub(super) async fn event(realm: &Realm<'_>, kind: &str) -> Result<Value> {
-    for _ in 0..200 {
+    eventually(async || {
         let mut events = realm.keyraft().read(&realm.path(&format!("/events?type={kind}"))).await?;
-        if let Some(event) = events.get_mut(0) {
-            return Ok(event.take());
-        }
-        tokio::time::sleep(Duration::from_millis(25)).await;
-    }
-    bail!("no {kind} event")
+        events.get_mut(0).map(Value::take).ok_or_else(|| not_yet(format!("no {kind} event")))
+    })
+    .await
 }
 
 /// Returns the logout URL of an OpenID Connect client that wants the browser back.

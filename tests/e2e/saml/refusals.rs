@@ -1,11 +1,9 @@
 //! The requests that the SAML endpoint refuses, and the logins that end without an assertion.
 
-use std::time::{Duration, Instant};
-
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use http::Method;
 use keyraft_harness::{
-    Agent, Realm,
+    Agent, Realm, eventually, ready_if,
     saml::{self, Keys, Message, ServiceProvider, complete_login, post_form, redirect_url, soap_envelope},
 };
 use serde_json::json;
@@ -15,19 +13,15 @@ use crate::{keyraft, shop::Shop};
 
 /// Waits for a `LOGIN_ERROR` with this error, whose reason contains a text.
 async fn expect_event(realm: &Realm<'_>, error: &str, reason: &str) -> Result<()> {
-    let began = Instant::now();
-    loop {
+    eventually(async || {
         let events = realm.keyraft().read(&realm.path("/events?type=LOGIN_ERROR")).await?;
         let found = events.as_array().into_iter().flatten().any(|event| {
             event["error"] == error
                 && event["details"]["reason"].as_str().is_some_and(|text| text.contains(reason))
         });
-        if found {
-            return Ok(());
-        }
-        ensure!(began.elapsed() < Duration::from_secs(30), "no {error} with {reason}: {events}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        ready_if!(found, "no {error} with {reason}: {events}")
+    })
+    .await
 }
 
 /// Replaces the `IssueInstant` with a time that is `secs` seconds from now.

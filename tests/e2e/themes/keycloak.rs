@@ -1,9 +1,9 @@
 //! A theme that is packaged for Keycloak: installed as it is, and converted.
 
-use std::{fs, io::Write as _, path::Path, time::Duration};
+use std::{fs, io::Write as _, path::Path};
 
 use anyhow::Result;
-use keyraft_harness::Keyraft;
+use keyraft_harness::{Keyraft, Wait, ready_if};
 use serde_json::json;
 use zip::{ZipWriter, write::SimpleFileOptions};
 
@@ -74,13 +74,12 @@ async fn theme_jar_gives_its_texts_and_logo_and_its_conversion_replaces_it() -> 
     let (code, said) = convert(home.path(), "providers/old.jar new --name old")?;
     assert!(code == Some(0) && said.contains("button colour: #663399") && said.contains("doBack"), "{said}");
     fs::rename(home.path().join("new"), home.path().join("themes/old"))?;
-    for _ in 0..600 {
-        page = login_page(&shop, &[]).await?;
-        if page.contains("keyraft.css") {
-            break;
-        }
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    Wait::timeouts(2)
+        .until(async || {
+            page = login_page(&shop, &[]).await?;
+            ready_if!(page.contains("keyraft.css"), "the converted theme is not used: {page}")
+        })
+        .await?;
     assert_branded(&page);
     let css = get(&keyraft, &linked(&page, "link[href$='keyraft.css']", "href")?).await?.text().await?;
     assert!(css.contains("--fill: #663399"), "{css}");

@@ -1,10 +1,10 @@
 //! Themes with markup of their own: template overrides, and the serving of Keycloakify pages.
 
-use std::{path::Path, time::Duration};
+use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use http::Method;
-use keyraft_harness::{Agent, Keyraft, Mailbox};
+use keyraft_harness::{Agent, Keyraft, Mailbox, Wait, ready_if};
 use serde_json::{Value, json};
 
 use super::{attributes, get, linked, login_page};
@@ -49,16 +49,6 @@ async fn branding_page(keyraft: &Keyraft, realm: &str) -> Result<String> {
     let page = agent.send(&form).await?.body;
     assert_eq!(attributes(&page, "iframe", "sandbox"), ["allow-same-origin"; 8]);
     Ok(page)
-}
-
-async fn until(what: &str, is_done: impl AsyncFn() -> Result<bool>) -> Result<()> {
-    for _ in 0..600 {
-        if is_done().await? {
-            return Ok(());
-        }
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    anyhow::bail!("timed out waiting for {what}")
 }
 
 pub(super) fn context_of(page: &str) -> Result<Value> {
@@ -139,9 +129,14 @@ async fn templates_are_reloaded_in_development_and_a_failing_one_locks_nobody_ou
     assert_eq!(keyraft.whole_log().matches("own/login/templates/layout.html:2").count(), 1);
 
     layout("(corrected)")?;
-    until("the new layout", async || Ok(login_page(&shop, &[]).await?.ends_with("(corrected)"))).await?;
+    Wait::timeouts(2)
+        .until(async || ready_if!(login_page(&shop, &[]).await?.ends_with("(corrected)"), "the old layout"))
+        .await?;
     layout("\n\n{% if %}")?;
-    until("the error", async || Ok(keyraft.whole_log().contains("layout.html:3: syntax error"))).await?;
+    let error = "layout.html:3: syntax error";
+    Wait::timeouts(2)
+        .until(async || ready_if!(keyraft.whole_log().contains(error), "not logged: {error}"))
+        .await?;
     assert!(login_page(&shop, &[]).await?.ends_with("(corrected)"));
     Ok(())
 }

@@ -1,11 +1,11 @@
 //! The responses with which a receiver slows or stops its endpoint.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use axum::{Router, routing::post};
 use http::{Method, StatusCode};
-use keyraft_harness::Realm;
+use keyraft_harness::{Realm, eventually, ready_if};
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, time::sleep};
 
@@ -13,16 +13,12 @@ use super::{call, webhook};
 use crate::server::in_process;
 
 /// Waits until a value in a response below `webhooks` is the expected one.
-async fn until(realm: &Realm<'_>, path: &str, pointer: &str, expected: Value) -> Result<()> {
-    let began = Instant::now();
-    loop {
+async fn expect_value(realm: &Realm<'_>, path: &str, pointer: &str, expected: Value) -> Result<()> {
+    eventually(async || {
         let found = realm.keyraft().read(&realm.path(&format!("/webhooks/{path}"))).await?;
-        if found.pointer(pointer) == Some(&expected) {
-            return Ok(());
-        }
-        ensure!(began.elapsed() < Duration::from_mins(1), "{path}: {found}");
-        sleep(Duration::from_millis(100)).await;
-    }
+        ready_if!(found.pointer(pointer) == Some(&expected), "{path}: {found}")
+    })
+    .await
 }
 
 #[tokio::test]
@@ -42,18 +38,19 @@ async fn webhook_receiver_may_be_slow_ask_for_a_pause_or_be_gone() -> Result<()>
     }
 
     realm.create("/groups", json!({"name": "first"})).await?;
-    until(&realm, "busy/messages", "/0/attempts/0/status", json!(429)).await?;
-    until(&realm, "gone", "/enabled", json!(false)).await?;
+    expect_value(&realm, "busy/messages", "/0/attempts/0/status", json!(429)).await?;
+    expect_value(&realm, "gone", "/enabled", json!(false)).await?;
     realm.create("/groups", json!({"name": "second"})).await?;
-    until(&realm, "fine/messages/count", "/delivered", json!(2)).await?;
-    until(&realm, "slow/messages", "/1/attempts/0/status", json!(200)).await?;
-    until(&realm, "gone/messages/count", "", json!({"pending": 0, "delivered": 0, "failed": 1})).await?;
+    expect_value(&realm, "fine/messages/count", "/delivered", json!(2)).await?;
+    expect_value(&realm, "slow/messages", "/1/attempts/0/status", json!(200)).await?;
+    expect_value(&realm, "gone/messages/count", "", json!({"pending": 0, "delivered": 0, "failed": 1}))
+        .await?;
     assert_eq!(keyraft.read(&realm.path("/webhooks/busy/messages")).await?[0]["attempts"], json!([]));
 
     keyraft.advance(Duration::from_secs(601)).await?;
-    until(&realm, "busy/messages", "/0/attempts/0/status", json!(429)).await?;
+    expect_value(&realm, "busy/messages", "/0/attempts/0/status", json!(429)).await?;
 
     call(&realm, Method::PUT, "/webhooks/busy", &json!({"url": format!("{base}/fine")})).await?;
     realm.create("/groups", json!({"name": "third"})).await?;
-    until(&realm, "busy/messages", "/0/state", json!("delivered")).await
+    expect_value(&realm, "busy/messages", "/0/state", json!("delivered")).await
 }

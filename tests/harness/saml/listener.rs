@@ -1,16 +1,15 @@
 //! Receives the server's back-channel requests: logout, artifact resolution and metadata.
 
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use axum::Router;
 use http::{Uri, header};
-use tokio::net::TcpListener;
-use tokio::task::JoinHandle;
+use tokio::{net::TcpListener, task::JoinHandle};
 use url::form_urlencoded;
 
 use super::Message;
+use crate::{eventually, ready_if};
 
 /// An HTTP server on loopback that records requests. It stops when dropped.
 #[derive(Debug)]
@@ -66,15 +65,14 @@ impl Listener {
     /// Waits until there are at least `count` requests, and returns all.
     ///
     /// # Errors
-    /// They do not arrive within 30 seconds.
+    /// They do not arrive in time.
     pub async fn wait_for(&self, count: usize) -> Result<Vec<Call>> {
-        for _ in 0..1500 {
-            if self.calls().len() >= count {
-                return Ok(self.calls());
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-        bail!("expected {count} requests, got {:?}", self.calls())
+        eventually(async || {
+            let calls = self.calls();
+            ready_if!(calls.len() >= count, "expected {count} requests, got {calls:?}")?;
+            Ok(calls)
+        })
+        .await
     }
 }
 

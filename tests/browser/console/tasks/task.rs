@@ -3,14 +3,11 @@
 use std::{collections::HashSet, path::Path};
 
 use anyhow::{Result, bail, ensure};
-use keyraft_harness::{App, Browser, Keyraft, Window};
+use keyraft_harness::{App, Browser, Keyraft, Window, eventually, not_yet, ready_if};
 use serde_json::json;
 use thirtyfour::{By, WebElement};
 
-use crate::{
-    console::sign_in,
-    page::{accessible, eventually},
-};
+use crate::{console::sign_in, page::accessible};
 
 const LIGHT: Window = Window { size: (1280, 800), dark: false, script: true };
 const CLICKABLE: &str = "a, button, summary, [role=option]";
@@ -119,22 +116,23 @@ impl Task {
     }
 
     async fn find(&self, css: &str, text: &str) -> Result<WebElement> {
-        let mut found = None;
-        let search = eventually(text, async || {
+        let search = eventually(async || {
             let result = self.browser.driver().execute(FIND, vec![json!(css), json!(text)]).await;
-            found = result.ok().and_then(|result| result.element().ok());
-            Ok(found.is_some())
+            result.map_err(not_yet)?.element().map_err(not_yet)
         });
-        match (search.await, found) {
-            (Ok(()), Some(element)) => Ok(element),
-            _ => self.fail(&format!("no {css} is called {text:?}")).await,
+        match search.await {
+            Ok(element) => Ok(element),
+            Err(_) => self.fail(&format!("no {css} is called {text:?}")).await,
         }
     }
 
     async fn wait(&self, failure: &str, condition: &str) -> Result<()> {
         // A script fails while a navigation is under way.
-        let holds = async || Ok(self.browser.run(condition).await.is_ok_and(|result| result == true));
-        match eventually(failure, holds).await {
+        let holds = eventually(async || {
+            let result = self.browser.run(condition).await.map_err(not_yet)?;
+            ready_if!(result == true, "{failure}")
+        });
+        match holds.await {
             Ok(()) => Ok(()),
             Err(_) => self.fail(failure).await,
         }

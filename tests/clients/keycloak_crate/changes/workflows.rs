@@ -1,31 +1,29 @@
 //! Workflows: definitions, activation, and migration between steps.
 
-use std::time::{Duration, Instant};
-
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use keycloak::KeycloakAdmin;
-use keyraft_harness::Realm;
+use keyraft_harness::{Realm, eventually, ready_if};
 use serde_json::{Value, json};
 
-use super::super::{Entities, body, id};
-use super::changes;
+use super::{
+    super::{Entities, body, id},
+    changes,
+};
 
 pub(super) async fn all(admin: &KeycloakAdmin, it: &Entities, realm: &Realm<'_>) -> Result<()> {
     let (r, user) = (&*it.realm, &*it.user);
     // The crate cannot parse this list, Keycloak's either, so the test reads it too.
     let steps_become = async |statuses: &[&str]| -> Result<Vec<Value>> {
-        let began = Instant::now();
-        loop {
+        eventually(async || {
             let scheduled =
                 realm.keyraft().read(&realm.path(&format!("/workflows/scheduled/{user}"))).await?;
             let steps = scheduled[0]["steps"].as_array().cloned().unwrap_or_default();
-            if steps.iter().filter_map(|step| step["status"].as_str()).eq(statuses.iter().copied()) {
-                let _ = admin.realm_workflows_scheduled_with_resource_id_get(r, user).await;
-                return Ok(steps);
-            }
-            ensure!(began.elapsed() < Duration::from_secs(30), "expected {statuses:?}: {scheduled}");
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+            let found = steps.iter().filter_map(|step| step["status"].as_str());
+            ready_if!(found.eq(statuses.iter().copied()), "expected {statuses:?}: {scheduled}")?;
+            let _ = admin.realm_workflows_scheduled_with_resource_id_get(r, user).await;
+            Ok(steps)
+        })
+        .await
     };
     let steps =
         json!([{ "uses": "disable-user", "after": "30d" }, { "uses": "delete-user", "after": "60d" }]);

@@ -1,10 +1,8 @@
 //! The CSV import, and bulk actions on all users that match.
 
-use std::time::{Duration, Instant};
-
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use http::header;
-use keyraft_harness::{Form, Mailbox, Realm};
+use keyraft_harness::{Form, Mailbox, Realm, eventually, ready_if};
 use serde_json::{Value, json};
 
 use super::{Console, MARKUP, each, set_profile, text};
@@ -21,12 +19,13 @@ impl Console {
     }
 
     async fn await_job(&mut self, mut screen: Screen) -> Result<Screen> {
-        let deadline = Instant::now() + Duration::from_mins(1);
-        while screen.has("progress") {
-            ensure!(Instant::now() < deadline, "{}", screen.text());
-            tokio::time::sleep(Duration::from_millis(100)).await;
-            screen = self.follow(&screen, "Refresh").await?;
-        }
+        eventually(async || {
+            if screen.has("progress") {
+                screen = self.follow(&screen, "Refresh").await?;
+            }
+            ready_if!(!screen.has("progress"), "{}", screen.text())
+        })
+        .await?;
         screen.ok()
     }
 

@@ -1,9 +1,7 @@
 //! The console's pages for an LDAP provider.
 
-use std::time::{Duration, Instant};
-
-use anyhow::{Result, ensure};
-use keyraft_harness::{Agent, ldap::OpenLdap};
+use anyhow::Result;
+use keyraft_harness::{Agent, eventually, ldap::OpenLdap, ready_if};
 use serde_json::json;
 
 use super::{FULL, Lab, people};
@@ -57,11 +55,11 @@ async fn console_adds_tests_and_syncs_an_ldap_provider() -> Result<()> {
         "{}",
         running.text()
     );
-    let began = Instant::now();
-    while !console.open(&format!("{page}/sync")).await?.text().contains("It finished.") {
-        ensure!(began.elapsed() < Duration::from_secs(40), "the sync did not finish");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    eventually(async || {
+        let screen = console.open(&format!("{page}/sync")).await?;
+        ready_if!(screen.text().contains("It finished."), "the sync did not finish: {}", screen.text())
+    })
+    .await?;
     assert_eq!(keyraft.read(&realm.path("/users/count")).await?, 4, "three users and the administrator");
     Ok(())
 }
