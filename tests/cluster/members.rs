@@ -12,7 +12,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, ensure};
-use keyraft_harness::{Child, Nodes, Setup};
+use keyraft_harness::{Child, Nodes, Setup, skip_without_proc};
 use serde_json::Value;
 
 use super::{all_stay_signed_in, is_healthy, ran, sign_in_everywhere, signed_in, skipped, three};
@@ -126,6 +126,9 @@ fn send_until_closed(port: u16, bytes: &[u8]) -> Result<Duration> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unauthorized_peers_are_rejected_with_bounded_memory() -> Result<()> {
+    if skip_without_proc() {
+        return Ok(());
+    }
     let began = Instant::now();
     let setup = Setup { spare: 1, ..Setup::three() };
     let Some(mut nodes) = Nodes::start_as(env!("CARGO_BIN_EXE_keyraft"), &setup).await? else {

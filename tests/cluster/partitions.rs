@@ -1,16 +1,17 @@
 //! Network partitions between nodes, and paused nodes.
 
-use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use anyhow::{Result, ensure};
 use futures::future::join_all;
 use http::Method;
-use keyraft_harness::{Nodes, Setup, Silence};
+use keyraft_harness::{Nodes, Setup, Silence, skip_without_proc};
 use serde_json::{Value, json};
 
-use super::shop::Shop;
-use super::{all_stay_signed_in, is_healthy, ran, sign_in_everywhere, signed_in, skipped};
+use super::{all_stay_signed_in, is_healthy, ran, shop::Shop, sign_in_everywhere, signed_in, skipped};
 
 /// A node is stale after 1.5 s without leader contact; the rest is a margin for busy machines.
 const STALE: Duration = Duration::from_secs(2);
@@ -19,6 +20,9 @@ const HEALED: Duration = Duration::from_secs(10);
 
 /// Starts three nodes with a proxy on every link and the default timeouts.
 async fn three_quick() -> Result<Option<Nodes>> {
+    if skip_without_proc() {
+        return Ok(None);
+    }
     let setup = Setup { edges: true, silence: Silence::Usual, ..Setup::three() };
     let nodes = Nodes::start_as(env!("CARGO_BIN_EXE_keyraft"), &setup).await?;
     if nodes.is_none() {
@@ -141,6 +145,9 @@ async fn full_partition_returns_503_and_heals() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn latency_and_jitter_cause_no_election_storm() -> Result<()> {
+    if skip_without_proc() {
+        return Ok(());
+    }
     let began = Instant::now();
     // The heartbeat interval must exceed the round trip; the default is for one data centre.
     let setup = Setup { edges: true, ..Setup::three() }.with("KEYRAFT_CLUSTER_HEARTBEAT", "500ms");

@@ -4,9 +4,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 use http::Method;
-use keyraft_harness::{
-    Certificate, Child, Keyraft, Mailbox, Realm, find_program, free_port, ldap::OpenLdap, skip,
-};
+use keyraft_harness::{Certificate, Child, Keyraft, Mailbox, Realm, free_port, ldap::OpenLdap, skip};
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -22,8 +20,10 @@ struct Files(Folder);
 
 impl Files {
     fn new() -> Result<Option<Self>> {
-        if find_program("openssl").is_none() {
-            skip("openssl is not installed");
+        // The `openssl` of macOS is LibreSSL, whose defaults for certificates differ.
+        let version = Command::new("openssl").arg("version").output();
+        if !version.is_ok_and(|version| version.stdout.starts_with(b"OpenSSL")) {
+            skip("OpenSSL is not installed");
             return Ok(None);
         }
         let files = Self(Folder::new()?);

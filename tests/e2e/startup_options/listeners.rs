@@ -117,6 +117,10 @@ async fn tls_versions_are_limited_and_the_management_port_inherits_the_certifica
 
 #[tokio::test]
 async fn the_proxy_protocol_names_the_client_only_for_trusted_peers() -> Result<()> {
+    if tokio::net::TcpListener::bind("127.0.0.2:0").await.is_err() {
+        skip("127.0.0.2 is not an address of this machine");
+        return Ok(());
+    }
     let folder = Folder::new()?;
     let flags = ["--proxy-protocol-enabled=true", "--proxy-trusted-addresses=127.0.0.2"];
     let server = Server::start_with(&folder, &flags, &[]).await?;

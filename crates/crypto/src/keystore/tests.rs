@@ -9,7 +9,9 @@ use crate::keys::{KeyMaterial, RsaBits};
 
 fn run(program: &str, arguments: &[&str]) -> Option<String> {
     let output = Command::new(program).args(arguments).output().ok()?;
-    Some(format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr)))
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    // Without Java, macOS still has a `keytool`, which only says so.
+    (!text.contains("Unable to locate a Java Runtime")).then_some(text)
 }
 
 fn file(name: &str, bytes: &[u8]) -> String {
