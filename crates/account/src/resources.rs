@@ -64,8 +64,7 @@ pub(crate) async fn show(signed_in: &SignedInUser<'_>) -> Result<Response, Error
     let (selection, view, _) = chosen.unwrap_or(VIEWS[0]);
     let number = query.get("page").and_then(|number| number.parse::<u16>().ok());
     let number = usize::from(number.unwrap_or(1).max(1));
-    let found =
-        signed_in.account.resources(selection, None, ((number - 1) * PAGE_SIZE, PAGE_SIZE + 1)).await?;
+    let found = signed_in.account.resources(selection, None, (number - 1) * PAGE_SIZE, PAGE_SIZE + 1).await?;
     let entries: Vec<_> =
         found.iter().take(PAGE_SIZE).map(|found| entry(signed_in, found, selection)).collect();
     let views = VIEWS.map(|(_, name, key)| NavTab {

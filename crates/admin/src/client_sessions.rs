@@ -37,9 +37,12 @@ pub(crate) async fn offline(cx: Context) -> Result<Reply, Error> {
 async fn list_reply(cx: Context, kind: Kind) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     let client = cx.client().await?;
-    let part = (page.first, page.max.unwrap_or(usize::MAX));
-    let sessions =
-        cx.core.admin().list_client_sessions(&cx.actor, &cx.realm, &client.client.id, kind, part).await?;
+    let max = page.max.unwrap_or(usize::MAX);
+    let sessions = cx
+        .core
+        .admin()
+        .list_client_sessions(&cx.actor, &cx.realm, &client.client.id, kind, page.first, max)
+        .await?;
     represent(&cx, &sessions).await
 }
 

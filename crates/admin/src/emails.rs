@@ -24,22 +24,36 @@ pub(crate) async fn execute_actions(cx: Context) -> Result<Reply, Error> {
         }
     };
     let actions = listed.iter().filter_map(|action| action.as_str().map(str::to_owned)).collect();
-    let link = (LinkAction::Execute(actions), &options);
-    actions_reply(cx.core.admin().send_action_email(&cx.actor, &cx.realm, &record, link, &cx.email()).await?)
+    let action = LinkAction::Execute(actions);
+    actions_reply(
+        cx.core
+            .admin()
+            .send_action_email(&cx.actor, &cx.realm, &record, action, &options, &cx.email())
+            .await?,
+    )
 }
 
 /// `PUT users/{id}/reset-password-email`: emails the user a link to set a new password.
 pub(crate) async fn reset_password(cx: Context) -> Result<Reply, Error> {
     let (record, options) = (cx.user().await?, link_options(&cx)?);
-    let link = (LinkAction::ResetPassword, &options);
-    actions_reply(cx.core.admin().send_action_email(&cx.actor, &cx.realm, &record, link, &cx.email()).await?)
+    let action = LinkAction::ResetPassword;
+    actions_reply(
+        cx.core
+            .admin()
+            .send_action_email(&cx.actor, &cx.realm, &record, action, &options, &cx.email())
+            .await?,
+    )
 }
 
 /// `PUT users/{id}/send-verify-email`: emails the user a link to verify their email address.
 pub(crate) async fn verify(cx: Context) -> Result<Reply, Error> {
     let (record, options) = (cx.user().await?, link_options(&cx)?);
-    let link = (LinkAction::VerifyEmail, &options);
-    let sent = cx.core.admin().send_action_email(&cx.actor, &cx.realm, &record, link, &cx.email()).await?;
+    let action = LinkAction::VerifyEmail;
+    let sent = cx
+        .core
+        .admin()
+        .send_action_email(&cx.actor, &cx.realm, &record, action, &options, &cx.email())
+        .await?;
     sent.map(|()| Reply::NoContent).map_err(|_| failed("Failed to send verify email".to_owned()))
 }
 

@@ -46,7 +46,7 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
         ..Filter::default()
     };
     let max = page.max.unwrap_or(usize::MAX);
-    let found = cx.core.admin().list_events(&cx.actor, &cx.realm, filter, &named, (page.first, max)).await?;
+    let found = cx.core.admin().list_events(&cx.actor, &cx.realm, filter, &named, page.first, max).await?;
     Ok(Reply::Json(found.iter().map(represent).collect()))
 }
 
@@ -74,7 +74,7 @@ pub(crate) async fn list_admin(cx: Context) -> Result<Reply, Error> {
         ascending: ascending(&cx.query)?,
     };
     let max = page.max.unwrap_or(usize::MAX);
-    let found = cx.core.admin().list_admin_events(&cx.actor, &cx.realm, &filter, (page.first, max)).await?;
+    let found = cx.core.admin().list_admin_events(&cx.actor, &cx.realm, &filter, page.first, max).await?;
     Ok(Reply::Json(found.iter().map(|event| Value::from(representation::plain(event))).collect()))
 }
 

@@ -129,7 +129,8 @@ pub(crate) async fn create(cx: Context) -> Result<Reply, Error> {
 
 /// `GET user-jobs?first=&max=`: newest first.
 pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
-    Ok(Reply::Json(json!(cx.core.admin().list_user_jobs(&cx.actor, &cx.realm, page(&cx)?).await?)))
+    let (first, max) = page(&cx)?;
+    Ok(Reply::Json(json!(cx.core.admin().list_user_jobs(&cx.actor, &cx.realm, first, max).await?)))
 }
 
 /// `GET user-jobs/{id}`.
@@ -142,8 +143,9 @@ pub(crate) async fn rows(cx: Context) -> Result<Reply, Error> {
     let unknown = || Error::message("outcome must be created, done, skipped or failed");
     let outcome =
         cx.query.filled("outcome").map(|name| Outcome::from_name(name).ok_or_else(unknown)).transpose()?;
+    let (first, max) = page(&cx)?;
     let found =
-        cx.core.admin().user_job_rows(&cx.actor, &cx.realm, cx.parameter("id"), outcome, page(&cx)?).await?;
+        cx.core.admin().user_job_rows(&cx.actor, &cx.realm, cx.parameter("id"), outcome, first, max).await?;
     Ok(Reply::Json(json!(found)))
 }
 

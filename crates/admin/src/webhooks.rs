@@ -70,9 +70,13 @@ pub(crate) async fn messages(cx: Context) -> Result<Reply, Error> {
     let page = cx.query.page(Some(DEFAULT_MAX))?;
     let unknown = || Error::message("state must be pending, delivered or failed");
     let state = cx.query.filled("state").map(|name| MessageState::from_name(name).ok_or_else(unknown));
-    let (state, page) = (state.transpose()?, (page.first, page.max.unwrap_or(DEFAULT_MAX)));
-    let found =
-        cx.core.admin().list_webhook_messages(&cx.actor, &cx.realm, &outbox(&cx), state, page).await?;
+    let state = state.transpose()?;
+    let max = page.max.unwrap_or(DEFAULT_MAX);
+    let found = cx
+        .core
+        .admin()
+        .list_webhook_messages(&cx.actor, &cx.realm, &outbox(&cx), state, page.first, max)
+        .await?;
     Ok(Reply::Json(found.iter().map(represent_message).collect()))
 }
 

@@ -151,7 +151,8 @@ pub(crate) async fn run(options: &Options) -> Result<()> {
 async fn call(
     peer: &Peer,
     options: &Options,
-    (method, path): (Method, &str),
+    method: Method,
+    path: &str,
     body: &Value,
 ) -> Result<HttpResponse> {
     let mut http = Http::default();
@@ -165,10 +166,10 @@ async fn call(
 }
 
 async fn measure(peer: &Peer, directory: &Directory, options: &Options) -> Result<()> {
-    let post = async |path: &str, body: Value| call(peer, options, (Method::POST, path), &body).await?.ok();
+    let post = async |path: &str, body: Value| call(peer, options, Method::POST, path, &body).await?.ok();
     let (realm, components) = (format!("/{REALM}"), format!("/{REALM}/components"));
     let id = keyraft_crypto::random::uuid();
-    call(peer, options, (Method::DELETE, &realm), &Value::Null).await?;
+    call(peer, options, Method::DELETE, &realm, &Value::Null).await?;
     post("", json!({"realm": REALM, "enabled": true})).await?;
     let provider = json!({
         "id": id, "name": "bench", "providerId": "ldap", "providerType": "org.keycloak.storage.UserStorageProvider",

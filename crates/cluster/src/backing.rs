@@ -92,7 +92,8 @@ pub trait Backing: Send + Sync + fmt::Debug + 'static {
         owner: SessionOwner,
         kind: Kind,
         now: UnixMs,
-        page: (Option<(UserId, String)>, usize),
+        after: Option<(UserId, String)>,
+        limit: usize,
     ) -> BoxFuture<'_, Result<FoundRows, BackingError>>;
 
     /// Reads at most `limit` rows of unsettled logout notifications, ordered by ID, starting after `after`. See

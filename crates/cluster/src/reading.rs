@@ -78,7 +78,8 @@ impl Cluster {
         &self,
         owner: &SessionOwner,
         kind: Kind,
-        (first, max): (usize, usize),
+        first: usize,
+        max: usize,
     ) -> Result<Vec<Arc<UserSession>>, Error> {
         let view = self.view().await?;
         let (realm, (mut found, known)) = match owner {

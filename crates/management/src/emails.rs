@@ -88,7 +88,8 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         record: &UserRecord,
-        (action, options): (LinkAction, &LinkOptions),
+        action: LinkAction,
+        options: &LinkOptions,
         context: &dyn EmailContext,
     ) -> Result<Result<(), MailError>, Error> {
         let user = &record.user;

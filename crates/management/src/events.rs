@@ -105,7 +105,8 @@ impl Administration<'_> {
         realm: &RealmView,
         filter: Filter,
         kinds: &[EventType],
-        (first, max): (usize, usize),
+        first: usize,
+        max: usize,
     ) -> Result<Vec<Stored>, Error> {
         if filter.user_id.is_empty() || !actor.is_self(realm, &filter.user_id.as_str().into()) {
             actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
@@ -138,15 +139,17 @@ impl Administration<'_> {
         actor: &Actor,
         realm: &RealmView,
         filter: &AdminFilter,
-        (first, max): (usize, usize),
+        first: usize,
+        max: usize,
     ) -> Result<Vec<AdminEvent>, Error> {
         actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
-        let times = (filter.from.unwrap_or(i64::MIN), filter.to.unwrap_or(i64::MAX));
+        let from = filter.from.unwrap_or(i64::MIN);
+        let to = filter.to.unwrap_or(i64::MAX);
         let (mut found, mut place) = (Vec::new(), Some(Cursor::start(filter.ascending)));
         let wanted = first.saturating_add(max);
         while let Some(after) = place.filter(|_| found.len() < wanted) {
             let (page, end) =
-                admin_events::list(&self.store, &realm.id, times, filter.ascending, &after, PAGE).await?;
+                admin_events::list(&self.store, &realm.id, from, to, filter.ascending, &after, PAGE).await?;
             found.extend(page.into_iter().filter(|event| filter.fits(event)));
             place = end;
         }

@@ -203,15 +203,15 @@ impl Administration<'_> {
         view: &RealmView,
         id: &OrganizationId,
         query: &MemberQuery,
-        (first, max): (i64, Option<i64>),
+        first: i64,
+        max: Option<i64>,
     ) -> Result<Vec<User>, Error> {
         actor.require(view, Permission::QueryMembers, Resource::Organization(id))?;
         if !actor.has(Permission::ViewUsers) {
             let among = Among::Organization(id.clone(), query.clone());
             return self.list_visible(actor, view, among, first, max).await;
         }
-        let page = (first, max.unwrap_or(i64::MAX));
-        Ok(organizations::members(&self.store, &view.id, id, query, page).await?)
+        Ok(organizations::members(&self.store, &view.id, id, query, first, max.unwrap_or(i64::MAX)).await?)
     }
 
     /// Counts an organization's members whom the caller may view.

@@ -126,10 +126,10 @@ impl Administration<'_> {
     ) -> Result<ResourceEvents, Error> {
         actor.require(realm, Permission::ViewEvents, Resource::Realm)?;
         let (mut found, mut after) = (ResourceEvents::default(), Cursor::start(false));
-        let times = (i64::MIN, before.0.saturating_sub(1));
+        let to = before.0.saturating_sub(1);
         for _ in 0..EVENT_PAGES {
             let (page, next) =
-                admin_events::list(&self.store, &realm.id, times, false, &after, EVENT_PAGE).await?;
+                admin_events::list(&self.store, &realm.id, i64::MIN, to, false, &after, EVENT_PAGE).await?;
             found.searched_to = next.as_ref().and(page.last()).map(|event| event.time);
             let is_wanted = |event: &AdminEvent| resources.iter().any(|resource| concerns(event, resource));
             found.events.extend(page.into_iter().filter(is_wanted));

@@ -60,11 +60,19 @@ impl Administration<'_> {
         realm: &RealmView,
         client: &ClientUuid,
         kind: Kind,
-        page: (usize, usize),
+        first: usize,
+        max: usize,
     ) -> Result<Vec<Arc<UserSession>>, Error> {
         actor.require(realm, Permission::ViewClients, Resource::Client(client))?;
-        self.visible_page(actor, realm, &SessionOwner::Client(realm.id.clone(), client.clone()), kind, page)
-            .await
+        self.visible_page(
+            actor,
+            realm,
+            &SessionOwner::Client(realm.id.clone(), client.clone()),
+            kind,
+            first,
+            max,
+        )
+        .await
     }
 
     /// Lists a page (offset and size) of a realm's sessions, optionally only those of one client.
@@ -77,7 +85,8 @@ impl Administration<'_> {
         realm: &RealmView,
         client: Option<&ClientUuid>,
         kind: Kind,
-        page: (usize, usize),
+        first: usize,
+        max: usize,
     ) -> Result<Vec<Arc<UserSession>>, Error> {
         actor.require(realm, Permission::ViewRealm, Resource::Realm)?;
         let id = realm.id.clone();
@@ -85,7 +94,7 @@ impl Administration<'_> {
             Some(client) => SessionOwner::Client(id, client.clone()),
             None => SessionOwner::Realm(id),
         };
-        self.visible_page(actor, realm, &whose, kind, page).await
+        self.visible_page(actor, realm, &whose, kind, first, max).await
     }
 
     /// Counts a realm's sessions cheaply. Many sessions that are only in the database give a lower bound.
@@ -106,7 +115,7 @@ impl Administration<'_> {
             return Ok(SessionCount { count, is_exact });
         }
         let owner = SessionOwner::Realm(realm.id.clone());
-        let listed = self.sessions.page(&owner, kind, (0, MAX_COUNTED)).await?.len();
+        let listed = self.sessions.page(&owner, kind, 0, MAX_COUNTED).await?.len();
         Ok(SessionCount { count: listed as u64, is_exact: listed < MAX_COUNTED })
     }
 
@@ -158,7 +167,7 @@ impl Administration<'_> {
         }
         if text.contains(['.', ':']) && text.chars().all(|c| c.is_ascii_hexdigit() || matches!(c, '.' | ':'))
         {
-            let first = self.list_realm_sessions(actor, realm, client, kind, (0, MAX_SEARCHED)).await?;
+            let first = self.list_realm_sessions(actor, realm, client, kind, 0, MAX_SEARCHED).await?;
             let prefix = text.to_ascii_lowercase();
             found.extend(first.into_iter().filter(|session| session.ip_address.starts_with(&prefix)));
         }
@@ -177,13 +186,14 @@ impl Administration<'_> {
         realm: &RealmView,
         whose: &SessionOwner,
         kind: Kind,
-        (first, max): (usize, usize),
+        first: usize,
+        max: usize,
     ) -> Result<Vec<Arc<UserSession>>, Error> {
         if !actor.has_filtered_sessions() {
-            return self.sessions.page(whose, kind, (first, max)).await;
+            return self.sessions.page(whose, kind, first, max).await;
         }
         let mut visible = Vec::new();
-        for some in self.sessions.page(whose, kind, (0, MAX_SEARCHED)).await?.chunks(100) {
+        for some in self.sessions.page(whose, kind, 0, MAX_SEARCHED).await?.chunks(100) {
             if visible.len() >= first.saturating_add(max) {
                 break;
             }

@@ -82,7 +82,7 @@ impl Administration<'_> {
         }
     }
 
-    /// Lists the jobs that the caller may view, newest first. `page` is an offset and a size.
+    /// Lists the jobs that the caller may view, newest first.
     ///
     /// # Errors
     /// [`Error::Denied`]; [`Error::Invalid`] for a page above [`MAX_PAGE`].
@@ -90,15 +90,17 @@ impl Administration<'_> {
         &self,
         actor: &Actor,
         realm: &RealmView,
-        page: (i64, i64),
+        first: i64,
+        max: i64,
     ) -> Result<Vec<UserJob>, Error> {
         let author = visible_author(actor, realm)?;
         let now = self.sessions.view().await?.now();
-        let found = user_jobs::newest(&self.store, &realm.id, author.as_deref(), now, checked(page)?).await?;
+        let (first, max) = checked_page(first, max)?;
+        let found = user_jobs::newest(&self.store, &realm.id, author.as_deref(), now, first, max).await?;
         found.iter().map(stored::status).collect()
     }
 
-    /// Lists the results of a job in the order of its rows. `page` is an offset and a size.
+    /// Lists the results of a job in the order of its rows.
     ///
     /// # Errors
     /// As [`Self::user_job`]; [`Error::Invalid`] for a page above [`MAX_PAGE`].
@@ -108,11 +110,13 @@ impl Administration<'_> {
         realm: &RealmView,
         id: &str,
         outcome: Option<Outcome>,
-        page: (i64, i64),
+        first: i64,
+        max: i64,
     ) -> Result<Vec<RowResult>, Error> {
         let processed = self.user_job(actor, realm, id).await?.counts.processed();
         let (key, outcome) = (key(realm, id), outcome.map(Outcome::as_str));
-        let found = user_jobs::rows::results(&self.store, &key, processed, outcome, checked(page)?).await?;
+        let (first, max) = checked_page(first, max)?;
+        let found = user_jobs::rows::results(&self.store, &key, processed, outcome, first, max).await?;
         found.iter().map(|doc| stored::decode(doc)).collect()
     }
 
@@ -157,7 +161,7 @@ fn visible_author(actor: &Actor, realm: &RealmView) -> Result<Option<String>, Er
     author::id_of(actor).map(Some)
 }
 
-fn checked((first, max): (i64, i64)) -> Result<(i64, i64), Error> {
+fn checked_page(first: i64, max: i64) -> Result<(i64, i64), Error> {
     if max > MAX_PAGE {
         return Err(invalid("max", format!("A page has at most {MAX_PAGE} entries.")));
     }

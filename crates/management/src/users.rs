@@ -177,7 +177,8 @@ impl Administration<'_> {
         actor: &Actor,
         audit: &Audit,
         realm: &RealmView,
-        (record, memberships): (&UserRecord, &[MembershipChange<'_>]),
+        record: &UserRecord,
+        memberships: &[MembershipChange<'_>],
         build_update: &(dyn Fn(&User) -> Result<UserInput, Error> + Sync),
     ) -> Result<(), Error> {
         let (representation, ip) =

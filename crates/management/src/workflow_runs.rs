@@ -163,7 +163,7 @@ impl Administration<'_> {
         }
         let ((source, _), (target, step)) = (find_step(realm, from)?, find_step(realm, to)?);
         if source.id != target.id {
-            self.check_migration(realm, (source, from), target).await?;
+            self.check_migration(realm, source, from, target).await?;
         }
         let audit = audit(actor, realm, "migrate").detail("from", from.as_str()).detail("to", to.as_str());
         let now = self.sessions.view().await?.now();
@@ -188,7 +188,8 @@ impl Administration<'_> {
     async fn check_migration(
         &self,
         realm: &RealmView,
-        (source, step): (&Workflow, &ComponentId),
+        source: &Workflow,
+        step: &ComponentId,
         target: &Workflow,
     ) -> Result<(), Error> {
         if source.supports != target.supports {
@@ -245,8 +246,9 @@ impl Administration<'_> {
         max: i64,
     ) -> Result<Vec<(Run, String)>, Error> {
         require_workflow_admin(actor, realm)?;
-        let (page, mut named) = ((first.max(0), max.clamp(0, MAX_PAGE)), Vec::new());
-        for run in runs::due_by(&self.store, &realm.id, &workflow.id, NEVER, page).await? {
+        let max = max.clamp(0, MAX_PAGE);
+        let mut named = Vec::new();
+        for run in runs::due_by(&self.store, &realm.id, &workflow.id, NEVER, first.max(0), max).await? {
             let name = self.resource_name(realm, workflow.supports, &run.resource).await?;
             let name = name.unwrap_or_else(|| run.resource.clone());
             named.push((run, name));

@@ -50,7 +50,8 @@ fn columns(event: &AdminEvent) -> Result<Vec<Arg>, Error> {
 pub async fn list(
     on: &impl Source,
     realm: &RealmId,
-    (from, to): (i64, i64),
+    from: i64,
+    to: i64,
     ascending: bool,
     after: &Cursor,
     limit: i64,

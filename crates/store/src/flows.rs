@@ -55,7 +55,7 @@ pub(crate) async fn insert_all(tx: &Tx, realm: &RealmId, flows: &[Flow]) -> Resu
 /// # Errors
 /// [`Error::Conflict`] when `ver` is stale or the alias is taken.
 pub async fn update(tx: &Tx, realm: &RealmId, flow: &Flow, ver: i64) -> Result<i64, Error> {
-    replace(tx, UPDATE, (realm, &flow.id, ver), &flow.alias, doc::write(flow)?).await
+    replace(tx, UPDATE, realm, &flow.id, ver, &flow.alias, doc::write(flow)?).await
 }
 
 /// Deletes a flow and returns whether it existed. The caller must delete its sub-flows and configurations.
@@ -113,7 +113,7 @@ pub async fn update_config(
     config: &AuthenticatorConfig,
     ver: i64,
 ) -> Result<i64, Error> {
-    replace(tx, UPDATE_CONFIG, (realm, &config.id, ver), &config.alias, config_doc(tx, realm, config)?).await
+    replace(tx, UPDATE_CONFIG, realm, &config.id, ver, &config.alias, config_doc(tx, realm, config)?).await
 }
 
 /// Deletes an authenticator's configuration and returns whether it existed.
@@ -155,7 +155,9 @@ fn key(realm: &RealmId, id: &str) -> String {
 async fn replace(
     tx: &Tx,
     sql: Sql,
-    (realm, id, ver): (&RealmId, &FlowId, i64),
+    realm: &RealmId,
+    id: &FlowId,
+    ver: i64,
     alias: &str,
     doc: String,
 ) -> Result<i64, Error> {

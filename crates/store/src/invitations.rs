@@ -66,7 +66,8 @@ pub async fn list(
     realm: &RealmId,
     organization: &OrganizationId,
     query: &InvitationQuery,
-    (first, max): (i64, i64),
+    first: i64,
+    max: i64,
 ) -> Result<Vec<Invitation>, Error> {
     let (after, until) = match query.expired {
         None => (-1, i64::MAX),

@@ -185,7 +185,8 @@ pub async fn members(
     realm: &RealmId,
     id: &OrganizationId,
     query: &MemberQuery,
-    (first, max): (i64, i64),
+    first: i64,
+    max: i64,
 ) -> Result<Vec<User>, Error> {
     let pattern = search::search_pattern(&query.search, query.exact);
     let managed = query.managed.map_or(-1, i64::from);

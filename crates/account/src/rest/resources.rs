@@ -82,7 +82,7 @@ async fn list(cx: &ApiContext, selection: Selection, path: &str) -> Result<Reply
         page.and_then(|(first, max)| Some((usize::try_from(first).unwrap_or(0), usize::try_from(max).ok()?)));
     let (first, max) = page.unwrap_or(ALL);
     let name = query.get("name").filter(|_| selection != Selection::SharedWithOthers);
-    let found = account.resources(selection, name, (first, max.saturating_add(1))).await?;
+    let found = account.resources(selection, name, first, max.saturating_add(1)).await?;
     let mut body = Vec::new();
     for entry in found.iter().take(max) {
         body.push(match selection {
@@ -108,7 +108,7 @@ async fn list(cx: &ApiContext, selection: Selection, path: &str) -> Result<Reply
 /// Lists the user's own requests: a resource once for each requested scope.
 async fn pending(cx: &ApiContext) -> Result<Reply, ApiError> {
     let mut body = Vec::new();
-    for entry in cx.account.resources(Selection::Requested, None, ALL).await? {
+    for entry in cx.account.resources(Selection::Requested, None, 0, usize::MAX).await? {
         let requested = entry.access(false).remove(cx.account.id()).unwrap_or_default();
         body.extend(requested.into_iter().map(|scope| representation(&entry, scope.into_iter().collect())));
     }

@@ -51,7 +51,7 @@ impl Account {
         let kinds: Vec<_> = SHOWN.iter().map(|(kind, _)| *kind).chain(deprecated).collect();
         let filter = Filter { user_id: self.id().to_string(), ..Filter::default() };
         let found =
-            self.core.admin().list_events(&self.actor, &self.realm, filter, &kinds, (first, max)).await?;
+            self.core.admin().list_events(&self.actor, &self.realm, filter, &kinds, first, max).await?;
         let mut events: Vec<Event> = found.into_iter().map(|stored| stored.event).collect();
         for event in events.iter_mut().filter(|event| event.kind == EventType::Impersonate.as_str()) {
             event.ip_address = None;

@@ -26,10 +26,11 @@ impl Account {
         &self,
         selection: Selection,
         name: Option<&str>,
-        page: (usize, usize),
+        first: usize,
+        max: usize,
     ) -> Result<Vec<UserResource>, Error> {
         self.require_sharing()?;
-        self.core.user_resources(&self.realm, self.id(), selection, name, page).await
+        self.core.user_resources(&self.realm, self.id(), selection, name, first, max).await
     }
 
     /// Returns a resource that the user owns.

@@ -82,9 +82,11 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
             _ => return Err(Error::malformed()),
         },
     };
-    let page = (page.offset(), page.limit());
-    let listed =
-        cx.core.admin().list_invitations(&cx.actor, &cx.realm, &organization.id, &query, page).await?;
+    let listed = cx
+        .core
+        .admin()
+        .list_invitations(&cx.actor, &cx.realm, &organization.id, &query, page.offset(), page.limit())
+        .await?;
     Ok(Reply::Json(listed.iter().map(|one| represent(one, one.is_expired(now))).collect()))
 }
 

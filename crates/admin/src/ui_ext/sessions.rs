@@ -39,7 +39,7 @@ async fn represent(cx: &Context, client: Option<&ClientUuid>) -> Result<Reply, E
             let found = cx
                 .core
                 .admin()
-                .list_realm_sessions(&cx.actor, &cx.realm, client, *kind, (first, DEFAULT_MAX))
+                .list_realm_sessions(&cx.actor, &cx.realm, client, *kind, first, DEFAULT_MAX)
                 .await?;
             for session in &found {
                 rows.extend(row(cx, session, &search, client).await?);

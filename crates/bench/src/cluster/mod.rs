@@ -167,7 +167,7 @@ async fn measure(options: &Options, on_disk: &PathBuf, in_memory: &PathBuf) -> R
     if let (Some(binary), Some(database)) = (&options.server, &options.database) {
         let span = Duration::from_secs_f64(options.seconds);
         results.refresh_rates =
-            Some(refresh::measure(binary, database, on_disk, (span, options.rounds)).await?);
+            Some(refresh::measure(binary, database, on_disk, span, options.rounds).await?);
     }
     Ok(results)
 }

@@ -44,7 +44,8 @@ pub(crate) async fn measure(
     binary: &Path,
     database: &str,
     folder: &Path,
-    (round, rounds): (Duration, usize),
+    round: Duration,
+    rounds: usize,
 ) -> Result<RefreshRates> {
     let servers = Servers::start(binary, database, folder.join("servers"), &[]).await?;
     let nodes = servers.peers();

@@ -157,11 +157,8 @@ impl Loader {
     ) -> BoxFuture<'a, Result<Vec<LoadRow>, Error>> {
         Box::pin(async move {
             let flushed = View::new(Arc::clone(&self.shared)).persisted();
-            let answer = self
-                .backing
-                .list(owner.clone(), kind, now, (after, PAGE))
-                .await
-                .map_err(Error::Unavailable)?;
+            let answer =
+                self.backing.list(owner.clone(), kind, now, after, PAGE).await.map_err(Error::Unavailable)?;
             if answer.position < flushed {
                 return Err(unavailable("the database is stale"));
             }

@@ -66,7 +66,8 @@ impl Backing for Position {
         _: SessionOwner,
         _: Kind,
         _: UnixMs,
-        _: (Option<(UserId, String)>, usize),
+        _: Option<(UserId, String)>,
+        _: usize,
     ) -> BoxFuture<'_, Result<FoundRows, BackingError>> {
         Box::pin(async { Ok(FoundRows::default()) })
     }

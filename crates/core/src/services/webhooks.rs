@@ -7,27 +7,35 @@ pub mod request;
 pub mod retention;
 
 use keyraft_model::{AdminEvent, Event, RealmId, UnixMs};
-use keyraft_store::{events::Stored, webhook_messages::{Message, Progress, Queue, State}};
-use serde_json::{Value, json};
 use keyraft_realm::webhooks::{Format, Webhook, admin_type, user_type};
+use keyraft_store::{
+    events::Stored,
+    webhook_messages::{Message, Progress, Queue, State},
+};
+use serde_json::{Value, json};
 
-use crate::{RealmView, services::{events::represent, signed_requests::envelope}};
+use crate::{
+    RealmView,
+    services::{events::represent, signed_requests::envelope},
+};
 
 /// The maximum length of a text in a user event, in characters. Unauthenticated callers choose some of them.
 const MAX_TEXT: usize = 1_000;
 /// The maximum size of an admin event's representation, in bytes.
 const MAX_REPRESENTATION: usize = 128 * 1024;
 
-/// Returns a pending message for one endpoint. `realm` is the realm's id and name.
+/// Returns a pending message for one endpoint.
 pub fn message(
-    realm: (&RealmId, &str),
+    realm_id: &RealmId,
+    realm_name: &str,
     webhook: &Webhook,
-    (id, time): (&str, UnixMs),
+    id: &str,
+    time: UnixMs,
     kind: &str,
     data: &Value,
 ) -> Message {
     Message {
-        queue: Queue { realm: realm.0.clone(), endpoint: webhook.id.clone() },
+        queue: Queue { realm: realm_id.clone(), endpoint: webhook.id.clone() },
         id: id.to_owned(),
         kind: kind.to_owned(),
         state: State::Pending,
@@ -35,7 +43,7 @@ pub fn message(
         due: Some(time),
         progress: Progress::default(),
         payload: match webhook.format {
-            Format::Standard => envelope(kind, time, realm.1, data),
+            Format::Standard => envelope(kind, time, realm_name, data),
             Format::Bare(_) => data.to_string(),
         },
     }
@@ -60,9 +68,10 @@ pub(crate) fn of_user_event(realm: &RealmView, stored: &Stored) -> Vec<Message> 
     }
     let (kind, mut data) = (user_type(&stored.event.kind), represent(stored));
     cut_texts(&mut data);
-    let (of, event) = ((&realm.id, realm.name.as_str()), (stored.id.as_str(), stored.event.time));
     let receivers = realm.event_receivers().filter(|webhook| webhook.wants_user_event(&stored.event));
-    receivers.map(|webhook| message(of, webhook, event, &kind, &data)).collect()
+    receivers
+        .map(|webhook| message(&realm.id, &realm.name, webhook, &stored.id, stored.event.time, &kind, &data))
+        .collect()
 }
 
 fn cut_texts(value: &mut Value) {
@@ -99,9 +108,13 @@ impl AdminReceivers {
     /// Returns the messages of an admin event.
     pub(crate) fn messages(&self, event: &AdminEvent) -> Vec<Message> {
         let kind = admin_type(&event.resource_type, &event.operation_type);
-        let (of, at) = ((&event.realm_id, self.realm_name.as_str()), (event.id.as_str(), event.time));
         let receivers = self.webhooks.iter().filter(|webhook| webhook.wants(&kind));
-        receivers.map(|webhook| message(of, webhook, at, &kind, &admin_data(event, webhook))).collect()
+        receivers
+            .map(|webhook| {
+                let data = admin_data(event, webhook);
+                message(&event.realm_id, &self.realm_name, webhook, &event.id, event.time, &kind, &data)
+            })
+            .collect()
     }
 }
 

@@ -108,7 +108,8 @@ impl Core {
         user: &UserId,
         selection: Selection,
         name: Option<&str>,
-        (first, max): (usize, usize),
+        first: usize,
+        max: usize,
     ) -> Result<Vec<UserResource>, Error> {
         let servers = self.resource_servers(realm).await?;
         let (name, mut found) = (Like::new(name.map(str::to_owned).as_ref()), Vec::new());

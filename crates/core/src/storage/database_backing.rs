@@ -85,7 +85,8 @@ impl Backing for DatabaseBacking {
         whose: SessionOwner,
         kind: Kind,
         now: UnixMs,
-        (after, limit): (Option<(UserId, String)>, usize),
+        after: Option<(UserId, String)>,
+        limit: usize,
     ) -> BoxFuture<'_, Result<FoundRows, BackingError>> {
         Box::pin(async move {
             let position = self.position_now().await.map_err(refused)?.unwrap_or_default();
@@ -160,7 +161,7 @@ async fn list(
     let (user, sid) = after.map(|(user, sid)| (user.to_string(), sid)).unwrap_or_default();
     match whose {
         SessionOwner::User(realm, user) => {
-            sessions::list_of_user(store, (realm, user), offline, (now, &sid), limit).await
+            sessions::list_of_user(store, realm, user, offline, now, &sid, limit).await
         }
         SessionOwner::Realm(realm) => {
             sessions::list_of_realm(store, realm, offline, now, &Page { after: (user, sid), limit }).await

@@ -130,7 +130,7 @@ impl Response {
         if bearer.not_on_or_after.is_none() {
             return Err(refuse("the bearer confirmation has no NotOnOrAfter".to_owned()));
         }
-        check_times((bearer.not_before, bearer.not_on_or_after), expected.now, skew)
+        check_times(bearer.not_before, bearer.not_on_or_after, expected.now, skew)
             .map_err(|why| refuse(format!("the bearer confirmation {why}")))?;
         // Prevents injection into another login: an unsigned envelope cannot say which request the assertion answers.
         if bearer.in_response_to.is_some() || self.has_loose_envelope {
@@ -168,7 +168,8 @@ fn check_request(answered: Option<&str>, expected: Expected<'_>, of: &str) -> Re
 
 /// The error completes a sentence about the element that has these times.
 fn check_times(
-    (not_before, not_on_or_after): (Option<UnixMs>, Option<UnixMs>),
+    not_before: Option<UnixMs>,
+    not_on_or_after: Option<UnixMs>,
     now: UnixMs,
     skew: DurationMs,
 ) -> Result<(), String> {
@@ -184,7 +185,8 @@ fn check_times(
 
 fn check_period(assertion: &Assertion, now: UnixMs, skew: DurationMs) -> Result<(), Refusal> {
     let stated = assertion.conditions.as_ref().map(|stated| (stated.not_before, stated.not_on_or_after));
-    check_times(stated.unwrap_or_default(), now, skew)
+    let (not_before, not_on_or_after) = stated.unwrap_or_default();
+    check_times(not_before, not_on_or_after, now, skew)
         .map_err(|why| Check::Conditions.failed(format!("the assertion {why}")))?;
     let issued = assertion.issue_instant;
     if now >= issued.plus(MAX_AGE).plus(skew) {

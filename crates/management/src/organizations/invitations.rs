@@ -73,10 +73,11 @@ impl Administration<'_> {
         context: &dyn EmailContext,
     ) -> Result<Result<(), MailError>, Error> {
         require_inviter(actor, view, organization)?;
-        let names = (input.first_name.as_deref(), input.last_name.as_deref());
+        let first_name = input.first_name.as_deref();
+        let last_name = input.last_name.as_deref();
         let email = input.email.as_deref().unwrap_or_default();
-        let asking = self.invitation_for(view, organization, email, names, None).await?;
-        self.send_invitation(actor, view, organization, (asking, Origin::Address), context).await
+        let draft = self.invitation_for(view, organization, email, first_name, last_name, None).await?;
+        self.send_invitation(actor, view, organization, draft, Origin::Address, context).await
     }
 
     /// Like [`Self::invite`], for an existing user.
@@ -111,9 +112,8 @@ impl Administration<'_> {
             return Err(Error::Conflict { what: Conflict::Invitation, name: email });
         }
         let user = Some(record.user.clone());
-        let asking =
-            self.draft_invitation(view, organization, text::lower(&email), (None, None), user).await?;
-        self.send_invitation(actor, view, organization, (asking, Origin::User), context).await
+        let draft = self.draft_invitation(view, organization, text::lower(&email), None, None, user).await?;
+        self.send_invitation(actor, view, organization, draft, Origin::User, context).await
     }
 
     /// Replaces an invitation by a new one. The link of the old one stops working.
@@ -130,9 +130,11 @@ impl Administration<'_> {
     ) -> Result<Result<(), MailError>, Error> {
         require_inviter(actor, view, organization)?;
         let former = self.find_invitation(actor, view, &organization.id, id).await?;
-        let names = (former.first_name.as_deref(), former.last_name.as_deref());
-        let asking = self.invitation_for(view, organization, &former.email, names, Some(id)).await?;
-        self.send_invitation(actor, view, organization, (asking, Origin::Resend(id)), context).await
+        let first_name = former.first_name.as_deref();
+        let last_name = former.last_name.as_deref();
+        let draft =
+            self.invitation_for(view, organization, &former.email, first_name, last_name, Some(id)).await?;
+        self.send_invitation(actor, view, organization, draft, Origin::Resend(id), context).await
     }
 
     /// Validates an email address and builds its invitation. `former` is the invitation that it replaces.
@@ -141,7 +143,8 @@ impl Administration<'_> {
         view: &RealmView,
         organization: &Organization,
         email: &str,
-        names: (Option<&str>, Option<&str>),
+        first_name: Option<&str>,
+        last_name: Option<&str>,
         former: Option<&InvitationId>,
     ) -> Result<InvitationDraft, Error> {
         let (realm, email) = (&view.id, text::lower(email.trim()));
@@ -165,11 +168,11 @@ impl Administration<'_> {
         if known.is_some() {
             return conflict(Conflict::Invitation);
         }
-        let names = match (&user, names) {
-            (None, (Some(first), Some(last))) => (Some(first.to_owned()), Some(last.to_owned())),
+        let (first_name, last_name) = match (&user, first_name, last_name) {
+            (None, Some(first), Some(last)) => (Some(first.to_owned()), Some(last.to_owned())),
             _ => (None, None),
         };
-        self.draft_invitation(view, organization, email, names, user).await
+        self.draft_invitation(view, organization, email, first_name, last_name, user).await
     }
 
     async fn draft_invitation(
@@ -177,13 +180,14 @@ impl Administration<'_> {
         view: &RealmView,
         organization: &Organization,
         email: String,
-        (first, last): (Option<String>, Option<String>),
+        first_name: Option<String>,
+        last_name: Option<String>,
         user: Option<User>,
     ) -> Result<InvitationDraft, Error> {
         let now = self.sessions.view().await?.now();
         let lifespan = DurationMs::from_secs(view.action_token_generated_by_admin_lifespan);
         let known = user.as_ref().map(|user| (user.first_name.clone(), user.last_name.clone()));
-        let (first_name, last_name) = known.unwrap_or((first, last));
+        let (first_name, last_name) = known.unwrap_or((first_name, last_name));
         let trimmed = |name: Option<String>| name.map(|name| name.trim().to_owned());
         let invitation = Invitation {
             id: InvitationId::random(),
@@ -203,9 +207,11 @@ impl Administration<'_> {
         actor: &Actor,
         view: &RealmView,
         organization: &Organization,
-        (InvitationDraft { invitation, user }, origin): (InvitationDraft, Origin<'_>),
+        draft: InvitationDraft,
+        origin: Origin<'_>,
         context: &dyn EmailContext,
     ) -> Result<Result<(), MailError>, Error> {
+        let InvitationDraft { invitation, user } = draft;
         let issuer = issuer_of(actor)?;
         let account = format!("{issuer}/account/");
         let target = organization.redirect_url.as_deref().filter(|url| !url.is_empty()).unwrap_or(&account);
@@ -286,11 +292,11 @@ impl Administration<'_> {
         view: &RealmView,
         id: &OrganizationId,
         query: &InvitationQuery,
-        (first, max): (i64, Option<i64>),
+        first: i64,
+        max: Option<i64>,
     ) -> Result<Vec<Invitation>, Error> {
         actor.require(view, Permission::ManageOrganizations, Resource::Organization(id))?;
-        let page = (first, max.unwrap_or(i64::MAX));
-        Ok(invitations::list(&self.store, &view.id, id, query, page).await?)
+        Ok(invitations::list(&self.store, &view.id, id, query, first, max.unwrap_or(i64::MAX)).await?)
     }
 
     /// Deletes an invitation. Its link stops working.

@@ -122,8 +122,10 @@ impl Step<'_> {
             return Ok(());
         }
         let options = LinkOptions { lifespan: invitation.lifespan, ..LinkOptions::default() };
-        let link = (LinkAction::Execute(invitation.actions.clone()), &options);
-        let sent = Box::pin(self.admin.send_action_email(self.actor, self.realm, record, link, self)).await?;
+        let action = LinkAction::Execute(invitation.actions.clone());
+        let sent =
+            Box::pin(self.admin.send_action_email(self.actor, self.realm, record, action, &options, self))
+                .await?;
         report.mailed = (!matches!(sent, Err(MailError::Recipient))).then_some(sent.is_ok());
         sent.map_err(|error| match error {
             MailError::Busy => Error::Busy,

@@ -37,7 +37,7 @@ impl Administration<'_> {
         require_kept(patch, "username")?;
         let audit =
             actor.audit_user(realm, Operation::Update, &record.user.id, "").patch(UserInput::CLASS, patch);
-        self.update_user_with(actor, &audit, realm, (record, &[]), &|stored| as_update(stored, patch)).await
+        self.update_user_with(actor, &audit, realm, record, &[], &|stored| as_update(stored, patch)).await
     }
 
     /// Updates a user and their memberships in one transaction. `edit` builds the input from the user as stored when it runs.
@@ -63,7 +63,7 @@ impl Administration<'_> {
         }
         let audit = actor.audit_user(realm, Operation::Update, &record.user.id, "").input(&input);
         let audit = self.check_memberships(actor, realm, Some(audit), memberships).await?;
-        Box::pin(self.update_user_with(actor, &audit, realm, (record, memberships), edit)).await
+        Box::pin(self.update_user_with(actor, &audit, realm, record, memberships, edit)).await
     }
 
     /// Checks a patch without credentials as [`Self::patch_user`] does, and writes nothing.

@@ -85,7 +85,8 @@ impl Administration<'_> {
         realm: &RealmView,
         outbox: &Outbox,
         state: Option<MessageState>,
-        (first, max): (usize, usize),
+        first: usize,
+        max: usize,
     ) -> Result<Vec<Message>, Error> {
         let queue = outbox.open(actor, realm, false)?;
         let end = first.saturating_add(max);
@@ -208,8 +209,8 @@ impl Administration<'_> {
         let now = self.sessions.view().await?.now();
         let event = keyraft_crypto::random::uuid();
         let data = json!({"id": event, "time": now, "realmId": realm.id});
-        let of = (&realm.id, realm.name.as_str());
-        let mut message = webhooks::message(of, webhook, (event.as_str(), now), "webhook.test", &data);
+        let mut message =
+            webhooks::message(&realm.id, &realm.name, webhook, &event, now, "webhook.test", &data);
         let outcome = request::send(self, realm, webhook, &message, now).await;
         request::settle(&mut message, outcome, false, request::ATTEMPTS);
         let audit = audit(actor, realm, Operation::Action, &format!("{id}/test"));

@@ -86,7 +86,7 @@ impl Selection {
         request: &LogoutRequest,
     ) -> Result<Self, Error> {
         let owner = SessionOwner::Client(realm.id.clone(), client.clone());
-        let all = core.sessions.page(&owner, Kind::Online, (0, MAX_SEARCHED + 1)).await?;
+        let all = core.sessions.page(&owner, Kind::Online, 0, MAX_SEARCHED + 1).await?;
         let mut selection =
             Self { sessions: Vec::new(), refusal: (all.len() > MAX_SEARCHED).then_some(TOO_MANY) };
         for listed in all {

@@ -54,9 +54,11 @@ pub async fn find(on: &impl Source, sid: &str, offline: bool) -> Result<Option<S
 /// [`Error::Unavailable`].
 pub async fn list_of_user(
     on: &impl Source,
-    (realm, user): (&RealmId, &UserId),
+    realm: &RealmId,
+    user: &UserId,
     offline: bool,
-    (now, after): (UnixMs, &str),
+    now: UnixMs,
+    after: &str,
     limit: i64,
 ) -> Result<Vec<SessionRow>, Error> {
     let (realm, user) = (realm.as_str(), user.as_str());

@@ -79,7 +79,8 @@ pub async fn results(
     key: &Key,
     processed: u32,
     outcome: Option<&str>,
-    (first, max): (i64, i64),
+    first: i64,
+    max: i64,
 ) -> Result<Vec<String>, Error> {
     let (from, offset) = if outcome.is_some() { (0, first) } else { (first, 0) };
     let args = args![

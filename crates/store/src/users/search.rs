@@ -181,7 +181,7 @@ async fn page(
     } else if query.is_empty() {
         (LIST, args![realm.as_str()])
     } else if let Some(prefix) = query.prefix() {
-        return prefixes::page(on, realm, query, &prefix, (first, max)).await;
+        return prefixes::page(on, realm, query, &prefix, first, max).await;
     } else {
         let plan = Plan::of(realm, query);
         (plan.page.uncached(), plan.args)

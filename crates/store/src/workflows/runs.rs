@@ -140,7 +140,8 @@ pub async fn due_by(
     realm: &RealmId,
     workflow: &ComponentId,
     time: UnixMs,
-    (first, max): (i64, i64),
+    first: i64,
+    max: i64,
 ) -> Result<Vec<Run>, Error> {
     select(on, SOONEST, args![realm.as_str(), workflow.as_str(), time.0, max, first]).await
 }
@@ -164,7 +165,7 @@ pub async fn at_step(
 /// # Errors
 /// [`Error::Unavailable`].
 pub async fn exist(on: &impl Source, realm: &RealmId, workflow: &ComponentId) -> Result<bool, Error> {
-    Ok(!due_by(on, realm, workflow, super::NEVER, (0, 1)).await?.is_empty())
+    Ok(!due_by(on, realm, workflow, super::NEVER, 0, 1).await?.is_empty())
 }
 
 /// Counts the runs at each step that has any.

@@ -56,7 +56,7 @@ async fn invitations_are_searchable_and_deleted_with_their_organization() {
             Invitation { first_name: None, last_name: None, ..invitation("1", "acme", "a_b@x.test", 20) };
         insert(db, realm, &bare).await.expect("inserts");
         let ids = async |query: InvitationQuery| -> Vec<String> {
-            let found = invitations::list(db, realm, &acme.id, &query, (0, 10)).await.expect("reads");
+            let found = invitations::list(db, realm, &acme.id, &query, 0, 10).await.expect("reads");
             found.into_iter().map(|one| one.id.to_string()).collect()
         };
         let all = InvitationQuery::default;
@@ -75,7 +75,7 @@ async fn invitations_are_searchable_and_deleted_with_their_organization() {
             assert_eq!(ids(InvitationQuery { expired: Some((true, UnixMs(now))), ..all() }).await, expired);
             assert_eq!(ids(InvitationQuery { expired: Some((false, UnixMs(now))), ..all() }).await, pending);
         }
-        let second = invitations::list(db, realm, &acme.id, &all(), (1, 1)).await.expect("reads");
+        let second = invitations::list(db, realm, &acme.id, &all(), 1, 1).await.expect("reads");
         assert_eq!(second[0].id.as_str(), "2");
         db.write(async |tx| organizations::delete(&tx, realm, &acme.id).await).await.expect("deletes");
         assert!(ids(all()).await.is_empty());

@@ -324,7 +324,7 @@ async fn organization_stores_names_domains_and_members() {
         }
 
         let members = async |query: &MemberQuery| -> Vec<String> {
-            let found = organizations::members(db, id, &"1".into(), query, (0, 10)).await.expect("reads");
+            let found = organizations::members(db, id, &"1".into(), query, 0, 10).await.expect("reads");
             found.into_iter().map(|user| user.username).collect()
         };
         assert_eq!(members(&MemberQuery::default()).await, ["anna", "bert"]);
@@ -337,7 +337,7 @@ async fn organization_stores_names_domains_and_members() {
             members(&search("ann", true)).await.is_empty() && members(&search("%", false)).await.is_empty()
         );
         assert_eq!(organizations::count_members(db, id, &"1".into()).await.expect("counts"), 2);
-        let other = organizations::members(db, id, &"2".into(), &MemberQuery::default(), (0, 10)).await;
+        let other = organizations::members(db, id, &"2".into(), &MemberQuery::default(), 0, 10).await;
         assert!(other.expect("reads").is_empty());
 
         let found = organizations::find(db, id, &"2".into()).await.expect("reads").expect("is there");

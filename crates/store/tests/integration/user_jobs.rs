@@ -32,7 +32,7 @@ async fn advance(db: &Db, lease: &Lease, number: u32) -> bool {
 }
 
 async fn results(db: &Db, key: &Key) -> Vec<String> {
-    rows::results(db, key, u32::MAX, None, (0, 10_000)).await.expect("reads")
+    rows::results(db, key, u32::MAX, None, 0, 10_000).await.expect("reads")
 }
 
 #[tokio::test]

@@ -8,16 +8,30 @@ use keyraft_model::{Component, component::KEY_PROVIDER};
 use tokio::task::spawn_blocking;
 
 /// A key component's name, its provider id, and its configuration apart from the key material.
-const RSA_SIGNATURE: (&str, &str, &[(&str, &str)]) =
-    ("rsa-generated", "rsa-generated", &[("keyUse", "SIG"), ("priority", "100")]);
-const RSA_ENCRYPTION: (&str, &str, &[(&str, &str)]) = (
-    "rsa-enc-generated",
-    "rsa-enc-generated",
-    &[("keyUse", "ENC"), ("priority", "100"), ("algorithm", "RSA-OAEP")],
-);
-const HMAC: (&str, &str, &[(&str, &str)]) =
-    ("hmac-generated-hs512", "hmac-generated", &[("priority", "100"), ("algorithm", "HS512")]);
-const AES: (&str, &str, &[(&str, &str)]) = ("aes-generated", "aes-generated", &[("priority", "100")]);
+#[derive(Clone, Copy)]
+struct KeyTemplate {
+    name: &'static str,
+    provider: &'static str,
+    config: &'static [(&'static str, &'static str)],
+}
+
+const RSA_SIGNATURE: KeyTemplate = KeyTemplate {
+    name: "rsa-generated",
+    provider: "rsa-generated",
+    config: &[("keyUse", "SIG"), ("priority", "100")],
+};
+const RSA_ENCRYPTION: KeyTemplate = KeyTemplate {
+    name: "rsa-enc-generated",
+    provider: "rsa-enc-generated",
+    config: &[("keyUse", "ENC"), ("priority", "100"), ("algorithm", "RSA-OAEP")],
+};
+const HMAC: KeyTemplate = KeyTemplate {
+    name: "hmac-generated-hs512",
+    provider: "hmac-generated",
+    config: &[("priority", "100"), ("algorithm", "HS512")],
+};
+const AES: KeyTemplate =
+    KeyTemplate { name: "aes-generated", provider: "aes-generated", config: &[("priority", "100")] };
 
 /// The sizes of Keycloak's generated secrets, in bytes.
 const HMAC_BYTES: usize = 128;
@@ -32,22 +46,19 @@ pub(crate) async fn generate(realm_id: &str, name: &str, now_secs: u64) -> Resul
         .map(|name| spawn_blocking(move || KeyMaterial::generate_rsa(RsaBits::B2048, &name, now_secs)));
     let secrets = [KeyMaterial::generate_secret(HMAC_BYTES), KeyMaterial::generate_secret(AES_BYTES)];
     let mut components = Vec::with_capacity(4);
-    for (task, place) in [(signature, RSA_SIGNATURE), (encryption, RSA_ENCRYPTION)] {
+    for (task, template) in [(signature, RSA_SIGNATURE), (encryption, RSA_ENCRYPTION)] {
         let made =
             task.await.map_err(|error| Error::Internal(format!("failed to generate a key: {error}")))?;
-        components.push(component(realm_id, place, &made.map_err(|error| failed(&error))?)?);
+        components.push(component(realm_id, template, &made.map_err(|error| failed(&error))?)?);
     }
-    for (material, place) in secrets.iter().zip([HMAC, AES]) {
-        components.push(component(realm_id, place, material)?);
+    for (material, template) in secrets.iter().zip([HMAC, AES]) {
+        components.push(component(realm_id, template, material)?);
     }
     Ok(components)
 }
 
-fn component(
-    realm_id: &str,
-    (name, provider, config): (&str, &str, &[(&str, &str)]),
-    material: &KeyMaterial,
-) -> Result<Component, Error> {
+fn component(realm_id: &str, template: KeyTemplate, material: &KeyMaterial) -> Result<Component, Error> {
+    let KeyTemplate { name, provider, config } = template;
     let mut component = Component {
         id: keyraft_crypto::random::uuid().into(),
         name: Some(name.into()),

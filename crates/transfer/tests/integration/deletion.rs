@@ -82,7 +82,7 @@ async fn large_role_group_and_organization_are_deleted_with_one_event() {
         );
         let realm = core.realm("lab").await.expect("reads").expect("exists");
         let events =
-            core.admin().list_admin_events(&Actor::system(), &realm, &AdminFilter::default(), (0, 9)).await;
+            core.admin().list_admin_events(&Actor::system(), &realm, &AdminFilter::default(), 0, 9).await;
         assert_eq!(events.expect("reads").len(), 1);
         stop(core).await;
     }

@@ -24,7 +24,7 @@ async fn filter_by_entered_name_reads_a_limited_number_of_events() {
     for (to, expected) in [(MAX_SCANNED, &["1"][..]), (MAX_SCANNED - 1, &["1", "0"])] {
         let filter = Filter { entered_name: "Lena".into(), to, ..Filter::default() };
         let found =
-            core.admin().list_events(&Actor::system(), &realm, filter, &[], (0, 10)).await.expect("lists");
+            core.admin().list_events(&Actor::system(), &realm, filter, &[], 0, 10).await.expect("lists");
         assert_eq!(found.iter().map(|stored| stored.id.as_str()).collect::<Vec<_>>(), expected);
     }
     stop(core).await;

@@ -121,7 +121,7 @@ async fn both(core: &Core) -> (Vec<UserSession>, Vec<UserSession>) {
     memory.sort_by(|a, b| a.sid.cmp(&b.sid));
     let rows = DatabaseBacking::new(core.store.clone());
     let found =
-        rows.list(SessionOwner::Realm(lab()), Kind::Online, view.now(), (None, 10_000)).await.expect("reads");
+        rows.list(SessionOwner::Realm(lab()), Kind::Online, view.now(), None, 10_000).await.expect("reads");
     let mut stored: Vec<_> = found.rows.iter().map(|found| found.row.session().expect("decodes")).collect();
     stored.sort_by(|a, b| a.sid.cmp(&b.sid));
     (memory, stored)

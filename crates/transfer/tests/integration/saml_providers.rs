@@ -10,7 +10,8 @@ use serde_json::json;
 
 use crate::support::{Folder, TestDatabase, fill, node, stop, store};
 
-const URLS: (&str, &str) = ("https://id.test", "https://id.test/endpoint");
+const ISSUER: &str = "https://id.test";
+const ENDPOINT: &str = "https://id.test/endpoint";
 const RESPONSE: &str = r#"<p:Response xmlns:p="urn:oasis:names:tc:SAML:2.0:protocol"
  xmlns="urn:oasis:names:tc:SAML:2.0:assertion" ID="r" Version="2.0" IssueInstant="2020-01-01T00:00:00Z"
  InResponseTo="q" Destination="https://other.test/endpoint">
@@ -36,16 +37,20 @@ async fn pasted_saml_response_is_explained_with_every_failed_check() {
     let base64 = encoding::base64(RESPONSE.as_bytes());
     let form = format!("RelayState=x&SAMLResponse={}", base64.replace('+', "%2B"));
     for pasted in [RESPONSE, base64.as_str(), form.as_str()] {
-        let found = core.examine_saml_response(&actor, &realm, "up", URLS, pasted).await.expect("examines");
+        let found = core
+            .examine_saml_response(&actor, &realm, "up", ISSUER, ENDPOINT, pasted)
+            .await
+            .expect("examines");
         let checks: Vec<_> = found.refusals.iter().map(|refusal| refusal.check).collect();
 
         assert_eq!(checks, [Check::Destination, Check::Confirmation, Check::Conditions]);
         assert_eq!(found.identity.expect("names a user").username, "ann");
     }
-    let broken = core.examine_saml_response(&actor, &realm, "up", URLS, "<a").await.expect("examines");
+    let broken =
+        core.examine_saml_response(&actor, &realm, "up", ISSUER, ENDPOINT, "<a").await.expect("examines");
     assert_eq!((broken.xml, broken.refusals[0].check), (None, Check::Document));
 
-    let findings = core.admin().test_identity_provider(&actor, &realm, "up", URLS.1).await.expect("tests");
+    let findings = core.admin().test_identity_provider(&actor, &realm, "up", ENDPOINT).await.expect("tests");
     assert_eq!([findings[0].outcome, findings[2].outcome], [Outcome::Passed, Outcome::Doubtful]);
     stop(core).await;
 }

@@ -157,7 +157,7 @@ async fn written(folder: &Folder, size: usize, writes: &[std::ops::Range<u64>]) 
 }
 
 /// Opens a log from these file bytes, and asserts that it holds the first `kept` entries and accepts another.
-async fn assert_recovers(folder: &Folder, bytes: &[u8], (size, kept): (usize, u64), when: &str) {
+async fn assert_recovers(folder: &Folder, bytes: &[u8], size: usize, kept: u64, when: &str) {
     let path = file(folder);
     for left in std::fs::read_dir(&folder.0).unwrap() {
         std::fs::remove_file(left.unwrap().path()).unwrap();
@@ -185,7 +185,7 @@ async fn torn_write_at_any_byte_keeps_earlier_entries() {
 
     for length in ends[0]..=ends[3] {
         let kept = ends.iter().filter(|end| **end <= length).count() as u64;
-        assert_recovers(&folder, &whole[..length], (SMALL, kept), &format!("cut at {length}")).await;
+        assert_recovers(&folder, &whole[..length], SMALL, kept, &format!("cut at {length}")).await;
     }
 }
 
@@ -207,7 +207,7 @@ async fn power_loss_with_any_subset_of_sectors_keeps_synced_entries() {
         }
         let kept = ends.iter().take_while(|end| bytes[..**end] == whole[..**end]).count() as u64;
         assert!(kept >= 2);
-        assert_recovers(&folder, &bytes, (SIZE, kept), &format!("{arrived:b}")).await;
+        assert_recovers(&folder, &bytes, SIZE, kept, &format!("{arrived:b}")).await;
     }
 }
 

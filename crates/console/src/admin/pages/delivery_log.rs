@@ -87,9 +87,10 @@ fn row(cx: &Context, log: &Log, message: &Message) -> Row {
 async fn list(cx: Context) -> Result<Page, Error> {
     let (log, paging) = (Log::of(&cx).await?, Paging::of(&cx));
     let state = cx.query.get("state").and_then(MessageState::from_name);
-    let range = [paging.offset(), Paging::LIMIT].map(|rows| usize::try_from(rows).unwrap_or(usize::MAX));
+    let [first, max] =
+        [paging.offset(), Paging::LIMIT].map(|rows| usize::try_from(rows).unwrap_or(usize::MAX));
     let found =
-        cx.core.admin().list_webhook_messages(&cx.actor, &cx.realm, &log.outbox, state, range.into()).await?;
+        cx.core.admin().list_webhook_messages(&cx.actor, &cx.realm, &log.outbox, state, first, max).await?;
     let (found, pager) = paging.queried(&cx, found);
     let facets = [("", "All"), ("pending", "Pending"), ("delivered", "Delivered"), ("failed", "Failed")];
     let columns = [

@@ -148,8 +148,8 @@ async fn user_lede(cx: &Context) -> Result<String, Error> {
 async fn user_events(cx: Context) -> Result<Page, Error> {
     let (paging, (filter, kinds)) = (Paging::of(&cx), filter::of_user_events(&cx).await?);
     let notice = filter::scan_notice(&filter);
-    let events =
-        cx.core.admin().list_events(&cx.actor, &cx.realm, filter, &kinds, page_range(paging)?).await?;
+    let (first, max) = page_range(paging)?;
+    let events = cx.core.admin().list_events(&cx.actor, &cx.realm, filter, &kinds, first, max).await?;
     let (events, pager) = paging.queried(&cx, events);
     let (mut names, mut rows) = (Names::new(&cx), Vec::new());
     for Stored { id, event } in &events {
@@ -166,8 +166,8 @@ async fn user_events(cx: Context) -> Result<Page, Error> {
 
 async fn admin_events(cx: Context) -> Result<Page, Error> {
     let (paging, filter) = (Paging::of(&cx), filter::of_admin_events(&cx).await?);
-    let events =
-        cx.core.admin().list_admin_events(&cx.actor, &cx.realm, &filter, page_range(paging)?).await?;
+    let (first, max) = page_range(paging)?;
+    let events = cx.core.admin().list_admin_events(&cx.actor, &cx.realm, &filter, first, max).await?;
     let (events, pager) = paging.queried(&cx, events);
     let (mut names, mut rows) = (Names::new(&cx), Vec::new());
     for event in &events {
@@ -278,8 +278,8 @@ fn admin_csv(events: &[AdminEvent]) -> String {
 async fn export(cx: Context, log: Log) -> Result<Reply, Error> {
     let (query, notice) = match log {
         Log::User => {
-            let chosen = filter::of_user_events(&cx).await?;
-            (filter::user_api_query(&chosen), filter::scan_notice(&chosen.0))
+            let (chosen, kinds) = filter::of_user_events(&cx).await?;
+            (filter::user_api_query(&chosen, &kinds), filter::scan_notice(&chosen))
         }
         Log::Admin => (Some(filter::admin_api_query(&filter::of_admin_events(&cx).await?)), None),
     };
@@ -296,14 +296,10 @@ async fn export(cx: Context, log: Log) -> Result<Reply, Error> {
     form.serve(&cx, page, async |_| {
         let body = if log == Log::User {
             let (filter, kinds) = filter::of_user_events(&cx).await?;
-            user_csv(
-                &cx.core.admin().list_events(&cx.actor, &cx.realm, filter, &kinds, (0, MAX_EVENTS)).await?,
-            )
+            user_csv(&cx.core.admin().list_events(&cx.actor, &cx.realm, filter, &kinds, 0, MAX_EVENTS).await?)
         } else {
             let filter = filter::of_admin_events(&cx).await?;
-            admin_csv(
-                &cx.core.admin().list_admin_events(&cx.actor, &cx.realm, &filter, (0, MAX_EVENTS)).await?,
-            )
+            admin_csv(&cx.core.admin().list_admin_events(&cx.actor, &cx.realm, &filter, 0, MAX_EVENTS).await?)
         };
         Ok(Reply::download(&format!("{}-{}.csv", cx.realm.name, log.api()), "text/csv; charset=utf-8", body))
     })

@@ -89,11 +89,9 @@ async fn of_realm(cx: Context) -> Result<Page, Error> {
     let (sessions, pager) = if let Some(text) = cx.search() {
         paging.slice(&cx, cx.core.admin().search_sessions(&cx.actor, &cx.realm, client, kind, text).await?)
     } else {
-        let found = cx
-            .core
-            .admin()
-            .list_realm_sessions(&cx.actor, &cx.realm, client, kind, page_range(paging))
-            .await?;
+        let (first, max) = page_range(paging);
+        let found =
+            cx.core.admin().list_realm_sessions(&cx.actor, &cx.realm, client, kind, first, max).await?;
         paging.queried(&cx, found)
     };
     let hint = cx.search().map(|_| {
@@ -144,8 +142,8 @@ async fn of_one_client(cx: Context) -> Result<Page, Error> {
     let id = &view.client.id;
     let online = cx.core.admin().count_client_sessions(&cx.actor, &cx.realm, id, Kind::Online).await?;
     let offline = cx.core.admin().count_client_sessions(&cx.actor, &cx.realm, id, Kind::Offline).await?;
-    let found =
-        cx.core.admin().list_client_sessions(&cx.actor, &cx.realm, id, kind(&cx), page_range(paging)).await?;
+    let (first, max) = page_range(paging);
+    let found = cx.core.admin().list_client_sessions(&cx.actor, &cx.realm, id, kind(&cx), first, max).await?;
     let (sessions, pager) = paging.queried(&cx, found);
     let facets =
         [("", format!("Online ({})", number(online))), ("offline", format!("Offline ({})", number(offline)))];

@@ -2,12 +2,20 @@
 
 use std::sync::Arc;
 
-use keyraft_cluster::{Presented, View, backing::SessionOwner, command::{Command, Hash, MoveForward, Used}, session::{Kind, UserSession}};
+use keyraft_cluster::{
+    Presented, View,
+    backing::SessionOwner,
+    command::{Command, Hash, MoveForward, Used},
+    session::{Kind, UserSession},
+};
 use keyraft_model::{ClientUuid, RealmId, UserId};
 use keyraft_realm::limits;
 
 use super::{Sessions, predates_epoch};
-use crate::{Error, RealmView, auth::migrated::{self, NamedSession}};
+use crate::{
+    Error, RealmView,
+    auth::migrated::{self, NamedSession},
+};
 
 impl Sessions {
     /// Returns a view of the maps that includes every write acknowledged before this call.
@@ -63,9 +71,10 @@ impl Sessions {
         &self,
         whose: &SessionOwner,
         kind: Kind,
-        (first, max): (usize, usize),
+        first: usize,
+        max: usize,
     ) -> Result<Vec<Arc<UserSession>>, Error> {
-        Ok(self.cluster.page(whose, kind, (first, max)).await?)
+        Ok(self.cluster.page(whose, kind, first, max).await?)
     }
 
     /// Counts a client's sessions, including those that are only in the database.

@@ -1,14 +1,20 @@
 //! Explains to an administrator why a SAML provider's response would be refused.
 
 use keyraft_crypto::encoding;
-use keyraft_federation::{identity::BrokeredIdentity, saml::{Check, Expected, Refusal, Response, Settings, is_saml}};
+use keyraft_federation::{
+    identity::BrokeredIdentity,
+    saml::{Check, Expected, Refusal, Response, Settings, is_saml},
+};
 use keyraft_model::EntityKind;
+use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 use keyraft_wire::saml::binding::Received;
 use url::form_urlencoded;
-use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
 
 use super::response::mapped_identity;
-use crate::{Core, Error, RealmView, identity::actor::{Actor, Resource}};
+use crate::{
+    Core, Error, RealmView,
+    identity::actor::{Actor, Resource},
+};
 
 /// The result of [`Core::examine_saml_response`].
 #[derive(Default)]
@@ -38,7 +44,8 @@ impl Core {
         actor: &Actor,
         view: &RealmView,
         alias: &str,
-        (issuer, endpoint): (&str, &str),
+        issuer: &str,
+        endpoint: &str,
         pasted: &str,
     ) -> Result<Examination, Error> {
         // The result shows decrypted assertions, so viewing providers is not enough.

@@ -58,7 +58,8 @@ pub(super) async fn page(
     realm: &RealmId,
     query: &UserQuery,
     prefix: &str,
-    (first, max): (i64, i64),
+    first: i64,
+    max: i64,
 ) -> Result<Option<Vec<Versioned<User>>>, Error> {
     let Some(end) = u16::try_from(first.saturating_add(max)).ok().filter(|end| *end <= LENGTH) else {
         return Ok(None);

@@ -93,9 +93,10 @@ pub(super) async fn page(
     realm: &RealmId,
     query: &UserQuery,
     prefix: &str,
-    (first, max): (i64, i64),
+    first: i64,
+    max: i64,
 ) -> Result<Vec<Versioned<User>>, Error> {
-    if let Some(page) = first_pages::page(on, realm, query, prefix, (first, max)).await? {
+    if let Some(page) = first_pages::page(on, realm, query, prefix, first, max).await? {
         return Ok(page);
     }
     let end = first.saturating_add(max);

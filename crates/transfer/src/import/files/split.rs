@@ -99,7 +99,7 @@ pub(super) fn documents(
     line: usize,
     progress: &Progress,
 ) -> Result<Vec<Document>, Error> {
-    let mut splitter = Splitter::open(input, (0, line))?;
+    let mut splitter = Splitter::open(input, 0, line)?;
     let mut skipped = Vec::new();
     let is_array = splitter.skip_blank(&mut skipped)? == Some(b'[');
     if is_array {
@@ -155,10 +155,11 @@ pub(super) struct Splitter {
 impl Splitter {
     /// Opens a list before its first element.
     pub(super) fn at_list(input: &Arc<Input>, list: &List) -> Result<Self, Error> {
-        Self::open(input, list.start)
+        let (offset, line) = list.start;
+        Self::open(input, offset, line)
     }
 
-    fn open(input: &Arc<Input>, (offset, line): (u64, usize)) -> Result<Self, Error> {
+    fn open(input: &Arc<Input>, offset: u64, line: usize) -> Result<Self, Error> {
         let reader = input.open(offset).map_err(|error| input.failed(&error))?;
         Ok(Self { input: Arc::clone(input), reader, buffer: vec![0; BUFFER], at: 0, end: 0, offset, line })
     }

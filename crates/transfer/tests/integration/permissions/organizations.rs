@@ -41,7 +41,7 @@ async fn organization_operations_deny_unprivileged_actors() {
         write create_organization(realm, input);
         write update_organization(realm, acme, input);
         write delete_organization(realm, &acme.id);
-        read list_organization_members(realm, &acme.id, &Members::default(), (0, None));
+        read list_organization_members(realm, &acme.id, &Members::default(), 0, None);
         read count_organization_members(realm, &acme.id);
         write join_organization(realm, acme, &alice.user.id);
         write leave_organization(realm, acme, &alice.user.id);
@@ -57,7 +57,7 @@ async fn organization_operations_deny_unprivileged_actors() {
         write invite_user(realm, acme, &alice.user.id, &Emails);
         write resend_invitation(realm, acme, &invitation.id, &Emails);
         write find_invitation(realm, &acme.id, &invitation.id);
-        write list_invitations(realm, &acme.id, &Invitations::default(), (0, None));
+        write list_invitations(realm, &acme.id, &Invitations::default(), 0, None);
         write delete_invitation(realm, invitation);
     }
 }

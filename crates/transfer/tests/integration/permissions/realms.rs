@@ -84,8 +84,8 @@ async fn event_and_identity_provider_operations_deny_unprivileged_actors() {
     let (provider, mapper) = (IdentityProviderInput::default(), IdentityProviderMapperInput::default());
 
     denied! { lab;
-        read list_events(realm, Filter::default(), &[], (0, 1));
-        read list_admin_events(realm, &AdminFilter::default(), (0, 1));
+        read list_events(realm, Filter::default(), &[], 0, 1);
+        read list_admin_events(realm, &AdminFilter::default(), 0, 1);
         read list_resource_events(realm, &[], keyraft_model::UnixMs(0), 1);
         read list_revisions(realm, "", keyraft_model::UnixMs(0), 1);
         read revision(realm, "id");
@@ -113,7 +113,7 @@ async fn event_and_identity_provider_operations_deny_unprivileged_actors() {
         write rotate_webhook_secret(realm, "id", &RotationInput::default());
         write delete_webhook(realm, "id");
         write test_webhook(realm, "id");
-        read list_webhook_messages(realm, &Outbox::Webhook("id".into()), None, (0, 1));
+        read list_webhook_messages(realm, &Outbox::Webhook("id".into()), None, 0, 1);
         read count_webhook_messages(realm, &Outbox::Webhook("id".into()), MessageState::Pending);
         read webhook_message(realm, &Outbox::Webhook("id".into()), "message");
         write resend_webhook_message(realm, &Outbox::Webhook("id".into()), "message");
@@ -122,7 +122,7 @@ async fn event_and_identity_provider_operations_deny_unprivileged_actors() {
         write create_identity_provider(realm, &provider);
         write update_identity_provider(realm, "up", &provider);
         write test_identity_provider(realm, "up", "https://id.test/endpoint");
-        write examine_saml_response(realm, "up", ("https://id.test", "https://id.test/endpoint"), "<a/>");
+        write examine_saml_response(realm, "up", "https://id.test", "https://id.test/endpoint", "<a/>");
         read reload_identity_provider_keys(realm, "up");
         write delete_identity_provider(realm, "up");
         write test_unsaved_identity_provider(realm, None, &provider, "");
@@ -189,8 +189,7 @@ async fn event_settings_refuse_unknown_listeners_and_record_turning_admin_events
         let input = EventSettingsInput { admin_events_enabled: Some(enabled), ..Default::default() };
         update(input).await.expect("updates");
     }
-    let events =
-        lab.core.admin().list_admin_events(&actor, &lab.realm, &AdminFilter::default(), (0, 9)).await;
+    let events = lab.core.admin().list_admin_events(&actor, &lab.realm, &AdminFilter::default(), 0, 9).await;
     let paths: Vec<_> = events.expect("lists").into_iter().filter_map(|event| event.resource_path).collect();
     assert_eq!(paths, ["events/config"; 2]);
 }

@@ -22,8 +22,8 @@ async fn user_job_operations_require_their_permission() {
         write cancel_user_job(realm, "id");
         read user_job(realm, "id");
         read await_user_job(realm, "id", Duration::ZERO);
-        read list_user_jobs(realm, (0, 1));
-        read user_job_rows(realm, "id", None, (0, 1));
+        read list_user_jobs(realm, 0, 1);
+        read user_job_rows(realm, "id", None, 0, 1);
         write save_user_upload(realm, &Upload::default());
         write user_upload(realm, "id");
         write delete_user_upload(realm, "id");

@@ -136,7 +136,7 @@ async fn user_operations_deny_unprivileged_actors() {
         write unlink_users(realm, &"ldap".into());
         write remove_linked_users(realm, &"ldap".into());
         write check_action_email(realm, alice, options, &Emails);
-        write send_action_email(realm, alice, (LinkAction::VerifyEmail, options), &Emails);
+        write send_action_email(realm, alice, LinkAction::VerifyEmail, options, &Emails);
         write send_test_email(realm, Attributes::default(), &alice.user, &Emails);
         write impersonate(realm, alice, &principal, None);
     }
@@ -154,8 +154,8 @@ async fn session_operations_deny_unprivileged_actors() {
         write set_own_consent(realm, id, client, &[]);
         write revoke_consent(realm, id, client);
         read list_user_sessions(realm, id, &[Kind::Online]);
-        read list_client_sessions(realm, &client.id, Kind::Online, (0, 1));
-        read list_realm_sessions(realm, None, Kind::Online, (0, 1));
+        read list_client_sessions(realm, &client.id, Kind::Online, 0, 1);
+        read list_realm_sessions(realm, None, Kind::Online, 0, 1);
         read count_client_sessions(realm, &client.id, Kind::Online);
         read client_session_stats(realm);
         read count_realm_sessions(realm, Kind::Online);
@@ -255,14 +255,14 @@ async fn self_service_lists_only_its_own_events() {
     let other = core.realm("other").await.expect("reads").expect("exists");
     let namesake = Actor::user(&other.id, &"alice".into());
 
-    core.admin().list_events(&owner, realm, of("alice"), &[], (0, 1)).await.expect("lists");
+    core.admin().list_events(&owner, realm, of("alice"), &[], 0, 1).await.expect("lists");
 
     for (actor, user) in [(&owner, "bob"), (&owner, ""), (&namesake, "alice")] {
-        let refused = core.admin().list_events(actor, realm, of(user), &[], (0, 1)).await;
+        let refused = core.admin().list_events(actor, realm, of(user), &[], 0, 1).await;
         assert!(matches!(refused, Err(Error::Denied(_))), "{user}: {refused:?}");
     }
     denied! { lab;
-        read list_events(realm, of("alice"), &[], (0, 1));
+        read list_events(realm, of("alice"), &[], 0, 1);
     }
 }
 
@@ -311,7 +311,7 @@ async fn action_emails_are_validated_before_they_are_sent() {
         let (client_id, redirect_uri) = (client_id.map(str::to_owned), redirect_uri.map(str::to_owned));
         let options = LinkOptions { client_id, redirect_uri, lifespan: None };
         let (record, action) = (lab.record(user).await, LinkAction::Execute(vec!["unknown".into()]));
-        let sent = core.admin().send_action_email(actor, realm, &record, (action, &options), &Emails).await;
+        let sent = core.admin().send_action_email(actor, realm, &record, action, &options, &Emails).await;
         assert_eq!(rule(sent), expected);
     }
 }

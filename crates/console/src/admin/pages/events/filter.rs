@@ -109,7 +109,7 @@ async fn of_user(cx: &Context, text: &str) -> Result<Filter, Error> {
     if let Some(id) = user_id(cx, &cx.realm, text).await? {
         return Ok(by_id(&id));
     }
-    if !cx.core.admin().list_events(&cx.actor, &cx.realm, by_id(text), &[], (0, 1)).await?.is_empty() {
+    if !cx.core.admin().list_events(&cx.actor, &cx.realm, by_id(text), &[], 0, 1).await?.is_empty() {
         return Ok(by_id(text));
     }
     Ok(Filter { entered_name: text.to_owned(), only_failures: true, ..Filter::default() })
@@ -177,7 +177,7 @@ fn api_query(pairs: Vec<(&str, &str)>, from: Option<i64>, to: Option<i64>, ascen
 }
 
 /// Returns `None` for an unknown name, by which the admin API cannot filter.
-pub(super) fn user_api_query((filter, kinds): &(Filter, Vec<EventType>)) -> Option<String> {
+pub(super) fn user_api_query(filter: &Filter, kinds: &[EventType]) -> Option<String> {
     let mut pairs =
         vec![("user", &*filter.user_id), ("client", &filter.client_id), ("ipAddress", &filter.ip)];
     let kinds = if kinds.is_empty() && filter.only_failures { EventType::ALL } else { kinds };

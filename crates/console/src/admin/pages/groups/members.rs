@@ -132,10 +132,16 @@ pub(super) async fn add(cx: Context) -> Result<Reply, Error> {
     let users = match tree.organization {
         Some(organization) => {
             let query = Members { search: cx.search().unwrap_or_default().to_owned(), ..Members::default() };
-            let page = (0, Some(Paging::LIMIT));
             cx.core
                 .admin()
-                .list_organization_members(&cx.actor, &cx.realm, &organization.id, &query, page)
+                .list_organization_members(
+                    &cx.actor,
+                    &cx.realm,
+                    &organization.id,
+                    &query,
+                    0,
+                    Some(Paging::LIMIT),
+                )
                 .await?
         }
         None => search_realm(&cx).await?,

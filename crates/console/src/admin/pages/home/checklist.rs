@@ -69,7 +69,7 @@ async fn has_recorded_sign_in(cx: &Context, users: &[UserId]) -> Result<bool, Er
     let found = cx
         .core
         .admin()
-        .list_events(&cx.actor, &cx.realm, Filter::default(), &[EventType::Login], (0, 1))
+        .list_events(&cx.actor, &cx.realm, Filter::default(), &[EventType::Login], 0, 1)
         .await?;
     Ok(!found.is_empty())
 }

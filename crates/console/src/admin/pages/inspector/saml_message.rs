@@ -134,7 +134,7 @@ pub(in crate::admin::pages) async fn of_provider(
 ) -> Result<Report, Error> {
     let (issuer, endpoint) = (cx.origin.issuer(&cx.realm.settings), redirect_uri(cx, &idp.alias));
     let found =
-        cx.core.examine_saml_response(&cx.actor, &cx.realm, &idp.alias, (&issuer, &endpoint), text).await?;
+        cx.core.examine_saml_response(&cx.actor, &cx.realm, &idp.alias, &issuer, &endpoint, text).await?;
     let disabled = (!idp.is_enabled()).then(|| "the provider is disabled".to_owned());
     let mut reasons = disabled.into_iter().chain(found.refusals.into_iter().map(|refusal| refusal.reason));
     let verdict = match reasons.next() {

@@ -100,9 +100,18 @@ async fn list(cx: Context) -> Result<Page, Error> {
         expired: cx.query.filled("status").map(|status| (status == "expired", now)),
         ..Invitations::default()
     };
-    let range = (paging.offset(), Some(Paging::LIMIT));
-    let invitations =
-        cx.core.admin().list_invitations(&cx.actor, &cx.realm, &organization.id, &query, range).await?;
+    let invitations = cx
+        .core
+        .admin()
+        .list_invitations(
+            &cx.actor,
+            &cx.realm,
+            &organization.id,
+            &query,
+            paging.offset(),
+            Some(Paging::LIMIT),
+        )
+        .await?;
     let (name, base) = (&organization.name, list_of(organization));
     let lede = if organization.enabled {
         format!("Invited users join {name} when they follow the link in their email.")

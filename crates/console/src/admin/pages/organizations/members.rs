@@ -74,8 +74,11 @@ async fn list(cx: Context) -> Result<Page, Error> {
         exact: false,
         managed: cx.query.filled("type").map(|kind| kind == "managed"),
     };
-    let range = (paging.offset(), Some(Paging::LIMIT));
-    let users = cx.core.admin().list_organization_members(&cx.actor, &cx.realm, id, &query, range).await?;
+    let users = cx
+        .core
+        .admin()
+        .list_organization_members(&cx.actor, &cx.realm, id, &query, paging.offset(), Some(Paging::LIMIT))
+        .await?;
     let (users, pager) = paging.queried(&cx, users);
     let row = |user: &User| {
         Row::new(

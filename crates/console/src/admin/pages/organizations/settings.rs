@@ -121,8 +121,11 @@ async fn fate_of_members(cx: &Context, organization: &Organization) -> Result<[S
     }
     let (id, query) = (&organization.id, Members { managed: Some(true), ..Members::default() });
     let total = cx.core.admin().count_organization_members(&cx.actor, &cx.realm, id).await?;
-    let page = (0, Some(MAX_COUNTED.into()));
-    let managed = cx.core.admin().list_organization_members(&cx.actor, &cx.realm, id, &query, page).await?;
+    let managed = cx
+        .core
+        .admin()
+        .list_organization_members(&cx.actor, &cx.realm, id, &query, 0, Some(MAX_COUNTED.into()))
+        .await?;
     let bound = if managed.len() == usize::from(MAX_COUNTED) { "At least " } else { "" };
     Ok([
         format!(

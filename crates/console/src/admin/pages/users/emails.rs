@@ -117,7 +117,7 @@ async fn send(cx: Context, email: Email) -> Result<Reply, Error> {
         let sent = cx
             .core
             .admin()
-            .send_action_email(&cx.actor, &cx.realm, &record, (action, &options), &request)
+            .send_action_email(&cx.actor, &cx.realm, &record, action, &options, &request)
             .await?;
         sent.map_err(|error| {
             invalid("", format!("The email was not sent. Check the realm's email settings. {error}"))

@@ -113,7 +113,7 @@ fn state(job: &UserJob) -> Text {
 
 async fn list(cx: Context) -> Result<Page, Error> {
     let paging = Paging::of(&cx);
-    let jobs = cx.core.admin().list_user_jobs(&cx.actor, &cx.realm, (paging.offset(), Paging::LIMIT)).await?;
+    let jobs = cx.core.admin().list_user_jobs(&cx.actor, &cx.realm, paging.offset(), Paging::LIMIT).await?;
     let (jobs, pager) = paging.queried(&cx, jobs);
     let row = |job: &UserJob| {
         Row::new(Text::from(cx.link(title(job), &job_path(job))) + Text::meta(&job.label))
@@ -200,9 +200,13 @@ fn offer_run(cx: &Context, job: &UserJob, page: Page) -> Page {
 async fn with_results(cx: &Context, job: &UserJob, page: Page) -> Result<Page, Error> {
     let initial = (job.counts.failed > 0 && i64::from(job.total) >= Paging::LIMIT).then_some(Outcome::Failed);
     let (shown, paging) = (cx.query.filled(OUTCOME).map_or(initial, Outcome::from_name), Paging::of(cx));
-    let range = (paging.offset(), Paging::LIMIT);
-    let (rows, pager) =
-        paging.queried(cx, cx.core.admin().user_job_rows(&cx.actor, &cx.realm, &job.id, shown, range).await?);
+    let (rows, pager) = paging.queried(
+        cx,
+        cx.core
+            .admin()
+            .user_job_rows(&cx.actor, &cx.realm, &job.id, shown, paging.offset(), Paging::LIMIT)
+            .await?,
+    );
     let tab = |outcome: Option<Outcome>, rows: u32| {
         let (name, value) =
             outcome.map_or(("All", "all"), |own| (report::outcome_name(job, own), own.as_str()));
@@ -234,11 +238,17 @@ fn result(cx: &Context, job: &UserJob, row: &RowResult) -> Row {
 async fn errors(cx: Context) -> Result<Reply, Error> {
     let (job, mut rows) = (job(&cx).await?, Vec::new());
     for first in (0..job.counts.failed).step_by(report::BATCH.into()) {
-        let range = (first.into(), report::BATCH.into());
         rows.extend(
             cx.core
                 .admin()
-                .user_job_rows(&cx.actor, &cx.realm, &job.id, Some(Outcome::Failed), range)
+                .user_job_rows(
+                    &cx.actor,
+                    &cx.realm,
+                    &job.id,
+                    Some(Outcome::Failed),
+                    first.into(),
+                    report::BATCH.into(),
+                )
                 .await?,
         );
     }

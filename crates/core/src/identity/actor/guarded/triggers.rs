@@ -1,13 +1,22 @@
 //! Extends the guards against privilege escalation to the roles, groups and attributes that trigger workflows.
 
-use std::{collections::{BTreeSet, HashSet}, sync::Arc};
+use std::{
+    collections::{BTreeSet, HashSet},
+    sync::Arc,
+};
 
 use keyraft_model::{ComponentId, RoleId, User, UserId, workflow::Workflow};
-use keyraft_store::workflows::{NEVER, runs};
 use keyraft_realm::{admin_roles::Permission, authz, user_profile};
+use keyraft_store::workflows::{NEVER, runs};
 
 use super::{Guarded, delegates::makes_administrators};
-use crate::{Core, Error, RealmView, UserRecord, identity::{actor::Actor, workflows::{Footprint, StepEffect, facts::Fact, losses, privileged_steps}}};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    identity::{
+        actor::Actor,
+        workflows::{Footprint, StepEffect, facts::Fact, losses, privileged_steps},
+    },
+};
 
 /// The most runs that are read of the workflows that give more than an actor has. From there on, every user is protected.
 const MAX_RUNS: u16 = 10_000;
@@ -81,8 +90,7 @@ impl Core {
         let mut users = HashSet::new();
         let mut read = 0;
         for workflow in workflows {
-            let found =
-                runs::due_by(&self.store, &realm.id, &workflow.id, NEVER, (0, MAX_RUNS.into())).await?;
+            let found = runs::due_by(&self.store, &realm.id, &workflow.id, NEVER, 0, MAX_RUNS.into()).await?;
             read += found.len();
             if read >= usize::from(MAX_RUNS) {
                 return Ok(None);
