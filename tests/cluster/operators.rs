@@ -60,7 +60,7 @@ async fn hands_over(nodes: &Nodes) -> Result<()> {
     let is_another = |status: &Value| status["leader"].is_string() && status["leader"] != next;
     nodes.until(leader, "another leads", is_another).await?;
     let why = refusal(nodes, leader, &["transfer", "--to", "nobody"])?;
-    ensure!(why.contains("nobody is no voter"), "{why}");
+    ensure!(why.contains("nobody is not a reachable voter"), "{why}");
     Ok(())
 }
 

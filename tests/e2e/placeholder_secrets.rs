@@ -272,7 +272,7 @@ fn import_keeps_a_masked_second_factor_with_a_random_secret() -> Result<()> {
 
     let report = site.import(&json!({"realm": "shop", "users": [user_with_otp("ann", MASK)]}))?;
 
-    assert!(report.contains("a second factor has got a random secret"), "{report}");
+    assert!(report.contains("a second factor was given a random secret"), "{report}");
     let credentials = site.export("shop")?["users"][0]["credentials"].take();
     assert_eq!(column(&credentials, "/type"), ["password", "otp"]);
     assert!(!credentials.to_string().contains(MASK), "{credentials}");

@@ -66,7 +66,7 @@ async fn user_with_a_security_key_cannot_sign_in_without_it() -> Result<()> {
         "firstName": "Alice", "lastName": "Example", "credentials": [password, key("webauthn-passwordless")],
     });
     let step = |authenticator: &str, requirement: &str, priority: u32| json!({ "authenticator": authenticator, "requirement": requirement, "priority": priority, "autheticatorFlow": false });
-    // Keycloak's browser flow, with a step for passkeys that is not built.
+    // Keycloak's browser flow, with a step for passkeys that is not supported.
     let second = json!({
         "alias": "second", "providerId": "basic-flow", "topLevel": false, "builtIn": false,
         "authenticationExecutions": [

@@ -276,7 +276,7 @@ fn publish(report: &Report, lists: &Lists) -> Result<()> {
     say(&report.failures(limit));
     say(&format!("whole report: {}", path.display()));
     say(&format!(
-        "REPORT: {} recorded responses; unexplained differences: {}, not built: {}, stale rules: {}",
+        "REPORT: {} recorded responses; unexplained differences: {}, not supported: {}, stale rules: {}",
         report.items.len(),
         report.count(Verdict::Failed),
         report.count(Verdict::Pending),

@@ -61,7 +61,7 @@ pub async fn recover(
         Some(row) if is_mine(row) => row.epoch,
         Some(row) => {
             let names = row.members.join(", ");
-            return Err(Error::Refused(format!("epoch {} was begun already, by {names}", row.epoch)));
+            return Err(Error::Refused(format!("epoch {} was already started by {names}", row.epoch)));
         }
         None => newest.map_or(0, |row| row.epoch).max(member_identity.epoch) + 1,
     };
@@ -80,7 +80,7 @@ pub async fn recover(
     };
     let won = registry.form(row).await.map_err(away)?;
     if won.epoch != epoch || !is_mine(&won) {
-        return Err(Error::Refused(format!("epoch {} was begun by another node just now", won.epoch)));
+        return Err(Error::Refused(format!("epoch {} was just started by another node", won.epoch)));
     }
     let member = Member::new(survivor.name.clone(), survivor.addr.clone());
     let Rewritten { entries } = opened.make_sole_member(&survivor.cluster, epoch, id, member).await?;

@@ -87,9 +87,8 @@ impl Cluster {
 
     /// Returns the reason this node is not ready; `None` if it is ready. Reads only this node's memory.
     pub fn unready(&self) -> Option<String> {
-        let asks = || {
-            (!self.has_begun()).then(|| "the database has not said yet whether it holds sessions".to_owned())
-        };
+        let asks =
+            || (!self.has_begun()).then(|| "the database has not been checked for sessions yet".to_owned());
         match self.members() {
             Some(members) => members.unready().or_else(asks),
             None if self.metrics().is_leader => None,

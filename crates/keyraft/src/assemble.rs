@@ -514,6 +514,6 @@ impl Probe for AppProbe {
         if self.ownership.needs_restart() {
             return Some("the node that superseded this one no longer answers".to_owned());
         }
-        self.loops.silent().map(|name| format!("nothing was heard of the loop {name}"))
+        self.loops.silent().map(|name| format!("no heartbeat from the background task {name}"))
     }
 }

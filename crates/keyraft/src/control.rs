@@ -129,7 +129,7 @@ async fn handle_connection(stream: UnixStream, operators: OperatorHandle) {
     let read = tokio::time::timeout(REQUEST_TIMEOUT, from.read_line(&mut line)).await;
     let response = match read.map(|_| serde_json::from_str(&line)) {
         Ok(Ok(request)) => execute(request, &operators).await,
-        Ok(Err(_)) => ControlResponse::Failed("this node is of another version than the command".to_owned()),
+        Ok(Err(_)) => ControlResponse::Failed("this node runs another version than the command".to_owned()),
         Err(_) => return,
     };
     let Ok(mut text) = serde_json::to_vec(&response) else { return };

@@ -242,14 +242,16 @@ mod tests {
     #[tokio::test]
     async fn stalled_task_fails_liveness_unless_the_node_is_stopping() {
         let readiness = Readiness::starting(None);
-        readiness
-            .serving(Box::new(FakeProbe { stuck: Some("nothing was heard of the loop jobs"), ..HEALTHY }));
+        readiness.serving(Box::new(FakeProbe {
+            stuck: Some("no heartbeat from the background task jobs"),
+            ..HEALTHY
+        }));
 
         let (status, body) = get_json(&readiness, "/health/live").await;
 
         assert_eq!(
             (status, &body["checks"][0]["data"]["reason"]),
-            (503, &"nothing was heard of the loop jobs".into())
+            (503, &"no heartbeat from the background task jobs".into())
         );
         assert_eq!(get_json(&readiness, "/health/ready").await.0, 200);
         readiness.stopping();

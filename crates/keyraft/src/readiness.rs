@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn unready_reason_is_a_warning_only_after_startup() {
-        let (mut logged, why) = (LoggedState::starting(), "2 of 3 nodes are here".to_owned());
+        let (mut logged, why) = (LoggedState::starting(), "2 of 3 nodes were found".to_owned());
 
         assert_eq!(logged.update(Some(why.clone())), Some(Change::Starting(why.clone())));
         assert_eq!(logged.update(Some(why.clone())), None);

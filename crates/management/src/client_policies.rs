@@ -47,7 +47,7 @@ impl Administration<'_> {
             return refuse(format!("Proposed profile name '{name}' is duplicated as a global profile"));
         }
         let mut before = realm.settings.client_profiles().unwrap_or_default();
-        // A wrong configuration can be corrected, unlike an executor that is not built or a pattern that is not supported.
+        // A wrong configuration can be corrected, unlike an executor or a pattern that is not supported.
         let is_built = |id: &str| keyraft_realm::client_policies::executor_ids().any(|built| built == id);
         before.retain(|stored| {
             !stored.unsupported_patterns().is_empty()
@@ -92,7 +92,7 @@ impl Administration<'_> {
             realm.set_client_policies(&policies);
             stored::policies(realm).or_else(refuse)?;
             for problem in unenforced(realm) {
-                tracing::warn!(realm = realm.name, problem, "part of a client policy is not built");
+                tracing::warn!(realm = realm.name, problem, "part of a client policy is not supported");
             }
             Ok(())
         })

@@ -281,7 +281,7 @@ impl Administration<'_> {
                     return Err(invalid("parentId", "A group cannot stand in itself"));
                 }
                 if !actor.has_all_permissions_of(realm, line.iter().flat_map(|ancestor| &ancestor.roles)) {
-                    return Err(Error::Denied("the group carries more authority than its giver has"));
+                    return Err(Error::Denied("the group grants permissions that the caller lacks"));
                 }
                 let before = found.value.clone();
                 found.value.parent = parent.cloned();
@@ -339,7 +339,7 @@ impl Administration<'_> {
             ));
         }
         if is_default && !may_join(realm, group, actor) {
-            return Err(Error::Denied("the group carries more authority than its giver has"));
+            return Err(Error::Denied("the group grants permissions that the caller lacks"));
         }
         let operation = if is_default { Operation::Create } else { Operation::Delete };
         let audit =
@@ -405,7 +405,7 @@ fn check_revocation<'a>(
     if actor.has_all_permissions_of(realm, lines.flat_map(|group| &group.roles)) {
         Ok(())
     } else {
-        Err(Error::Denied("the group carries more authority than the caller has"))
+        Err(Error::Denied("the group grants permissions that the caller lacks"))
     }
 }
 

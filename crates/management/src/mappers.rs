@@ -414,7 +414,7 @@ impl Administration<'_> {
             if let Some(role) = self.role_by_qualified_name(realm, name).await?
                 && !actor.may_grant(realm, &role)
             {
-                return Err(Error::Denied("a mapper gives a role with more authority than its maker has"));
+                return Err(Error::Denied("a mapper gives a role with permissions that the caller lacks"));
             }
         }
         Ok(())

@@ -264,7 +264,7 @@ fn default_groups(
         let group = view.groups.find_by_path(path).map(|group| group.id.clone());
         let group = group.ok_or_else(|| invalid("defaultGroups", "Failed to update realm"))?;
         if !view.default_groups.contains(&group) && !may_join(view, &group, actor) {
-            return Err(Error::Denied("the group carries more authority than its giver has"));
+            return Err(Error::Denied("the group grants permissions that the caller lacks"));
         }
         Ok(group)
     };

@@ -19,7 +19,7 @@ use super::{
 };
 pub use keyraft_store::RolesOf;
 
-const BEYOND_CALLER: Error = Error::Denied("a role carries more authority than its giver has");
+const BEYOND_CALLER: Error = Error::Denied("a role grants permissions that the caller lacks");
 
 /// A list of roles that the admin API changes as one resource.
 #[derive(Clone, Copy, Debug)]

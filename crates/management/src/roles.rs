@@ -114,7 +114,7 @@ impl Administration<'_> {
         fits("description", input.description.as_deref().unwrap_or_default(), MAX_NAME)?;
         let composites = self.named_composites(realm, input).await?;
         if !composites.iter().all(|role| actor.may_include(realm, client, role)) {
-            return Err(Error::Denied("a composite role carries more authority than its giver has"));
+            return Err(Error::Denied("a composite role grants permissions that the caller lacks"));
         }
         let role = Role {
             id: RoleId::random(),
@@ -252,7 +252,7 @@ impl Administration<'_> {
         }
         // Also for a composite role: its holders would lose permissions, and could then be taken over.
         if !actor.may_grant(realm, &role.id) {
-            return Err(Error::Denied("the role carries more authority than the caller has"));
+            return Err(Error::Denied("the role grants permissions that the caller lacks"));
         }
         Box::pin(self.require_control_of_roles(actor, realm, std::slice::from_ref(&role.id))).await?;
         self.require_deletable(actor, realm, &Names::of_role(&self.store, realm, role).await?, &[]).await?;

@@ -389,7 +389,7 @@ fn initial_groups(
         let group = group_at(realm, path)?;
         actor.require(realm, Permission::ManageGroupMembership, Resource::Group(&group.id))?;
         if !may_join(realm, &group.id, actor) {
-            return Err(Error::Denied("the group carries more authority than its giver has"));
+            return Err(Error::Denied("the group grants permissions that the caller lacks"));
         }
         if !groups.contains(&group.id) {
             groups.push(group.id.clone());

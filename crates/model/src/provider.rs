@@ -52,7 +52,7 @@ impl<T: Copy> ProviderDescriptor<T> {
         Self { settings, ..self }
     }
 
-    /// Marks it as not built, so that a request that depends on it is refused.
+    /// Marks it as not supported, so that a request that depends on it is refused.
     #[must_use]
     pub const fn not_built(self) -> Self {
         Self { support: Support::Refuses, ..self }
@@ -99,6 +99,6 @@ pub enum Support {
     Run,
     /// It has no effect, and ignoring it grants no additional access. The string gives the reason.
     Harmless(&'static str),
-    /// It is not built. A request that depends on it is refused, and the error names it.
+    /// It is not supported. A request that depends on it is refused, and the error names it.
     Refuses,
 }

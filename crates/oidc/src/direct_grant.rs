@@ -182,7 +182,7 @@ fn refused(refusal: &FlowFailure, flow: &str) -> GrantError {
         return Error::Internal(format!("the direct-grant flow {flow:?} is missing or broken")).into();
     }
     if let FlowFailure::NotBuilt(name) = refusal {
-        tracing::warn!(%refusal, flow, "the direct grant flow has a step that is not built");
+        tracing::warn!(%refusal, flow, "the direct grant flow has a step that is not supported");
         GrantError::StepNotBuilt(name.clone())
     } else {
         tracing::debug!(%refusal, flow, "the direct grant flow refused the request");

@@ -2,7 +2,7 @@
 //!
 //! On each [`Event`], the conditions of a policy vote on whether it applies. If it does, the executors of its profiles
 //! refuse the request with a [`Violation`], change a proposed client, or ask the endpoint for [`Effects`].
-//! Whatever cannot be parsed or is not built refuses the requests that it could have restricted.
+//! Whatever cannot be parsed or is not supported refuses the requests that it could have restricted.
 
 pub mod conditions;
 mod context;

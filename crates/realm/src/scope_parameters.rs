@@ -26,7 +26,7 @@ enum Kind {
     Integer,
     Username,
     Custom(Pattern),
-    /// A type that is not built, or a pattern that does not compile. It accepts no value.
+    /// A type that is not supported, or a pattern that does not compile. It accepts no value.
     Unusable,
 }
 

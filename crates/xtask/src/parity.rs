@@ -115,7 +115,7 @@ fn refreshed(text: &str, report: &str) -> Result<String> {
         if failed == 0 { String::new() } else { format!("\n{failed} differ without a listed reason.") };
     let sentence = format!(
         "Of {sum} responses recorded from Keycloak 26.7.3, {same} match, {different} differ deliberately,\n\
-         {pending} need a feature that is not built, and {unreplayable} cannot be replayed.{open}"
+         {pending} need a feature that is not supported, and {unreplayable} cannot be replayed.{open}"
     );
     Ok(format!("{before}{BEGIN}\n{sentence}\n{END}{after}"))
 }
@@ -132,7 +132,9 @@ mod tests {
         assert!(
             fresh.contains("Of 11 responses recorded from Keycloak 26.7.3, 5 match, 3 differ deliberately")
         );
-        assert!(fresh.contains("2 need a feature that is not built, and 1 cannot") && !fresh.contains("old"));
+        assert!(
+            fresh.contains("2 need a feature that is not supported, and 1 cannot") && !fresh.contains("old")
+        );
         assert_eq!(refreshed("no marks", "").expect("nothing to do"), "no marks");
     }
 }

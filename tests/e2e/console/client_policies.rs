@@ -62,9 +62,12 @@ async fn policy_and_profile_are_built_from_forms_and_edited_as_json() -> Result<
     }
 
     let global = format!("{BASE}/profiles/fapi-1-advanced");
-    assert!(!console.open(&format!("{BASE}/profiles")).await?.text().contains("Partly not built"));
+    assert!(!console.open(&format!("{BASE}/profiles")).await?.text().contains("Partly unsupported"));
     let executors = console.open(&format!("{global}/executors")).await?.text();
-    assert!(executors.contains("holder-of-key-enforcer") && !executors.contains("Not built"), "{executors}");
+    assert!(
+        executors.contains("holder-of-key-enforcer") && !executors.contains("Not supported"),
+        "{executors}"
+    );
     assert!(!console.open(&global).await?.has("#submit"));
     assert_eq!(console.get(&format!("{global}/delete")).await?.status(), 403);
 

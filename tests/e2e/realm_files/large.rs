@@ -77,8 +77,8 @@ fn a_fault_in_the_last_user_is_named_and_changes_nothing() -> Result<()> {
 
     for (last, cause) in [
         (json!({ "username": "z", "enabled": "maybe" }), r#".enabled (user "z"): expected true or false"#),
-        (json!({ "username": "U0001" }), r#": the user "u0001" stands here twice"#),
-        (json!({ "username": "z", "id": "id2099" }), r#": the user "z" stands here twice"#),
+        (json!({ "username": "U0001" }), r#": the user "u0001" is duplicated"#),
+        (json!({ "username": "z", "id": "id2099" }), r#": the user "z" is duplicated"#),
         (json!({ "username": "z", "email": "U7@x.org" }), r#": "u0007" and "z" share "u7@x.org""#),
     ] {
         site.write("in.json", &json!([{ "realm": "bank" }, realm(&[last])]))?;

@@ -113,7 +113,7 @@ fn a_reference_to_something_missing_is_named_with_its_line() -> Result<()> {
         ),
         (
             "clients:\n  - clientId: a\n  - clientId: a",
-            "line 4: $.clients[1]: the client \"a\" stands here twice",
+            "line 4: $.clients[1]: the client \"a\" is duplicated",
         ),
         ("enabled: true\nbrowserFlow: no", "line 3: $.browserFlow: there is no flow"),
     ] {

@@ -33,7 +33,7 @@ async fn released_routes_are_still_served() -> Result<()> {
     let built = built_operations(&keyraft.read("/admin/openapi.json").await?);
     let mut operations = List::read("admin-operations.txt")?;
     operations.append(|_| Ok(built.clone()))?;
-    // Some operations that are not built validate the request before they answer 501.
+    // Some operations that are not supported validate the request before they answer 501.
     let built: Vec<_> = built.iter().map(|route| fill_in(route)).collect();
     let unbuilt = operations.items.iter().filter(|route| !built.contains(&fill_in(route)));
     operations.require_none_missing(&unbuilt.cloned().collect::<Vec<_>>())?;

@@ -224,7 +224,7 @@ fn mistaken_input_is_rejected_and_replaces_nothing() -> Result<()> {
 
     for (line, part) in [
         ("import --file shop-users-0.json", "--dir"),
-        ("import --file twice.json", "stands here twice"),
+        ("import --file twice.json", "is duplicated"),
         ("import --dir empty", "no realm in empty"),
     ] {
         let why = site.ends(1, line, &[])?;

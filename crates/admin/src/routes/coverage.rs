@@ -66,7 +66,7 @@ fn count() -> Count {
             (true, false, false) => panic!("no client has read back what {name} did"),
             (true, true, true) => panic!("{name} is verified but listed as unverifiable"),
             (false, false, false) => {
-                println!("not built: {name}");
+                println!("not supported: {name}");
                 count.unbuilt += 1;
             }
             (false, ..) => panic!("{name} is listed but not implemented"),

@@ -62,7 +62,7 @@ impl Evaluator<'_> {
                 if requester.as_user().is_some_and(|user| users.contains(user)) {
                     Verdict::grant("The requester is one of the users.")
                 } else {
-                    Verdict::deny("The requester is none of the users.")
+                    Verdict::deny("The requester is not one of the users.")
                 }
             }
             Rule::Client { clients } => {

@@ -93,7 +93,7 @@ pub(crate) fn next(input: &BootstrapInput<'_>) -> Step {
 fn first(input: &BootstrapInput<'_>) -> Step {
     let fresh = fresh(input);
     if fresh.len() < input.expect {
-        return Step::Wait(format!("{} of {} nodes are here", fresh.len(), input.expect));
+        return Step::Wait(format!("{} of {} nodes were found", fresh.len(), input.expect));
     }
     let chosen = &fresh[..input.expect];
     if !see_each_other(chosen) {
@@ -122,7 +122,7 @@ fn after_total_loss(input: &BootstrapInput<'_>, row: &ClusterRow) -> Step {
         }
         let left = REFORM_AFTER.saturating_sub(input.unchanged).as_secs();
         return Step::Wait(format!(
-            "the members {names} are all here with empty disks; they form anew in {left} s"
+            "the members {names} all have empty disks; they form the cluster again in {left} s"
         ));
     }
     Step::Wait(format!(

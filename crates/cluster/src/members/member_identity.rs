@@ -154,7 +154,7 @@ impl Members {
         let row = match self.read_row().await {
             Ok(row) => row,
             Err(error) => {
-                self.wait(format!("the database gives no answer about the cluster: {error}"));
+                self.wait(format!("failed to read the cluster's state from the database: {error}"));
                 return Ok(None);
             }
         };
@@ -226,7 +226,7 @@ impl Members {
                 );
             }
             Ok(_) => {}
-            Err(error) => self.wait(format!("{names} are ready, and the database gives no answer: {error}")),
+            Err(error) => self.wait(format!("{names} are ready, but the database is unavailable: {error}")),
         }
     }
 
@@ -251,7 +251,7 @@ impl Members {
                 Ok(None)
             }
             _ => {
-                self.wait("the cluster has no leader to ask for a seat".to_owned());
+                self.wait("the cluster has no leader to assign a member id".to_owned());
                 Ok(None)
             }
         }

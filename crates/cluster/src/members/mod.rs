@@ -261,7 +261,7 @@ impl Members {
             return Some("no leader is known, or it has been silent for too long".to_owned());
         }
         let committed = metrics.cluster_committed.as_ref().map(|id| id.index);
-        let Some(committed) = committed else { return Some("the leader has not spoken yet".to_owned()) };
+        let Some(committed) = committed else { return Some("no contact with the leader yet".to_owned()) };
         let target = *self.target.get_or_init(|| committed);
         let applied = metrics.last_applied.as_ref().map_or(0, |id| id.index);
         if applied < target {

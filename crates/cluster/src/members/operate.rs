@@ -55,7 +55,7 @@ impl Members {
     /// # Errors
     /// The reason it cannot leave.
     pub(crate) async fn leave(self: &Arc<Self>) -> Result<(), Error> {
-        let Some(id) = self.id() else { return Err(Error::Refused("this node is no member".to_owned())) };
+        let Some(id) = self.id() else { return Err(Error::Refused("this node is not a member".to_owned())) };
         if self.is_leader() {
             self.give_up_leadership().await;
             let until = Instant::now() + OPERATION_TIMEOUT;
@@ -169,7 +169,7 @@ impl Members {
         }
         lock(&self.peer_table).unwanted.retain(|id| !meant.contains(id));
         MembershipResponse::Rejected(format!(
-            "{name} could not be removed in time; is a majority of the voters there?"
+            "{name} could not be removed in time; is a majority of the voters reachable?"
         ))
     }
 
@@ -197,8 +197,8 @@ impl Members {
                 {
                     return MembershipResponse::Done;
                 }
-                Some(name) => format!("{name} is no voter that answers"),
-                None => "no other voter answers".to_owned(),
+                Some(name) => format!("{name} is not a reachable voter"),
+                None => "no other voter is reachable".to_owned(),
             });
         };
         match raft.trigger().transfer_leader(best.id).await {

@@ -138,7 +138,7 @@ impl Members {
         let hello = net
             .dial(&member.addr)
             .await
-            .map_err(|error| format!("{} is not to be reached at {}: {error}", member.name, member.addr))?;
+            .map_err(|error| format!("{} is unreachable at {}: {error}", member.name, member.addr))?;
         if hello.id != Some(claim.id) || hello.name != member.name {
             return Err(format!("{} answers at {}, not {}", hello.name, member.addr, member.name));
         }

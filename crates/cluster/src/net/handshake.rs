@@ -122,7 +122,7 @@ fn rejection_of(
     (name, id): &(Option<String>, Option<u64>),
 ) -> Option<Rejection> {
     if certified.is_none_or(|node| node.name != hello.name) {
-        return Some(Rejection::NotAdmitted("the certificate is another's".to_owned()));
+        return Some(Rejection::NotAdmitted("the certificate belongs to another node".to_owned()));
     }
     if name.as_ref().is_some_and(|name| *name != own.name) || (id.is_some() && *id != own.id) {
         return Some(Rejection::NotAdmitted(format!("this is {}", own.name)));

@@ -262,7 +262,7 @@ impl Writer {
         tracing::error!(
             ?found,
             ?flushed,
-            "the database is older than what was written to it; all is written again"
+            "the database is older than what was written to it; writing all rows again"
         );
         metrics::counter!("keyraft_cluster_database_restored_total").increment(1);
         self.propose(Command::Restored { position: found }).await?;

@@ -18,7 +18,7 @@ pub(super) fn self_signed(
     now_secs: u64,
     lifetime: Duration,
 ) -> Result<Vec<u8>, Error> {
-    const FAILED: Error = Error::KeyUnusable("no certificate can be made for it");
+    const FAILED: Error = Error::KeyUnusable("no certificate can be generated for it");
     let pair = KeyPair::try_from(pkcs8).map_err(|_| FAILED)?;
     let now = date_time_ymd(1970, 1, 1) + Duration::from_secs(now_secs);
 

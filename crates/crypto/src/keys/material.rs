@@ -88,7 +88,7 @@ impl KeyMaterial {
     /// `KeyUnusable` for a key that is not an RSA key, or when the library fails.
     pub fn certified(self, name: &str, now_secs: u64) -> Result<Self, Error> {
         let Kind::Rsa(pkcs1) = &self.kind else {
-            return Err(Error::KeyUnusable("certificates are made for RSA keys"));
+            return Err(Error::KeyUnusable("certificates are generated only for RSA keys"));
         };
         let pkcs8 = rsa_pair(pkcs1)?.as_der().map_err(|_| GENERATION_FAILED)?;
         let certificate = certificate::self_signed(pkcs8.as_ref(), name, now_secs, certificate::TEN_YEARS)?;

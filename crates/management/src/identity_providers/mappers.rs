@@ -198,19 +198,19 @@ impl Administration<'_> {
             && let Some(role) = self.role_by_qualified_name(view, name).await?
             && !actor.may_grant(view, &role)
         {
-            return Err(Error::Denied("a mapper gives a role with more authority than its maker has"));
+            return Err(Error::Denied("a mapper gives a role with permissions that the caller lacks"));
         }
         let written = [ATTRIBUTE, SOCIAL_USER_ATTRIBUTE, USER_ATTRIBUTE].map(|setting| named(setting.key));
         if written.into_iter().flatten().any(|name| actor.is_guarded_attribute(name.trim())) {
             return Err(Error::Denied(
-                "a mapper sets an attribute that gives more authority than its maker has",
+                "a mapper sets an attribute that grants permissions that the caller lacks",
             ));
         }
         if let Some(path) = named("group")
             && let Some(group) = view.groups.find_by_path(path)
             && !may_join(view, &group.id, actor)
         {
-            return Err(Error::Denied("a mapper gives a group with more authority than its maker has"));
+            return Err(Error::Denied("a mapper gives a group with permissions that the caller lacks"));
         }
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Reads the configuration of extensions' flow providers as that of the steps that run in their place.
 //!
 //! Nothing stored is rewritten, so every source of a realm behaves alike and an export still suits the extension. A value
-//! beyond Keyraft's range moves towards the stricter side. Where there is none, the step counts as not built.
+//! beyond Keyraft's range moves towards the stricter side. Where there is none, the step counts as not supported.
 
 use keyraft_model::{
     DurationMs, HasSettings as _, Role, credential_type,
@@ -43,7 +43,7 @@ pub fn refusal(id: &str, config: Config<'_>) -> Option<&'static str> {
         }
         TRUST_DEVICE if trust_days(id, config).is_none() => Some("its duration is not in ISO 8601"),
         CREDENTIAL_CONDITION if !credential_types(config).all(credential_type::is_built) => {
-            Some("it names a type of credential that is not built")
+            Some("it names a type of credential that is not supported")
         }
         _ => None,
     }

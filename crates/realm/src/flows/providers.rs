@@ -1,6 +1,6 @@
 //! The registry of authenticators, conditions and form actions: one row per Keycloak provider id.
 //!
-//! The flow interpreter and the import report both read these rows. Providers that are not built have a row too,
+//! The flow interpreter and the import report both read these rows. Providers that are not supported have a row too,
 //! because the interpreter must know which credential they check: a user who holds it must not skip the step.
 
 mod of_extensions;

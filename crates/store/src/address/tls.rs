@@ -35,8 +35,9 @@ impl SslMode {
 
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let found = Self::ALL.into_iter().find(|mode| mode.name().eq_ignore_ascii_case(text));
-        found
-            .ok_or_else(|| format!("has an sslmode that is none of {}", Self::ALL.map(Self::name).join(", ")))
+        found.ok_or_else(|| {
+            format!("has an sslmode that is not one of {}", Self::ALL.map(Self::name).join(", "))
+        })
     }
 
     pub(super) fn name(self) -> &'static str {

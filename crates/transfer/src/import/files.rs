@@ -104,7 +104,7 @@ fn sources(
             ));
         }
         if !seen.insert(name) {
-            return Err(of_file(path, &format!("the realm {name:?} stands here twice")));
+            return Err(of_file(path, &format!("the realm {name:?} is duplicated")));
         }
     }
     for path in users_files {

@@ -28,7 +28,7 @@ pub(super) fn build(
         let alias = text(&flow, "alias", &path)?.to_owned();
         let id = FlowId::from(text(&flow, "id", &path)?);
         if names.flows.insert(alias.clone(), id).is_some() {
-            return Err(invalid_at(&path, &format!("the flow {alias:?} stands here twice")));
+            return Err(invalid_at(&path, &format!("the flow {alias:?} is duplicated")));
         }
         open.push((flow, path));
     }
@@ -109,7 +109,7 @@ pub(super) fn required_actions(representation: &mut Representation) -> Result<Ve
         action.entry("providerId").or_insert_with(|| Value::String(alias.clone()));
         action.entry("name").or_insert_with(|| Value::String(alias.clone()));
         if actions.iter().any(|action| action.alias == alias) {
-            return Err(invalid_at(&path, &format!("the required action {alias:?} stands here twice")));
+            return Err(invalid_at(&path, &format!("the required action {alias:?} is duplicated")));
         }
         actions.push(entity(action, &path)?);
     }

@@ -102,7 +102,7 @@ pub(super) fn in_user(user: &mut JsonObject, path: &str, treatment: MaskedSecret
     let effects = [
         credentials.iter().any(is_kept).then_some(KEPT),
         (credentials.len() < before).then_some(NO_CREDENTIAL),
-        has_masked_factor.then_some("a second factor has got a random secret; the user needs a new one"),
+        has_masked_factor.then_some("a second factor was given a random secret; the user needs a new one"),
     ];
     let effects: Vec<_> = effects.into_iter().flatten().collect();
     (!effects.is_empty()).then(|| format!("{path}.credentials: {}", effects.join("; ")))

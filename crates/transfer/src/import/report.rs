@@ -56,7 +56,7 @@ impl Lines {
 /// The findings collected while a representation is read.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
-    /// Configured but not built; requests that depend on it are refused.
+    /// Configured but not supported; requests that depend on it are refused.
     pub(super) unbuilt: Lines,
     /// Kept and exported again, but not read.
     pub(super) kept: Lines,
@@ -89,12 +89,12 @@ pub struct Report {
     pub realm: String,
     /// The outcome.
     pub outcome: Outcome,
-    /// Policies that are configured but not built in this release, by JSON path or name. They fail closed: requests
+    /// Policies that are configured but not supported in this release, by JSON path or name. They fail closed: requests
     /// that depend on one are refused.
     pub unbuilt: Vec<String>,
     /// The remedy for each line of `unbuilt`, up to the last call of `advise`.
     pub(crate) remedies: Vec<&'static str>,
-    /// Settings that are configured but not built, and cause no refusal. Each line states the effect.
+    /// Settings that are configured but not supported, and cause no refusal. Each line states the effect.
     pub ignored: Vec<String>,
     /// A sentence about each `keyraft.*` name that has no effect.
     pub unknown_settings: Vec<String>,
@@ -248,8 +248,8 @@ impl fmt::Display for Report {
             "  placeholders kept as text:"
         };
         for (title, lines) in [
-            ("  NOT BUILT in this release; requests that depend on it are refused:", &self.unbuilt),
-            ("  NOT BUILT in this release; ignored, and no request is refused:", &self.ignored),
+            ("  Not supported in this release; requests that depend on it are refused:", &self.unbuilt),
+            ("  Not supported in this release; ignored, and no request is refused:", &self.ignored),
             ("  unknown settings, which have no effect:", &self.unknown_settings),
             ("  migrated, because an older Keycloak wrote the file:", &self.migrated),
             ("  secrets that are masked in the file:", &self.masked),

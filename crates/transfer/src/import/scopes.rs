@@ -31,7 +31,7 @@ pub(super) fn build(
         let name = text(&scope, "name", &path)?.to_owned();
         let scope: ClientScope = entity(scope, &path)?;
         if names.scopes.insert(name.clone(), scope.id.clone()).is_some() {
-            return Err(invalid_at(&path, &format!("the client scope {name:?} stands here twice")));
+            return Err(invalid_at(&path, &format!("the client scope {name:?} is duplicated")));
         }
         scopes.push(scope);
     }

@@ -113,7 +113,7 @@ pub(super) async fn check_target(cx: &Context<'_>, replace: bool) -> Result<bool
             Some(_) => "its final run has finished; --replace discards what has changed on Keyraft since",
             None if is_only_bootstrapped(cx.db, realm).await? => continue,
             None => {
-                "Keyraft has this realm, and no migration made it; --replace discards it, and --realm selects others"
+                "Keyraft has this realm, and no migration created it; --replace discards it, and --realm selects others"
             }
         };
         return Err(cx.refusal(reason));

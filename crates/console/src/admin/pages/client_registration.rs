@@ -79,7 +79,7 @@ async fn list(cx: Context) -> Result<Page, Error> {
         + " the clients that register themselves.";
     let (policies, pager) = Paging::of(&cx).slice(&cx, policies);
     let row = |policy: &Component| {
-        let refuses = || Text::state(State::Failed, "Not built: refuses every request");
+        let refuses = || Text::state(State::Failed, "Not supported: refuses every request");
         Row::new(
             Text::from(cx.link(components::name(policy), &POLICIES.path(policy)))
                 + Text::meta(&policy.provider_id),

@@ -139,7 +139,7 @@ impl ServerInfo {
                     "the feature {name} is off in Keycloak and on in Keyraft, unless --features-disabled names it"
                 )),
                 (true, (false, false)) if name == "FIPS" => findings.block(
-                    "the feature FIPS is not built",
+                    "the feature FIPS is not supported",
                     "Stay on Keycloak if you need FIPS 140; otherwise switch the feature off.",
                 ),
                 // A default feature is on whether or not it is used. Its uses are reported with their realms.

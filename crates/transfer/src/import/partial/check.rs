@@ -22,7 +22,7 @@ impl Transfer<'_> {
         for id in plan.users.iter().filter_map(|planned| planned.replaces.as_ref()) {
             let record = self.user(view, id).await?.ok_or(Error::NotFound(EntityKind::User))?;
             if !actor.has_all_permissions_of_user(view, &record) {
-                return Err(Error::Denied("a replaced user has more authority than the caller"));
+                return Err(Error::Denied("a replaced user has permissions that the caller lacks"));
             }
         }
         for id in plan.clients.iter().filter_map(|planned| planned.replaces.as_ref()) {
@@ -34,7 +34,7 @@ impl Transfer<'_> {
                 || schema::is_admin_permissions_client(view, id)
                 || !self.has_all_permissions_of_client(view, &found.client, actor).await?
             {
-                return Err(Error::Denied("a replaced client has more authority than the caller"));
+                return Err(Error::Denied("a replaced client has permissions that the caller lacks"));
             }
         }
         for id in plan.groups.iter().filter_map(|planned| planned.replaces.as_ref()) {
@@ -57,7 +57,7 @@ impl Transfer<'_> {
         client_id_of: &[(String, ClientUuid)],
         actor: &Actor,
     ) -> Result<(), Error> {
-        let denied = || Err(Error::Denied("the import gives more authority than the caller has"));
+        let denied = || Err(Error::Denied("the import grants permissions that the caller lacks"));
         let management = self.management_clients(view).await?;
         for role in &built.roles {
             let is_of_management =

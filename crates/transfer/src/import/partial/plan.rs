@@ -122,7 +122,7 @@ impl Transfer<'_> {
 /// Returns a required field. Keycloak fails with an exception without it.
 fn needed<'a>(input: &'a JsonObject, name: &str) -> Result<&'a str, Error> {
     let text = text(input, name).filter(|text| !text.is_empty());
-    text.ok_or_else(|| invalid(name, format!("an imported thing has no {name}")))
+    text.ok_or_else(|| invalid(name, format!("an imported entity has no {name}")))
 }
 
 /// Applies [`IfExists`] to each entity, and collects the skipped ones.

@@ -1,4 +1,4 @@
-//! Reports required actions that are not built.
+//! Reports required actions that are not supported.
 
 use keyraft_realm::required_actions::{Action, unknown_providers};
 
@@ -9,19 +9,19 @@ pub(super) fn actions(data: &RealmData, unbuilt: &mut Vec<String>, ignored: &mut
     let all = &data.parts.required_actions;
     for id in unknown_providers(all) {
         ignored.push(format!(
-            "the required action {id:?} is not built; it is never triggered; {}",
+            "the required action {id:?} is not supported; it is never triggered; {}",
             replacement::ACTION
         ));
     }
     for action in all.iter().filter(|action| action.enabled) {
         let alias = &action.alias;
         if Action::parse(alias).is_none() && action.default_action {
-            unbuilt.push(format!("the required action {alias:?} is a default and is not built"));
+            unbuilt.push(format!("the required action {alias:?} is a default and is not supported"));
         }
     }
 }
 
-/// Reports the users who owe a required action that is not built.
+/// Reports the users who owe a required action that is not supported.
 pub(super) fn owed(data: &RealmData, owed: &Samples, unbuilt: &mut Vec<String>) {
     for (alias, owners) in owed {
         let is_enabled =
@@ -31,6 +31,8 @@ pub(super) fn owed(data: &RealmData, owed: &Samples, unbuilt: &mut Vec<String>) 
         } else {
             "it is disabled, so only their password grants are refused"
         };
-        unbuilt.push(format!("the required action {alias:?} is not built and is owed by {owners}; {effect}"));
+        unbuilt.push(format!(
+            "the required action {alias:?} is not supported and is assigned to {owners}; {effect}"
+        ));
     }
 }

@@ -1,4 +1,4 @@
-//! Reports clients whose protocol, authenticator or algorithms are not built.
+//! Reports clients whose protocol, authenticator or algorithms are not supported.
 
 use std::collections::HashMap;
 
@@ -25,7 +25,7 @@ pub(super) fn clients(data: &RealmData, unbuilt: &mut Vec<String>) {
         let is_built =
             providers::find(way).is_some_and(|provider| provider.kind == Kind::ClientAuthenticator);
         if client.is_confidential() && !is_built {
-            unbuilt.push(format!("client {name:?}: the client authenticator {way:?} is not built"));
+            unbuilt.push(format!("client {name:?}: the client authenticator {way:?} is not supported"));
         }
         let refused = token_protection::unsupported_algorithms(client);
         unbuilt.extend(refused.iter().map(|problem| format!("client {name:?}: {problem}")));
@@ -35,7 +35,7 @@ pub(super) fn clients(data: &RealmData, unbuilt: &mut Vec<String>) {
                 .extend(problems.map(|problem| format!("client {name:?}: {problem}; it gets no assertions")));
         } else if !client.is_openid_connect() {
             let protocol = client.protocol.as_deref().unwrap_or_default();
-            unbuilt.push(format!("client {name:?}: the protocol {protocol:?} is not built"));
+            unbuilt.push(format!("client {name:?}: the protocol {protocol:?} is not supported"));
         }
     }
 }

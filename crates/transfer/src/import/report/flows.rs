@@ -116,9 +116,9 @@ impl FlowReport<'_> {
                 self.ignored.push(format!("{subject}: {reason}"));
             }
             (_, Requirement::Alternative) => self.unbuilt.push(format!(
-                "{subject} is not built; its users are refused unless another alternative verifies a credential{advice}"
+                "{subject} is not supported; its users are refused unless another alternative verifies a credential{advice}"
             )),
-            _ => self.unbuilt.push(format!("{subject} is not built{advice}")),
+            _ => self.unbuilt.push(format!("{subject} is not supported{advice}")),
         }
         let configs = &self.data.parts.configs;
         let config = Config(configs.iter().find(|config| Some(&config.id) == execution.config.as_ref()));

@@ -1,4 +1,4 @@
-//! Reports identity providers, directories, key providers and event listeners that are not built.
+//! Reports identity providers, directories, key providers and event listeners that are not supported.
 
 use keyraft_core::{broker::defects, directory};
 use keyraft_crypto::keys::KeyMaterial;
@@ -26,10 +26,10 @@ use super::{
 };
 use crate::realm_data::RealmData;
 
-/// The effect of a federation provider that is not built.
+/// The effect of a federation provider that is not supported.
 const DIRECTORY: &str = "its users sign in only with a password stored here, and get no password reset email";
 
-/// The options of an identity provider that are not built, with their effects.
+/// The options of an identity provider that are not supported, with their effects.
 const PROVIDER_OPTIONS: [(Setting<bool>, &str); 2] = [
     (broker_config::DO_NOT_STORE_USERS, "its users are stored"),
     (broker_config::STORE_TOKEN_IN_SESSION, "its tokens can be read only with storeToken"),
@@ -43,7 +43,7 @@ pub(super) fn providers(data: &RealmData, unbuilt: &mut Vec<String>) {
     {
         unbuilt.extend(old.iter().map(|provider| {
             let name = provider["displayName"].as_str().unwrap_or_default();
-            format!("user federation {name:?} is not built; {DIRECTORY}")
+            format!("user federation {name:?} is not supported; {DIRECTORY}")
         }));
     }
     let components = &data.parts.components;
@@ -52,7 +52,7 @@ pub(super) fn providers(data: &RealmData, unbuilt: &mut Vec<String>) {
         let name = provider.name.as_deref().unwrap_or_default();
         let name = format!("user federation {name:?} ({})", provider.provider_id);
         if Provider::of(provider).kind == Kind::Other {
-            unbuilt.push(format!("{name} is not built; {DIRECTORY}; {}", replacement::USER_STORAGE));
+            unbuilt.push(format!("{name} is not supported; {DIRECTORY}; {}", replacement::USER_STORAGE));
         }
         let found = directory::defects(provider, components, &groups);
         unbuilt.extend(found.iter().map(|defect| format!("{name} {defect}")));
@@ -77,12 +77,12 @@ fn identity_provider(realm: &Realm, idp: &IdentityProvider, unbuilt: &mut Vec<St
         if AssertionUse::Grant.is_allowed_by(idp) || AssertionUse::Client.is_allowed_by(idp) {
             return;
         }
-        return unbuilt.push(format!("{name} is not built; it signs nobody in"));
+        return unbuilt.push(format!("{name} is not supported; it signs nobody in"));
     }
     unbuilt.extend(defects(realm, idp).iter().map(|reason| format!("{name} signs nobody in: {reason}")));
     for (option, effect) in PROVIDER_OPTIONS {
         if idp.setting(option) {
-            unbuilt.push(format!("{name}: {} is not built; {effect}", option.key));
+            unbuilt.push(format!("{name}: {} is not supported; {effect}", option.key));
         }
     }
 }
@@ -152,7 +152,7 @@ pub(super) fn keys_and_listeners(data: &RealmData, ignored: &mut Vec<String>) {
         .filter(|name| !LISTENERS.contains(&name.as_str()) && *name != event_senders::LISTENER)
     {
         ignored.push(format!(
-            "eventsListeners: {listener:?} is not built; it receives no events; {}",
+            "eventsListeners: {listener:?} is not supported; it receives no events; {}",
             replacement::of_listener(listener)
         ));
     }

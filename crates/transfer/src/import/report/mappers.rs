@@ -103,6 +103,6 @@ fn of_tokens(
 fn missing(subject: &str, mapper: &ProtocolMapper, effect: &str) -> String {
     match script::deployment_advice(&mapper.protocol_mapper) {
         Some(advice) => format!("{subject} is not deployed; {effect} until you {advice}"),
-        None => format!("{subject} is not built; {effect}, which a claims hook can add"),
+        None => format!("{subject} is not supported; {effect}, which a claims hook can add"),
     }
 }

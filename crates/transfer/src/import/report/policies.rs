@@ -1,4 +1,4 @@
-//! Reports the client, client registration and password policies that refuse because they are not built.
+//! Reports the client, client registration and password policies that refuse because they are not supported.
 
 use keyraft_crypto::password::VERIFIED_ONLY;
 use keyraft_model::ProviderDescriptor;
@@ -21,7 +21,7 @@ pub(super) fn registration_policies(data: &RealmData, unbuilt: &mut Vec<String>)
             && ProviderDescriptor::find(POLICIES, id).is_none()
         {
             unbuilt.push(format!(
-                "client registration policy {id:?} is not built; {kind} registration is refused"
+                "client registration policy {id:?} is not supported; {kind} registration is refused"
             ));
         }
     }

@@ -36,7 +36,7 @@ pub(super) fn client_attributes(data: &RealmData, unbuilt: &mut Vec<String>, ign
         match group.support {
             Support::Refuses => {
                 unbuilt.extend(
-                    ids.iter().map(|id| format!("client {id:?}: {name} is not built; {}", group.effect)),
+                    ids.iter().map(|id| format!("client {id:?}: {name} is not supported; {}", group.effect)),
                 );
             }
             Support::Harmless(reason) if !ids.is_empty() => {
@@ -112,7 +112,7 @@ fn report(
             _ if names.is_empty() => {}
             Support::Harmless(reason) => ignored.push(format!("{kind} {names}: {reason}")),
             Support::Refuses | Support::Run => {
-                unbuilt.push(format!("{kind} {names} is not built; {}", group.effect));
+                unbuilt.push(format!("{kind} {names} is not supported; {}", group.effect));
             }
         }
     }

@@ -46,9 +46,9 @@ pub(in crate::import) struct Tally {
     linked: Samples,
     /// Those of `linked` who have a password.
     linked_with_password: Samples,
-    /// By credential type that is not built.
+    /// By credential type that is not supported.
     credentials: Samples,
-    /// By required action that is not built.
+    /// By required action that is not supported.
     actions: Samples,
     /// By path of an unknown field.
     unknown: Samples,
@@ -111,7 +111,7 @@ impl Tally {
                 continue;
             }
             report.unbuilt.push(format!(
-                "credentials of kind {kind:?} are not built and cannot be used to sign in: {owners}"
+                "credentials of kind {kind:?} are not supported and cannot be used to sign in: {owners}"
             ));
         }
         report.advise(remedy::CREDENTIAL);

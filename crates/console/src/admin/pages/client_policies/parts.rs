@@ -12,7 +12,7 @@ use super::{
 use crate::admin::{form::provider, prelude::*};
 
 /// The mark of an entry with a part that Keyraft does not run.
-pub(super) const WARNING: &str = "Partly not built: refuses requests";
+pub(super) const WARNING: &str = "Partly unsupported: refuses requests";
 
 pub(super) fn routes(list: &'static List) -> [Route; 5] {
     use Permission::{ManageRealm, ViewRealm};
@@ -50,7 +50,7 @@ fn state(support: Support) -> Text {
     match support {
         Support::Run => Text::state(State::On, "Runs"),
         Support::Harmless(_) => Text::state(State::Off, "No effect"),
-        Support::Refuses => Text::state(State::Care, "Not built: refuses requests"),
+        Support::Refuses => Text::state(State::Care, "Not supported: refuses requests"),
     }
 }
 
