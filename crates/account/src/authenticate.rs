@@ -16,7 +16,7 @@ use keyraft_core::{
 };
 use keyraft_crypto::random;
 use keyraft_login::identity;
-use keyraft_model::{Client, client_attribute};
+use keyraft_model::{Client, PageError, RefusalReason, client_attribute};
 use keyraft_realm::{authz, client_policies};
 use keyraft_web::{
     CookieJar, Fields, Query, RequestId, RequestOrigin,
@@ -72,12 +72,17 @@ pub(crate) async fn authenticate<'a>(
 ) -> Result<SignedInUser<'a>, Box<Response>> {
     let failed = |error: Error| Box::new(unavailable(request, &error));
     let absent = |message| Box::new(failure::no_page(&request.headers, Some(request.id), message));
-    let realm =
-        core.realm(&request.realm).await.map_err(failed)?.ok_or_else(|| absent("Realm does not exist"))?;
+    let realm = core
+        .realm(&request.realm)
+        .await
+        .map_err(failed)?
+        .ok_or_else(|| absent(RefusalReason::RealmNotFound.as_str()))?;
     let client = core.client(&realm, ACCOUNT).await.map_err(failed)?.filter(|client| client.client.enabled);
     let console = core.client(&realm, CLIENT).await.map_err(failed)?;
     let (client, console) = client.zip(console).ok_or_else(|| absent(DISABLED_MESSAGE))?;
-    let refuse = |status, key| Box::new(error_page(&realm, request, None, status, &Cause::new(key, "")));
+    let refuse = |status, key: PageError| {
+        Box::new(error_page(&realm, request, None, status, &Cause::new(key.as_str(), "")))
+    };
 
     let issuer = request.origin.issuer(&realm.settings);
     let mut cookies = CookieJar::read(&request.headers, &request.origin, &realm.settings);
@@ -96,8 +101,8 @@ pub(crate) async fn authenticate<'a>(
             cookies.apply(response.headers_mut());
             Box::new(response)
         }
-        (true, true) => refuse(StatusCode::FORBIDDEN, "accessDenied"),
-        (true, false) => refuse(StatusCode::BAD_REQUEST, "cookieNotFoundMessage"),
+        (true, true) => refuse(StatusCode::FORBIDDEN, PageError::AccessDenied),
+        (true, false) => refuse(StatusCode::BAD_REQUEST, PageError::CookieNotFound),
     };
     let identity =
         identity::find(core, &realm, &issuer, &cookies).await.map_err(failed)?.ok_or_else(sign_in)?;
@@ -110,7 +115,7 @@ pub(crate) async fn authenticate<'a>(
         Err(Refusal::SecondFactor) => return Err(sign_in()),
         Err(refusal) => {
             let user_id = Some(identity.session.user.to_string());
-            let cause = Cause { user_id, ..Cause::new(message_of(refusal), &refusal.to_string()) };
+            let cause = Cause { user_id, ..Cause::new(message_of(refusal).as_str(), &refusal.to_string()) };
             return Err(Box::new(error_page(&realm, request, None, StatusCode::FORBIDDEN, &cause)));
         }
     };
@@ -132,8 +137,8 @@ pub(crate) async fn authenticate<'a>(
         return Err(Box::new(signed_in.redirect(Outcome::of_response(&request.query))));
     }
     if !signed_in.account.may(place.roles()) {
-        let about = format!("needs the account role {}", place.roles().join(" or "));
-        return Err(Box::new(signed_in.error_page(StatusCode::FORBIDDEN, "accessDenied", &about)));
+        let about = format!("{} {}", RefusalReason::AccountRoleNeeded, place.roles().join(" or "));
+        return Err(Box::new(signed_in.error_page(StatusCode::FORBIDDEN, PageError::AccessDenied, &about)));
     }
     Ok(signed_in)
 }
@@ -170,10 +175,10 @@ pub(crate) fn sign_in_url(issuer: &str, place: Place, query: &str) -> String {
     )
 }
 
-fn message_of(refusal: Refusal) -> &'static str {
+fn message_of(refusal: Refusal) -> PageError {
     match refusal {
-        Refusal::Ineligible(Ineligible::RealmDisabled) => "realmNotEnabledMessage",
-        Refusal::Ineligible(Ineligible::ClientDisabled) => "clientDisabledMessage",
-        _ => "accountDisabledMessage",
+        Refusal::Ineligible(Ineligible::RealmDisabled) => PageError::RealmNotEnabled,
+        Refusal::Ineligible(Ineligible::ClientDisabled) => PageError::ClientDisabled,
+        _ => PageError::AccountDisabled,
     }
 }

@@ -3,6 +3,7 @@
 use axum::{extract::State, response::Response};
 use http::StatusCode;
 use keyraft_core::Error;
+use keyraft_model::PageError;
 use keyraft_oidc::Oidc;
 use keyraft_web::{Fields, csrf};
 
@@ -32,7 +33,7 @@ pub(crate) async fn serve(
         Some(form) => Box::pin(submit(&signed_in, form)).await,
     };
     result.unwrap_or_else(|error| match error {
-        Error::Denied(reason) => signed_in.error_page(StatusCode::FORBIDDEN, "accessDenied", reason),
+        Error::Denied(reason) => signed_in.error_page(StatusCode::FORBIDDEN, PageError::AccessDenied, reason),
         // The form names a credential or client that has been deleted since.
         Error::NotFound(_) if form.is_some() => signed_in.redirect(Some(Outcome::OUT_OF_DATE)),
         error => unavailable(&request, &error),

@@ -19,7 +19,7 @@ use keyraft_core::{
     identity::actor::{Actor, RequestInfo},
 };
 use keyraft_management::AdministrationExt as _;
-use keyraft_model::{Client, Event, EventType, Role, UserId};
+use keyraft_model::{Client, Event, EventType, RefusalReason, Role, UserId};
 use keyraft_realm::required_actions::Action;
 use keyraft_web::RequestOrigin;
 
@@ -89,7 +89,7 @@ impl Account {
 
     /// Rejects a caller who has none of these roles.
     pub(crate) fn require(&self, one_of: Roles) -> Result<(), Error> {
-        if self.may(one_of) { Ok(()) } else { Err(Error::Denied("a role of the account client is missing")) }
+        if self.may(one_of) { Ok(()) } else { Err(Error::Denied(RefusalReason::AccountRoleMissing.as_str())) }
     }
 
     /// Whether a required action is enabled in the realm.

@@ -6,7 +6,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, StatusCode};
 use keyraft_core::{ClientView, RealmView, UserRecord};
 use keyraft_login::identity::Identity;
-use keyraft_model::user_attribute;
+use keyraft_model::{PageError, user_attribute};
 use keyraft_realm::required_actions::Action;
 use keyraft_web::{
     CookieJar, Frame, Locales, Messages, Notice, Page, csrf,
@@ -91,8 +91,9 @@ impl SignedInUser<'_> {
         response
     }
 
-    pub(crate) fn error_page(&self, status: StatusCode, key: &str, about: &str) -> Response {
-        let cause = Cause { user_id: Some(self.account.user.user.id.to_string()), ..Cause::new(key, about) };
+    pub(crate) fn error_page(&self, status: StatusCode, key: PageError, about: &str) -> Response {
+        let cause =
+            Cause { user_id: Some(self.account.user.user.id.to_string()), ..Cause::new(key.as_str(), about) };
         error_page(&self.account.realm, self.request, Some(&self.account.user), status, &cause)
     }
 

@@ -14,6 +14,7 @@ use axum::{
 use http::{HeaderMap, StatusCode};
 use keyraft_core::{Core, Error, RealmView};
 use keyraft_management::AdministrationExt as _;
+use keyraft_model::RefusalReason;
 use keyraft_realm::admin_roles::MASTER;
 use keyraft_web::{Fields, Frame, Messages, Page, RequestId, RequestOrigin, extract::Locales, failure, page};
 
@@ -42,7 +43,7 @@ async fn show(
 ) -> Response {
     let realm = match welcome.core.realm(MASTER).await {
         Ok(Some(realm)) => realm,
-        Ok(None) => return failure::no_page(&headers, Some(id), "Realm does not exist"),
+        Ok(None) => return failure::no_page(&headers, Some(id), RefusalReason::RealmNotFound.as_str()),
         Err(error) => {
             tracing::error!(%error, "failed to serve the welcome page");
             return failure::internal(&headers, Some(id));
@@ -80,7 +81,7 @@ async fn change_password(
         Ok(Some(realm)) => {
             page::redirect(StatusCode::FOUND, &change_password_url(&origin.issuer(&realm.settings)))
         }
-        Ok(None) => failure::no_page(&headers, Some(id), "Realm does not exist"),
+        Ok(None) => failure::no_page(&headers, Some(id), RefusalReason::RealmNotFound.as_str()),
         Err(error) => {
             tracing::error!(%error, "failed to resolve the change-password URL");
             failure::internal(&headers, Some(id))

@@ -153,7 +153,7 @@ fn map_core_error(error: &keyraft_core::Error) -> (StatusCode, Value) {
         }
         E::ClientPolicy(violation) => (
             StatusCode::BAD_REQUEST,
-            json!({"error": violation.error, "error_description": violation.description}),
+            json!({"error": violation.error.as_str(), "error_description": violation.description}),
         ),
         E::Profile(faults) => (StatusCode::BAD_REQUEST, profile(faults)),
         E::Unavailable(cause) if MapperFailure::of(&error).is_some() => (

@@ -14,7 +14,7 @@ use keyraft_core::{
         eligibility,
     },
 };
-use keyraft_model::{EventType, UserId, action_id};
+use keyraft_model::{EventType, PageError, UserId, action_id};
 use keyraft_realm::{federation, required_actions::Action};
 use keyraft_web::page::redirect;
 
@@ -34,7 +34,7 @@ use crate::{
 /// Handles the request.
 pub(crate) async fn follow(State(login): State<Login>, req: BrowserRequest) -> Response {
     let Some(key) = req.query.filled("key") else {
-        return view::error_at(&req, StatusCode::BAD_REQUEST, "invalidRequestMessage");
+        return view::error_at(&req, StatusCode::BAD_REQUEST, PageError::InvalidRequest);
     };
     match handle(&login, &req, key).await {
         Ok(response) => response,
@@ -49,36 +49,36 @@ async fn handle(login: &Login, req: &BrowserRequest, key: &str) -> Result<Respon
     let issuer = req.origin.issuer(&realm.settings);
     let token = match ActionToken::read(realm, &issuer, key, now) {
         Ok(token) => token,
-        Err(ActionTokenError::Invalid) => return refuse(login, req, None, "invalidCodeMessage").await,
+        Err(ActionTokenError::Invalid) => return refuse(login, req, None, PageError::InvalidCode).await,
         Err(ActionTokenError::Expired(token)) => return expired(login, req, &token).await,
     };
     let user = core
         .current_user(realm, &UserId::from(token.sub.as_str()), keyraft_core::directory::Purpose::SignIn)
         .await?;
-    let Some(user) = user else { return refuse(login, req, Some(&token), "invalidUserMessage").await };
+    let Some(user) = user else { return refuse(login, req, Some(&token), PageError::InvalidUser).await };
     if eligibility::check_user(realm, &user).is_err() {
-        return refuse(login, req, Some(&token), "accountDisabledMessage").await;
+        return refuse(login, req, Some(&token), PageError::AccountDisabled).await;
     }
     // Prevents account takeover: the link was sent to an email address that the user no longer has.
     let purpose = token.purpose();
     if token.eml.is_some() && token.eml != user.user.email {
         let invites = purpose == Purpose::JoinOrganization;
-        let key = if invites { crate::invited::STALE } else { "invalidEmailMessage" };
+        let key = if invites { PageError::StaleInviteOrgLink } else { PageError::InvalidEmail };
         return refuse(login, req, Some(&token), key).await;
     }
     let is_done = purpose == Purpose::VerifyEmail && user.user.email_verified;
     if !is_done && core.is_action_token_spent(realm, &token).await? {
-        return refuse(login, req, Some(&token), "expiredActionMessage").await;
+        return refuse(login, req, Some(&token), PageError::ExpiredAction).await;
     }
     let sets_password = purpose == Purpose::ResetCredentials
         || token.rqac.iter().flatten().any(|action| action == action_id::UPDATE_PASSWORD);
     if (purpose == Purpose::ResetCredentials && !realm.reset_password_allowed)
         || (sets_password && !federation::may_reset_password(realm, &user.user))
     {
-        return refuse(login, req, Some(&token), "resetCredentialNotAllowedMessage").await;
+        return refuse(login, req, Some(&token), PageError::ResetCredentialNotAllowed).await;
     }
     let Some((mut cx, is_own)) = resume(login, req, &token).await? else {
-        return refuse(login, req, Some(&token), "clientNotFoundMessage").await;
+        return refuse(login, req, Some(&token), PageError::ClientNotFound).await;
     };
     cx.ensure_browser_cookie();
     let verified_link = VerifiedLink { token, user, is_own };
@@ -184,7 +184,7 @@ async fn verify(mut cx: AuthContext, verified_link: VerifiedLink) -> Result<Resp
         .consume_action_token(&realm, &verified_link.user.user.id, &verified_link.token.ticket(), cx.now)
         .await?
     {
-        return Ok(view::error(&cx, StatusCode::BAD_REQUEST, "expiredActionMessage"));
+        return Ok(view::error(&cx, StatusCode::BAD_REQUEST, PageError::ExpiredAction));
     }
     core.change_user(&realm, &verified_link.user.user.id, |user| {
         user.email_verified = true;
@@ -216,7 +216,7 @@ async fn execute(cx: AuthContext, verified_link: VerifiedLink) -> Result<Respons
     let actions = verified_link.token.rqac.clone().unwrap_or_default();
     let known = &cx.browser.realm.required_actions;
     if actions.iter().any(|action| !known.iter().any(|known| known.alias == *action)) {
-        return Ok(view::error(&cx, StatusCode::BAD_REQUEST, "invalidTokenRequiredActions"));
+        return Ok(view::error(&cx, StatusCode::BAD_REQUEST, PageError::InvalidTokenRequiredActions));
     }
     if !verified_link.is_own {
         return confirm(&cx, &verified_link, Confirmation::Actions(&actions)).await;
@@ -273,7 +273,7 @@ async fn expired(login: &Login, req: &BrowserRequest, token: &ActionToken) -> Re
             cx.enter_new_tab(FlowBinding::SignIn);
             cx.next_with_notice(Notice::LinkExpired).await
         }
-        _ => refuse(login, req, Some(token), "expiredActionTokenNoSessionMessage").await,
+        _ => refuse(login, req, Some(token), PageError::ExpiredActionTokenNoSession).await,
     }
 }
 
@@ -282,7 +282,7 @@ async fn refuse(
     login: &Login,
     req: &BrowserRequest,
     token: Option<&ActionToken>,
-    key: &str,
+    key: PageError,
 ) -> Result<Response, Error> {
     let named = token.map(|token| token.azp.as_str()).or_else(|| req.query.filled("client_id"));
     let client = match named {

@@ -28,7 +28,7 @@ use keyraft_core::{
     Error, UserRecord,
     auth::account_setup::{self, FlowLogin},
 };
-use keyraft_model::{action_id, credential_type};
+use keyraft_model::{PageError, action_id, credential_type};
 use keyraft_realm::{required_actions::Action, user_profile::Fault};
 use keyraft_web::Fields;
 
@@ -178,7 +178,7 @@ async fn refuse_enrolment(
     user: &UserRecord,
 ) -> Result<Option<Box<Response>>, Error> {
     let is_refused = needs_step_up(cx, action, user).await?;
-    Ok(is_refused.then(|| Box::new(view::error(cx, StatusCode::FORBIDDEN, "acrNotFulfilled"))))
+    Ok(is_refused.then(|| Box::new(view::error(cx, StatusCode::FORBIDDEN, PageError::AcrNotFulfilled))))
 }
 
 /// Whether this login is too weak for the enrolment in `action`.

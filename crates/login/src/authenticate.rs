@@ -3,8 +3,8 @@
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::Error;
-use keyraft_model::EventType;
-use keyraft_realm::{error::RATE_LIMITED, flows::providers::Authenticator};
+use keyraft_model::{EventError, EventType, PageError};
+use keyraft_realm::flows::providers::Authenticator;
 use keyraft_web::{Fields, page::redirect};
 
 use crate::{
@@ -118,7 +118,7 @@ async fn respond(cx: &mut AuthContext, prompt: Prompt, form: &Fields) -> Result<
     }
     if let Some(picked) = form.filled("authenticationExecution") {
         let Some((id, _)) = prompt.alternatives.into_iter().find(|(id, _)| id.as_str() == picked) else {
-            return Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, "invalidRequestMessage")));
+            return Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, PageError::InvalidRequest)));
         };
         cx.auth_session.extension.chosen.insert(prompt.origin, id);
         return Ok(None);
@@ -129,7 +129,7 @@ async fn respond(cx: &mut AuthContext, prompt: Prompt, form: &Fields) -> Result<
     }
     let verified = authenticators::verify(cx, &prompt, form).await;
     if matches!(verified, Err(Error::RateLimited)) && !Property::Registers.of(prompt.authenticator) {
-        cx.event(EventType::LoginError, Some(RATE_LIMITED), &[]);
+        cx.event(EventType::LoginError, Some(EventError::RateLimited), &[]);
     }
     verified
 }

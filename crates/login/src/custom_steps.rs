@@ -4,6 +4,7 @@ pub mod hook;
 pub mod script;
 
 use http::StatusCode;
+use keyraft_model::EventError;
 
 /// The maximum length of a text from a hook or a script, in characters.
 const MAX_TEXT: usize = 500;
@@ -12,7 +13,7 @@ const MAX_TEXT: usize = 500;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rejection {
     /// The event's error.
-    pub error: &'static str,
+    pub error: EventError,
     /// The event's details.
     pub details: Vec<(&'static str, String)>,
     /// The status of the error page.

@@ -10,17 +10,15 @@ mod responses;
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::Error;
-use keyraft_model::EventType;
+use keyraft_model::{EventType, PageError};
 
 use crate::{
     actions,
     auth_context::AuthContext,
     auth_session::{FlowBinding, FollowedLink},
-    authenticators,
-    authenticators::{Property, organization},
+    authenticators::{self, Property, organization},
     consent,
     flow::{FlowFailure, Prompt, Step},
-    invited,
     protocol::AbortReason,
     view::{self, Notice},
 };
@@ -56,11 +54,13 @@ impl AuthContext {
     pub(crate) async fn next_with_notice(&mut self, notice: Notice) -> Result<Response, Error> {
         if !self.is_open() {
             let key = match self.auth_session.binding {
-                FlowBinding::Registration if self.request.invitation.is_some() => invited::STALE,
-                FlowBinding::Registration => "registrationNotAllowedMessage",
-                FlowBinding::FirstBrokerLogin | FlowBinding::PostBrokerLogin => "expiredCodeMessage",
+                FlowBinding::Registration if self.request.invitation.is_some() => {
+                    PageError::StaleInviteOrgLink
+                }
+                FlowBinding::Registration => PageError::RegistrationNotAllowed,
+                FlowBinding::FirstBrokerLogin | FlowBinding::PostBrokerLogin => PageError::ExpiredCode,
                 FlowBinding::ResetCredentials | FlowBinding::SignIn | FlowBinding::Link => {
-                    "resetCredentialNotAllowedMessage"
+                    PageError::ResetCredentialNotAllowed
                 }
             };
             return Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, key)));
@@ -132,7 +132,11 @@ impl AuthContext {
             return self.end_without_session(&link).await;
         }
         if !self.take_link().await? {
-            return Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, "expiredActionMessage")));
+            return Ok(self.with_cookies(view::error(
+                self,
+                StatusCode::BAD_REQUEST,
+                PageError::ExpiredAction,
+            )));
         }
         // The browser flow cannot step up in its place, because it may lead back to the provider.
         if self.is_brokered_below_level() {

@@ -2,8 +2,11 @@
 
 use axum::response::Response;
 use http::StatusCode;
-use keyraft_web::pages::{Cause, ErrorPage, advice};
-use keyraft_web::{Fields, Frame, Locales, Messages, RequestId};
+use keyraft_model::PageError;
+use keyraft_web::{
+    Fields, Frame, Locales, Messages, RequestId,
+    pages::{Cause, ErrorPage, advice},
+};
 
 use crate::{protocol::Browser, realm_request::RealmRequest, view};
 
@@ -13,19 +16,19 @@ pub struct ErrorMessage {
     /// The HTTP status.
     pub status: StatusCode,
     /// The message key.
-    pub key: &'static str,
+    pub key: PageError,
     /// The message's argument.
     pub argument: &'static str,
 }
 
 impl ErrorMessage {
     /// Creates a 400 with a message.
-    pub const fn bad_request(key: &'static str) -> Self {
+    pub const fn bad_request(key: PageError) -> Self {
         Self { status: StatusCode::BAD_REQUEST, key, argument: "" }
     }
 
     /// Creates a 400 with a message and its argument.
-    pub const fn about(key: &'static str, argument: &'static str) -> Self {
+    pub const fn about(key: PageError, argument: &'static str) -> Self {
         Self { status: StatusCode::BAD_REQUEST, key, argument }
     }
 }
@@ -85,14 +88,15 @@ fn render(
     back: Option<&str>,
 ) -> Response {
     let frame = Frame::of_realm(t, &req.realm.settings, &req.origin.root);
-    let text = t.with(sentence.key, &[sentence.argument]);
-    let advice = advice(t, sentence.key, sentence.argument);
+    let key = sentence.key.as_str();
+    let text = t.with(key, &[sentence.argument]);
+    let advice = advice(t, key, sentence.argument);
     let page = ErrorPage {
         t,
         frame: &frame,
         sentence: &text,
         advice: explanation.or(advice.as_deref()),
-        cause: Cause::new(sentence.key, sentence.argument),
+        cause: Cause::new(key, sentence.argument),
         id: req.id.unwrap_or_else(RequestId::current),
         at: req.origin.at,
         back,

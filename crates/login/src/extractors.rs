@@ -12,6 +12,7 @@ use axum::{
 };
 use http::{HeaderMap, StatusCode, request::Parts};
 use keyraft_core::{ClientView, Error};
+use keyraft_model::PageError;
 use keyraft_web::{Fields, Form, Query, RequestOrigin};
 
 use crate::{
@@ -59,7 +60,7 @@ impl FromRequestParts<Login> for BrowserRequest {
                 if req.origin.is_secure_enough(&req.realm.settings) {
                     return Ok(req);
                 }
-                Err(view::error_at(&req, StatusCode::BAD_REQUEST, "httpsRequiredMessage"))
+                Err(view::error_at(&req, StatusCode::BAD_REQUEST, PageError::HttpsRequired))
             }
             Ok(None) => Err(view::no_realm(&headers)),
             Err(error) => Err(view::unavailable_without_realm(&headers, origin.at, &error)),

@@ -26,7 +26,7 @@ pub(crate) mod tree;
 use std::collections::BTreeMap;
 
 use keyraft_core::auth::{admission::Refusal, client_access::NotAdmitted, eligibility::Ineligible};
-use keyraft_model::{FlowId, credential_type};
+use keyraft_model::{FlowId, RefusalReason, credential_type};
 use keyraft_realm::flows::providers::Authenticator;
 
 use self::first_login::NoAccount;
@@ -86,7 +86,7 @@ pub enum FlowFailure {
     #[error("authenticator {0:?} is not available in this release")]
     NotBuilt(String),
     /// `deny-access-authenticator` was reached. Holds the configured message or message key.
-    #[error("the flow denies access")]
+    #[error("{}", RefusalReason::FlowDenied)]
     Denied(Option<String>),
     /// A hook or a script has refused the login, or has failed.
     #[error("a hook or a script refused the login")]
@@ -101,19 +101,19 @@ pub enum FlowFailure {
     #[error(transparent)]
     NotAdmitted(NotAdmitted),
     /// The login stays below an essential `acr` or the client's minimum.
-    #[error("the required level of authentication was not reached")]
+    #[error("{}", RefusalReason::LevelNotReached)]
     LevelNotReached,
     /// A second factor is required, and this login can neither verify nor enrol one.
-    #[error("a second factor is required, and none can be verified or set up")]
+    #[error("{}, and none can be verified or set up", RefusalReason::SecondFactorRequired)]
     NoSecondFactor,
     /// Admission refuses for another reason.
     #[error(transparent)]
     Refused(Refusal),
     /// The user is not a member of the organization with this name, or of any.
-    #[error("the user is not a member of a required organization")]
+    #[error("{}", RefusalReason::NotMember)]
     NotMember(Option<String>),
     /// `user-session-limits` denies a new session. Holds the configured message or message key.
-    #[error("the user's session limit is reached")]
+    #[error("{}", RefusalReason::SessionLimit)]
     TooManySessions(Option<String>),
     /// The user lacks the credential of this provider and may not enrol it.
     #[error("user holds no credential for {0:?}")]
@@ -122,10 +122,10 @@ pub enum FlowFailure {
     #[error(transparent)]
     NoAccount(NoAccount),
     /// No step succeeded in identifying the user, or no alternative succeeded.
-    #[error("no alternative in the authentication flow succeeded")]
+    #[error("{}", RefusalReason::NoAlternativeSucceeded)]
     NoAlternativeSucceeded,
     /// The flow succeeded without checking anything.
-    #[error("the authentication flow verified no credential")]
+    #[error("{}", RefusalReason::NoCredential)]
     NoCredential,
     /// The flow is missing, too large or misconfigured. Holds its alias or the provider id.
     #[error("flow or authenticator {0:?} is missing or misconfigured")]

@@ -12,7 +12,7 @@ use keyraft_core::{
     Error, RealmView,
     auth::action_tokens::{ActionToken, ActionTokenError, Purpose},
 };
-use keyraft_model::EventType;
+use keyraft_model::{EventError, EventType, PageError};
 use keyraft_web::{Fields, RequestOrigin, page::redirect};
 
 use crate::{
@@ -20,7 +20,7 @@ use crate::{
     auth_context::AuthContext,
     auth_session::FlowBinding,
     browser_request::BrowserRequest,
-    invited::{CLOSED, Invited, STALE},
+    invited::Invited,
     login::Login,
     view::{self, Confirmation},
 };
@@ -46,17 +46,22 @@ pub(crate) async fn join(cx: AuthContext, verified_link: VerifiedLink) -> Result
     let (token, user) = (&verified_link.token, &verified_link.user);
     let organization = token.org_id.clone().unwrap_or_default();
     let details = [("org_id", organization.as_str())];
-    let refused = |error: &str| cx.event_about(Some(user), EventType::InviteOrgError, Some(error), &details);
+    let refused =
+        |error: EventError| cx.event_about(Some(user), EventType::InviteOrgError, Some(error), &details);
     if let Some(of) = realm.organizations.find(&organization)
         && user.user.membership(&organization).is_some()
     {
-        refused("user_org_member_already");
+        refused(EventError::UserOrgMemberAlready);
         return Ok(view::already_member(&cx, &user.user.username, &of.name));
     }
     let invited = match Invited::of_link(&core, &realm, token, cx.now).await? {
         Ok(invited) => invited,
         Err(key) => {
-            refused(if key == CLOSED { "org_disabled" } else { "invalid_token" });
+            refused(if key == PageError::OrgDisabled {
+                EventError::OrgDisabled
+            } else {
+                EventError::InvalidToken
+            });
             return Ok(view::error(&cx, StatusCode::BAD_REQUEST, key));
         }
     };
@@ -67,8 +72,8 @@ pub(crate) async fn join(cx: AuthContext, verified_link: VerifiedLink) -> Result
         Ok(()) => {}
         // A concurrent request won, or the link was opened twice at once.
         Err(Error::NotFound(_) | Error::Conflict { .. }) => {
-            refused("invalid_token");
-            return Ok(view::error(&cx, StatusCode::BAD_REQUEST, STALE));
+            refused(EventError::InvalidToken);
+            return Ok(view::error(&cx, StatusCode::BAD_REQUEST, PageError::StaleInviteOrgLink));
         }
         Err(error) => return Err(error),
     }
@@ -93,14 +98,16 @@ async fn handle(login: &Login, req: &BrowserRequest) -> Result<Response, Error> 
     let token = match ActionToken::read(realm, &req.origin.issuer(&realm.settings), key, now) {
         // An invitation for an existing user does not allow registration.
         Ok(token) if token.purpose() == Purpose::JoinOrganization && token.sub.is_empty() => token,
-        Ok(_) | Err(ActionTokenError::Invalid) => return refuse("invalidCodeMessage"),
-        Err(ActionTokenError::Expired(_)) => return refuse("expiredActionTokenNoSessionMessage"),
+        Ok(_) | Err(ActionTokenError::Invalid) => return refuse(PageError::InvalidCode),
+        Err(ActionTokenError::Expired(_)) => return refuse(PageError::ExpiredActionTokenNoSession),
     };
     let invited = match Invited::of_link(core, realm, &token, now).await? {
         Ok(invited) => invited,
         Err(key) => return refuse(key),
     };
-    let Some(client) = core.client(realm, &token.azp).await? else { return refuse("clientNotFoundMessage") };
+    let Some(client) = core.client(realm, &token.azp).await? else {
+        return refuse(PageError::ClientNotFound);
+    };
     if !client.client.enabled || !realm.enabled {
         return Ok(view::disabled(req, &client));
     }

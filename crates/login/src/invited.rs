@@ -1,13 +1,7 @@
 //! Looks up an invitation to an organization that can be accepted now.
 
 use keyraft_core::{Core, Error, RealmView, auth::action_tokens::ActionToken};
-use keyraft_model::{Invitation, InvitationId, MultiAttributes, UnixMs, text};
-
-/// The message key for a link that was used, revoked or replaced.
-pub(crate) const STALE: &str = "staleInviteOrgLink";
-
-/// The message key for a disabled organization.
-pub(crate) const CLOSED: &str = "orgDisabledMessage";
+use keyraft_model::{Invitation, InvitationId, MultiAttributes, PageError, UnixMs, text};
 
 /// An invitation that can be accepted now.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,7 +13,7 @@ pub(crate) struct Invited {
 }
 
 impl Invited {
-    /// Finds an invitation that can be accepted. The inner error is a message key.
+    /// Finds an invitation that can be accepted.
     ///
     /// # Errors
     /// [`Error::Unavailable`].
@@ -28,15 +22,15 @@ impl Invited {
         realm: &RealmView,
         id: &InvitationId,
         now: UnixMs,
-    ) -> Result<Result<Self, &'static str>, Error> {
+    ) -> Result<Result<Self, PageError>, Error> {
         let invitation = core.invitation(realm, id).await?.filter(|found| !found.is_expired(now));
         let found = invitation.filter(|_| realm.organizations_enabled()).and_then(|invitation| {
             let organization = realm.organizations.find(&invitation.organization)?;
             Some((invitation, organization))
         });
         Ok(match found {
-            None => Err(STALE),
-            Some((_, organization)) if !organization.enabled => Err(CLOSED),
+            None => Err(PageError::StaleInviteOrgLink),
+            Some((_, organization)) if !organization.enabled => Err(PageError::OrgDisabled),
             Some((invitation, organization)) => {
                 Ok(Self { invitation, organization: organization.name.clone() })
             }
@@ -49,13 +43,13 @@ impl Invited {
         realm: &RealmView,
         token: &ActionToken,
         now: UnixMs,
-    ) -> Result<Result<Self, &'static str>, Error> {
+    ) -> Result<Result<Self, PageError>, Error> {
         let found = Self::find(core, realm, &InvitationId::from(token.jti.as_str()), now).await?;
         Ok(found.and_then(|found| {
             let of = &found.invitation;
             let is_same =
                 token.org_id.as_ref() == Some(&of.organization) && token.eml.as_ref() == Some(&of.email);
-            if is_same { Ok(found) } else { Err(STALE) }
+            if is_same { Ok(found) } else { Err(PageError::StaleInviteOrgLink) }
         }))
     }
 

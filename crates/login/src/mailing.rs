@@ -7,7 +7,7 @@ use keyraft_core::{
     auth::action_tokens::{ActionToken, Purpose},
     services::mail::{MailError, Message},
 };
-use keyraft_model::{DurationMs, Event, EventType};
+use keyraft_model::{DurationMs, Event, EventError, EventType};
 use keyraft_web::{
     Messages,
     extract::query_value,
@@ -114,7 +114,7 @@ pub(crate) fn message(to: String, rendered: RenderedEmail) -> Message {
 
 fn event(cx: &AuthContext, kind: EventType, user: &UserRecord, is_sent: bool) -> Event {
     let kind = if is_sent { kind } else { kind.error() };
-    let error = (!is_sent).then_some("email_send_failed");
+    let error = (!is_sent).then_some(EventError::EmailSendFailed);
     let details = [("username", user.user.username.as_str())];
     Event { time: cx.now, ..cx.build_event(Some(user), kind, error, &details) }
 }

@@ -18,7 +18,7 @@ use keyraft_core::{
     auth::{admission::Admitted, migrated::OpenLogin},
     services::external_mappers::MapperFailure,
 };
-use keyraft_model::{Client, Event, EventType, InvitationId, ScopeId, UnixMs};
+use keyraft_model::{Client, Event, EventError, EventType, InvitationId, PageError, ScopeId, UnixMs};
 use keyraft_web::{CookieJar, RequestOrigin, extract::Locales};
 use serde::{Deserialize, Serialize};
 
@@ -185,9 +185,9 @@ pub enum Unsolicited {
     /// No login can start. The answer is an error page with status 400.
     Refused {
         /// The key of the message on the page.
-        message_key: &'static str,
+        message_key: PageError,
         /// The `error` of the event.
-        error: &'static str,
+        error: EventError,
     },
 }
 
@@ -244,8 +244,10 @@ pub trait Protocol: Send + Sync {
         _: &'a RequestOrigin,
         _url_name: &'a str,
     ) -> BoxFuture<'a, Result<Unsolicited, Error>> {
-        let refused =
-            Unsolicited::Refused { message_key: "clientNotFoundMessage", error: "client_not_found" };
+        let refused = Unsolicited::Refused {
+            message_key: PageError::ClientNotFound,
+            error: EventError::ClientNotFound,
+        };
         Box::pin(std::future::ready(Ok(refused)))
     }
 

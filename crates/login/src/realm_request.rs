@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
-use axum::extract::{FromRequestParts, RawPathParams};
-use axum::response::Response;
-use http::request::Parts;
-use http::{HeaderMap, StatusCode};
+use axum::{
+    extract::{FromRequestParts, RawPathParams},
+    response::Response,
+};
+use http::{HeaderMap, StatusCode, request::Parts};
 use keyraft_core::{ClientView, Core, RealmView, auth::conditional_otp::HeaderLines};
+use keyraft_model::RefusalReason;
 use keyraft_web::{CookieJar, Fields, Locales, RequestId, RequestOrigin, failure};
 
 use crate::{authenticators::spnego, custom_steps::script::input::ScriptRequest, protocol::Browser};
@@ -104,7 +106,8 @@ impl<S: AsRef<Core> + Send + Sync> FromRequestParts<S> for RealmRequest {
             }
             None => None,
         };
-        let realm = found.ok_or_else(|| failure::no_page(&parts.headers, id, "Realm does not exist"))?;
+        let realm = found
+            .ok_or_else(|| failure::no_page(&parts.headers, id, RefusalReason::RealmNotFound.as_str()))?;
         let issuer = origin.issuer(&realm.settings);
         Ok(Self { realm, issuer, origin, headers: parts.headers.clone(), id })
     }

@@ -3,7 +3,7 @@
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::Error;
-use keyraft_model::{DurationMs, action_id};
+use keyraft_model::{DurationMs, PageError, action_id};
 use keyraft_web::Fields;
 
 use crate::{
@@ -68,7 +68,7 @@ async fn handle_form(cx: &mut AuthContext, query: &Fields, form: &Fields) -> Res
     match actions::submit(cx, action, &user, form).await? {
         ActionOutcome::Completed => Ok(None),
         ActionOutcome::Retry(notice) => Ok(Some(cx.action_page(action, &notice))),
-        ActionOutcome::Stale => Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, "expiredActionMessage"))),
+        ActionOutcome::Stale => Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, PageError::ExpiredAction))),
         ActionOutcome::Respond(response) => Ok(Some(*response)),
     }
 }

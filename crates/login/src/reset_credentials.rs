@@ -2,6 +2,7 @@
 
 use axum::{extract::State, response::Response};
 use http::StatusCode;
+use keyraft_model::PageError;
 
 use crate::{
     auth_session::FlowBinding, authenticate, browser_request::BrowserRequest, extractors::FormSubmission,
@@ -19,7 +20,7 @@ pub(crate) async fn show(State(login): State<Login>, req: BrowserRequest) -> Res
                 let request = login.protocol_of(&browser).default_request(&browser, None);
                 login.begin_at(FlowBinding::ResetCredentials, browser, request).await
             }
-            Ok(None) => view::error_at(&req, StatusCode::BAD_REQUEST, "invalidRequestMessage"),
+            Ok(None) => view::error_at(&req, StatusCode::BAD_REQUEST, PageError::InvalidRequest),
             Err(response) => *response,
         },
         Err(response) => *response,

@@ -8,9 +8,9 @@ use keyraft_core::{
         abuse_limits::SmsPurpose,
         challenge::{Challenge, Channel, Recipient},
     },
-    services::hooks::{self, HookCall, HookError, payload},
+    services::hooks::{HookCall, HookError, payload},
 };
-use keyraft_model::{EventType, HookKind, UnixMs, credential_type};
+use keyraft_model::{EventError, EventType, HookKind, UnixMs, credential_type};
 use keyraft_realm::sms::{PhoneNumber, SmsSettings};
 use serde::de::IgnoredAny;
 use serde_json::json;
@@ -90,7 +90,7 @@ impl SmsCodes {
     }
 
     /// Emits the event of a code that was sent or, with an error, was not. Keycloak has no event type for an SMS.
-    pub(crate) fn emit(&self, cx: &AuthContext, error: Option<&str>, details: &[(&str, &str)]) {
+    pub(crate) fn emit(&self, cx: &AuthContext, error: Option<EventError>, details: &[(&str, &str)]) {
         let kind = EventType::CustomRequiredAction;
         let mut all = vec![EVENT_DETAIL, ("sms_purpose", self.purpose.as_str())];
         all.extend_from_slice(details);
@@ -102,7 +102,7 @@ impl SmsCodes {
         let (Some(settings), Some(challenge), Some(user)) =
             (SmsSettings::of(&realm.required_actions), self.challenge(cx, code), cx.user.as_deref())
         else {
-            self.emit(cx, Some("sms_not_configured"), &[]);
+            self.emit(cx, Some(EventError::SmsNotConfigured), &[]);
             return Ok(Err(SEND_FAILED));
         };
         let masked = code.to.masked();
@@ -110,7 +110,7 @@ impl SmsCodes {
         // Shows which destinations are being pumped, without identifying a subscriber.
         let prefix = ("phone_prefix", code.to.prefix());
         if !settings.allows(&code.to) {
-            self.emit(cx, Some("sms_number_not_allowed"), &[number, prefix]);
+            self.emit(cx, Some(EventError::SmsNumberNotAllowed), &[number, prefix]);
             return Ok(Err(NOT_ALLOWED));
         }
         // The cooldown is a courtesy, which a replayed cookie evades; the abuse limits bound the number of messages.
@@ -122,7 +122,11 @@ impl SmsCodes {
             return Ok(Err("rateLimitedMessage"));
         }
         if let Err(error) = self.call(cx, settings.hook, user, &code.to, &challenge).await {
-            self.emit(cx, Some(hooks::FAILED), &[number, prefix, hook, ("reason", &error.to_string())]);
+            self.emit(
+                cx,
+                Some(EventError::HookFailed),
+                &[number, prefix, hook, ("reason", &error.to_string())],
+            );
             return Ok(Err(SEND_FAILED));
         }
         self.emit(cx, None, &[number, prefix, hook]);

@@ -4,7 +4,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use keyraft_cluster::session::Kind;
 use keyraft_core::Error;
-use keyraft_model::EventType;
+use keyraft_model::{EventType, PageError};
 use keyraft_web::Page;
 
 use crate::{auth_context::AuthContext, extractors::FormSubmission, identity, pages::NotAdmittedPage, view};
@@ -25,14 +25,14 @@ pub(crate) fn page(cx: &AuthContext) -> Response {
         back: back.as_deref(),
     };
     let response = Page::new(&page, &t).status(StatusCode::FORBIDDEN).into_response();
-    view::cause(cx, "clientNotAdmitted", "").attach(response)
+    view::cause(cx, PageError::ClientNotAdmitted.as_str(), "").attach(response)
 }
 
 /// `POST`: signs the browser out, because single sign-on would choose the same user again, and restarts the login.
 pub(crate) async fn submit(FormSubmission { resumed, form }: FormSubmission) -> Response {
     let mut cx = resumed.cx;
     if !cx.is_tab_code(form.get("code")) {
-        return view::error(&cx, StatusCode::BAD_REQUEST, "invalidRequestMessage");
+        return view::error(&cx, StatusCode::BAD_REQUEST, PageError::InvalidRequest);
     }
     if let Err(error) = sign_out(&mut cx).await {
         return view::unavailable(&cx.browser, &error);

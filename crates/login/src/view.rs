@@ -19,9 +19,9 @@ use crate::{
 
 pub(crate) use self::{
     errors::{
-        OVERLOADED, already_member, cause, cookies_missing, disabled, error, error_at, error_naming,
-        error_with, error_with_back_link, fail, home, no_realm, not_member, other_user, overloaded,
-        page_expired, rejected, step_not_available, unavailable, unavailable_without_realm,
+        OVERLOADED, already_member, cause, cookies_missing, custom_error, disabled, error, error_at,
+        error_naming, error_with, error_with_back_link, fail, home, no_realm, not_member, other_user,
+        overloaded, page_expired, rejected, step_not_available, unavailable, unavailable_without_realm,
     },
     links::{Confirmation, account_updated, confirm_link, email_verified, info},
     steps::{StepForm, name_of, name_to_fill, remember, select_authenticator, step},

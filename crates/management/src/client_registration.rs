@@ -351,7 +351,7 @@ impl Administration<'_> {
         violation: &Violation,
     ) -> RegistrationError {
         self.emit_registration(actor, realm, step, client, Some(violation));
-        RegistrationError::Forbidden(violation.error.to_owned())
+        RegistrationError::Forbidden(violation.error.to_string())
     }
 
     fn emit_registration(
@@ -373,7 +373,7 @@ impl Administration<'_> {
             realm_id: realm.id.clone(),
             client_id: client.map(|client| client.client_id.clone()),
             ip_address: Some(actor.request().ip.clone()),
-            error: violation.map(|violation| violation.error.to_owned()),
+            error: violation.map(|violation| violation.error.to_string()),
             details: violation.into_iter().flat_map(Violation::details).collect(),
             ..keyraft_model::Event::default()
         });

@@ -6,7 +6,8 @@ use crate::{Attributes, ClientUuid, RealmId, UnixMs, UserId};
 
 /// A user event, such as a login, as Keycloak's `EventRepresentation`.
 ///
-/// `kind` is the name of an [`EventType`](crate::EventType), and `error` is Keycloak's error code.
+/// `kind` is the name of an [`EventType`](crate::EventType). `error` is the name of an
+/// [`EventError`](crate::EventError), or a sentence for a failure that has no code.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 #[expect(missing_docs, reason = "the fields are Keycloak's EventRepresentation members by name")]

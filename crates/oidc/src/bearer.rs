@@ -9,6 +9,7 @@ use http::{HeaderMap, HeaderValue, Method, header};
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{ClientView, Error, RealmView, UserRecord, auth::admission::SecondFactor};
 use keyraft_crypto::jose;
+use keyraft_model::RefusalReason;
 use keyraft_realm::admin_roles::{MASTER, Principal, REALM_MANAGEMENT};
 use keyraft_web::RequestOrigin;
 
@@ -108,7 +109,7 @@ impl Bearer {
             && let Some(console) = oidc.core.client(&self.realm, console).await?
             && oidc.core.requires_second_factor(&self.realm, Some(&console.client), &self.user).await?
         {
-            return Err(Error::Denied("a second factor is required"));
+            return Err(Error::Denied(RefusalReason::SecondFactorRequired.as_str()));
         }
         Ok(())
     }
@@ -129,7 +130,7 @@ pub enum BearerError {
     #[error("Invalid origin")]
     ForeignOrigin,
     /// An internal error.
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] Error),
 }
 

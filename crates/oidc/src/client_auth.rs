@@ -15,7 +15,7 @@ use std::sync::Arc;
 use http::{StatusCode, header};
 use keyraft_core::ClientView;
 use keyraft_crypto::jose;
-use keyraft_model::EventType;
+use keyraft_model::{EventError, EventType, RefusalReason};
 use keyraft_realm::client_secrets::Generation;
 use keyraft_wire::oauth::{ErrorCode, Params};
 
@@ -38,7 +38,7 @@ pub enum ClientAuthError {
     #[error("client is disabled")]
     Disabled,
     /// The client's authenticator is not implemented, or is not in the realm's flow.
-    #[error("client authenticator {0} is not available")]
+    #[error("{reason} {0} is not available", reason = RefusalReason::ClientAuthenticator)]
     NotServed(String),
     /// The client exists, but its credentials are wrong, missing or another client's.
     #[error("client credentials are wrong or missing")]
@@ -50,22 +50,22 @@ pub enum ClientAuthError {
     #[error("{0}")]
     Unusable(&'static str),
     /// The client is authenticated but uses another protocol.
-    #[error("client is not one of OpenID Connect")]
+    #[error("{}", RefusalReason::ClientProtocol)]
     WrongProtocol,
     /// The secret was sent by a method that the client's settings do not allow.
-    #[error("client must use {0}")]
+    #[error("{reason} {0}", reason = RefusalReason::ClientMethod)]
     WrongMethod(&'static str),
     /// The client must authenticate with an assertion and sent none.
-    #[error("client must send an assertion")]
+    #[error("{}", RefusalReason::ClientAssertionMissing)]
     AssertionMissing,
     /// The assertion is invalid.
-    #[error("client assertion: {0}")]
+    #[error("{reason}: {0}", reason = RefusalReason::ClientAssertion)]
     Assertion(#[from] AssertionError),
     /// The client's TLS certificate breaks this rule. The caller gets the same error as for an unknown client.
-    #[error("client certificate {0}")]
+    #[error("{reason} {0}", reason = RefusalReason::ClientCertificate)]
     Certificate(&'static str),
     /// The database or the cluster is unavailable.
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] keyraft_core::Error),
 }
 
@@ -73,9 +73,9 @@ impl ClientAuthError {
     /// Returns the event's `error`, which may distinguish cases that the response must not.
     pub fn event_error(&self) -> String {
         match self {
-            Self::NoClient | Self::Unidentified(_) => "client_not_found".to_owned(),
-            Self::Disabled => "client_disabled".to_owned(),
-            Self::WrongCredentials | Self::Unusable(_) => "invalid_client_credentials".to_owned(),
+            Self::NoClient | Self::Unidentified(_) => EventError::ClientNotFound.to_string(),
+            Self::Disabled => EventError::ClientDisabled.to_string(),
+            Self::WrongCredentials | Self::Unusable(_) => EventError::InvalidClientCredentials.to_string(),
             Self::Failure(error @ keyraft_core::Error::RateLimited) => error.to_string(),
             Self::WrongProtocol
             | Self::NotServed(_)

@@ -2,7 +2,7 @@
 
 use http::{HeaderName, StatusCode};
 use keyraft_crypto::jose;
-use keyraft_model::{Client, EventType};
+use keyraft_model::{Client, EventError, EventType};
 use keyraft_realm::client_policies::{Context, Effects, Event, Parameters, Violation};
 use keyraft_wire::oauth::{ErrorCode, Params};
 
@@ -76,28 +76,24 @@ pub(crate) fn effective(params: &Params) -> Vec<(&str, &str)> {
 
 /// The violation's error code in a protocol response.
 pub(crate) fn error_code(violation: &Violation) -> ErrorCode {
-    let codes = [
-        ErrorCode::InvalidClient,
-        ErrorCode::InvalidDpopProof,
-        ErrorCode::InvalidGrant,
-        ErrorCode::InvalidRegistration,
-        ErrorCode::InvalidRequestObject,
-        ErrorCode::InvalidRequestUri,
-        ErrorCode::InvalidScope,
-        ErrorCode::InvalidToken,
-        ErrorCode::NotAllowed,
-        ErrorCode::ServerError,
-    ];
-    codes.into_iter().find(|code| code.as_str() == violation.error).unwrap_or(ErrorCode::InvalidRequest)
+    match violation.error {
+        EventError::InvalidClient => ErrorCode::InvalidClient,
+        EventError::InvalidDpopProof => ErrorCode::InvalidDpopProof,
+        EventError::InvalidGrant => ErrorCode::InvalidGrant,
+        EventError::InvalidRegistration => ErrorCode::InvalidRegistration,
+        EventError::InvalidRequestObject => ErrorCode::InvalidRequestObject,
+        EventError::InvalidRequestUri => ErrorCode::InvalidRequestUri,
+        EventError::InvalidScope => ErrorCode::InvalidScope,
+        EventError::InvalidToken => ErrorCode::InvalidToken,
+        EventError::NotAllowed => ErrorCode::NotAllowed,
+        EventError::ServerError => ErrorCode::ServerError,
+        _ => ErrorCode::InvalidRequest,
+    }
 }
 
 /// The HTTP status of a violation. Only a token without its certificate is `not_allowed`.
 pub(crate) fn status(violation: &Violation) -> StatusCode {
-    if violation.error == ErrorCode::NotAllowed.as_str() {
-        StatusCode::UNAUTHORIZED
-    } else {
-        StatusCode::BAD_REQUEST
-    }
+    if violation.error == EventError::NotAllowed { StatusCode::UNAUTHORIZED } else { StatusCode::BAD_REQUEST }
 }
 
 /// The JSON error response.
@@ -114,7 +110,7 @@ pub(crate) fn emit(
     violation: &Violation,
 ) {
     let mut event = events::event(req, kind, client_id);
-    event.error = Some(violation.error.to_owned());
+    event.error = Some(violation.error.to_string());
     event.details.extend(violation.details());
     oidc.core.events.emit(&event);
 }

@@ -8,7 +8,7 @@ use keyraft_crypto::{
     digest, encoding, jose,
     keys::{Algorithm, VerifyingKey},
 };
-use keyraft_model::{DurationMs, UnixMs};
+use keyraft_model::{DurationMs, RefusalReason, UnixMs};
 use serde_json::{Map, Value};
 use url::Url;
 
@@ -81,7 +81,7 @@ pub(crate) enum ProofError {
     #[error("DPoP confirmation doesn't match DPoP proof")]
     Unconfirmed,
     /// An internal error.
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] keyraft_core::Error),
 }
 

@@ -15,9 +15,7 @@ pub(crate) mod uma_ticket;
 
 use std::sync::{Arc, OnceLock};
 
-use ciba::CibaGrantError;
 use http::StatusCode;
-use jwt_bearer::JwtGrantError;
 use keyraft_core::{
     ClientView, UserRecord,
     auth::{
@@ -26,20 +24,22 @@ use keyraft_core::{
         eligibility, x509,
     },
 };
-use keyraft_model::UserId;
-pub use keyraft_wire::oauth::token_request::GrantType;
+use keyraft_model::{RefusalReason, UserId};
 use keyraft_wire::oauth::{ErrorCode, Params};
-use token_exchange::ExchangeError;
 
-pub(crate) use self::{
-    login_hook::GrantLogin,
-    registry::{Grant, PolicyEvents, is_exchange, of},
-};
+use self::{ciba::CibaGrantError, jwt_bearer::JwtGrantError, token_exchange::ExchangeError};
 use crate::{
     Oidc,
     error_response::ErrorResponse,
     realm_request::RealmRequest,
     tokens::{GrantedScopes, InvalidScope, Restrictions},
+};
+
+pub use keyraft_wire::oauth::token_request::GrantType;
+
+pub(crate) use self::{
+    login_hook::GrantLogin,
+    registry::{Grant, PolicyEvents, is_exchange, of},
 };
 
 /// The input of a grant: an authenticated client and its request.
@@ -104,7 +104,7 @@ pub enum GrantError {
     NoClientSession,
     #[error("Offline session invalid because offline access not granted anymore")]
     OfflineNotGranted,
-    #[error("Offline tokens not allowed for the user or client")]
+    #[error("{}", RefusalReason::OfflineTokensNotAllowed)]
     OfflineNotAllowed,
     #[error("Client no longer has requested consent from user")]
     ConsentGone,
@@ -115,7 +115,7 @@ pub enum GrantError {
     /// The client with this id, which made the request or is its audience, does not admit the user. The event says why.
     #[error("User is not allowed to use client '{0}'")]
     NotAdmitted(String, NotAdmitted),
-    #[error("A second factor is required to use client '{0}'")]
+    #[error("{reason} '{0}'", reason = RefusalReason::SecondFactorForClient)]
     SecondFactor(String),
     #[error("Requested audience not available: {0}")]
     AudienceGone(String),
@@ -141,13 +141,13 @@ pub enum GrantError {
     AccountDisabled,
     #[error("Account is not fully set up")]
     AccountIncomplete,
-    #[error("Client not allowed for direct access grants")]
+    #[error("{}", RefusalReason::DirectGrantDisabled)]
     DirectGrantOff,
     #[error("Client requires user consent")]
     ConsentRequired,
-    #[error("Public client not allowed to retrieve service account")]
+    #[error("{}", RefusalReason::PublicServiceAccount)]
     PublicServiceAccount,
-    #[error("Client not enabled to retrieve service account")]
+    #[error("{}", RefusalReason::ServiceAccountDisabled)]
     ServiceAccountOff,
     #[error("The associated service account for the client does not exist")]
     ServiceAccountGone,
@@ -192,7 +192,7 @@ pub enum GrantError {
     Jwt(#[from] JwtGrantError),
     #[error(transparent)]
     Scope(#[from] InvalidScope),
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] keyraft_core::Error),
 }
 

@@ -16,7 +16,7 @@ use keyraft_core::{
     auth::eligibility,
     services::external_mappers::{MapperFailure, Purpose},
 };
-use keyraft_model::{Event, EventType, HasSettings as _, client_attribute};
+use keyraft_model::{Event, EventError, EventType, HasSettings as _, RefusalReason, client_attribute};
 use keyraft_realm::client_policies::{self, Violation};
 use keyraft_web::Form;
 use keyraft_wire::{
@@ -46,9 +46,9 @@ use crate::{
 /// An error of the introspection endpoint.
 #[derive(Debug, thiserror::Error)]
 enum IntrospectionError {
-    #[error("https is required")]
+    #[error("{}", RefusalReason::HttpsRequired)]
     HttpsRequired,
-    #[error("realm is disabled")]
+    #[error("{}", RefusalReason::EndpointRealmDisabled)]
     RealmDisabled,
     #[error(transparent)]
     Client(#[from] ClientAuthError),
@@ -62,7 +62,7 @@ enum IntrospectionError {
     TokenType,
     #[error(transparent)]
     Policy(#[from] Violation),
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] keyraft_core::Error),
 }
 
@@ -142,13 +142,13 @@ fn emit_event(
             );
         }
         Ok(Some(_)) => None,
-        Ok(None) => Some("invalid_token".to_owned()),
+        Ok(None) => Some(EventError::InvalidToken.to_string()),
         Err(IntrospectionError::Client(error)) => {
             return error.emit(oidc, req, params, EventType::IntrospectTokenError);
         }
         Err(
             IntrospectionError::PublicClient | IntrospectionError::Duplicated | IntrospectionError::NoToken,
-        ) => Some("invalid_request".to_owned()),
+        ) => Some(EventError::InvalidRequest.to_string()),
         Err(error) => Some(error.to_string()),
     };
     let kind = if error.is_some() { EventType::IntrospectTokenError } else { EventType::IntrospectToken };

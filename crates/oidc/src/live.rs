@@ -22,7 +22,7 @@ use keyraft_core::{
         sessions::{self, ChainedToken},
     },
 };
-use keyraft_model::{UnixMs, UserId};
+use keyraft_model::{RefusalReason, UnixMs, UserId};
 use keyraft_realm::{limits, mappers::pairwise};
 
 use crate::{
@@ -63,7 +63,7 @@ pub(crate) enum Inactive {
     #[error("user_session_not_found")]
     NoSession,
     /// An internal error.
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] Error),
 }
 

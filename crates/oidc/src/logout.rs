@@ -16,7 +16,7 @@ use http::{HeaderValue, StatusCode, header};
 use keyraft_cluster::session::UserSession;
 use keyraft_core::{ClientView, auth::migrated::public_sid};
 use keyraft_login::identity;
-use keyraft_model::{Client, EventType, UnixMs, client_attribute};
+use keyraft_model::{Client, EventError, EventType, PageError, RefusalReason, UnixMs, client_attribute};
 use keyraft_web::{CookieJar, Fields, Form, Query};
 use keyraft_wire::oauth::{Params, RedirectUris, redirect_uri};
 
@@ -45,23 +45,23 @@ enum LogoutError {
     RedirectUri { client_id: Option<String> },
     #[error("the logout confirmation has expired or belongs to another session")]
     NotConfirmed,
-    #[error("https is required")]
+    #[error("{}", RefusalReason::HttpsRequired)]
     HttpsRequired,
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] keyraft_core::Error),
 }
 
 impl LogoutError {
     fn respond(&self, req: &RealmRequest, query: &Fields) -> Response {
         let sentence = match self {
-            Self::HintMissing => ErrorMessage::about("missingParameterMessage", "id_token_hint"),
+            Self::HintMissing => ErrorMessage::about(PageError::MissingParameter, "id_token_hint"),
             Self::HintInvalid | Self::HintOfOther => {
-                ErrorMessage::about("invalidParameterMessage", "id_token_hint")
+                ErrorMessage::about(PageError::InvalidParameter, "id_token_hint")
             }
-            Self::RedirectUri { .. } => ErrorMessage::bad_request("invalidRedirectUriMessage"),
-            Self::NotConfirmed => ErrorMessage::bad_request("logoutFailed"),
+            Self::RedirectUri { .. } => ErrorMessage::bad_request(PageError::InvalidRedirectUri),
+            Self::NotConfirmed => ErrorMessage::bad_request(PageError::LogoutFailed),
             Self::HttpsRequired => {
-                ErrorMessage { status: StatusCode::FORBIDDEN, key: "httpsRequiredMessage", argument: "" }
+                ErrorMessage { status: StatusCode::FORBIDDEN, key: PageError::HttpsRequired, argument: "" }
             }
             Self::Failure(error) => return pages::failure(req, query, error),
         };
@@ -72,17 +72,17 @@ impl LogoutError {
     fn emit_event(&self, oidc: &Oidc, req: &RealmRequest, params: &Params) {
         let client_id = params.standard("client_id");
         let (error_name, client_id, detail) = match self {
-            Self::HintMissing => ("invalid_request", None, ("reason", HINT_MISSING)),
-            Self::HintInvalid => ("invalid_token", client_id, ("reason", "Invalid IDToken")),
-            Self::HintOfOther => ("invalid_token", client_id, ("reason", HINT_OF_OTHER)),
+            Self::HintMissing => (EventError::InvalidRequest, None, ("reason", HINT_MISSING)),
+            Self::HintInvalid => (EventError::InvalidToken, client_id, ("reason", "Invalid IDToken")),
+            Self::HintOfOther => (EventError::InvalidToken, client_id, ("reason", HINT_OF_OTHER)),
             Self::RedirectUri { client_id } => {
                 let uri = params.standard("post_logout_redirect_uri").unwrap_or_default();
-                ("invalid_redirect_uri", client_id.as_deref(), ("redirect_uri", uri))
+                (EventError::InvalidRedirectUri, client_id.as_deref(), ("redirect_uri", uri))
             }
             Self::NotConfirmed | Self::HttpsRequired | Self::Failure(_) => return,
         };
         let mut event = event(req, EventType::LogoutError, client_id);
-        event.error = Some(error_name.to_owned());
+        event.error = Some(error_name.to_string());
         event.details = details([detail]);
         oidc.core.events.emit(&event);
     }

@@ -4,7 +4,7 @@
 
 use http::StatusCode;
 use keyraft_crypto::client_certificate::ClientCertificate;
-use keyraft_model::{Client, HasSettings as _, client_attribute};
+use keyraft_model::{Client, EventError, HasSettings as _, client_attribute};
 use keyraft_web::RequestOrigin;
 use keyraft_wire::oauth::ErrorCode;
 use serde_json::{Map, Value};
@@ -37,10 +37,10 @@ impl BindingError {
     }
 
     /// Returns the `error` of the event.
-    pub(crate) fn event_error(self) -> &'static str {
+    pub(crate) fn event_error(self) -> EventError {
         match self {
-            Self::Missing => "invalid_request",
-            Self::NotHolder => "not_allowed",
+            Self::Missing => EventError::InvalidRequest,
+            Self::NotHolder => EventError::NotAllowed,
         }
     }
 }

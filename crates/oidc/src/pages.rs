@@ -2,20 +2,21 @@
 
 use axum::response::Response;
 use http::StatusCode;
-pub(crate) use keyraft_login::error_pages::{
-    ErrorMessage, description, error, error_with_back_link, explained_error, texts, texts_of_client,
-};
+use keyraft_model::PageError;
 use keyraft_web::Fields;
 
 use crate::realm_request::RealmRequest;
+pub(crate) use keyraft_login::error_pages::{
+    ErrorMessage, description, error, error_with_back_link, explained_error, texts, texts_of_client,
+};
 
 /// Renders the page for an internal error and logs the cause.
 pub(crate) fn failure(req: &RealmRequest, query: &Fields, error_: &keyraft_core::Error) -> Response {
     let response = crate::error_response::ErrorResponse::failure(error_);
     let key = if response.status == StatusCode::SERVICE_UNAVAILABLE {
-        "tryAgainLater"
+        PageError::TryAgainLater
     } else {
-        "internalServerError"
+        PageError::InternalServerError
     };
     let sentence = ErrorMessage { status: response.status, key, argument: "" };
     error(req, query, sentence)

@@ -15,7 +15,9 @@ use axum::{
 use http::{Method, StatusCode};
 use keyraft_core::ClientView;
 use keyraft_crypto::{encoding, random};
-use keyraft_model::{DurationMs, EventType, HasSettings as _, Realm, realm_attribute};
+use keyraft_model::{
+    DurationMs, EventError, EventType, HasSettings as _, Realm, RefusalReason, realm_attribute,
+};
 use keyraft_realm::client_policies::{Event, Parameters, Violation};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, Params};
@@ -51,9 +53,9 @@ const MAX_REQUEST: usize = 32 << 10;
 /// An error of the PAR endpoint.
 #[derive(Debug, thiserror::Error)]
 enum PushError {
-    #[error("https is required")]
+    #[error("{}", RefusalReason::HttpsRequired)]
     HttpsRequired,
-    #[error("realm is disabled")]
+    #[error("{}", RefusalReason::EndpointRealmDisabled)]
     RealmDisabled,
     #[error("Authentication failed.")]
     Client(ErrorCode),
@@ -74,7 +76,7 @@ enum PushError {
     /// A policy refuses the client assertion.
     #[error(transparent)]
     Assertion(Violation),
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] keyraft_core::Error),
 }
 
@@ -243,9 +245,7 @@ fn check_policies(
         |violation| {
             let kind = EventType::PushedAuthorizationRequestError;
             client_policies::emit(oidc, req, kind, Some(&client.client.client_id), &violation);
-            if violation.error == ErrorCode::InvalidClient.as_str()
-                && params.get("client_assertion").is_some()
-            {
+            if violation.error == EventError::InvalidClient && params.get("client_assertion").is_some() {
                 return PushError::Assertion(violation);
             }
             PushError::Policy(violation)

@@ -3,6 +3,7 @@
 use axum::response::{IntoResponse, Response};
 use http::{HeaderValue, StatusCode, header};
 use keyraft_core::Error;
+use keyraft_model::PageError;
 use keyraft_realm::keys::RealmKey;
 use keyraft_web::accept;
 use serde::Serialize;
@@ -31,7 +32,8 @@ struct RealmInfo<'a> {
 /// Serves the document, which is available only as JSON.
 pub(crate) async fn realm(req: RealmRequest) -> Response {
     if accept::names_html(&req.headers) && !accept::prefers_json(&req.headers) && !accepts_anything(&req) {
-        let sentence = ErrorMessage { status: StatusCode::NOT_ACCEPTABLE, key: "pageNotFound", argument: "" };
+        let sentence =
+            ErrorMessage { status: StatusCode::NOT_ACCEPTABLE, key: PageError::PageNotFound, argument: "" };
         return Cors::public(&req).open(pages::error(&req, &keyraft_web::Fields::default(), sentence));
     }
     match body(&req) {

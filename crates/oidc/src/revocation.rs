@@ -16,7 +16,7 @@ use keyraft_cluster::{
     session::{Kind as SessionKind, UserSession},
 };
 use keyraft_core::{ClientView, auth::migrated::public_sid};
-use keyraft_model::{Client, DurationMs, EventType, UnixMs};
+use keyraft_model::{Client, DurationMs, EventError, EventType, RefusalReason, UnixMs};
 use keyraft_realm::client_policies::{Event, Violation};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{ErrorCode, Params};
@@ -36,9 +36,9 @@ use crate::{
 /// An error of the revocation endpoint.
 #[derive(Debug, thiserror::Error)]
 enum RevocationError {
-    #[error("https is required")]
+    #[error("{}", RefusalReason::HttpsRequired)]
     HttpsRequired,
-    #[error("realm is disabled")]
+    #[error("{}", RefusalReason::EndpointRealmDisabled)]
     RealmDisabled,
     #[error(transparent)]
     Client(#[from] ClientAuthError),
@@ -58,7 +58,7 @@ enum RevocationError {
     OtherClient,
     #[error(transparent)]
     Policy(#[from] Violation),
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] keyraft_core::Error),
 }
 
@@ -87,10 +87,12 @@ impl RevocationError {
     fn emit_event(&self, oidc: &Oidc, req: &RealmRequest, params: &Params, client: Option<&Client>) {
         let (error_name, has_reason) = match self {
             Self::Client(error) => return error.emit(oidc, req, params, EventType::RevokeGrantError),
-            Self::Duplicated | Self::NoToken | Self::OtherClient => ("invalid_request".to_owned(), true),
-            Self::Invalid => ("invalid_token".to_owned(), false),
-            Self::NoSession => ("user_session_not_found".to_owned(), false),
-            Self::TokenType => ("invalid_token_type".to_owned(), true),
+            Self::Duplicated | Self::NoToken | Self::OtherClient => {
+                (EventError::InvalidRequest.to_string(), true)
+            }
+            Self::Invalid => (EventError::InvalidToken.to_string(), false),
+            Self::NoSession => (EventError::UserSessionNotFound.to_string(), false),
+            Self::TokenType => (EventError::InvalidTokenType.to_string(), true),
             Self::Policy(violation) => {
                 let client_id = client.map(|client| client.client_id.as_str());
                 return client_policies::emit(oidc, req, EventType::RevokeGrantError, client_id, violation);
@@ -191,7 +193,7 @@ async fn revoke_token(
         None => (verify(Kind::Refresh).ok_or(RevocationError::Invalid)?, false),
     };
     if required_key.is_some_and(|key| token.key() != Some(&key)) {
-        return Err(Violation::new("invalid_token", ProofError::OtherKey.to_string()).into());
+        return Err(Violation::new(EventError::InvalidToken, ProofError::OtherKey.to_string()).into());
     }
     if token.text("azp") != Some(&client.client.client_id) {
         return Err(RevocationError::OtherClient);
@@ -254,7 +256,7 @@ async fn check_policies(
     match proof.and_then(|key| key.ok_or(ProofError::Missing)) {
         Ok(key) => Ok(Some(key)),
         Err(ProofError::Failure(error)) => Err(error.into()),
-        Err(error) => Err(Violation::new("invalid_dpop_proof", error.to_string()).into()),
+        Err(error) => Err(Violation::new(EventError::InvalidDpopProof, error.to_string()).into()),
     }
 }
 

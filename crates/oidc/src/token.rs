@@ -13,7 +13,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use http::{Method, StatusCode};
-use keyraft_model::{HasSettings as _, client_attribute};
+use keyraft_model::{HasSettings as _, RefusalReason, client_attribute};
 use keyraft_realm::{client_policies::Violation, token_protection::Protected};
 use keyraft_web::Form;
 use keyraft_wire::oauth::{
@@ -40,10 +40,10 @@ use crate::{
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum TokenError {
     /// The realm requires HTTPS for this request.
-    #[error("https is required")]
+    #[error("{}", RefusalReason::HttpsRequired)]
     HttpsRequired,
     /// The realm is disabled.
-    #[error("realm is disabled")]
+    #[error("{}", RefusalReason::EndpointRealmDisabled)]
     RealmDisabled,
     /// The grant type is missing or unsupported, or a parameter is repeated.
     #[error(transparent)]
@@ -67,7 +67,7 @@ pub(crate) enum TokenError {
     #[error(transparent)]
     Grant(#[from] GrantError),
     /// An internal error.
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] keyraft_core::Error),
 }
 

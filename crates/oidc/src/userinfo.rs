@@ -16,7 +16,7 @@ use keyraft_core::{
     services::external_mappers::{MapperFailure, Purpose},
 };
 use keyraft_crypto::{jose::jwe::Recipient, keys::Algorithm};
-use keyraft_model::{Event, EventType, HasSettings as _, client_attribute};
+use keyraft_model::{Event, EventError, EventType, HasSettings as _, RefusalReason, client_attribute};
 use keyraft_realm::{
     client_policies::{self, Violation},
     token_protection::Protected,
@@ -74,7 +74,7 @@ enum UserinfoError {
     /// A client policy refuses the client of this `client_id`.
     #[error("{0}")]
     Policy(Violation, String),
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] keyraft_core::Error),
 }
 
@@ -107,9 +107,10 @@ impl UserinfoError {
                 | Inactive::NotAdmitted(_)
                 | Inactive::NoSession,
             ) => (StatusCode::UNAUTHORIZED, Some(invalid())),
-            Self::Policy(violation, _) => {
-                (crate::client_policies::status(violation), Some((violation.error, self.to_string())))
-            }
+            Self::Policy(violation, _) => (
+                crate::client_policies::status(violation),
+                Some((violation.error.as_str(), self.to_string())),
+            ),
             Self::NotOpenId => (StatusCode::FORBIDDEN, Some(("insufficient_scope", self.to_string()))),
             Self::Ambiguous => {
                 let body = r#"{"error":"HTTP 401 Unauthorized"}"#;
@@ -176,11 +177,11 @@ async fn respond(oidc: &Oidc, req: &RealmRequest, method: &Method, in_form: InFo
         Err(error) => {
             let event = || {
                 let error_name = match &error {
-                    UserinfoError::Inactive(Inactive::NoSession) => "user_session_not_found",
-                    UserinfoError::Inactive(Inactive::NotAdmitted(_)) => "access_denied",
+                    UserinfoError::Inactive(Inactive::NoSession) => EventError::UserSessionNotFound,
+                    UserinfoError::Inactive(Inactive::NotAdmitted(_)) => EventError::AccessDenied,
                     UserinfoError::Binding(error) => error.event_error(),
                     UserinfoError::Policy(violation, _) => violation.error,
-                    _ => "invalid_token",
+                    _ => EventError::InvalidToken,
                 };
                 let reason = error.to_string();
                 let mut details = details([BY_TOKEN, ("reason", reason.as_str())]);
@@ -190,7 +191,7 @@ async fn respond(oidc: &Oidc, req: &RealmRequest, method: &Method, in_form: InFo
                     client_id = Some(client.as_str());
                 }
                 Event {
-                    error: Some(error_name.to_owned()),
+                    error: Some(error_name.to_string()),
                     details,
                     ..event(req, EventType::UserInfoRequestError, client_id)
                 }

@@ -2,7 +2,7 @@
 
 use keyraft_authz::EditError;
 use keyraft_federation::{kerberos::KerberosError, ldap::LdapError};
-use keyraft_model::{Conflict, EntityKind};
+use keyraft_model::{Conflict, EntityKind, EventError, RefusalReason};
 
 use crate::{policies::password::Violation, user_profile::Fault};
 
@@ -44,17 +44,17 @@ pub enum Error {
     #[error("the OTP was consumed by another request")]
     CodeUsed,
     /// An abuse limit is reached (429). The text is also the `error` of the event.
-    #[error("{RATE_LIMITED}")]
+    #[error("{}", EventError::RateLimited)]
     RateLimited,
     /// A work queue is full; the caller should retry later (503).
-    #[error("the server is overloaded")]
+    #[error("{}", RefusalReason::Overloaded)]
     Busy,
     /// The database, the cluster or a key is unavailable (503). The result is unknown and must never be treated as a
     /// negative one.
-    #[error("unavailable")]
+    #[error("{}", EventError::Unavailable)]
     Unavailable(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// An internal error (500).
-    #[error("internal: {0}")]
+    #[error("{reason}: {0}", reason = RefusalReason::Internal)]
     Internal(String),
 }
 
@@ -65,7 +65,7 @@ pub struct RealmClosed(pub String);
 
 /// The cause of an [`Error::Unavailable`] for a legacy user store without a usable answer.
 #[derive(Debug, thiserror::Error)]
-#[error("the legacy user store failed: {0}")]
+#[error("{reason}: {0}", reason = RefusalReason::UserStoreFailed)]
 pub struct UserStoreFailure(pub String);
 
 impl Error {
@@ -199,9 +199,6 @@ pub fn chain(error: &dyn std::error::Error) -> String {
     }
     text
 }
-
-/// The `error` of an event about a request that a limit refused.
-pub const RATE_LIMITED: &str = "rate_limited";
 
 impl From<EditError> for Error {
     fn from(error: EditError) -> Self {

@@ -8,7 +8,7 @@ use keyraft_login::{
     protocol::{Browser, LoginRequest},
     realm_request::RealmRequest,
 };
-use keyraft_model::EventType;
+use keyraft_model::{EventError, EventType};
 use keyraft_web::{Fields, Form, Query};
 use keyraft_wire::saml::{
     Error,
@@ -162,12 +162,13 @@ impl Arrival<'_> {
         }
         let refusal = match &self.decoded {
             Ok(Some(received)) => return endpoint.accept(received).await,
-            Ok(None) => {
-                Refusal::invalid("saml_token_not_found", "there is no SAMLRequest, SAMLResponse or SAMLart")
-            }
+            Ok(None) => Refusal::invalid(
+                EventError::SamlTokenNotFound,
+                "there is no SAMLRequest, SAMLResponse or SAMLart",
+            ),
             Err(error) => unreadable(error),
         };
-        let error = if self.is_response() { "invalid_saml_response" } else { refusal.error };
+        let error = if self.is_response() { EventError::InvalidSamlResponse } else { refusal.error };
         Err(Refusal { error, ..refusal }.into())
     }
 }

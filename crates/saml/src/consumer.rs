@@ -1,6 +1,6 @@
 //! Chooses the assertion consumer URL and the binding of a response.
 
-use keyraft_model::{Client, HasSettings as _, saml_attribute};
+use keyraft_model::{Client, EventError, HasSettings as _, PageError, saml_attribute};
 use keyraft_wire::{
     oauth::redirect_uri::{RedirectUris, resolve_root_url},
     saml::{binding::Binding, message::AuthnRequest},
@@ -145,7 +145,7 @@ impl<'a> Urls<'a> {
     fn check_requested(&self, url: &str) -> Result<String, Refusal> {
         if url.contains(char::is_whitespace) {
             let reason = format!("the AssertionConsumerServiceURL {} is not a URI", quoted(url));
-            return Err(Refusal::invalid("invalid_token", reason));
+            return Err(Refusal::invalid(EventError::InvalidToken, reason));
         }
         let url = self.absolute(url);
         let fault = if url.len() > MAX_URL {
@@ -169,7 +169,7 @@ fn has_response_parameter(url: &str) -> bool {
 }
 
 fn refusal(reason: String) -> Refusal {
-    Refusal::new("invalidRedirectUriMessage", "invalid_redirect_uri", reason)
+    Refusal::new(PageError::InvalidRedirectUri, EventError::InvalidRedirectUri, reason)
 }
 
 #[cfg(test)]

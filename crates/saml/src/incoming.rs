@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use keyraft_core::{ClientView, Core, RealmView};
 use keyraft_login::realm_request::RealmRequest;
-use keyraft_model::{Client, EventType, HasSettings as _, UnixMs, saml_attribute};
+use keyraft_model::{
+    Client, EventError, EventType, HasSettings as _, PageError, RefusalReason, UnixMs, saml_attribute,
+};
 use keyraft_realm::client_policies::{Context, Effects, Event};
 use keyraft_wire::saml::{
     Document, Error, Trusted,
@@ -28,7 +30,7 @@ pub use self::refusal::{Failure, Refusal};
 pub(crate) const MAX_AGE_HOURS: i64 = 24;
 
 /// The reason for refusing an `AuthnRequest` by SOAP.
-pub(crate) const NO_ECP: &str = "the ECP profile is not part of this release";
+const NO_ECP: &str = "the ECP profile is not part of this release";
 
 /// A message from an enabled SAML client that has passed the common checks.
 #[derive(Clone, Debug)]
@@ -63,7 +65,7 @@ impl Kind {
         let found = kinds.into_iter().find(|(name, _)| document.is(SAMLP, name));
         found.map(|(_, kind)| kind).ok_or_else(|| {
             Refusal::invalid(
-                "invalid_token",
+                EventError::InvalidToken,
                 format!("Unhandled SAML document type: {}", quoted(document.name())),
             )
         })
@@ -78,11 +80,11 @@ impl Kind {
     }
 
     /// The `error` of the event for a message with a wrong header.
-    const fn error(self) -> &'static str {
+    const fn error(self) -> EventError {
         match self {
-            Self::AuthnRequest => "invalid_authn_request",
-            Self::LogoutRequest => "invalid_logout_request",
-            Self::LogoutResponse => "invalid_logout_response",
+            Self::AuthnRequest => EventError::InvalidAuthnRequest,
+            Self::LogoutRequest => EventError::InvalidLogoutRequest,
+            Self::LogoutResponse => EventError::InvalidLogoutResponse,
         }
     }
 }
@@ -107,7 +109,11 @@ impl<'a> Endpoint<'a> {
     /// Returns the endpoint that a request is for, if the realm is enabled and its `sslRequired` is met.
     pub(crate) fn open(core: &'a Core, req: &'a RealmRequest) -> Result<Self, Refusal> {
         if !req.is_secure_enough() {
-            return Err(Refusal::new("httpsRequiredMessage", "ssl_required", "the realm requires HTTPS"));
+            return Err(Refusal::new(
+                PageError::HttpsRequired,
+                EventError::SslRequired,
+                "the realm requires HTTPS",
+            ));
         }
         let endpoint = Self { core, realm: &req.realm, issuer: &req.issuer };
         endpoint.check_realm().map(|()| endpoint)
@@ -117,7 +123,11 @@ impl<'a> Endpoint<'a> {
         if self.realm.enabled {
             return Ok(());
         }
-        Err(Refusal::new("realmNotEnabledMessage", "realm_disabled", "the realm is disabled"))
+        Err(Refusal::new(
+            PageError::RealmNotEnabled,
+            EventError::RealmDisabled,
+            RefusalReason::RealmDisabled.as_str(),
+        ))
     }
 
     /// Runs all checks on a message.
@@ -139,8 +149,8 @@ impl<'a> Endpoint<'a> {
     /// Returns the client that a message names as its issuer, if it may use this endpoint.
     pub(crate) async fn sender(self, document: &Document) -> Result<Arc<ClientView>, Failure> {
         let is_response = document.is(SAMLP, "LogoutResponse");
-        let key = if is_response { "clientNotFoundMessage" } else { "invalidRequestMessage" };
-        let unknown = |reason: String| Refusal::new(key, "client_not_found", reason);
+        let key = if is_response { PageError::ClientNotFound } else { PageError::InvalidRequest };
+        let unknown = |reason: String| Refusal::new(key, EventError::ClientNotFound, reason);
         let issuer = document.claimed_issuer().ok_or_else(|| unknown("the message has no Issuer".into()))?;
         let view = self.core.client(self.realm, &issuer).await?;
         let view = view.ok_or_else(|| unknown(format!("no client has the id {}", quoted(&issuer))))?;
@@ -159,7 +169,8 @@ impl<'a> Endpoint<'a> {
             return Ok(received.document.accept_unsigned());
         }
         client::verify(self.core, self.realm, client, received).await.map_err(|error| {
-            Refusal::new("invalidRequesterMessage", "invalid_signature", error.to_string()).of(client)
+            Refusal::new(PageError::InvalidRequester, EventError::InvalidSignature, error.to_string())
+                .of(client)
         })
     }
 
@@ -179,10 +190,11 @@ impl<'a> Endpoint<'a> {
         let step = || match kind {
             Kind::AuthnRequest if accepted.binding == Binding::Soap => {
                 let is_allowed = client.setting(saml_attribute::ALLOW_ECP_FLOW);
-                Err(Refusal::invalid(
-                    "not_allowed",
-                    if is_allowed { NO_ECP } else { "the client does not allow ECP" },
-                ))
+                let reason = if is_allowed { NO_ECP } else { "the client does not allow ECP" };
+                Err(Refusal {
+                    is_reason_public: is_allowed,
+                    ..Refusal::invalid(EventError::NotAllowed, reason)
+                })
             }
             Kind::AuthnRequest => {
                 let request = AuthnRequest::read(message).map_err(|error| unreadable(&error))?;
@@ -200,7 +212,7 @@ impl<'a> Endpoint<'a> {
             }
             Kind::LogoutResponse => {
                 let response = StatusResponse::read(message, ResponseKind::Logout)
-                    .map_err(|error| Refusal::invalid("invalid_saml_response", error.to_string()))?;
+                    .map_err(|error| Refusal::invalid(EventError::InvalidSamlResponse, error.to_string()))?;
                 check_header(&response.header).map(|()| Step::LogoutResponse)
             }
         };
@@ -211,7 +223,10 @@ impl<'a> Endpoint<'a> {
     pub(crate) fn run_policies(self, client: &Client, event: Event<'_>) -> Result<(), Refusal> {
         let cx = Context { issuer: self.issuer, ..Context::new(self.realm, event, Some(client)) };
         self.realm.client_policies().run(&cx, &mut Effects::default()).map_err(|violation| {
-            Refusal::invalid(violation.error, format!("client_policy_error: {}", violation.description))
+            Refusal::invalid(
+                violation.error,
+                format!("{}: {}", RefusalReason::ClientPolicy, violation.description),
+            )
         })
     }
 
@@ -221,7 +236,8 @@ impl<'a> Endpoint<'a> {
         let is_own = |url: &str| url == own || Url::parse(url).is_ok_and(|url| Url::parse(&own) == Ok(url));
         match header.destination.as_deref() {
             None if is_needed => {
-                let error = if kind == Kind::LogoutResponse { kind.error() } else { "invalid_request" };
+                let error =
+                    if kind == Kind::LogoutResponse { kind.error() } else { EventError::InvalidRequest };
                 Err(Refusal::invalid(
                     error,
                     "missing_required_destination: a signed message needs a Destination",
@@ -263,13 +279,17 @@ pub async fn examine(
 /// Checks that a client may use SAML, in Keycloak's order.
 pub(crate) fn check_client(client: &Client) -> Result<(), Refusal> {
     let (message_key, error, reason) = if !client.enabled {
-        ("loginRequesterNotEnabledMessage", "client_disabled", "the client is disabled")
+        (
+            PageError::LoginRequesterNotEnabled,
+            EventError::ClientDisabled,
+            RefusalReason::ClientDisabled.as_str(),
+        )
     } else if client.bearer_only {
-        ("bearerOnlyMessage", "not_allowed", "the client is bearer-only")
+        (PageError::BearerOnly, EventError::NotAllowed, "the client is bearer-only")
     } else if !client.standard_flow_enabled {
-        ("standardFlowDisabledMessage", "not_allowed", "the client's standard flow is disabled")
+        (PageError::StandardFlowDisabled, EventError::NotAllowed, "the client's standard flow is disabled")
     } else if !client.is_saml() {
-        ("wrongClientProtocolMessage", "invalid_client", "the client's protocol is not SAML")
+        (PageError::WrongClientProtocol, EventError::InvalidClient, "the client's protocol is not SAML")
     } else {
         return Ok(());
     };
@@ -281,12 +301,12 @@ pub(crate) fn check_relay_state(relay_state: Option<&str>) -> Result<(), Refusal
         return Ok(());
     }
     let reason = format!("RelayState is longer than {MAX_RELAY_STATE} bytes");
-    Err(Refusal::invalid("invalid_token", reason))
+    Err(Refusal::invalid(EventError::InvalidToken, reason))
 }
 
 /// Returns the refusal of a message that cannot be decoded or read.
 pub(crate) fn unreadable(error: &Error) -> Refusal {
-    Refusal::invalid("invalid_token", error.to_string())
+    Refusal::invalid(EventError::InvalidToken, error.to_string())
 }
 
 /// Checks the `Issuer` and `IssueInstant`.

@@ -16,7 +16,7 @@ use keyraft_login::{
     logout::{Awaited, Initiator, Logout, Sequence, VISITOR, saml_status},
     realm_request::RealmRequest,
 };
-use keyraft_model::{DurationMs, Event, EventType, UnixMs};
+use keyraft_model::{DurationMs, Event, EventError, EventType, UnixMs};
 use keyraft_web::{CookieJar, Fields, Frame, Page, pages::FormPostPage};
 use keyraft_wire::saml::{
     binding::{Binding, Received},
@@ -25,22 +25,21 @@ use keyraft_wire::saml::{
     xml::{Element, SAMLP},
 };
 
-pub(crate) use self::{
-    back_channel::notify,
-    front_channel::{send, visit},
-};
 use self::{front_channel::Reply, selection::Selection};
 use crate::{
     Saml, descriptor,
     incoming::{Accepted, Failure, MAX_AGE_HOURS, Refusal, unreadable},
 };
 
+pub(crate) use self::{
+    back_channel::notify,
+    front_channel::{send, visit},
+};
+
 /// The difference between clocks that is tolerated for `NotOnOrAfter`.
 const TOLERANCE: DurationMs = DurationMs::from_secs(60);
 /// The field that marks a form which this server's own page has posted.
 const REPOSTED: &str = "reposted";
-const INVALID_REQUEST: &str = "invalid_logout_request";
-const INVALID_RESPONSE: &str = "invalid_logout_response";
 
 /// Handles a `LogoutRequest` that came through the browser.
 pub(crate) async fn request(
@@ -116,14 +115,17 @@ pub(crate) async fn response(
     let key = response.in_response_to.as_deref().unwrap_or_default();
     let next = Box::pin(logout.resume(key, &Awaited::Client(client.id.clone()), is_complete)).await?;
     let next = next.ok_or_else(|| {
-        Refusal::invalid(INVALID_RESPONSE, "InResponseTo names no logout that waits for this client")
-            .of(client)
+        Refusal::invalid(
+            EventError::InvalidLogoutResponse,
+            "InResponseTo names no logout that waits for this client",
+        )
+        .of(client)
     })?;
     if !is_gone {
         saml.core.events.emit(&error_event(
             logout,
             &accepted,
-            "logout_failed",
+            EventError::LogoutFailed,
             "the client reported a failure",
         ));
     }
@@ -133,7 +135,7 @@ pub(crate) async fn response(
 /// Checks that a request has not expired.
 pub(crate) fn check_expiry(request: &LogoutRequest, now: UnixMs) -> Result<(), Refusal> {
     if now >= expiry(request) {
-        return Err(Refusal::invalid(INVALID_REQUEST, "NotOnOrAfter has passed"));
+        return Err(Refusal::invalid(EventError::InvalidLogoutRequest, "NotOnOrAfter has passed"));
     }
     Ok(())
 }
@@ -156,7 +158,9 @@ async fn consume(saml: &Saml, req: &RealmRequest, accepted: &Accepted) -> Result
     match saml.core.take_saml_id(&req.realm.id, client.id.as_str(), &request.header.id, valid).await {
         // A lack of memory must not keep a user signed in.
         Ok(true) | Err(Error::Busy) => Ok(request),
-        Ok(false) => Err(Refusal::invalid(INVALID_REQUEST, "the request was already used").of(client).into()),
+        Ok(false) => Err(Refusal::invalid(EventError::InvalidLogoutRequest, "the request was already used")
+            .of(client)
+            .into()),
         Err(error) => Err(error.into()),
     }
 }
@@ -195,9 +199,9 @@ fn status(is_unknown: bool, is_partial: bool) -> Status {
     Status { code: uri::STATUS_REQUESTER.to_owned(), detail, message: None }
 }
 
-fn error_event(logout: Logout<'_>, accepted: &Accepted, error: &str, reason: &str) -> Event {
+fn error_event(logout: Logout<'_>, accepted: &Accepted, error: EventError, reason: &str) -> Event {
     let mut event = logout.event(EventType::LogoutError, Some(&accepted.client.client.client_id));
-    event.error = Some(error.to_owned());
+    event.error = Some(error.to_string());
     event.details.insert("reason".to_owned(), reason.to_owned());
     event
 }
@@ -224,7 +228,7 @@ impl Ending<'_> {
         let events = &self.saml.core.events;
         if let Some(reason) = selection.refusal {
             sequence.mark_partial();
-            events.emit(&error_event(self.logout, self.accepted, "user_session_not_found", reason));
+            events.emit(&error_event(self.logout, self.accepted, EventError::UserSessionNotFound, reason));
         }
         for session in &selection.sessions {
             let is_own = own.is_some_and(|own| own.sid == session.sid);

@@ -20,7 +20,7 @@ use keyraft_login::{
     },
     realm_request::RealmRequest,
 };
-use keyraft_model::{Client, EventType, HasSettings as _, UnixMs, saml_attribute};
+use keyraft_model::{Client, EventError, EventType, HasSettings as _, PageError, UnixMs, saml_attribute};
 use keyraft_realm::{client_policies, limits};
 use keyraft_web::{RequestOrigin, page::redirect};
 use keyraft_wire::saml::{
@@ -233,7 +233,7 @@ impl Protocol for SamlProtocol {
                     sent.unwrap_or_else(|error| unsent(&self.core, browser, &error))
                 }
                 Some(Continuation::Page(url)) => redirect(StatusCode::FOUND, &url),
-                None => error_page(browser, "invalidRequestMessage"),
+                None => error_page(browser, PageError::InvalidRequest),
             };
             (response, EventDetails::new())
         })
@@ -250,10 +250,10 @@ impl Protocol for SamlProtocol {
                 Some(Continuation::SignOn(sign_on)) if sign_on.request.is_some() => sign_on,
                 // No service provider waits for an answer.
                 Some(_) => return error_page(browser, message_key(why)),
-                None => return error_page(browser, "invalidRequestMessage"),
+                None => return error_page(browser, PageError::InvalidRequest),
             };
             if !is_registered(browser, &sign_on) {
-                return error_page(browser, "invalidRedirectUriMessage");
+                return error_page(browser, PageError::InvalidRedirectUri);
             }
             send_status(&self.core, browser, &sign_on, status(why), browser.origin.at)
         })
@@ -368,18 +368,18 @@ fn status(why: AbortReason) -> Status {
     }
 }
 
-const fn message_key(why: AbortReason) -> &'static str {
+const fn message_key(why: AbortReason) -> PageError {
     match why {
-        AbortReason::AccessDenied => "consentDenied",
-        AbortReason::TermsDeclined => "termsAcceptanceRequired",
-        AbortReason::Expired => "expiredCodeMessage",
+        AbortReason::AccessDenied => PageError::ConsentDenied,
+        AbortReason::TermsDeclined => PageError::TermsAcceptanceRequired,
+        AbortReason::Expired => PageError::ExpiredCode,
         AbortReason::NotAllowed | AbortReason::LoginRequired | AbortReason::InteractionRequired => {
-            "accessDenied"
+            PageError::AccessDenied
         }
     }
 }
 
-fn error_page(browser: &Browser, key: &'static str) -> Response {
+fn error_page(browser: &Browser, key: PageError) -> Response {
     error_pages::error_in_login(browser, ErrorMessage::bad_request(key))
 }
 
@@ -390,7 +390,8 @@ fn unsent(core: &Core, browser: &Browser, error: &Error) -> Response {
         browser.emit_mapper_failure(core, error);
         return error_pages::unavailable(&req, error);
     }
-    let refusal = Refusal::new("failedToProcessResponseMessage", "invalid_saml_response", error.to_string());
+    let refusal =
+        Refusal::new(PageError::FailedToProcessResponse, EventError::InvalidSamlResponse, error.to_string());
     refusal.of(&browser.client.client).emit(core, &req, EventType::Login);
-    error_page(browser, "failedToProcessResponseMessage")
+    error_page(browser, PageError::FailedToProcessResponse)
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use keyraft_core::{ClientView, auth::migrated::OpenLogin};
 use keyraft_login::protocol::LoginRequest;
-use keyraft_model::{Client, HasSettings as _, saml_attribute};
+use keyraft_model::{Client, EventError, HasSettings as _, PageError, RefusalReason, saml_attribute};
 use keyraft_realm::client_policies::{Event, SamlAuthnRequest};
 use keyraft_wire::saml::{
     binding::Binding,
@@ -59,7 +59,10 @@ pub(crate) fn plan(
     // A misspelt `RequestedAuthnContext` must not pass as a request without one.
     if let Some(child) = accepted.message.element().elements().find(|child| !CHILDREN.contains(&child.name()))
     {
-        return Err(Refusal::invalid("invalid_token", format!("unknown element {}", quoted(child.name()))));
+        return Err(Refusal::invalid(
+            EventError::InvalidToken,
+            format!("unknown element {}", quoted(child.name())),
+        ));
     }
     let request = &consumer_services::complete(client, request);
     let event = SamlAuthnRequest {
@@ -82,7 +85,7 @@ pub(crate) fn plan(
             "Invalid RequestedAuthnContext: none of its classes maps to a level that the client accepts";
         return Ok(Plan::NoContext(
             Box::new(sign_on),
-            Refusal::invalid("invalid_request", reason).of(client),
+            Refusal::invalid(EventError::InvalidRequest, reason).of(client),
         ));
     };
     let subject = request.subject.as_ref().map(|name| name.value.clone());
@@ -105,11 +108,15 @@ pub(crate) async fn unsolicited(
     let view = core.saml_client_with(realm, saml_attribute::IDP_INITIATED_URL_NAME.key, url_name).await?;
     let view = view.ok_or_else(|| {
         let reason = format!("no client has the URL name {}", quoted(url_name));
-        Refusal::new("clientNotFoundMessage", "client_not_found", reason)
+        Refusal::new(PageError::ClientNotFound, EventError::ClientNotFound, reason)
     })?;
     let client = &view.client;
     if !client.enabled {
-        let refusal = Refusal::new("clientDisabledMessage", "client_disabled", "the client is disabled");
+        let refusal = Refusal::new(
+            PageError::ClientDisabled,
+            EventError::ClientDisabled,
+            RefusalReason::ClientDisabled.as_str(),
+        );
         return Err(refusal.of(client).into());
     }
     incoming::check_client(client)?;
@@ -186,7 +193,7 @@ fn name_id_format(client: &Client, request: &AuthnRequest) -> Result<Option<Stri
     match format.filter(|_| !client.setting(saml_attribute::FORCE_NAME_ID_FORMAT)) {
         Some(format) if !NAME_ID_FORMATS.contains(&format) => {
             let reason = format!("unsupported_nameid_format: the NameIDPolicy asks for {}", quoted(format));
-            Err(Refusal::new("unsupportedNameIdFormatMessage", "invalid_authn_request", reason))
+            Err(Refusal::new(PageError::UnsupportedNameIdFormat, EventError::InvalidAuthnRequest, reason))
         }
         format => Ok(format.map(str::to_owned)),
     }

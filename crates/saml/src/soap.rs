@@ -7,7 +7,7 @@ use axum::{
 use http::{HeaderMap, StatusCode, header};
 use keyraft_core::{Core, Error, RealmView};
 use keyraft_login::realm_request::RealmRequest;
-use keyraft_model::{Client, EventType};
+use keyraft_model::{Client, EventError, EventType};
 use keyraft_web::{body, extract::MAX_BODY};
 use keyraft_wire::saml::{
     binding::{Binding, Received},
@@ -18,7 +18,7 @@ use keyraft_wire::saml::{
 use crate::{
     Saml, client,
     delivery::unwritable,
-    incoming::{Endpoint, Failure, Kind, NO_ECP, Refusal, Step, unreadable},
+    incoming::{Endpoint, Failure, Kind, Refusal, Step, unreadable},
     logout,
 };
 
@@ -46,7 +46,7 @@ pub(crate) async fn dispatch(saml: &Saml, req: &RealmRequest, request: Request) 
 async fn answer(saml: &Saml, req: &RealmRequest, received: &Received) -> Result<Response, Failure> {
     let (accepted, step) = Endpoint::open(&saml.core, req)?.accept(received).await?;
     if !matches!(step, Step::LogoutRequest) {
-        let refusal = Refusal::invalid("invalid_token", "only a LogoutRequest is accepted by SOAP");
+        let refusal = Refusal::invalid(EventError::InvalidToken, "only a LogoutRequest is accepted by SOAP");
         return Err(refusal.of(&accepted.client.client).into());
     }
     let response = Box::pin(logout::soap_request(saml, req, &accepted)).await?;
@@ -62,9 +62,10 @@ pub(crate) async fn read(
     let refusal = match body::read(request, MAX_BODY).await.map(|body| soap::open(&body)) {
         Ok(Ok(document)) => return Ok(Received::from_document(Binding::Soap, document, None)),
         Ok(Err(error)) => unreadable(&error),
-        Err(_) => {
-            Refusal::invalid("invalid_token", format!("the body is incomplete or exceeds {MAX_BODY} bytes"))
-        }
+        Err(_) => Refusal::invalid(
+            EventError::InvalidToken,
+            format!("the body is incomplete or exceeds {MAX_BODY} bytes"),
+        ),
     };
     refusal.emit(core, req, EventType::Login);
     Err(Box::new(respond(StatusCode::BAD_REQUEST, soap::fault("error", REFUSED, Some(&refusal.reason)))))
@@ -91,7 +92,7 @@ pub(crate) fn fault(core: &Core, req: &RealmRequest, event: EventType, failure: 
         Failure::Refused(refusal) => {
             refusal.emit(core, req, event);
             // Other reasons describe the client's settings, which only administrators may read.
-            let detail = (refusal.reason == NO_ECP).then_some(NO_ECP);
+            let detail = refusal.is_reason_public.then_some(refusal.reason.as_str());
             respond(StatusCode::INTERNAL_SERVER_ERROR, soap::fault("error", REFUSED, detail))
         }
         Failure::Server(error) => {

@@ -2,19 +2,22 @@
 
 use std::sync::Arc;
 
-use axum::extract::Request;
-use axum::response::Response;
+use axum::{extract::Request, response::Response};
 use http::{HeaderMap, HeaderValue, StatusCode, header};
+use keyraft_model::PageError;
 use serde_json::json;
 
-use crate::extract::{Fields, Locales};
-use crate::layout::Frame;
-use crate::messages::Messages;
-use crate::pages::{Cause, ErrorPage, json};
-use crate::{RequestId, accept, time};
+use crate::{
+    RequestId, accept,
+    extract::{Fields, Locales},
+    layout::Frame,
+    messages::Messages,
+    pages::{Cause, ErrorPage, json},
+    time,
+};
 
 /// The message key of an internal error.
-pub(crate) const INTERNAL: &str = "internalServerError";
+pub(crate) const INTERNAL: &str = PageError::InternalServerError.as_str();
 
 tokio::task_local! {
     /// The request that this task handles, for failure pages that are rendered outside a handler.
@@ -44,7 +47,12 @@ pub async fn wrong_method() -> Response {
 /// Responds with 404, as JSON with this `error` or as a page.
 pub fn no_page(request_headers: &HeaderMap, id: Option<RequestId>, error: &str) -> Response {
     if accept::names_html(request_headers) {
-        return page(request_headers, StatusCode::NOT_FOUND, Cause::new("pageNotFound", error), id);
+        return page(
+            request_headers,
+            StatusCode::NOT_FOUND,
+            Cause::new(PageError::PageNotFound.as_str(), error),
+            id,
+        );
     }
     json(StatusCode::NOT_FOUND, &json!({ "error": error }))
 }
@@ -82,7 +90,7 @@ fn retry_later(request_headers: &HeaderMap, id: RequestId, description: &str) ->
         page(
             request_headers,
             StatusCode::SERVICE_UNAVAILABLE,
-            Cause::new("tryAgainLater", description),
+            Cause::new(PageError::TryAgainLater.as_str(), description),
             Some(id),
         )
     } else {

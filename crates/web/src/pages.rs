@@ -5,14 +5,17 @@ use std::borrow::Cow;
 use askama::Template;
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, StatusCode, header};
-use keyraft_model::UnixMs;
+use keyraft_model::{PageError, UnixMs};
 use serde_json::json;
 
-use crate::context::{Context, LoginPage};
-use crate::layout::{Frame, Html, Link, Notice, Tone};
-use crate::messages::Messages;
-use crate::page::Page;
-use crate::{RequestId, accept, time};
+use crate::{
+    RequestId, accept,
+    context::{Context, LoginPage},
+    layout::{Frame, Html, Link, Notice, Tone},
+    messages::Messages,
+    page::Page,
+    time,
+};
 
 /// The page for a login or request that cannot continue.
 ///
@@ -140,44 +143,45 @@ impl Cause {
 ///
 /// `argument` is the message's argument, such as the invalid parameter.
 pub fn advice<'a>(t: &'a Messages, key: &str, argument: &str) -> Option<Cow<'a, str>> {
-    let advice = match (key, argument) {
-        ("invalidRedirectUriMessage", _) | ("invalidParameterMessage", "redirect_uri") => {
+    let Some(error) = PageError::from_name(key) else { return Some(t.get("goBackAndStartAgain")) };
+    let advice = match (error, argument) {
+        (PageError::InvalidRedirectUri, _) | (PageError::InvalidParameter, "redirect_uri") => {
             "redirectNotRegistered"
         }
-        ("invalidRequestMessage", parameter) if !parameter.is_empty() => {
+        (PageError::InvalidRequest, parameter) if !parameter.is_empty() => {
             return Some(t.with("parameterUnreadable", &[parameter]));
         }
-        ("requestTooLargeMessage", _) => "askForLess",
-        ("clientNotFoundMessage", _) => "applicationUnknown",
+        (PageError::RequestTooLarge, _) => "askForLess",
+        (PageError::ClientNotFound, _) => "applicationUnknown",
         (
-            "clientDisabledMessage"
-            | "wrongClientProtocolMessage"
-            | "bearerOnlyMessage"
-            | "loginRequesterNotEnabledMessage"
-            | "standardFlowDisabledMessage"
-            | "unsupportedNameIdFormatMessage",
+            PageError::ClientDisabled
+            | PageError::WrongClientProtocol
+            | PageError::BearerOnly
+            | PageError::LoginRequesterNotEnabled
+            | PageError::StandardFlowDisabled
+            | PageError::UnsupportedNameIdFormat,
             _,
         ) => "applicationCannot",
         (
-            "realmNotEnabledMessage"
-            | "accessDenied"
-            | "credentialNotSupported"
-            | "failedToProcessResponseMessage"
-            | "orgDisabledMessage"
-            | "staleInviteOrgLink",
+            PageError::RealmNotEnabled
+            | PageError::AccessDenied
+            | PageError::CredentialNotSupported
+            | PageError::FailedToProcessResponse
+            | PageError::OrgDisabled
+            | PageError::StaleInviteOrgLink,
             _,
         ) => "askAdministrator",
-        ("registrationNotAllowedMessage", _) => "askForAccount",
-        ("resetCredentialNotAllowedMessage", _) => "askForPassword",
-        ("internalServerError" | "directoryUnavailableMessage", _) => "tryAgainLater",
+        (PageError::RegistrationNotAllowed, _) => "askForAccount",
+        (PageError::ResetCredentialNotAllowed, _) => "askForPassword",
+        (PageError::InternalServerError | PageError::DirectoryUnavailable, _) => "tryAgainLater",
         (
-            "accountDisabledMessage"
-            | "cookieNotFoundMessage"
-            | "emailLinkElsewhere"
-            | "emailSendErrorMessage"
-            | "invalidCodeMessage"
-            | "tooManyTries"
-            | "tryAgainLater",
+            PageError::AccountDisabled
+            | PageError::CookieNotFound
+            | PageError::EmailLinkElsewhere
+            | PageError::EmailSendError
+            | PageError::InvalidCode
+            | PageError::TooManyTries
+            | PageError::TryAgainLater,
             _,
         ) => return None,
         _ => "goBackAndStartAgain",

@@ -7,7 +7,7 @@ use keyraft_core::{
     Error,
     sharing::{Grant, Share, SharingError, Unlisted, UserResource},
 };
-use keyraft_model::{EntityKind, authorization::Scope};
+use keyraft_model::{EntityKind, PageError, authorization::Scope};
 use keyraft_web::{Fields, Frame, Messages, Notice, Page, Tone};
 
 use super::{label, title};
@@ -78,7 +78,7 @@ pub(super) async fn show(signed_in: &SignedInUser<'_>, id: &str) -> Result<Respo
             render(signed_in, &owned, Invitation { choices, ..Invitation::default() }).await
         }
         Err(SharingError::Failure(error)) => Err(error),
-        Err(_) => Ok(signed_in.error_page(StatusCode::NOT_FOUND, "pageNotFound", "")),
+        Err(_) => Ok(signed_in.error_page(StatusCode::NOT_FOUND, PageError::PageNotFound, "")),
     }
 }
 

@@ -5,7 +5,9 @@ use std::{collections::BTreeSet, sync::Arc};
 use keyraft_cluster::session::Kind;
 use keyraft_core::{ClientView, Error};
 use keyraft_management::AdministrationExt as _;
-use keyraft_model::{Client, ClientUuid, Consent, EntityKind, Event, EventType, Realm, ScopeId, UnixMs};
+use keyraft_model::{
+    Client, ClientUuid, Consent, EntityKind, Event, EventError, EventType, Realm, ScopeId, UnixMs,
+};
 use keyraft_web::{Messages, RequestOrigin};
 
 use super::{ALL_KINDS, Account, MANAGES_CONSENT, READS_APPLICATIONS, READS_CONSENT};
@@ -105,7 +107,7 @@ impl Account {
         self.require(MANAGES_CONSENT)?;
         let client = self.core.client(&self.realm, client_id).await?;
         if client.is_none() {
-            let error = Some("client_not_found".to_owned());
+            let error = Some(EventError::ClientNotFound.to_string());
             self.core.events.emit(&Event { error, ..self.event(failure, &[]) });
         }
         client.ok_or(Error::NotFound(EntityKind::Client))

@@ -14,15 +14,17 @@ mod wrong_codes;
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use keyraft_model::{Event, EventType, UserId};
-use keyraft_realm::error::RATE_LIMITED;
+use keyraft_model::{Event, EventError, EventType, UserId};
 
 use self::{counters::Counter, settings::Limit};
-use crate::{Core, Error, RealmView, services::events::notices::{self, Notice}};
+use crate::{
+    Core, Error, RealmView,
+    services::events::notices::{self, Notice},
+};
 
+pub use self::settings::check_settings;
 pub use self::sms::SmsPurpose;
 pub(crate) use self::{client_secrets::ClientAddresses, counters::Counters, logins::RecentFailures};
-pub use self::settings::check_settings;
 
 /// The action that is limited. Each action has counters of its own, so a flood of one does not block another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -183,7 +185,7 @@ impl Core {
             realm_id: request.realm.id.clone(),
             user_id: request.user.map(ToString::to_string),
             ip_address: Some(request.ip.to_string()),
-            error: Some(RATE_LIMITED.to_owned()),
+            error: Some(EventError::RateLimited.to_string()),
             details: [("limit".to_owned(), limit.name().to_owned())].into_iter().collect(),
             ..Event::default()
         });

@@ -9,11 +9,15 @@ use std::net::IpAddr;
 
 use keyraft_cluster::command::{AttemptOutcome, Command, OnceKey, OnceKind, Outcome};
 use keyraft_crypto::{digest, encoding};
-use keyraft_model::{DurationMs, UnixMs, UserId};
-use serde_json::json;
+use keyraft_model::{DurationMs, EventError, UnixMs, UserId};
 use keyraft_realm::flows::code_options::CodeOptions;
+use serde_json::json;
 
-use super::{attempts::{self, Admission, SuccessfulAttempt}, credential_check::CredentialCheck, eligibility};
+use super::{
+    attempts::{self, Admission, SuccessfulAttempt},
+    credential_check::CredentialCheck,
+    eligibility,
+};
 use crate::{Core, Error, RealmView, UserRecord};
 
 /// The lifespan of a marker. It exceeds the longest lifespan of a code, which an administrator may raise at any time.
@@ -45,12 +49,12 @@ impl<'a> Recipient<'a> {
     ///
     /// # Errors
     /// The `error` of the event that explains why no email is sent.
-    pub fn of(realm: &RealmView, user: Option<&'a UserRecord>) -> Result<Self, &'static str> {
-        let record = user.ok_or("user_not_found")?;
-        eligibility::check_user(realm, record).map_err(|_| "user_disabled")?;
+    pub fn of(realm: &RealmView, user: Option<&'a UserRecord>) -> Result<Self, EventError> {
+        let record = user.ok_or(EventError::UserNotFound)?;
+        eligibility::check_user(realm, record).map_err(|_| EventError::UserDisabled)?;
         let user = &record.user;
         let address = user.email.as_deref().filter(|address| !address.is_empty() && user.email_verified);
-        Ok(Self { user: &user.id, address: address.ok_or("invalid_email")? })
+        Ok(Self { user: &user.id, address: address.ok_or(EventError::InvalidEmail)? })
     }
 }
 

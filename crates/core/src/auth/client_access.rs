@@ -6,7 +6,7 @@
 
 use std::collections::HashSet;
 
-use keyraft_model::{Client, ClientUuid, Group, Role, client_attribute};
+use keyraft_model::{Client, ClientUuid, Group, RefusalReason, Role, client_attribute};
 use keyraft_realm::{authz, group_index::Groups};
 
 use crate::{Core, Error, RealmView, UserRecord};
@@ -39,10 +39,10 @@ pub enum AccessList {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotAdmitted {
     /// The user matches no name of the lists.
-    #[error("the user has none of the roles and groups that the client admits")]
+    #[error("{}", RefusalReason::NotAdmitted)]
     NoRoleOrGroup,
     /// One of the lists cannot be read.
-    #[error("the client's list of admitted roles or groups is malformed")]
+    #[error("{}", RefusalReason::AdmittedListMalformed)]
     Malformed,
 }
 

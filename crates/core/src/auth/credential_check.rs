@@ -7,12 +7,27 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use keyraft_cluster::command::{AttemptOutcome, Lockout, OnceKey, OnceKind};
-use keyraft_crypto::{Secret, digest, otp::{Otp, OtpKind}, password::{self, Hash, HashParameters}};
+use keyraft_crypto::{
+    Secret, digest,
+    otp::{Otp, OtpKind},
+    password::{self, Hash, HashParameters},
+};
 use keyraft_federation::ldap::users::Bind;
-use keyraft_model::{Credential, DurationMs, Event, EventType, UnixMs, User, UserId, credential_type, text};
-use keyraft_realm::{federation, policies::password::PasswordPolicy, representation::passwords::PasswordKind};
+use keyraft_model::{
+    Credential, DurationMs, Event, EventError, EventType, UnixMs, User, UserId, credential_type, text,
+};
+use keyraft_realm::{
+    federation, policies::password::PasswordPolicy, representation::passwords::PasswordKind,
+};
 
-use crate::{Core, Error, RealmView, UserRecord, auth::{attempts::{self, Admission, OtpStep, SuccessfulAttempt}, cut_off, hashing, sessions::predates_epoch}};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    auth::{
+        attempts::{self, Admission, OtpStep, SuccessfulAttempt},
+        cut_off, hashing,
+        sessions::predates_epoch,
+    },
+};
 
 /// The maximum length of a password that is checked, in bytes.
 pub const MAX_PASSWORD: usize = 1024;
@@ -257,7 +272,7 @@ impl Core {
             kind: EventType::LoginError.to_string(),
             realm_id: realm.id.clone(),
             user_id: Some(user.id.to_string()),
-            error: Some("credential_not_supported".into()),
+            error: Some(EventError::CredentialNotSupported.to_string()),
             details: [
                 ("credential_id".to_owned(), credential.id.to_string()),
                 ("reason".to_owned(), error.to_string()),

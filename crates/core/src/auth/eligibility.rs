@@ -3,7 +3,7 @@
 //! These are rules of [`admission`](super::admission). Steps that come before it, and pages that show a user's state, call
 //! them instead of reading an `enabled` field. They are pure functions of the cached realm, client and user.
 
-use keyraft_model::{User, user_attribute};
+use keyraft_model::{RefusalReason, User, user_attribute};
 use keyraft_realm::federation;
 
 use crate::{ClientView, RealmView, UserRecord};
@@ -12,28 +12,28 @@ use crate::{ClientView, RealmView, UserRecord};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Ineligible {
     /// The realm is disabled.
-    #[error("the realm is disabled")]
+    #[error("{}", RefusalReason::RealmDisabled)]
     RealmDisabled,
     /// The client is disabled.
-    #[error("the client is disabled")]
+    #[error("{}", RefusalReason::ClientDisabled)]
     ClientDisabled,
     /// The user's own `enabled` field is false.
     #[error("the user is disabled")]
     UserDisabled,
     /// The user is a managed member of a disabled organization, or the realm has organizations turned off.
-    #[error("the organization that manages the user is disabled")]
+    #[error("{}", RefusalReason::OrganizationDisabled)]
     OrganizationDisabled,
     /// The user is linked to a disabled user federation provider.
-    #[error("the user's federation provider is disabled")]
+    #[error("{}", RefusalReason::FederationProviderDisabled)]
     ProviderDisabled,
     /// The user is linked to a user federation provider that the realm does not have. Keycloak deletes such a user.
-    #[error("the user's federation provider does not exist")]
+    #[error("{}", RefusalReason::FederationProviderMissing)]
     ProviderMissing,
     /// The user's directory no longer shows their entry, and the user was kept.
-    #[error("the user's directory does not show their entry")]
+    #[error("{}", RefusalReason::DirectoryEntryMissing)]
     EntryMissing,
     /// The account has passed its `accountExpires` in Active Directory.
-    #[error("the user's account has expired in their directory")]
+    #[error("{}", RefusalReason::AccountExpired)]
     AccountExpired,
 }
 

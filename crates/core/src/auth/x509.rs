@@ -12,7 +12,7 @@ mod settings;
 use std::sync::Arc;
 
 use keyraft_crypto::{client_certificate::ClientCertificate, pkix::certificate::Certificate};
-use keyraft_model::{HasSettings as _, setting::x509_config};
+use keyraft_model::{EventError, HasSettings as _, setting::x509_config};
 use keyraft_realm::flows::providers::Config;
 
 use self::revocation::Revocation;
@@ -75,13 +75,13 @@ pub enum Refusal {
 
 impl Refusal {
     /// Returns the `error` of its event.
-    pub fn event_error(&self) -> &'static str {
+    pub fn event_error(&self) -> EventError {
         match self {
-            Self::Missing | Self::NotConfigured | Self::NoUser => "user_not_found",
-            Self::Invalid(_) | Self::NoIdentity | Self::Ambiguous => "invalid_user_credentials",
-            Self::OtherUser => "different_user_authenticated",
-            Self::LockedOut => "user_temporarily_disabled",
-            Self::Disabled => "user_disabled",
+            Self::Missing | Self::NotConfigured | Self::NoUser => EventError::UserNotFound,
+            Self::Invalid(_) | Self::NoIdentity | Self::Ambiguous => EventError::InvalidUserCredentials,
+            Self::OtherUser => EventError::DifferentUserAuthenticated,
+            Self::LockedOut => EventError::UserTemporarilyDisabled,
+            Self::Disabled => EventError::UserDisabled,
         }
     }
 }

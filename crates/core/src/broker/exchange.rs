@@ -4,11 +4,7 @@ use std::sync::Arc;
 
 use keyraft_cluster::session::UserSession;
 use keyraft_federation::upstream::{accepts_external_tokens, has_issuer};
-pub use keyraft_federation::{
-    identity::{BrokeredIdentity, Tokens},
-    upstream::{ExternalToken, UpstreamError},
-};
-use keyraft_model::{IdentityProvider, User, setting::broker_config};
+use keyraft_model::{IdentityProvider, RefusalReason, User, setting::broker_config};
 use serde_json::Value;
 
 use super::{
@@ -18,6 +14,11 @@ use super::{
     upstream::Connection,
 };
 use crate::{Core, Error, RealmView, UserRecord, auth::eligibility};
+
+pub use keyraft_federation::{
+    identity::{BrokeredIdentity, Tokens},
+    upstream::{ExternalToken, UpstreamError},
+};
 
 /// A provider's token with the user whom it identifies.
 #[derive(Debug)]
@@ -43,10 +44,10 @@ pub enum ExternalError {
     #[error("the user is disabled")]
     Disabled,
     /// The user is locked out for now.
-    #[error("the user is locked out")]
+    #[error("{}", RefusalReason::LockedOut)]
     LockedOut,
     /// An internal error.
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[source] Error),
 }
 

@@ -3,7 +3,12 @@
 use std::sync::Arc;
 
 use keyraft_federation::ldap::{Filter, LdapError, users::UserEntry};
-use keyraft_model::{Component, HasSettings as _, UserId, setting::directory_config, text::lower, user_attribute::{EMAIL, USERNAME}};
+use keyraft_model::{
+    Component, HasSettings as _, RefusalReason, UserId,
+    setting::directory_config,
+    text::lower,
+    user_attribute::{EMAIL, USERNAME},
+};
 use keyraft_realm::federation::{self, Kind, Provider};
 
 use super::{LdapProvider, Purpose, freshness::Check, misses::Lookup, providers::log_failure};
@@ -52,7 +57,10 @@ impl Core {
                         log_failure(realm, provider.id.as_str(), &error);
                         failed.push(&provider.id);
                         if let (None, Error::Unavailable(cause)) = (&miss, &error) {
-                            miss = Some((&provider.id, format!("the search for the user failed: {cause}")));
+                            miss = Some((
+                                &provider.id,
+                                format!("{}: {cause}", RefusalReason::DirectorySearchFailed),
+                            ));
                         }
                     }
                     Err(error) => return Err(error),

@@ -3,9 +3,9 @@
 //! A login must treat such a name like any unknown one, so the reason bypasses the flow: the lookup leaves it in the
 //! node's memory, and only the login's event reads it.
 
-use keyraft_model::{ComponentId, Event, RealmId, text::lower};
-use quick_cache::sync::Cache;
+use keyraft_model::{ComponentId, Event, EventError, RealmId, text::lower};
 use keyraft_realm::federation;
+use quick_cache::sync::Cache;
 
 use crate::{Core, RealmView};
 
@@ -70,7 +70,7 @@ impl Core {
     /// Adds `user_federation` and `reason` to a `user_not_found` event whose username a directory could not supply.
     #[must_use]
     pub fn with_directory_reason(&self, realm: &RealmView, mut event: Event) -> Event {
-        if event.error.as_deref() == Some("user_not_found")
+        if event.error.as_deref() == Some(EventError::UserNotFound.as_str())
             && federation::has_providers(realm)
             && let Some(name) = event.details.get("username")
             && let Some((provider, reason)) = self.directories.misses.0.get(&key(realm, name))

@@ -5,21 +5,24 @@
 
 pub mod payload;
 
-use std::{sync::Arc, time::{Duration, Instant}};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use futures::future::BoxFuture;
 use keyraft_model::{HookKind, JsonObject, RealmId};
+use keyraft_realm::hooks::Hook;
 use quick_cache::sync::Cache;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use keyraft_realm::hooks::Hook;
 
-use super::{outbound::{OutboundError, UrlSource}, signed_requests::{Signer, describe, envelope}};
+use super::{
+    outbound::{OutboundError, UrlSource},
+    signed_requests::{Signer, describe, envelope},
+};
 use crate::{Core, RealmView};
-
-/// The error of an event whose request was refused because of a [`HookError`].
-pub const FAILED: &str = "hook_failed";
 
 /// The maximum size of an answer, in bytes.
 const MAX_ANSWER: usize = 64 * 1024;

@@ -1,8 +1,9 @@
 //! Asks an Open Banking service whether an intent belongs to a client.
 
+use keyraft_model::EventError;
+use keyraft_realm::client_policies::{Violation, executors::intent::IntentCheck, violation::require};
 use serde::Deserialize;
 use serde_json::json;
-use keyraft_realm::client_policies::{Violation, executors::intent::IntentCheck, violation::require};
 
 use super::outbound::UrlSource;
 use crate::Core;
@@ -12,19 +13,19 @@ struct Answer {
     is_bound: bool,
 }
 
-    /// Asks the service whether the intent belongs to this client.
-    ///
-    /// # Errors
-    /// A [`Violation`] if it does not, or if the service gives no valid answer.
-    pub async fn verify(core: &Core, check: &IntentCheck, client_id: &str) -> Result<(), Violation> {
-        let question = json!({ "intent_id": check.intent, "client_id": client_id });
-        match core.outbound.post_json::<Answer>(&check.endpoint, UrlSource::Administrator, &question).await {
-            Ok(answer) => {
-                require(answer.is_bound, "invalid_request", "The intent is not bound with the client")
-            }
-            Err(error) => {
-                tracing::warn!(%error, client_id, "client policy: failed to check an intent");
-                Err(Violation::request("checking intent bound with client failed"))
-            }
+/// Asks the service whether the intent belongs to this client.
+///
+/// # Errors
+/// A [`Violation`] if it does not, or if the service gives no valid answer.
+pub async fn verify(core: &Core, check: &IntentCheck, client_id: &str) -> Result<(), Violation> {
+    let question = json!({ "intent_id": check.intent, "client_id": client_id });
+    match core.outbound.post_json::<Answer>(&check.endpoint, UrlSource::Administrator, &question).await {
+        Ok(answer) => {
+            require(answer.is_bound, EventError::InvalidRequest, "The intent is not bound with the client")
+        }
+        Err(error) => {
+            tracing::warn!(%error, client_id, "client policy: failed to check an intent");
+            Err(Violation::request("checking intent bound with client failed"))
         }
     }
+}

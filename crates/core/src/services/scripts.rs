@@ -18,9 +18,6 @@ use keyraft_model::{
 use self::lookup::RealmLookup;
 use crate::{Core, RealmView, UserRecord};
 
-/// The error of the event of a request that was refused because a script failed.
-pub const FAILED: &str = "script_failed";
-
 /// The names of headers, parameters and notes that hold a credential, in lower case.
 const CREDENTIALS: [&str; 17] = [
     "auth_req_id",

@@ -1,5 +1,6 @@
 //! The reasons for which a SAML provider's message is refused, and their names in Keycloak's events and pages.
 
+use keyraft_model::{EventError, PageError};
 use keyraft_wire::saml::Error;
 
 /// A failed check.
@@ -50,11 +51,11 @@ impl Check {
     }
 
     /// The `error` of the event.
-    pub fn event_error(self) -> &'static str {
+    pub fn event_error(self) -> EventError {
         match self {
-            Self::Signature => "invalid_signature",
-            Self::Settings | Self::Connection | Self::Status => "identity_provider_login_failure",
-            _ => "invalid_saml_response",
+            Self::Signature => EventError::InvalidSignature,
+            Self::Settings | Self::Connection | Self::Status => EventError::IdentityProviderLoginFailure,
+            _ => EventError::InvalidSamlResponse,
         }
     }
 
@@ -63,23 +64,23 @@ impl Check {
         match self {
             Self::Document => Some("invalid_saml_document"),
             Self::MissingDestination => Some("missing_required_destination"),
-            Self::Destination => Some("invalid_destination"),
+            Self::Destination => Some(EventError::InvalidDestination.as_str()),
             _ => None,
         }
     }
 
     /// The key of the message on the error page.
-    pub fn message_key(self) -> &'static str {
+    pub fn message_key(self) -> PageError {
         match self {
-            Self::Settings | Self::Status => "identityProviderUnexpectedErrorMessage",
-            Self::Connection => "identityProviderUnreachableMessage",
-            Self::Document => "identityProviderInvalidResponseMessage",
-            Self::MissingDestination | Self::Destination => "invalidRequestMessage",
-            Self::Signature => "identityProviderInvalidSignatureMessage",
+            Self::Settings | Self::Status => PageError::IdentityProviderUnexpectedError,
+            Self::Connection => PageError::IdentityProviderUnreachable,
+            Self::Document => PageError::IdentityProviderInvalidResponse,
+            Self::MissingDestination | Self::Destination => PageError::InvalidRequest,
+            Self::Signature => PageError::IdentityProviderInvalidSignature,
             Self::Encryption | Self::Issuer | Self::Confirmation | Self::Principal => {
-                "invalidRequesterMessage"
+                PageError::InvalidRequester
             }
-            Self::Conditions | Self::Replay => "expiredCodeMessage",
+            Self::Conditions | Self::Replay => PageError::ExpiredCode,
         }
     }
 }

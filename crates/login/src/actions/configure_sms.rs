@@ -3,7 +3,7 @@
 use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
 use keyraft_core::{Error, UserRecord, auth::abuse_limits::SmsPurpose};
-use keyraft_model::{EventType, action_id};
+use keyraft_model::{EventError, EventType, action_id};
 use keyraft_realm::{
     required_actions::Action,
     sms::{PhoneNumber, SmsSettings},
@@ -110,7 +110,7 @@ async fn confirm(
         None => false,
     };
     if !is_correct {
-        cx.event(EventType::UpdateCredentialError, Some("invalid_user_credentials"), &details);
+        cx.event(EventType::UpdateCredentialError, Some(EventError::InvalidUserCredentials), &details);
         return Ok(ActionOutcome::Retry(Notice::Problem(sms::WRONG_CODE)));
     }
     if !cx.take_link().await? {

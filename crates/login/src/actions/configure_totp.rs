@@ -13,7 +13,9 @@ use keyraft_crypto::{
     digest,
     otp::{Otp, OtpAlgorithm, OtpKind, OtpParameters},
 };
-use keyraft_model::{Credential, CredentialId, DurationMs, EventType, Realm, action_id, credential_type};
+use keyraft_model::{
+    Credential, CredentialId, DurationMs, EventError, EventType, Realm, action_id, credential_type,
+};
 use keyraft_realm::required_actions::Action;
 use keyraft_web::Fields;
 
@@ -88,7 +90,11 @@ impl RequiredAction for ConfigureTotp {
                 OtpKind::Hotp => otp.matched_counter(&code, window),
             };
             let Some(matched) = matched else {
-                cx.credential_event(EventType::UpdateTotp, Some("invalid_user_credentials"), &EVENT_DETAILS);
+                cx.credential_event(
+                    EventType::UpdateTotp,
+                    Some(EventError::InvalidUserCredentials),
+                    &EVENT_DETAILS,
+                );
                 return Ok(wrong("invalidTotpMessage"));
             };
             if otp.parameters().sub_type == OtpKind::Hotp {

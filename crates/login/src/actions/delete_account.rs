@@ -7,7 +7,7 @@ use keyraft_core::{
     Error, UserRecord,
     identity::actor::{Actor, RequestInfo},
 };
-use keyraft_model::{EventType, action_id};
+use keyraft_model::{EventError, EventType, PageError, action_id};
 use keyraft_web::{Fields, Page};
 
 use super::{Action, ActionOutcome, Prepared, RequiredAction};
@@ -78,7 +78,7 @@ impl RequiredAction for DeleteAccount {
                 Err(Error::Denied(reason)) => {
                     cx.event(
                         EventType::DeleteAccountError,
-                        Some("user_delete_error"),
+                        Some(EventError::UserDeleteError),
                         &[action, ("reason", reason)],
                     );
                     return Ok(ActionOutcome::Respond(Box::new(forbidden(cx))));
@@ -102,5 +102,5 @@ impl RequiredAction for DeleteAccount {
 }
 
 fn forbidden(cx: &AuthContext) -> Response {
-    view::error(cx, StatusCode::FORBIDDEN, "deletingAccountForbidden")
+    view::error(cx, StatusCode::FORBIDDEN, PageError::DeletingAccountForbidden)
 }

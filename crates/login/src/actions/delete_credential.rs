@@ -7,7 +7,7 @@ use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord, account::credentials::is_removable_by_owner, identity::actor::Actor};
-use keyraft_model::{CredentialSummary, EventType, action_id, credential_type};
+use keyraft_model::{CredentialSummary, EventError, EventType, PageError, action_id, credential_type};
 use keyraft_web::{Fields, Messages, Page};
 
 use super::{Action, ActionOutcome, Change, Prepared, RequiredAction};
@@ -38,7 +38,11 @@ impl RequiredAction for DeleteCredential {
         Box::pin(async move {
             let Some(credential) = named(cx) else {
                 let id = cx.request.action_parameter().map(|id| ("credential_id", id));
-                let error = if id.is_some() { "credential_not_found" } else { "missing_credential_id" };
+                let error = if id.is_some() {
+                    EventError::CredentialNotFound
+                } else {
+                    EventError::MissingCredentialId
+                };
                 cx.event(EventType::CustomRequiredActionError, Some(error), id.as_slice());
                 return Ok(super::abandon(cx, Action::DeleteCredential));
             };
@@ -48,7 +52,7 @@ impl RequiredAction for DeleteCredential {
 
     fn page(&self, cx: &AuthContext, _: Action, _: &UserRecord, _: &Notice) -> Response {
         let Some(credential) = named(cx) else {
-            return view::error(cx, StatusCode::BAD_REQUEST, "expiredActionMessage");
+            return view::error(cx, StatusCode::BAD_REQUEST, PageError::ExpiredAction);
         };
         let t = view::texts(cx);
         let client = view::client_name(&cx.browser, &t);
@@ -113,9 +117,9 @@ fn label(t: &Messages, credential: &CredentialSummary) -> String {
 /// Returns the error page if this login may not delete the credential.
 async fn refusal(cx: &AuthContext, credential: &CredentialSummary) -> Result<Option<Box<Response>>, Error> {
     let (status, key, reason) = if !is_removable_by_owner(&credential.kind) {
-        (StatusCode::BAD_REQUEST, "credentialNotRemovable", "Credential type cannot be removed")
+        (StatusCode::BAD_REQUEST, PageError::CredentialNotRemovable, "Credential type cannot be removed")
     } else if second_factor::login_needs_step_up(cx, &credential.kind).await? {
-        (StatusCode::FORBIDDEN, "acrNotFulfilled", "Insufficient level of authentication")
+        (StatusCode::FORBIDDEN, PageError::AcrNotFulfilled, "Insufficient level of authentication")
     } else {
         return Ok(None);
     };
@@ -132,7 +136,7 @@ fn emit(cx: &AuthContext, credential: &CredentialSummary, reason: Option<&str>) 
     let legacy = (credential.kind == credential_type::OTP).then_some(EventType::RemoveTotp);
     for kind in legacy.into_iter().chain([EventType::RemoveCredential]) {
         match reason {
-            Some(_) => cx.event(kind.error(), Some("delete_credential_failed"), &details),
+            Some(_) => cx.event(kind.error(), Some(EventError::DeleteCredentialFailed), &details),
             None => cx.event(kind, None, &details),
         }
     }

@@ -9,7 +9,7 @@ use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord, broker::links};
-use keyraft_model::{EventType, IdentityProvider, action_id};
+use keyraft_model::{EventError, EventType, IdentityProvider, PageError, action_id};
 use keyraft_realm::admin_roles::Principal;
 use keyraft_web::{Fields, Page};
 
@@ -38,8 +38,8 @@ impl RequiredAction for IdpLink {
     ) -> BoxFuture<'a, Result<Prepared, Error>> {
         Box::pin(async move {
             let error = match named(cx) {
-                None => "unknown_identity_provider",
-                Some(_) if !has_role(cx).await? => "not_allowed",
+                None => EventError::UnknownIdentityProvider,
+                Some(_) if !has_role(cx).await? => EventError::NotAllowed,
                 Some(_) => {
                     return Ok(refusal(cx, user)
                         .await?
@@ -54,7 +54,7 @@ impl RequiredAction for IdpLink {
 
     fn page(&self, cx: &AuthContext, _: Action, _: &UserRecord, _: &Notice) -> Response {
         let Some(provider) = named(cx) else {
-            return view::error(cx, StatusCode::BAD_REQUEST, "expiredActionMessage");
+            return view::error(cx, StatusCode::BAD_REQUEST, PageError::ExpiredAction);
         };
         let t = view::texts(cx);
         let client = view::client_name(&cx.browser, &t);
@@ -96,15 +96,16 @@ impl RequiredAction for IdpLink {
 
 /// Returns the error page if this login may not link an account. The credentials must be loaded.
 pub(crate) async fn refusal(cx: &AuthContext, user: &UserRecord) -> Result<Option<Response>, Error> {
-    let (status, key, error) = if !has_role(cx).await? {
-        (StatusCode::FORBIDDEN, "accessDenied", "not_allowed")
+    let (status, key) = if !has_role(cx).await? {
+        (StatusCode::FORBIDDEN, PageError::AccessDenied)
     } else if links::is_bound_to_organization(&cx.browser.realm, &user.user) {
-        (StatusCode::BAD_REQUEST, "federatedIdentityBoundOrganization", "federatedIdentityBoundOrganization")
+        (StatusCode::BAD_REQUEST, PageError::FederatedIdentityBoundOrganization)
     } else if needs_step_up(cx).await? {
-        (StatusCode::FORBIDDEN, "acrNotFulfilled", "acrNotFulfilled")
+        (StatusCode::FORBIDDEN, PageError::AcrNotFulfilled)
     } else {
         return Ok(None);
     };
+    let error = if key == PageError::AccessDenied { EventError::NotAllowed } else { EventError::Page(key) };
     emit_error(cx, error);
     Ok(Some(view::error(cx, status, key)))
 }
@@ -127,7 +128,7 @@ async fn needs_step_up(cx: &AuthContext) -> Result<bool, Error> {
 }
 
 /// Emits `FEDERATED_IDENTITY_LINK_ERROR`.
-pub(crate) fn emit_error(cx: &AuthContext, error: &str) {
+pub(crate) fn emit_error(cx: &AuthContext, error: EventError) {
     let alias = cx.request.action_parameter().map(|alias| ("identity_provider", alias));
     cx.event(EventType::FederatedIdentityLinkError, Some(error), alias.as_slice());
 }

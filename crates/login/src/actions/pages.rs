@@ -3,7 +3,7 @@
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use keyraft_core::UserRecord;
-use keyraft_model::MultiAttributes;
+use keyraft_model::{MultiAttributes, PageError};
 use keyraft_realm::{required_actions::Action, user_profile::Fault};
 use keyraft_web::{Fields, Messages, Page, layout};
 
@@ -21,7 +21,7 @@ use crate::{
 /// Renders the page of a required action.
 pub(crate) fn page(cx: &AuthContext, action: Action, notice: &Notice) -> Response {
     let Some(user) = &cx.user else {
-        return error(cx, StatusCode::BAD_REQUEST, "sessionNotActiveMessage");
+        return error(cx, StatusCode::BAD_REQUEST, PageError::SessionNotActive);
     };
     super::of(action).page(cx, action, user, notice)
 }
@@ -59,7 +59,7 @@ pub(super) fn configure_totp(cx: &AuthContext, user: &UserRecord, notice: &Notic
     let realm = cx.browser.realm.title();
     let uri = actions::otp_uri(&otp, realm, &user.user.username);
     let Some(picture) = qr_code(&uri, &t) else {
-        return error(cx, StatusCode::INTERNAL_SERVER_ERROR, "internalServerError");
+        return error(cx, StatusCode::INTERNAL_SERVER_ERROR, PageError::InternalServerError);
     };
     let client = client_name(&cx.browser, &t);
     let frame = frame(cx, &t, &client);

@@ -3,7 +3,7 @@
 use axum::response::Response;
 use futures::future::BoxFuture;
 use keyraft_core::{Error, UserRecord};
-use keyraft_model::{EventType, action_id, user_attribute};
+use keyraft_model::{EventError, EventType, action_id, user_attribute};
 use keyraft_realm::required_actions::Action;
 use keyraft_web::Fields;
 
@@ -29,7 +29,11 @@ impl RequiredAction for Terms {
     ) -> BoxFuture<'a, Result<ActionOutcome, Error>> {
         Box::pin(async move {
             if form.has("cancel") {
-                cx.event(EventType::CustomRequiredActionError, Some("rejected_by_user"), &EVENT_DETAILS);
+                cx.event(
+                    EventType::CustomRequiredActionError,
+                    Some(EventError::RejectedByUser),
+                    &EVENT_DETAILS,
+                );
                 return Ok(ActionOutcome::Respond(Box::new(cx.abort(AbortReason::TermsDeclined).await)));
             }
             if !form.has("accept") {

@@ -9,7 +9,7 @@ use axum::response::Response;
 use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord};
-use keyraft_model::{EventType, User, user_attribute};
+use keyraft_model::{EventType, PageError, User, user_attribute};
 use keyraft_realm::{federation, required_actions::Action};
 use keyraft_web::{
     Fields,
@@ -112,7 +112,7 @@ impl RequiredAction for UpdateLocale {
 
     fn page(&self, cx: &AuthContext, _: Action, _: &UserRecord, _: &Notice) -> Response {
         // It is never due.
-        view::error(cx, StatusCode::BAD_REQUEST, "invalidRequestMessage")
+        view::error(cx, StatusCode::BAD_REQUEST, PageError::InvalidRequest)
     }
 
     fn submit<'a>(

@@ -5,7 +5,7 @@ use futures::future::BoxFuture;
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_core::{Error, UserRecord};
 use keyraft_crypto::{Secret, digest};
-use keyraft_model::{DurationMs, EventType, action_id, credential_type};
+use keyraft_model::{DurationMs, EventError, EventType, action_id, credential_type};
 use keyraft_realm::{
     federation::{self, EditMode},
     policies::password::{PasswordPolicy, Violation},
@@ -43,7 +43,11 @@ impl RequiredAction for UpdatePassword {
         Box::pin(async move {
             let new = form.get("password-new").unwrap_or_default();
             if new.trim().is_empty() {
-                cx.credential_event(EventType::UpdatePassword, Some("password_missing"), &EVENT_DETAILS);
+                cx.credential_event(
+                    EventType::UpdatePassword,
+                    Some(EventError::PasswordMissing),
+                    &EVENT_DETAILS,
+                );
                 return Ok(ActionOutcome::Retry(Notice::Field(
                     "password-new",
                     "missingPasswordMessage".into(),
@@ -54,7 +58,7 @@ impl RequiredAction for UpdatePassword {
             if form.get("password-confirm").is_some_and(|again| again != new) {
                 cx.credential_event(
                     EventType::UpdatePassword,
-                    Some("password_confirm_error"),
+                    Some(EventError::PasswordConfirmError),
                     &EVENT_DETAILS,
                 );
                 return Ok(ActionOutcome::Retry(Notice::Field(
@@ -135,6 +139,6 @@ impl RequiredAction for UpdatePassword {
 
 fn rejected(cx: &AuthContext, violation: &Violation) -> ActionOutcome {
     let arguments = violation.argument.map(|number| number.to_string()).into_iter().collect();
-    cx.credential_event(EventType::UpdatePassword, Some("password_rejected"), &EVENT_DETAILS);
+    cx.credential_event(EventType::UpdatePassword, Some(EventError::PasswordRejected), &EVENT_DETAILS);
     ActionOutcome::Retry(Notice::Field("password-new", violation.key.into(), arguments))
 }

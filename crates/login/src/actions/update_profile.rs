@@ -6,7 +6,7 @@ use axum::response::Response;
 use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord, account::own_email, auth::account_setup};
-use keyraft_model::{Conflict, EventType, MultiAttributes, User, action_id, user_attribute};
+use keyraft_model::{Conflict, EventType, MultiAttributes, PageError, User, action_id, user_attribute};
 use keyraft_realm::user_profile::{self, Change, Editor, Fault};
 use keyraft_web::Fields;
 
@@ -64,7 +64,7 @@ impl RequiredAction for UpdateProfile {
         Box::pin(async move {
             if cx.browser.realm.profile().defect.is_some() {
                 let page =
-                    view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, "error-user-profile-unreadable");
+                    view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, PageError::UserProfileUnreadable);
                 return Ok(Prepared::Respond(Box::new(page)));
             }
             if action == Action::VerifyProfile { verify(cx, user).await } else { Ok(Prepared::Show) }

@@ -6,7 +6,7 @@ use axum::response::Response;
 use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord, auth::action_tokens::Purpose};
-use keyraft_model::EventType;
+use keyraft_model::{EventType, PageError};
 use keyraft_realm::required_actions::{Action, resend_cooldown};
 use keyraft_web::{
     Fields,
@@ -83,7 +83,7 @@ async fn prepare(cx: &mut AuthContext, user: &UserRecord) -> Result<Result<(), B
     let address = user.user.email.clone().unwrap_or_default();
     if address.is_empty() {
         // There is no email address. If the profile requires one, an earlier action has asked for it.
-        let page = view::error(cx, StatusCode::BAD_REQUEST, "invalidEmailMessage");
+        let page = view::error(cx, StatusCode::BAD_REQUEST, PageError::InvalidEmail);
         return Ok(Err(Box::new(page)));
     }
     // For an application-initiated action, the user confirms before the email is sent.
@@ -106,7 +106,7 @@ async fn send(
     let rendered =
         RenderedEmail::verify_email(&head, cx.browser.realm.title(), MailedLink { href: &link, lifespan });
     if mailing::send(cx, EventType::SendVerifyEmail, user, &address, rendered).await.is_err() {
-        let page = view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, "emailSendErrorMessage");
+        let page = view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, PageError::EmailSendError);
         return Ok(Err(Box::new(page)));
     }
     cx.auth_session.sent_email = Some(SentEmail { to: address, at: cx.now });

@@ -11,7 +11,7 @@ use keyraft_crypto::{
     encoding,
     webauthn::{self, Algorithm, AttestationPolicy, ExpectedRegistration, StoredCredential},
 };
-use keyraft_model::{Credential, CredentialId, EventType, WebAuthnPolicy, credential_type};
+use keyraft_model::{Credential, CredentialId, EventError, EventType, WebAuthnPolicy, credential_type};
 use keyraft_realm::required_actions::Action;
 use keyraft_web::Fields;
 
@@ -187,9 +187,9 @@ fn label(cx: &AuthContext, kind: &str, form: &Fields) -> Result<String, Refusal>
 /// Emits the events with Keycloak's errors and details, and asks for the error page.
 fn refuse(cx: &AuthContext, action: Action, form: &Fields, refusal: &Refusal) -> ActionOutcome {
     let (error, case) = if form.filled("error").is_some() {
-        ("invalid_user_credentials", "webauthn-error-register-verification")
+        (EventError::InvalidUserCredentials, "webauthn-error-register-verification")
     } else {
-        ("invalid_registration", "webauthn-error-registration")
+        (EventError::InvalidRegistration, "webauthn-error-registration")
     };
     let details = [
         ("credential_type", kind_of(action)),

@@ -1,13 +1,13 @@
 //! The events of a login, with Keycloak's types and details.
 
 use keyraft_core::{UserRecord, auth::migrated::public_sid};
-use keyraft_model::{Attributes, Event, EventType};
+use keyraft_model::{Attributes, Event, EventError, EventType};
 
 use super::AuthContext;
 
 impl AuthContext {
     /// Emits an event of this login.
-    pub(crate) fn event(&self, kind: EventType, error: Option<&str>, details: &[(&str, &str)]) {
+    pub(crate) fn event(&self, kind: EventType, error: Option<EventError>, details: &[(&str, &str)]) {
         self.event_about(self.user.as_deref(), kind, error, details);
     }
 
@@ -16,7 +16,7 @@ impl AuthContext {
         &self,
         user: Option<&UserRecord>,
         kind: EventType,
-        error: Option<&str>,
+        error: Option<EventError>,
         details: &[(&str, &str)],
     ) {
         let event = self.build_event(user, kind, error, details);
@@ -24,7 +24,12 @@ impl AuthContext {
     }
 
     /// Emits the two events of a credential change: the legacy one for its type, and `UPDATE_CREDENTIAL`.
-    pub(crate) fn credential_event(&self, kind: EventType, error: Option<&str>, details: &[(&str, &str)]) {
+    pub(crate) fn credential_event(
+        &self,
+        kind: EventType,
+        error: Option<EventError>,
+        details: &[(&str, &str)],
+    ) {
         for kind in [kind, EventType::UpdateCredential] {
             self.event(if error.is_some() { kind.error() } else { kind }, error, details);
         }
@@ -35,7 +40,7 @@ impl AuthContext {
         &self,
         user: Option<&UserRecord>,
         kind: EventType,
-        error: Option<&str>,
+        error: Option<EventError>,
         details: &[(&str, &str)],
     ) -> Event {
         let is_known = user.is_some();
@@ -63,7 +68,7 @@ impl AuthContext {
             user_id: user.map(|user| user.user.id.to_string()),
             session_id: self.identity.as_ref().map(|identity| public_sid(&identity.session).to_owned()),
             ip_address: Some(self.browser.origin.client_ip.to_string()),
-            error: error.map(str::to_owned),
+            error: error.map(|error| error.to_string()),
             details: all_details,
             ..Event::default()
         }
@@ -71,12 +76,13 @@ impl AuthContext {
 }
 
 /// Whether an event includes this detail of the client's request. Later events include more.
-fn includes_detail(name: &str, kind: EventType, error: Option<&str>, is_known: bool) -> bool {
+fn includes_detail(name: &str, kind: EventType, error: Option<EventError>, is_known: bool) -> bool {
     let is_entry_event = matches!(
         kind.error(),
         EventType::RegisterError | EventType::ResetPasswordError | EventType::SendResetPasswordError
     );
-    let is_signing_in = kind == EventType::LoginError && !(is_known && error == Some("rejected_by_user"));
+    let is_signing_in =
+        kind == EventType::LoginError && !(is_known && error == Some(EventError::RejectedByUser));
     match name {
         "auth_type" => is_signing_in,
         "response_type" | "response_mode" => !is_entry_event && !is_signing_in,
@@ -95,9 +101,18 @@ mod tests {
                 .map(|name| includes_detail(name, kind, error, is_known))
         };
 
-        assert_eq!(includes(EventType::RegisterError, Some("username_in_use"), false), [true, false, false]);
-        assert_eq!(includes(EventType::LoginError, Some("user_not_found"), false), [true, true, false]);
-        assert_eq!(includes(EventType::LoginError, Some("rejected_by_user"), true), [true, false, true]);
+        assert_eq!(
+            includes(EventType::RegisterError, Some(EventError::UsernameInUse), false),
+            [true, false, false]
+        );
+        assert_eq!(
+            includes(EventType::LoginError, Some(EventError::UserNotFound), false),
+            [true, true, false]
+        );
+        assert_eq!(
+            includes(EventType::LoginError, Some(EventError::RejectedByUser), true),
+            [true, false, true]
+        );
         assert_eq!(includes(EventType::UpdateProfile, None, true), [true, false, true]);
     }
 }

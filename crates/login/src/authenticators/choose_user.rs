@@ -6,7 +6,7 @@
 use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
 use keyraft_core::{Error, auth::eligibility};
-use keyraft_model::{EventType, FlowId};
+use keyraft_model::{EventError, EventType, FlowId};
 use keyraft_realm::{federation, flows::providers::Authenticator};
 use keyraft_web::{Fields, Page};
 
@@ -51,7 +51,7 @@ impl Form for ChooseUser {
         Box::pin(async move {
             let name = form.get("username").unwrap_or_default().trim().to_owned();
             if name.is_empty() {
-                cx.event(EventType::ResetPasswordError, Some("username_missing"), &[]);
+                cx.event(EventType::ResetPasswordError, Some(EventError::UsernameMissing), &[]);
                 return cx.page(prompt, Notice::NoUsername).await.map(Some);
             }
             cx.record_success(&prompt.execution, None, "").await?;
@@ -99,11 +99,11 @@ async fn send(cx: &mut AuthContext, name: &str, execution: &FlowId) -> Result<()
     let found = found.filter(|user| eligibility::check_user(&cx.browser.realm, user).is_ok());
     let Some(user) = found.filter(|user| federation::may_reset_password(&cx.browser.realm, &user.user))
     else {
-        cx.event(EventType::ResetPasswordError, Some("user_not_found"), &[("username", name)]);
+        cx.event(EventType::ResetPasswordError, Some(EventError::UserNotFound), &[("username", name)]);
         return Ok(());
     };
     let Some(address) = user.user.email.clone().filter(|address| !address.is_empty()) else {
-        cx.event(EventType::ResetPasswordError, Some("invalid_email"), &[("username", name)]);
+        cx.event(EventType::ResetPasswordError, Some(EventError::InvalidEmail), &[("username", name)]);
         return Ok(());
     };
     mailing::send_reset_later(cx, &user, address, execution.as_str());

@@ -10,6 +10,7 @@ use axum::{extract::State, response::Response};
 use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::Error;
+use keyraft_model::PageError;
 use keyraft_realm::flows::providers::Authenticator;
 use keyraft_web::{Fields, page::redirect};
 
@@ -59,7 +60,7 @@ impl Form for EmailLink {
 
 /// `GET /login-actions/email-link`.
 pub(crate) async fn follow(State(login): State<Login>, req: BrowserRequest) -> Response {
-    let elsewhere = || view::error_at(&req, StatusCode::BAD_REQUEST, "emailLinkElsewhere");
+    let elsewhere = || view::error_at(&req, StatusCode::BAD_REQUEST, PageError::EmailLinkElsewhere);
     let mut cx = match req.try_resume(&login).await {
         Ok(Some(cx)) => cx,
         Ok(None) => return elsewhere(),

@@ -13,7 +13,7 @@ use keyraft_core::{
         credential_check::CredentialCheck,
     },
 };
-use keyraft_model::{EntityKind, EventType, UnixMs};
+use keyraft_model::{EntityKind, EventError, EventType, UnixMs};
 use keyraft_realm::flows::{
     code_options::CodeOptions,
     extensions::email_options,
@@ -84,7 +84,7 @@ fn recipient<'a>(
     prompt: &Prompt,
     realm: &RealmView,
     user: Option<&'a UserRecord>,
-) -> Result<Recipient<'a>, &'static str> {
+) -> Result<Recipient<'a>, EventError> {
     if first_enrolment::is_step(prompt)
         && let Some(record) = user
         && let Some(address) = record.user.email.as_deref().filter(|address| !address.is_empty())
@@ -155,10 +155,10 @@ pub(super) async fn conclude(
             let kind = if first_enrolment::is_step(prompt) { "" } else { EMAIL_FACTOR };
             return cx.record_success(&prompt.execution, user.as_ref(), kind).await.map(|()| None);
         }
-        CredentialCheck::Invalid => {
-            recipient(prompt, &cx.browser.realm, user.as_deref()).err().unwrap_or("invalid_user_credentials")
-        }
-        CredentialCheck::Locked => "user_temporarily_disabled",
+        CredentialCheck::Invalid => recipient(prompt, &cx.browser.realm, user.as_deref())
+            .err()
+            .unwrap_or(EventError::InvalidUserCredentials),
+        CredentialCheck::Locked => EventError::UserTemporarilyDisabled,
     };
     cx.event(EventType::LoginError, Some(error), &[provider_detail(prompt)]);
     cx.page(prompt, wrong).await.map(Some)

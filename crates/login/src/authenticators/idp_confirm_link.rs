@@ -4,6 +4,7 @@ use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::{Error, broker::existing::ExistingAccount};
+use keyraft_model::PageError;
 use keyraft_web::{Fields, Page};
 
 use super::{Authenticate, Form, Property};
@@ -57,7 +58,7 @@ impl Form for IdpConfirmLink {
                     cx.change_first_login(|first| first.is_reopened = true).await?;
                     cx.forget_answers();
                 }
-                _ => return Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, "invalidRequestMessage"))),
+                _ => return Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, PageError::InvalidRequest))),
             }
             Ok(None)
         })

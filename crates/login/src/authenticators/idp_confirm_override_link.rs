@@ -6,6 +6,7 @@ use axum::response::{IntoResponse as _, Response};
 use futures::future::BoxFuture;
 use http::StatusCode;
 use keyraft_core::Error;
+use keyraft_model::PageError;
 use keyraft_web::{Fields, Page};
 
 use super::{Authenticate, Form};
@@ -57,7 +58,7 @@ impl Form for IdpConfirmOverrideLink {
     ) -> BoxFuture<'a, Result<Option<Response>, Error>> {
         Box::pin(async move {
             if form.get("submitAction") != Some("confirmOverride") {
-                return Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, "invalidRequestMessage")));
+                return Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, PageError::InvalidRequest)));
             }
             let user = cx.user.as_ref().map(|user| user.user.id.clone());
             cx.change_first_login(|first| first.overridden = user).await?;

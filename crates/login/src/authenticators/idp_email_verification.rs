@@ -14,7 +14,7 @@ use keyraft_core::{
     auth::action_tokens::{ActionToken, Purpose, Ticket},
 };
 use keyraft_crypto::random;
-use keyraft_model::{EntityKind, EventType, UserId};
+use keyraft_model::{EntityKind, EventType, PageError, UserId};
 use keyraft_web::{
     Fields, Page,
     mail::{MailedLink, RenderedEmail},
@@ -186,7 +186,7 @@ pub(crate) async fn follow(cx: AuthContext, link: VerifiedLink) -> Result<Respon
             .await;
     }
     if !cx.core().consume_action_token(realm, &user.id, &link.token.ticket(), cx.now).await? {
-        return Ok(view::error(&cx, StatusCode::BAD_REQUEST, "expiredActionMessage"));
+        return Ok(view::error(&cx, StatusCode::BAD_REQUEST, PageError::ExpiredAction));
     }
     if !user.email_verified {
         // The address may have changed since the link was checked.

@@ -8,7 +8,7 @@ use keyraft_core::{
     Error,
     auth::credential_check::{CredentialCheck, OtpInput},
 };
-use keyraft_model::{EventType, credential_type};
+use keyraft_model::{EventError, EventType, credential_type};
 use keyraft_web::{Fields, Page};
 
 use super::{Authenticate, Form};
@@ -64,7 +64,7 @@ impl Form for OtpForm {
                     return Err(error);
                 }
             }
-            cx.event(EventType::LoginError, Some("invalid_user_credentials"), &[]);
+            cx.event(EventType::LoginError, Some(EventError::InvalidUserCredentials), &[]);
             cx.page(prompt, Notice::WrongOtp).await.map(Some)
         })
     }
@@ -101,6 +101,6 @@ fn challenge(cx: &AuthContext, form: StepForm<'_>) -> Response {
 async fn reject_unknown_user(cx: &mut AuthContext, prompt: &Prompt, code: &str) -> Result<Response, Error> {
     let ip = cx.browser.origin.client_ip.to_string();
     cx.core().reject_otp_of_unknown_user(&cx.browser.realm, code, &ip).await?;
-    cx.event(EventType::LoginError, Some("user_not_found"), &[]);
+    cx.event(EventType::LoginError, Some(EventError::UserNotFound), &[]);
     cx.page(prompt, Notice::WrongOtp).await
 }

@@ -10,7 +10,7 @@ use keyraft_core::{
     auth::{credential_check::CredentialCheck, eligibility},
 };
 use keyraft_crypto::Secret;
-use keyraft_model::{EventType, action_id, credential_type};
+use keyraft_model::{EventError, EventType, PageError, action_id, credential_type};
 use keyraft_web::{Fields, Page};
 
 use super::{Authenticate, Form, Property, webauthn::passkey};
@@ -112,21 +112,26 @@ pub(super) async fn check(
             cx.attempt = attempt;
             None
         }
-        Ok(CredentialCheck::Invalid) if user.is_none() => Some("user_not_found"),
-        Ok(CredentialCheck::Invalid) => Some("invalid_user_credentials"),
-        Ok(CredentialCheck::Locked) => Some("user_temporarily_disabled"),
+        Ok(CredentialCheck::Invalid) if user.is_none() => Some(EventError::UserNotFound),
+        Ok(CredentialCheck::Invalid) => Some(EventError::InvalidUserCredentials),
+        Ok(CredentialCheck::Locked) => Some(EventError::UserTemporarilyDisabled),
         Err(Error::Invalid { .. }) => {
-            return Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, "credentialNotSupported")));
+            return Ok(Some(view::error(cx, StatusCode::BAD_REQUEST, PageError::CredentialNotSupported)));
         }
         Err(Error::Busy) => return overloaded(cx, prompt).await,
         Err(error) => return Err(error),
     };
     let (None, Some(user)) = (error, user.as_ref()) else {
-        cx.event_about(user.as_deref(), EventType::LoginError, Some(error.unwrap_or("user_not_found")), &[]);
+        cx.event_about(
+            user.as_deref(),
+            EventType::LoginError,
+            Some(error.unwrap_or(EventError::UserNotFound)),
+            &[],
+        );
         return cx.page(prompt, wrong).await.map(Some);
     };
     if eligibility::check_user(&realm, user).is_err() {
-        cx.event_about(Some(user), EventType::LoginError, Some("user_disabled"), &[]);
+        cx.event_about(Some(user), EventType::LoginError, Some(EventError::UserDisabled), &[]);
         return cx.page(prompt, Notice::Disabled).await.map(Some);
     }
     let must_change = cx.attempt.must_change_password;

@@ -8,7 +8,7 @@ use keyraft_core::{
     Error,
     auth::{credential_check::CredentialCheck, recovery_codes},
 };
-use keyraft_model::{EntityKind, EventType, credential_type::RECOVERY_CODES};
+use keyraft_model::{EntityKind, EventError, EventType, credential_type::RECOVERY_CODES};
 use keyraft_web::{Fields, Page, layout};
 
 use super::{Authenticate, Form};
@@ -47,13 +47,17 @@ impl Form for RecoveryCodeForm {
             let (realm, ip) = (Arc::clone(&cx.browser.realm), cx.browser.origin.client_ip.to_string());
             let Some(user) = cx.user.clone() else {
                 cx.core().reject_otp_of_unknown_user(&realm, code, &ip).await?;
-                return reject(cx, prompt, "user_not_found").await;
+                return reject(cx, prompt, EventError::UserNotFound).await;
             };
             let before = std::mem::take(&mut cx.attempt);
             match cx.core().check_recovery_code(&realm, &user, code, &ip, before).await? {
                 CredentialCheck::Valid(attempt) => cx.attempt = attempt,
-                CredentialCheck::Invalid => return reject(cx, prompt, "invalid_user_credentials").await,
-                CredentialCheck::Locked => return reject(cx, prompt, "user_temporarily_disabled").await,
+                CredentialCheck::Invalid => {
+                    return reject(cx, prompt, EventError::InvalidUserCredentials).await;
+                }
+                CredentialCheck::Locked => {
+                    return reject(cx, prompt, EventError::UserTemporarilyDisabled).await;
+                }
             }
             // The last code removes the set and adds a required action.
             let user =
@@ -108,7 +112,7 @@ fn challenge(cx: &AuthContext, prompt: &Prompt, notice: &Notice) -> Response {
     })
 }
 
-async fn reject(cx: &mut AuthContext, prompt: &Prompt, error: &str) -> Result<Option<Response>, Error> {
+async fn reject(cx: &mut AuthContext, prompt: &Prompt, error: EventError) -> Result<Option<Response>, Error> {
     cx.event(EventType::LoginError, Some(error), &[("credential_type", RECOVERY_CODES)]);
     cx.page(prompt, Notice::Problem("recovery-codes-error-invalid")).await.map(Some)
 }

@@ -9,7 +9,7 @@ use axum::response::Response;
 use futures::future::BoxFuture;
 use keyraft_core::{Error, auth::registration::FirstPassword};
 use keyraft_crypto::Secret;
-use keyraft_model::{Conflict, EventType, MultiAttributes, credential_type, user_attribute};
+use keyraft_model::{Conflict, EventError, EventType, MultiAttributes, credential_type, user_attribute};
 use keyraft_realm::{required_actions::Action, user_profile::Fault};
 use keyraft_web::Fields;
 
@@ -248,11 +248,11 @@ async fn show_errors(
     faults: Vec<Fault>,
 ) -> Result<Option<Response>, Error> {
     let error = if faults.iter().any(|fault| fault.message == Fault::EMAIL_EXISTS) {
-        "email_in_use"
+        EventError::EmailInUse
     } else if faults.iter().any(|fault| fault.message == Fault::USERNAME_EXISTS) {
-        "username_in_use"
+        EventError::UsernameInUse
     } else {
-        "invalid_registration"
+        EventError::InvalidRegistration
     };
     let details = event_details(&attributes);
     let details: Vec<_> = details.iter().map(|(name, text)| (*name, text.as_str())).collect();

@@ -6,7 +6,7 @@ use keyraft_core::{
     Error,
     auth::{abuse_limits::SmsPurpose, credential_check::CredentialCheck},
 };
-use keyraft_model::{EventType, HookKind, credential_type};
+use keyraft_model::{EventError, EventType, HookKind, credential_type};
 use keyraft_realm::sms::{PhoneNumber, SmsSettings};
 use keyraft_web::{Fields, Page, time};
 
@@ -66,8 +66,8 @@ impl Form for SmsCode {
                         .await
                         .map(|()| None);
                 }
-                CredentialCheck::Invalid => "invalid_user_credentials",
-                CredentialCheck::Locked => "user_temporarily_disabled",
+                CredentialCheck::Invalid => EventError::InvalidUserCredentials,
+                CredentialCheck::Locked => EventError::UserTemporarilyDisabled,
             };
             cx.event(EventType::LoginError, Some(error), &[sms::EVENT_DETAIL]);
             cx.page(prompt, Notice::Problem(sms::WRONG_CODE)).await.map(Some)
@@ -101,8 +101,8 @@ async fn send(cx: &mut AuthContext) -> Result<Notice, Error> {
     let (error, problem) = match number(cx).await? {
         Some(to) => return Ok(codes.send(cx, to).await?.err().map_or(Notice::None, Notice::Problem)),
         // Prevents SMS pumping and user enumeration with nothing but a username.
-        None if !has_first_factor(cx) => ("sms_first_factor_missing", sms::SEND_FAILED),
-        None => ("sms_number_invalid", sms::NOT_ALLOWED),
+        None if !has_first_factor(cx) => (EventError::SmsFirstFactorMissing, sms::SEND_FAILED),
+        None => (EventError::SmsNumberInvalid, sms::NOT_ALLOWED),
     };
     codes.emit(cx, Some(error), &[]);
     Ok(Notice::Problem(problem))

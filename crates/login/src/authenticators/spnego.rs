@@ -14,7 +14,7 @@ use keyraft_core::{
 use keyraft_crypto::{Secret, encoding};
 use keyraft_federation::kerberos::KerberosError;
 use keyraft_model::{
-    EventType, FlowId, Requirement,
+    EventError, EventType, FlowId, PageError, Requirement,
     credential_type::{WEBAUTHN, WEBAUTHN_PASSWORDLESS},
 };
 use keyraft_realm::flows::providers::{CERTIFICATE, KERBEROS};
@@ -117,7 +117,7 @@ fn token_of(header: &str) -> Option<Vec<u8>> {
 fn challenge(cx: &mut AuthContext, prompt: &Prompt) -> Response {
     cx.save_auth_session();
     let mut response = if is_required(cx, prompt) {
-        view::error(cx, StatusCode::UNAUTHORIZED, "kerberosNotSetUp")
+        view::error(cx, StatusCode::UNAUTHORIZED, PageError::KerberosNotSetUp)
     } else {
         view::step(cx, prompt, &Notice::None, |_, form| {
             let page = NegotiatePage { t: form.t, frame: form.frame, action: form.action };
@@ -137,24 +137,33 @@ async fn sign_in(cx: &mut AuthContext, prompt: &Prompt, token: &[u8]) -> Result<
         Negotiated::Refused(KerberosError::OtherMechanism) => return Ok(None),
         Negotiated::Refused(error) => {
             let details = [kind, ("reason", &error.to_string())];
-            cx.event_about(None, EventType::LoginError, Some("invalid_user_credentials"), &details);
+            cx.event_about(None, EventType::LoginError, Some(EventError::InvalidUserCredentials), &details);
             return Ok(None);
         }
         Negotiated::NoUser(principal) => {
             let details = [kind, ("username", &principal.to_string())];
-            cx.event_about(None, EventType::LoginError, Some("user_not_found"), &details);
+            cx.event_about(None, EventType::LoginError, Some(EventError::UserNotFound), &details);
             return Ok(None);
         }
     };
     // A session or an earlier step has named the user, and another one's ticket must not stand in for a factor.
     let is_identified = cx.user.is_some() || !cx.auth_session.passed.is_empty();
     if is_identified && cx.user.as_ref().is_none_or(|named| named.user.id != user.user.id) {
-        cx.event_about(Some(&user), EventType::LoginError, Some("different_user_authenticated"), &[kind]);
+        cx.event_about(
+            Some(&user),
+            EventType::LoginError,
+            Some(EventError::DifferentUserAuthenticated),
+            &[kind],
+        );
         return Ok(None);
     }
     if eligibility::check_user(&cx.browser.realm, &user).is_err() {
-        cx.event_about(Some(&user), EventType::LoginError, Some("user_disabled"), &[kind]);
-        return Ok(Some(cx.with_cookies(view::error(cx, StatusCode::BAD_REQUEST, "accountDisabledMessage"))));
+        cx.event_about(Some(&user), EventType::LoginError, Some(EventError::UserDisabled), &[kind]);
+        return Ok(Some(cx.with_cookies(view::error(
+            cx,
+            StatusCode::BAD_REQUEST,
+            PageError::AccountDisabled,
+        ))));
     }
     if !is_identified {
         cx.auth_session.attempted.clear();

@@ -10,7 +10,7 @@ use keyraft_federation::{
     identity::BrokeredIdentity,
     upstream::{Callback, Exchange, UpstreamError},
 };
-use keyraft_model::{EventType, IdentityProvider};
+use keyraft_model::{EventType, IdentityProvider, PageError};
 use keyraft_web::{Fields, Form, extract::segment, page::redirect};
 use url::form_urlencoded::Serializer;
 
@@ -90,18 +90,18 @@ pub(crate) async fn post(
 /// Finds the login that an answer belongs to, and continues it.
 async fn receive(login: &Login, req: BrowserRequest, alias: &str, answer: &Fields) -> Response {
     let Some(provider) = providers::find(&req.realm, alias) else {
-        return view::error_at(&req, StatusCode::NOT_FOUND, "identityProviderNotFoundMessage");
+        return view::error_at(&req, StatusCode::NOT_FOUND, PageError::IdentityProviderNotFound);
     };
     let Some(state) = answer.filled("state") else {
-        return failure::stray_answer(login, &req, alias, "identityProviderMissingStateMessage");
+        return failure::stray_answer(login, &req, alias, PageError::IdentityProviderMissingState);
     };
     let (pending, query) = match recall(login, &req, &provider, state) {
         Ok(recalled) if answer.duplicated().is_none() => recalled,
-        Ok(_) => return failure::stray_answer(login, &req, alias, "invalidRequestMessage"),
+        Ok(_) => return failure::stray_answer(login, &req, alias, PageError::InvalidRequest),
         Err(key) => return failure::stray_answer(login, &req, alias, key),
     };
     if answer.filled("code").or(answer.filled("error")).is_none() {
-        return failure::stray_answer(login, &req, alias, "identityProviderMissingCodeOrErrorMessage");
+        return failure::stray_answer(login, &req, alias, PageError::IdentityProviderMissingCodeOrError);
     }
     let mut cx = match resume(login, req, query).await {
         Ok(cx) => cx,
@@ -111,18 +111,18 @@ async fn receive(login: &Login, req: BrowserRequest, alias: &str, answer: &Field
     cx.respond(result.map(Some)).await
 }
 
-/// Returns this browser's request with that `state`, and the parameters of its login. The error is a message key.
+/// Returns this browser's request with that `state`, and the parameters of its login.
 pub(super) fn recall(
     login: &Login,
     req: &BrowserRequest,
     provider: &IdentityProvider,
     state: &str,
-) -> Result<(Pending, Fields), &'static str> {
+) -> Result<(Pending, Fields), PageError> {
     if !pending::is_present(&req.cookies(), state) {
         // A `state` that names no tab is none of this server's.
-        return Err(if state.contains('.') { "cookieNotFoundMessage" } else { "invalidRequestMessage" });
+        return Err(if state.contains('.') { PageError::CookieNotFound } else { PageError::InvalidRequest });
     }
-    Pending::recall(&login.services().sealing, req, provider, state).ok_or("invalidRequestMessage")
+    Pending::recall(&login.services().sealing, req, provider, state).ok_or(PageError::InvalidRequest)
 }
 
 /// Resumes the login that [`recall`] has found.
@@ -133,7 +133,7 @@ pub(super) async fn resume(
 ) -> Result<AuthContext, Box<Response>> {
     req.query = query;
     let resumed = req.try_resume(login).await?;
-    resumed.ok_or_else(|| Box::new(view::error_at(&req, StatusCode::BAD_REQUEST, "clientNotFoundMessage")))
+    resumed.ok_or_else(|| Box::new(view::error_at(&req, StatusCode::BAD_REQUEST, PageError::ClientNotFound)))
 }
 
 /// Acts on the answer of an OAuth provider.
@@ -187,7 +187,9 @@ pub(super) async fn refuse_closed(
     }
     if is_late {
         let restarted = required_action::restart_login(cx).await?;
-        return Ok(restarted.or_else(|| Some(view::error(cx, StatusCode::BAD_REQUEST, "expiredCodeMessage"))));
+        return Ok(
+            restarted.or_else(|| Some(view::error(cx, StatusCode::BAD_REQUEST, PageError::ExpiredCode)))
+        );
     }
     Ok((!is_link && providers::is_link_only(provider)).then(|| failure::only_for_linking(cx, alias)))
 }

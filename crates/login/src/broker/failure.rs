@@ -4,7 +4,7 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{Error, broker::links::display_name};
 use keyraft_federation::upstream::UpstreamError;
-use keyraft_model::{Event, EventType, IdentityProvider};
+use keyraft_model::{Event, EventError, EventType, IdentityProvider, PageError};
 
 use super::callback::Declined;
 use crate::{
@@ -17,27 +17,24 @@ use crate::{
     view::{self, Notice},
 };
 
-/// The message key for a request that cannot be sent.
-pub(super) const NOT_SENT: &str = "couldNotSendAuthenticationRequestMessage";
-/// The message key for an answer that is an error or fails a check.
-pub(super) const UNEXPECTED: &str = "identityProviderUnexpectedErrorMessage";
-/// The message key for a refusal, which takes the provider's name.
-pub(crate) const DENIED: &str = "access-denied-when-idp-auth";
-/// The event error of a provider's answer that identifies nobody.
-const LOGIN_FAILURE: &str = "identity_provider_login_failure";
-
 /// The note of an authentication session whose provider has answered with an error. The redirector then stands aside.
 pub(super) const DECLINED: &str = "broker-declined";
 
 /// Emits `IDENTITY_PROVIDER_LOGIN_ERROR`.
-pub(super) fn emit(cx: &AuthContext, alias: &str, error: &str, reason: &str) {
+pub(super) fn emit(cx: &AuthContext, alias: &str, error: EventError, reason: &str) {
     let details = [("identity_provider", alias), ("reason", reason)];
     cx.event(EventType::IdentityProviderLoginError, Some(error), &details);
 }
 
 /// Renders an error page. As in Keycloak, the event's error is the message key.
-pub(super) fn page(cx: &AuthContext, alias: &str, status: StatusCode, key: &str, reason: &str) -> Response {
-    emit(cx, alias, key, reason);
+pub(super) fn page(
+    cx: &AuthContext,
+    alias: &str,
+    status: StatusCode,
+    key: PageError,
+    reason: &str,
+) -> Response {
+    emit(cx, alias, EventError::Page(key), reason);
     cx.with_cookies(view::error(cx, status, key))
 }
 
@@ -47,21 +44,27 @@ pub(super) fn link_expired(cx: &AuthContext, alias: &str) -> Response {
         cx,
         alias,
         StatusCode::BAD_REQUEST,
-        "expiredCodeMessage",
+        PageError::ExpiredCode,
         "the session that asked for the link has ended",
     )
 }
 
 /// Renders the page for a sign-in through a provider with `linkOnly`.
 pub(super) fn only_for_linking(cx: &AuthContext, alias: &str) -> Response {
-    emit(cx, alias, "not_allowed", "the identity provider is only for linking");
-    cx.with_cookies(view::error(cx, StatusCode::BAD_REQUEST, NOT_SENT))
+    emit(cx, alias, EventError::NotAllowed, "the identity provider is only for linking");
+    cx.with_cookies(view::error(cx, StatusCode::BAD_REQUEST, PageError::CouldNotSendAuthenticationRequest))
 }
 
 /// Renders the 400 for an answer that is malformed or belongs to no login of this browser.
-pub(super) fn stray_answer(login: &Login, req: &BrowserRequest, alias: &str, key: &str) -> Response {
-    let details = [("identity_provider", alias), ("reason", key)];
-    emit_stray(login, req, EventType::IdentityProviderLoginError, LOGIN_FAILURE, &details);
+pub(super) fn stray_answer(login: &Login, req: &BrowserRequest, alias: &str, key: PageError) -> Response {
+    let details = [("identity_provider", alias), ("reason", key.as_str())];
+    emit_stray(
+        login,
+        req,
+        EventType::IdentityProviderLoginError,
+        EventError::IdentityProviderLoginFailure,
+        &details,
+    );
     view::error_at(req, StatusCode::BAD_REQUEST, key)
 }
 
@@ -70,14 +73,14 @@ pub(super) fn emit_stray(
     login: &Login,
     req: &BrowserRequest,
     kind: EventType,
-    error: &str,
+    error: EventError,
     details: &[(&str, &str)],
 ) {
     login.services().core.events.emit(&Event {
         kind: kind.to_string(),
         realm_id: req.realm.id.clone(),
         ip_address: Some(req.origin.client_ip.to_string()),
-        error: Some(error.to_owned()),
+        error: Some(error.to_string()),
         details: details.iter().map(|(name, text)| ((*name).to_owned(), (*text).to_owned())).collect(),
         ..Event::default()
     });
@@ -90,15 +93,17 @@ pub(super) async fn upstream(
     error: &UpstreamError,
 ) -> Response {
     tracing::warn!(%error, realm = cx.browser.realm.name, alias = provider.alias, "brokered login failed");
-    emit(cx, &provider.alias, LOGIN_FAILURE, &error.to_string());
+    emit(cx, &provider.alias, EventError::IdentityProviderLoginFailure, &error.to_string());
     if cx.request.silent {
         return cx.abort(AbortReason::LoginRequired).await;
     }
     let (status, key) = match error {
-        UpstreamError::Unreachable(_) => (StatusCode::BAD_GATEWAY, "identityProviderUnreachableMessage"),
-        UpstreamError::NotAdmitted(_) => (StatusCode::BAD_GATEWAY, DENIED),
-        UpstreamError::WrongNonce => (StatusCode::BAD_REQUEST, UNEXPECTED),
-        UpstreamError::Misconfigured(_) | UpstreamError::Invalid(_) => (StatusCode::BAD_GATEWAY, UNEXPECTED),
+        UpstreamError::Unreachable(_) => (StatusCode::BAD_GATEWAY, PageError::IdentityProviderUnreachable),
+        UpstreamError::NotAdmitted(_) => (StatusCode::BAD_GATEWAY, PageError::AccessDeniedWhenIdpAuth),
+        UpstreamError::WrongNonce => (StatusCode::BAD_REQUEST, PageError::IdentityProviderUnexpectedError),
+        UpstreamError::Misconfigured(_) | UpstreamError::Invalid(_) => {
+            (StatusCode::BAD_GATEWAY, PageError::IdentityProviderUnexpectedError)
+        }
     };
     cx.with_cookies(view::error_naming(cx, status, key, display_name(provider)))
 }
@@ -117,7 +122,8 @@ pub(super) async fn declined(
         _ => {
             let mut details = vec![("identity_provider", provider.alias.as_str()), ("reason", reason)];
             details.extend((!description.is_empty()).then_some(("error_description", description.as_str())));
-            let (kind, error) = (EventType::IdentityProviderLoginError, Some(LOGIN_FAILURE));
+            let (kind, error) =
+                (EventType::IdentityProviderLoginError, Some(EventError::IdentityProviderLoginFailure));
             if code == "access_denied" {
                 // Keycloak emits no event, and many providers describe a cancellation too.
                 cx.core().events.remember(&cx.build_event(cx.user.as_deref(), kind, error, &details));
@@ -136,9 +142,14 @@ pub(super) async fn declined(
     cx.auth_session.notes.insert(DECLINED.to_owned(), String::new());
     let name = display_name(provider);
     let (status, key, notice) = if code == "access_denied" {
-        (StatusCode::UNAUTHORIZED, DENIED, Notice::DeniedByProvider(name.to_owned()))
+        (
+            StatusCode::UNAUTHORIZED,
+            PageError::AccessDeniedWhenIdpAuth,
+            Notice::DeniedByProvider(name.to_owned()),
+        )
     } else {
-        (StatusCode::BAD_GATEWAY, UNEXPECTED, Notice::Problem(UNEXPECTED))
+        let key = PageError::IdentityProviderUnexpectedError;
+        (StatusCode::BAD_GATEWAY, key, Notice::Problem(key.as_str()))
     };
     match cx.step().await? {
         Ok(Step::Ask(prompt)) => cx.page(&prompt, notice).await,

@@ -6,7 +6,7 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord, broker::links};
 use keyraft_federation::identity::BrokeredIdentity;
-use keyraft_model::{EventType, IdentityProvider};
+use keyraft_model::{EventError, EventType, IdentityProvider, PageError};
 use keyraft_realm::required_actions::Action;
 
 use crate::{
@@ -29,7 +29,7 @@ impl AuthContext {
         }
         // The user may have lost a role or a level while the browser was at the provider.
         let Some(user) = self.linking_user(provider).await? else {
-            return Ok(self.link_failed(provider, "expiredActionMessage"));
+            return Ok(self.link_failed(provider, PageError::ExpiredAction));
         };
         if let Some(refusal) = idp_link::refusal(self, &user).await? {
             return Ok(self.with_cookies(refusal));
@@ -45,7 +45,7 @@ impl AuthContext {
                 self.note_done(Action::IdpLink.alias());
                 self.auth_session.action_status = Some("cancelled".to_owned());
             }
-            Err(_) => return Ok(self.link_failed(provider, "identityProviderUnexpectedErrorMessage")),
+            Err(_) => return Ok(self.link_failed(provider, PageError::IdentityProviderUnexpectedError)),
         }
         Box::pin(self.next_with_notice(Notice::None)).await
     }
@@ -61,15 +61,15 @@ impl AuthContext {
         Ok((is_due && is_named).then_some(user))
     }
 
-    /// Stores the link and its tokens. The inner error is a message key.
+    /// Stores the link and its tokens.
     async fn add_link(
         &mut self,
         provider: &IdentityProvider,
         identity: &BrokeredIdentity,
         user: &UserRecord,
-    ) -> Result<Result<(), &'static str>, Error> {
+    ) -> Result<Result<(), PageError>, Error> {
         if !self.take_link().await? {
-            return Ok(Err("expiredActionMessage"));
+            return Ok(Err(PageError::ExpiredAction));
         }
         let (core, realm, id) = (self.core(), &self.browser.realm, &user.user.id);
         let is_new = core.brokered_user(realm, &provider.alias, &identity.subject).await?.is_none();
@@ -84,8 +84,8 @@ impl AuthContext {
         }
         let linked = match core.brokered_user(realm, &provider.alias, &identity.subject).await? {
             Some(owner) if owner.user.id == *id => owner,
-            Some(_) => return Ok(Err("identityProviderAlreadyLinkedMessage")),
-            None => return Ok(Err("identityProviderAlreadyLinkedToCurrentUserMessage")),
+            Some(_) => return Ok(Err(PageError::IdentityProviderAlreadyLinked)),
+            None => return Ok(Err(PageError::IdentityProviderAlreadyLinkedToCurrentUser)),
         };
         core.store_broker_tokens(realm, provider, identity, id).await?;
         self.user = Some(linked);
@@ -99,8 +99,8 @@ impl AuthContext {
     }
 
     /// Shows an error page. As in Keycloak, the event's error is the message key.
-    fn link_failed(&mut self, provider: &IdentityProvider, key: &str) -> Response {
-        idp_link::emit_error(self, key);
+    fn link_failed(&mut self, provider: &IdentityProvider, key: PageError) -> Response {
+        idp_link::emit_error(self, EventError::Page(key));
         self.save_auth_session();
         self.with_cookies(view::error_naming(
             self,

@@ -9,7 +9,8 @@ use keyraft_core::{Error, UserRecord, auth::eligibility, broker::mappers};
 use keyraft_crypto::jose::numeric_date;
 use keyraft_federation::{identity::BrokeredIdentity, upstream::has_group_overage};
 use keyraft_model::{
-    EventType, FlowId, HasSettings as _, IdentityProvider, UnixMs, credential_type, setting::broker_config,
+    EventError, EventType, FlowId, HasSettings as _, IdentityProvider, PageError, UnixMs, credential_type,
+    setting::broker_config,
 };
 use keyraft_web::page::redirect;
 
@@ -42,7 +43,7 @@ impl AuthContext {
             return Ok(self.with_cookies(view::error(
                 self,
                 StatusCode::BAD_REQUEST,
-                "accountDisabledMessage",
+                PageError::AccountDisabled,
             )));
         }
         let (status, key, error) =
@@ -51,9 +52,9 @@ impl AuthContext {
                     self.user = Some(user);
                     return self.continue_as_linked().await;
                 }
-                Err(error @ Error::Conflict { .. }) => (StatusCode::CONFLICT, "emailExistsMessage", error),
+                Err(error @ Error::Conflict { .. }) => (StatusCode::CONFLICT, PageError::EmailExists, error),
                 Err(error @ Error::Invalid { .. }) => {
-                    (StatusCode::INTERNAL_SERVER_ERROR, failure::UNEXPECTED, error)
+                    (StatusCode::INTERNAL_SERVER_ERROR, PageError::IdentityProviderUnexpectedError, error)
                 }
                 Err(error) => return Err(error),
             };
@@ -61,22 +62,26 @@ impl AuthContext {
     }
 
     /// Returns the event error for a user who is disabled or locked out.
-    pub(super) async fn obstacle_of(&self, user: &UserRecord) -> Result<Option<&'static str>, Error> {
+    pub(super) async fn obstacle_of(&self, user: &UserRecord) -> Result<Option<EventError>, Error> {
         let realm = &self.browser.realm;
         if eligibility::check_user(realm, user).is_err() {
-            return Ok(Some("user_disabled"));
+            return Ok(Some(EventError::UserDisabled));
         }
-        Ok(self.core().is_locked_out(realm, &user.user.id).await?.then_some("user_temporarily_disabled"))
+        Ok(self
+            .core()
+            .is_locked_out(realm, &user.user.id)
+            .await?
+            .then_some(EventError::UserTemporarilyDisabled))
     }
 
     /// Continues with the post broker login flow or the required actions, once [`AuthContext::user`] is linked.
     pub(crate) async fn continue_as_linked(&mut self) -> Result<Response, Error> {
         let Some(user) = self.user.clone() else {
-            return Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, "expiredCodeMessage")));
+            return Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, PageError::ExpiredCode)));
         };
         if self.identity.is_some() && self.continued().is_none() {
             self.discard_brokered().await;
-            self.event(EventType::LoginError, Some("different_user_authenticated"), &[]);
+            self.event(EventType::LoginError, Some(EventError::DifferentUserAuthenticated), &[]);
             let name = self.signed_in_name().await?;
             return Ok(view::other_user(self, &name));
         }
@@ -188,9 +193,11 @@ impl AuthContext {
     }
 
     /// Returns the event type under which Keycloak reports a failed step of the first or the post broker login flow.
-    pub(crate) fn brokered_event_type(&self, kind: EventType, error: Option<&str>) -> EventType {
-        let is_after_flow =
-            matches!(error, Some("rejected_by_user" | "interaction_required" | "expired_code"));
+    pub(crate) fn brokered_event_type(&self, kind: EventType, error: Option<EventError>) -> EventType {
+        let is_after_flow = matches!(
+            error,
+            Some(EventError::RejectedByUser | EventError::InteractionRequired | EventError::ExpiredCode)
+        );
         let is_in_flow = self.auth_session.binding == FlowBinding::PostBrokerLogin && !is_after_flow;
         if kind == EventType::LoginError && is_in_flow && self.post_login_flow().is_some() {
             EventType::IdentityProviderPostLoginError

@@ -3,25 +3,12 @@
 use axum::{extract::Path, response::Response};
 use http::StatusCode;
 use keyraft_crypto::{digest, encoding};
-use keyraft_federation::{
-    saml::is_saml,
-    upstream::{AuthorizationRequest, Exchange, UpstreamError},
-};
-use keyraft_model::{HasSettings as _, IdentityProvider, setting::broker_config};
-use keyraft_web::{
-    extract::{query_value, segment},
-    page::redirect,
-};
+use keyraft_federation::{saml::is_saml, upstream::{AuthorizationRequest, Exchange, UpstreamError}};
+use keyraft_model::{HasSettings as _, IdentityProvider, setting::broker_config, PageError};
+use keyraft_web::{extract::{query_value, segment}, page::redirect};
 
-use super::{
-    Purpose, failure, forwarding,
-    pending::{self, Pending},
-    providers, saml,
-};
-use crate::{
-    auth_context::AuthContext, auth_session, browser_request::BrowserRequest, extractors::ResumedLogin,
-    flow::FlowFailure, protocol::AbortReason, view,
-};
+use super::{Purpose, failure, forwarding, pending::{self, Pending}, providers, saml};
+use crate::{auth_context::AuthContext, auth_session, browser_request::BrowserRequest, extractors::ResumedLogin, flow::FlowFailure, protocol::AbortReason, view};
 
 /// The note of an authentication session whose user has asked to link an account. It holds [`AuthContext::linker`].
 const LINKER: &str = "broker-linker";
@@ -112,7 +99,7 @@ pub(crate) async fn start(
     let ResumedLogin { mut cx, query } = match resumed {
         Ok(resumed) => resumed,
         Err(response) if req.query.has("session_code") => return response,
-        Err(_) => return view::error_at(&req, StatusCode::BAD_REQUEST, "invalidRequestMessage"),
+        Err(_) => return view::error_at(&req, StatusCode::BAD_REQUEST, PageError::InvalidRequest),
     };
     // Prevents login CSRF: only a page of this tab knows the code.
     if !cx.is_tab_code(query.filled("session_code")) {
@@ -120,7 +107,7 @@ pub(crate) async fn start(
             &cx,
             &alias,
             StatusCode::BAD_REQUEST,
-            "invalidRequestMessage",
+            PageError::InvalidRequest,
             "wrong session code",
         );
     }
@@ -132,7 +119,7 @@ pub(crate) async fn start(
     let Some(provider) = provider.filter(|provider| linker.is_some() || !providers::is_link_only(provider))
     else {
         let reason = "the identity provider is unknown, disabled, not supported or only for linking";
-        return failure::page(&cx, &alias, StatusCode::BAD_GATEWAY, failure::NOT_SENT, reason);
+        return failure::page(&cx, &alias, StatusCode::BAD_GATEWAY, PageError::CouldNotSendAuthenticationRequest, reason);
     };
     if !cx.may_leave_for(&provider) {
         return cx.abort(AbortReason::LoginRequired).await;
@@ -156,11 +143,11 @@ pub(super) async fn send(cx: &mut AuthContext, provider: &IdentityProvider, pend
         Err(error @ UpstreamError::Unreachable(_)) => return failure::upstream(cx, provider, &error).await,
         Err(error) => {
             let reason = error.to_string();
-            return failure::page(cx, &provider.alias, StatusCode::BAD_GATEWAY, failure::NOT_SENT, &reason);
+            return failure::page(cx, &provider.alias, StatusCode::BAD_GATEWAY, PageError::CouldNotSendAuthenticationRequest, &reason);
         }
     };
     if pending.remember(cx, provider, &state).is_none() {
-        return view::error(cx, StatusCode::BAD_REQUEST, "requestTooLargeMessage");
+        return view::error(cx, StatusCode::BAD_REQUEST, PageError::RequestTooLarge);
     }
     cx.with_cookies(response)
 }

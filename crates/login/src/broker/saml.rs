@@ -10,7 +10,7 @@ use axum::{
 use http::{StatusCode, header};
 use keyraft_core::{RealmView, broker::saml::Answer};
 use keyraft_federation::saml::{Check, Refusal, is_saml};
-use keyraft_model::{EventType, IdentityProvider};
+use keyraft_model::{EventError, EventType, IdentityProvider, PageError};
 use keyraft_web::{
     Fields, Form, Frame, Messages, Page,
     extract::{Locales, segment},
@@ -60,7 +60,7 @@ pub(crate) async fn post_for_client(
 }
 
 fn not_found(req: &BrowserRequest) -> Response {
-    view::error_at(req, StatusCode::NOT_FOUND, "identityProviderNotFoundMessage")
+    view::error_at(req, StatusCode::NOT_FOUND, PageError::IdentityProviderNotFound)
 }
 
 /// Receives a message in the query. `url_name` names the client of an IdP-initiated login.
@@ -112,8 +112,8 @@ async fn dispatch(
         (Err(refusal), _) => return refuse(login, &req, provider, &refusal),
         _ => {
             let details = [("identity_provider", provider.alias.as_str())];
-            failure::emit_stray(login, &req, EventType::LoginError, "invalid_request", &details);
-            return view::error_at(&req, StatusCode::BAD_REQUEST, "invalidRequestMessage");
+            failure::emit_stray(login, &req, EventType::LoginError, EventError::InvalidRequest, &details);
+            return view::error_at(&req, StatusCode::BAD_REQUEST, PageError::InvalidRequest);
         }
     };
     if ["LogoutRequest", "LogoutResponse"].iter().any(|name| received.document.is(SAMLP, name)) {
@@ -162,8 +162,11 @@ pub(super) fn refuse(
     refusal: &Refusal,
 ) -> Response {
     report(login, req, provider, refusal);
-    let key =
-        if refusal.check == Check::Connection { failure::UNEXPECTED } else { refusal.check.message_key() };
+    let key = if refusal.check == Check::Connection {
+        PageError::IdentityProviderUnexpectedError
+    } else {
+        refusal.check.message_key()
+    };
     view::error_at(req, status(refusal), key)
 }
 

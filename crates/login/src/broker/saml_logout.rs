@@ -13,7 +13,7 @@ use keyraft_core::{
     },
 };
 use keyraft_federation::saml::{Check, Refusal, Settings, is_saml};
-use keyraft_model::{DurationMs, EntityKind, EventType, IdentityProvider, UnixMs};
+use keyraft_model::{DurationMs, EntityKind, EventError, EventType, IdentityProvider, PageError, UnixMs};
 use keyraft_web::{Frame, Page, page::redirect, pages::FormPostPage};
 use keyraft_wire::{
     oauth::redirect_uri,
@@ -82,12 +82,12 @@ pub(super) async fn receive(
     result.unwrap_or_else(|failure| match failure {
         Failure::Refused(refusal) if is_request && refusal.check == Check::Signature => {
             super::saml::report(login, &browser, provider, &refusal);
-            view::error_at(&browser, StatusCode::BAD_REQUEST, "invalidRequesterMessage")
+            view::error_at(&browser, StatusCode::BAD_REQUEST, PageError::InvalidRequester)
         }
         Failure::Refused(refusal) => super::saml::refuse(login, &browser, provider, &refusal),
         Failure::Unexpected => {
-            emit_error(logout, provider, "user_session_not_found");
-            view::error_at(&browser, StatusCode::BAD_REQUEST, "identityProviderUnexpectedErrorMessage")
+            emit_error(logout, provider, EventError::UserSessionNotFound);
+            view::error_at(&browser, StatusCode::BAD_REQUEST, PageError::IdentityProviderUnexpectedError)
         }
         Failure::Server(error) => error_pages::unavailable(&req, &error),
     })
@@ -159,14 +159,14 @@ async fn accept_response(
     let is_complete = response.status.is_success() && response.status.detail.is_none();
     let next = logout.resume(key, &party, is_complete).await?.ok_or(Failure::Unexpected)?;
     if !response.status.is_success() {
-        emit_error(logout, provider, "logout_failed");
+        emit_error(logout, provider, EventError::LogoutFailed);
     }
     Ok(next)
 }
 
-fn emit_error(logout: Logout<'_>, provider: &IdentityProvider, error: &str) {
+fn emit_error(logout: Logout<'_>, provider: &IdentityProvider, error: EventError) {
     let mut event = logout.event(EventType::LogoutError, None);
-    event.error = Some(error.to_owned());
+    event.error = Some(error.to_string());
     event.details.insert("identity_provider".to_owned(), provider.alias.clone());
     logout.core().events.emit(&event);
 }

@@ -8,15 +8,12 @@ use keyraft_core::{
     Core, RealmView, UserRecord,
     services::hooks::{self, HookCall, payload},
 };
-use keyraft_model::{Client, HookKind};
+use keyraft_model::{Client, EventError, HookKind};
 use keyraft_web::RequestOrigin;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{Rejection, one_line};
-
-/// The error of an event whose request a hook has denied.
-pub const DENIED: &str = "hook_denied";
 
 /// The maximum number of field errors that are read from an answer.
 const MAX_FIELD_ERRORS: usize = 50;
@@ -118,7 +115,7 @@ fn denied(hook: &str, answer: Answer) -> Denial {
     let mut details = vec![("hook", hook.to_owned())];
     details.extend(answer.reason.as_deref().and_then(one_line).map(|reason| ("hook_reason", reason)));
     let rejection = Rejection {
-        error: DENIED,
+        error: EventError::HookDenied,
         details,
         status: StatusCode::FORBIDDEN,
         message: answer.message.as_deref().and_then(one_line),
@@ -131,7 +128,7 @@ fn denied(hook: &str, answer: Answer) -> Denial {
 
 fn failed(hook: &str, error: &hooks::HookError) -> Denial {
     let rejection = Rejection {
-        error: hooks::FAILED,
+        error: EventError::HookFailed,
         details: vec![("hook", hook.to_owned()), ("reason", error.to_string())],
         status: StatusCode::SERVICE_UNAVAILABLE,
         message: None,

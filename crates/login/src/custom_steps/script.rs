@@ -12,7 +12,7 @@ use keyraft_core::{
     services::scripts::{self, Subject},
 };
 use keyraft_model::{
-    Attributes, Client, FlowId,
+    Attributes, Client, EventError, FlowId, RefusalReason,
     script::{Authentication, Call, Cause, Failure, Kind, Request, Script, Verdict},
 };
 use serde::{Deserialize, Serialize};
@@ -144,20 +144,22 @@ impl<'a> ScriptLogin<'a> {
 /// The event and the page that Keycloak has for a constant of its `AuthenticationFlowError`.
 fn refused(script: &Script, flow_error: &str, message: Option<&str>, status: Option<u16>) -> Rejection {
     let (error, default_key) = match flow_error {
-        "INVALID_USER" => ("user_not_found", "invalidUserMessage"),
-        "USER_DISABLED" => ("user_disabled", "accountDisabledMessage"),
-        "USER_TEMPORARILY_DISABLED" => ("user_temporarily_disabled", "accountTemporarilyDisabledMessage"),
-        "INVALID_CLIENT_SESSION" => ("invalid_code", "invalidCodeMessage"),
-        "EXPIRED_CODE" => ("expired_code", "expiredCodeMessage"),
-        "CREDENTIAL_SETUP_REQUIRED" => ("invalid_user_credentials", "credentialSetupRequired"),
-        "GENERIC_AUTHENTICATION_ERROR" => ("generic_authentication_error", "accessDenied"),
-        _ => ("invalid_user_credentials", "invalidUserMessage"),
+        "INVALID_USER" => (EventError::UserNotFound, "invalidUserMessage"),
+        "USER_DISABLED" => (EventError::UserDisabled, "accountDisabledMessage"),
+        "USER_TEMPORARILY_DISABLED" => {
+            (EventError::UserTemporarilyDisabled, "accountTemporarilyDisabledMessage")
+        }
+        "INVALID_CLIENT_SESSION" => (EventError::InvalidCode, "invalidCodeMessage"),
+        "EXPIRED_CODE" => (EventError::ExpiredCode, "expiredCodeMessage"),
+        "CREDENTIAL_SETUP_REQUIRED" => (EventError::InvalidUserCredentials, "credentialSetupRequired"),
+        "GENERIC_AUTHENTICATION_ERROR" => (EventError::GenericAuthenticationError, "accessDenied"),
+        _ => (EventError::InvalidUserCredentials, "invalidUserMessage"),
     };
     let status =
         status.filter(|code| (400..600).contains(code)).and_then(|code| StatusCode::from_u16(code).ok());
     Rejection {
         error,
-        details: vec![("reason", "the script refused the login".to_owned()), ("script", script.file.clone())],
+        details: vec![("reason", RefusalReason::ScriptRefused.to_string()), ("script", script.file.clone())],
         status: status.unwrap_or(StatusCode::BAD_REQUEST),
         message: message.and_then(one_line),
         default_key,
@@ -173,5 +175,5 @@ fn failed(failure: &Failure) -> Rejection {
         }
     };
     let details = vec![(Failure::DETAIL, failure.to_string())];
-    Rejection { error: scripts::FAILED, details, status, message: None, default_key }
+    Rejection { error: EventError::ScriptFailed, details, status, message: None, default_key }
 }

@@ -3,7 +3,7 @@
 use axum::response::Response;
 use futures::future::BoxFuture;
 use http::StatusCode;
-use keyraft_model::EventType;
+use keyraft_model::{EventError, EventType, PageError};
 use keyraft_web::page::redirect;
 
 use crate::{
@@ -82,8 +82,8 @@ impl AuthContext {
         let made = Self::new(login, browser, request, browser_id, auth_session::new_tab_id()).await;
         let mut cx = made.map_err(|(browser, error)| Box::new(view::unavailable(&browser, &error)))?;
         if !cx.request.silent && !auth_session::fits(&cx.request) {
-            cx.event(EventType::LoginError, Some("invalid_request"), &[]);
-            return Err(Box::new(view::error(&cx, StatusCode::BAD_REQUEST, "requestTooLargeMessage")));
+            cx.event(EventType::LoginError, Some(EventError::InvalidRequest), &[]);
+            return Err(Box::new(view::error(&cx, StatusCode::BAD_REQUEST, PageError::RequestTooLarge)));
         }
         cx.is_new_tab = true;
         cx.ensure_browser_cookie();

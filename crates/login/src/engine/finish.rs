@@ -18,7 +18,7 @@ use keyraft_core::{
         sessions::{self, Started},
     },
 };
-use keyraft_model::{DurationMs, Event, EventType, UnixMs};
+use keyraft_model::{DurationMs, Event, EventType, PageError, UnixMs};
 use keyraft_realm::flows::providers::EMAIL_FACTOR;
 use keyraft_web::device;
 
@@ -90,7 +90,7 @@ impl AuthContext {
             Started::NoSession if joined.is_some() => self.without_session().await,
             Started::LoginTaken => Ok(self.abort(AbortReason::Expired).await),
             Started::OtherUser | Started::NoSession => {
-                Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, "expiredCodeMessage")))
+                Ok(self.with_cookies(view::error(self, StatusCode::BAD_REQUEST, PageError::ExpiredCode)))
             }
         }
     }

@@ -3,7 +3,7 @@
 use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::Error;
-use keyraft_model::EventType;
+use keyraft_model::{EventError, EventType, PageError};
 use keyraft_realm::required_actions::Action;
 use keyraft_web::page::redirect;
 
@@ -67,10 +67,10 @@ impl AuthContext {
         let error = match why {
             // No event: clients try `prompt=none` whenever they open, and the terms action has emitted its own.
             AbortReason::LoginRequired | AbortReason::TermsDeclined => None,
-            AbortReason::InteractionRequired => Some("interaction_required"),
-            AbortReason::AccessDenied => Some("rejected_by_user"),
-            AbortReason::Expired => Some("expired_code"),
-            AbortReason::NotAllowed => Some("not_allowed"),
+            AbortReason::InteractionRequired => Some(EventError::InteractionRequired),
+            AbortReason::AccessDenied => Some(EventError::RejectedByUser),
+            AbortReason::Expired => Some(EventError::ExpiredCode),
+            AbortReason::NotAllowed => Some(EventError::NotAllowed),
         };
         if error.is_some() {
             self.event(EventType::LoginError, error, &[]);
@@ -105,43 +105,49 @@ impl AuthContext {
         let error = match failure {
             FlowFailure::NoAccount(why) => return self.with_cookies(self.refuse_first_login(*why)),
             FlowFailure::Rejected(rejection) => return self.reject(rejection).await,
-            FlowFailure::NotBuilt(_) => "authenticator_not_supported",
-            FlowFailure::Denied(_) | FlowFailure::NotAdmitted(_) => "access_denied",
-            FlowFailure::Ineligible(_) | FlowFailure::Refused(_) => "user_disabled",
+            FlowFailure::NotBuilt(_) => EventError::AuthenticatorNotSupported,
+            FlowFailure::Denied(_) | FlowFailure::NotAdmitted(_) => EventError::AccessDenied,
+            FlowFailure::Ineligible(_) | FlowFailure::Refused(_) => EventError::UserDisabled,
             FlowFailure::LevelNotReached | FlowFailure::NotMember(_) | FlowFailure::TooManySessions(_) => {
-                "generic_authentication_error"
+                EventError::GenericAuthenticationError
             }
-            FlowFailure::NoSecondFactor | FlowFailure::NotConfigured(_) => "credential_setup_required",
-            FlowFailure::NoAlternativeSucceeded | FlowFailure::NoCredential => "invalid_user_credentials",
-            FlowFailure::Broken(_) | FlowFailure::AwaitsScript(_) => "invalid_flow",
+            FlowFailure::NoSecondFactor | FlowFailure::NotConfigured(_) => {
+                EventError::CredentialSetupRequired
+            }
+            FlowFailure::NoAlternativeSucceeded | FlowFailure::NoCredential => {
+                EventError::InvalidUserCredentials
+            }
+            FlowFailure::Broken(_) | FlowFailure::AwaitsScript(_) => EventError::InvalidFlow,
         };
         self.event(EventType::LoginError, Some(error), &[("reason", &failure.to_string())]);
-        let page = |status, key: &str| view::error(self, status, key);
+        let page = |status, key| view::error(self, status, key);
         self.with_cookies(match failure {
             FlowFailure::NotBuilt(name) => view::step_not_available(self, name),
             FlowFailure::NotConfigured(_) | FlowFailure::NoSecondFactor => {
-                page(StatusCode::BAD_REQUEST, "credentialSetupRequired")
+                page(StatusCode::BAD_REQUEST, PageError::CredentialSetupRequired)
             }
             FlowFailure::Denied(message) => {
-                page(StatusCode::UNAUTHORIZED, message.as_deref().unwrap_or("accessDenied"))
+                let key = message.as_deref().unwrap_or(PageError::AccessDenied.as_str());
+                view::custom_error(self, StatusCode::UNAUTHORIZED, key)
             }
             FlowFailure::Ineligible(_) | FlowFailure::Refused(_) => {
-                page(StatusCode::BAD_REQUEST, "accountDisabledMessage")
+                page(StatusCode::BAD_REQUEST, PageError::AccountDisabled)
             }
             FlowFailure::NotAdmitted(_) if self.request.silent => {
                 self.protocol().refuse(&self.browser, &self.request, AbortReason::AccessDenied).await
             }
             FlowFailure::NotAdmitted(_) => switch_user::page(self),
-            FlowFailure::LevelNotReached => page(StatusCode::BAD_REQUEST, "acrNotFulfilled"),
+            FlowFailure::LevelNotReached => page(StatusCode::BAD_REQUEST, PageError::AcrNotFulfilled),
             FlowFailure::NotMember(organization) => view::not_member(self, organization.as_deref()),
             FlowFailure::TooManySessions(message) => {
-                page(StatusCode::FORBIDDEN, message.as_deref().unwrap_or("sessionLimitExceeded"))
+                let key = message.as_deref().unwrap_or(PageError::SessionLimitExceeded.as_str());
+                view::custom_error(self, StatusCode::FORBIDDEN, key)
             }
             FlowFailure::NoAlternativeSucceeded | FlowFailure::NoCredential | FlowFailure::NoAccount(_) => {
-                page(StatusCode::BAD_REQUEST, "invalidUserMessage")
+                page(StatusCode::BAD_REQUEST, PageError::InvalidUser)
             }
             FlowFailure::Broken(_) | FlowFailure::AwaitsScript(_) | FlowFailure::Rejected(_) => {
-                page(StatusCode::BAD_REQUEST, "internalServerError")
+                page(StatusCode::BAD_REQUEST, PageError::InternalServerError)
             }
         })
     }

@@ -157,7 +157,7 @@ impl<'a> Logout<'a> {
         };
         let Err(violation) = realm.client_policies().run(&cx, &mut Effects::default()) else { return true };
         let mut event = self.event(EventType::LogoutError, Some(&client.client_id));
-        event.error = Some(violation.error.to_owned());
+        event.error = Some(violation.error.to_string());
         event.details.extend(violation.details());
         self.core().events.emit(&event);
         sequence.violation.get_or_insert(violation);

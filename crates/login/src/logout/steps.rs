@@ -10,7 +10,7 @@ use axum::{
 use http::StatusCode;
 use keyraft_core::{Error, broker::UpstreamVisit};
 use keyraft_crypto::random;
-use keyraft_model::{ClientUuid, DurationMs, EntityKind};
+use keyraft_model::{ClientUuid, DurationMs, EntityKind, PageError};
 use keyraft_web::{
     Cookie, Frame, Page,
     cookies::{Lifetime, SameSite},
@@ -199,7 +199,7 @@ pub(crate) async fn after_frames(State(login): State<Login>, browser: BrowserReq
     let logout = Logout { login: &login, req: &req, query: &browser.query };
     match logout.resume(browser.query.get("key").unwrap_or_default(), &Awaited::Frames, true).await {
         Ok(Some(response)) => response,
-        Ok(None) => view::error_at(&browser, StatusCode::BAD_REQUEST, "sessionNotActiveMessage"),
+        Ok(None) => view::error_at(&browser, StatusCode::BAD_REQUEST, PageError::SessionNotActive),
         Err(error) => error_pages::unavailable(&req, &error),
     }
 }

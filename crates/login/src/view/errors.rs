@@ -3,7 +3,7 @@
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 use keyraft_core::{ClientView, Error, RealmView};
-use keyraft_model::UnixMs;
+use keyraft_model::{PageError, RefusalReason, UnixMs};
 use keyraft_web::{
     Frame, Messages, Page, RequestId, RequestOrigin,
     extract::Locales,
@@ -19,7 +19,12 @@ use crate::{
 };
 
 /// Renders an error of a login in progress. The restart link keeps the client's request.
-pub(crate) fn error(cx: &AuthContext, status: StatusCode, key: &str) -> Response {
+pub(crate) fn error(cx: &AuthContext, status: StatusCode, key: PageError) -> Response {
+    custom_error(cx, status, key.as_str())
+}
+
+/// Like [`error`], for a message key or a text from an authenticator's settings.
+pub(crate) fn custom_error(cx: &AuthContext, status: StatusCode, key: &str) -> Response {
     let t = texts(cx);
     let sentence = t.get(key).into_owned();
     // The page has a restart button, so advice is shown only if restarting would not help.
@@ -28,12 +33,18 @@ pub(crate) fn error(cx: &AuthContext, status: StatusCode, key: &str) -> Response
 }
 
 /// Like [`error`], for a message that may name an identity provider.
-pub(crate) fn error_naming(cx: &AuthContext, status: StatusCode, key: &str, name: &str) -> Response {
+pub(crate) fn error_naming(cx: &AuthContext, status: StatusCode, key: PageError, name: &str) -> Response {
     error_with(cx, status, key, &[&texts(cx).resolve(name)])
 }
 
 /// Like [`error`], for a message with arguments.
-pub(crate) fn error_with(cx: &AuthContext, status: StatusCode, key: &str, arguments: &[&str]) -> Response {
+pub(crate) fn error_with(
+    cx: &AuthContext,
+    status: StatusCode,
+    key: PageError,
+    arguments: &[&str],
+) -> Response {
+    let key = key.as_str();
     let t = texts(cx);
     page(cx, &t, status, cause(cx, key, ""), &t.with(key, arguments), None)
 }
@@ -47,38 +58,38 @@ pub(crate) fn rejected(cx: &AuthContext, rejection: &Rejection) -> Response {
 /// Renders the error for an unavailable step, naming the step and the contact.
 pub(crate) fn step_not_available(cx: &AuthContext, name: &str) -> Response {
     let t = texts(cx);
-    let sentence = t.with("stepNotAvailable", &[name]).into_owned();
+    let key = PageError::StepNotAvailable.as_str();
+    let sentence = t.with(key, &[name]).into_owned();
     let advice = t.get("stepNotAvailableHelp").into_owned();
-    page(cx, &t, StatusCode::BAD_REQUEST, cause(cx, "stepNotAvailable", name), &sentence, Some(&advice))
+    page(cx, &t, StatusCode::BAD_REQUEST, cause(cx, key, name), &sentence, Some(&advice))
 }
 
 /// The flow requires a membership that the user lacks: of the named organization, or of any.
 pub(crate) fn not_member(cx: &AuthContext, organization: Option<&str>) -> Response {
     let t = texts(cx);
-    let key = if organization.is_some() { "notMemberOfOrganization" } else { "notMemberOfAnyOrganization" };
-    let sentence = t.with(key, organization.as_slice()).into_owned();
-    page(cx, &t, StatusCode::FORBIDDEN, cause(cx, key, ""), &sentence, None)
+    let key = if organization.is_some() {
+        PageError::NotMemberOfOrganization
+    } else {
+        PageError::NotMemberOfAnyOrganization
+    };
+    let sentence = t.with(key.as_str(), organization.as_slice()).into_owned();
+    page(cx, &t, StatusCode::FORBIDDEN, cause(cx, key.as_str(), ""), &sentence, None)
 }
 
 /// Renders the error for an invited user who is already a member.
 pub(crate) fn already_member(cx: &AuthContext, username: &str, organization: &str) -> Response {
     let t = texts(cx);
-    let sentence = t.with("orgMemberAlready", &[username, organization]).into_owned();
-    page(cx, &t, StatusCode::BAD_REQUEST, cause(cx, "orgMemberAlready", ""), &sentence, None)
+    let key = PageError::OrgMemberAlready.as_str();
+    let sentence = t.with(key, &[username, organization]).into_owned();
+    page(cx, &t, StatusCode::BAD_REQUEST, cause(cx, key, ""), &sentence, None)
 }
 
 /// Renders the error for a browser in which another user is signed in.
 pub(crate) fn other_user(cx: &AuthContext, name: &str) -> Response {
     let t = texts(cx);
-    let sentence = t.with("differentUserAuthenticated", &[name]).into_owned();
-    cx.with_cookies(page(
-        cx,
-        &t,
-        StatusCode::BAD_REQUEST,
-        cause(cx, "differentUserAuthenticated", ""),
-        &sentence,
-        None,
-    ))
+    let key = PageError::DifferentUserAuthenticated.as_str();
+    let sentence = t.with(key, &[name]).into_owned();
+    cx.with_cookies(page(cx, &t, StatusCode::BAD_REQUEST, cause(cx, key, ""), &sentence, None))
 }
 
 /// Returns the cause of an error page, with the login's client and user.
@@ -129,7 +140,7 @@ pub(crate) fn page_expired(cx: &AuthContext, execution: &str) -> Response {
 }
 
 /// The message key for a request that was shed.
-pub(crate) const OVERLOADED: &str = "tooManyTries";
+pub(crate) const OVERLOADED: &str = PageError::TooManyTries.as_str();
 
 /// Turns a form that shows [`OVERLOADED`] into a 503. The middleware adds `Retry-After`.
 pub(crate) fn overloaded(mut form: Response) -> Response {
@@ -156,10 +167,10 @@ pub(crate) fn unavailable_without_realm(headers: &HeaderMap, at: UnixMs, error: 
 pub(crate) fn fail(t: &Messages, frame: &Frame<'_>, at: UnixMs, error: &Error) -> Response {
     let id = RequestId::current();
     let (status, key) = match error {
-        Error::Busy => (StatusCode::SERVICE_UNAVAILABLE, OVERLOADED),
-        Error::RateLimited => (StatusCode::TOO_MANY_REQUESTS, "rateLimitedMessage"),
-        _ if error.is_of_directory() => (StatusCode::SERVICE_UNAVAILABLE, "directoryUnavailableMessage"),
-        Error::Unavailable(_) => (StatusCode::SERVICE_UNAVAILABLE, "tryAgainLater"),
+        Error::Busy => (StatusCode::SERVICE_UNAVAILABLE, PageError::TooManyTries),
+        Error::RateLimited => (StatusCode::TOO_MANY_REQUESTS, PageError::RateLimited),
+        _ if error.is_of_directory() => (StatusCode::SERVICE_UNAVAILABLE, PageError::DirectoryUnavailable),
+        Error::Unavailable(_) => (StatusCode::SERVICE_UNAVAILABLE, PageError::TryAgainLater),
         Error::NotFound(_)
         | Error::Conflict { .. }
         | Error::ClientPolicy(_)
@@ -168,7 +179,7 @@ pub(crate) fn fail(t: &Messages, frame: &Frame<'_>, at: UnixMs, error: &Error) -
         | Error::Invalid { .. }
         | Error::Password(_)
         | Error::Profile(_)
-        | Error::Internal(_) => (StatusCode::INTERNAL_SERVER_ERROR, "internalServerError"),
+        | Error::Internal(_) => (StatusCode::INTERNAL_SERVER_ERROR, PageError::InternalServerError),
     };
     let source = std::error::Error::source(error).map(ToString::to_string);
     if matches!(error, Error::Busy) {
@@ -176,6 +187,7 @@ pub(crate) fn fail(t: &Messages, frame: &Frame<'_>, at: UnixMs, error: &Error) -
     } else if status.is_server_error() {
         tracing::error!(%error, source, "login failed with an internal error");
     }
+    let key = key.as_str();
     let (sentence, advice) = (t.get(key), advice(t, key, ""));
     let advice = advice.as_deref();
     let cause = Cause::new(key, "");
@@ -189,7 +201,7 @@ pub(crate) fn fail(t: &Messages, frame: &Frame<'_>, at: UnixMs, error: &Error) -
 
 /// Renders the 404 for an unknown realm.
 pub(crate) fn no_realm(headers: &HeaderMap) -> Response {
-    failure::no_page(headers, None, "Realm does not exist")
+    failure::no_page(headers, None, RefusalReason::RealmNotFound.as_str())
 }
 
 /// Renders the error for missing cookies, with a restart link if the request can still be read.
@@ -206,18 +218,18 @@ pub(crate) async fn cookies_missing(req: &BrowserRequest, login: &Login) -> Resp
     });
     let back = client.as_deref().and_then(|client| home(client, &req.realm, &req.origin));
     let exits = ExitLinks { restart: restart.as_deref(), back: back.as_deref() };
-    plain(req, StatusCode::BAD_REQUEST, "cookieNotFoundMessage", exits)
+    plain(req, StatusCode::BAD_REQUEST, PageError::CookieNotFound, exits)
 }
 
 /// Renders the error for a realm or client that was disabled during the login.
 pub(crate) fn disabled(req: &BrowserRequest, client: &ClientView) -> Response {
-    let key = if client.client.enabled { "realmNotEnabledMessage" } else { "clientDisabledMessage" };
+    let key = if client.client.enabled { PageError::RealmNotEnabled } else { PageError::ClientDisabled };
     let back = home(client, &req.realm, &req.origin);
     plain(req, StatusCode::BAD_REQUEST, key, ExitLinks { restart: None, back: back.as_deref() })
 }
 
 /// Renders an error outside a login in progress.
-pub(crate) fn error_at(req: &BrowserRequest, status: StatusCode, key: &str) -> Response {
+pub(crate) fn error_at(req: &BrowserRequest, status: StatusCode, key: PageError) -> Response {
     plain(req, status, key, ExitLinks::default())
 }
 
@@ -225,7 +237,7 @@ pub(crate) fn error_at(req: &BrowserRequest, status: StatusCode, key: &str) -> R
 pub(crate) fn error_with_back_link(
     req: &BrowserRequest,
     status: StatusCode,
-    key: &str,
+    key: PageError,
     client: Option<&ClientView>,
 ) -> Response {
     let back = client.and_then(|client| home(client, &req.realm, &req.origin));
@@ -245,7 +257,8 @@ pub(crate) fn home(client: &ClientView, realm: &RealmView, origin: &RequestOrigi
     redirect_uri::home(root, base, origin.client_base(&realm.settings, &client.client))
 }
 
-fn plain(req: &BrowserRequest, status: StatusCode, key: &str, exits: ExitLinks<'_>) -> Response {
+fn plain(req: &BrowserRequest, status: StatusCode, key: PageError, exits: ExitLinks<'_>) -> Response {
+    let key = key.as_str();
     let t = Messages::for_locale(&req.realm.settings, &Locales::read(&req.headers, &req.query));
     let frame = Frame::of_realm(&t, &req.realm.settings, &req.origin.root);
     let (sentence, advice) = (t.get(key), advice(&t, key, ""));

@@ -1,7 +1,7 @@
 //! The parts that the pages of a flow's steps share, and the page that lists a step's alternatives.
 
 use axum::response::{IntoResponse as _, Response};
-use keyraft_model::{FlowId, client_attribute};
+use keyraft_model::{FlowId, PageError, client_attribute};
 use keyraft_web::{Frame, Html, Messages, Page, layout};
 
 use super::{Notice, client_link, client_name, frame, texts};
@@ -108,7 +108,7 @@ fn to_page_notice<'a>(
         }
         Notice::Problem(problem) => key(Error, problem),
         Notice::DeniedByProvider(name) => {
-            let text = t.with(crate::broker::failure::DENIED, &[&t.resolve(name)]).into_owned();
+            let text = t.with(PageError::AccessDeniedWhenIdpAuth.as_str(), &[&t.resolve(name)]).into_owned();
             Some(layout::Notice::new(Error, text))
         }
         Notice::Disabled => key(Error, "accountDisabledMessage"),

@@ -19,7 +19,7 @@ use keyraft_core::{
     services::outbound::UrlSource,
 };
 use keyraft_model::{
-    Client, ClientUuid, JsonObject,
+    Client, ClientUuid, EventError, JsonObject,
     client_attribute::{self, CIMD_CACHE_EXPIRY},
 };
 use keyraft_realm::{
@@ -156,7 +156,9 @@ impl Administration<'_> {
         let Some(expiry) = client.attribute(CIMD_CACHE_EXPIRY) else {
             // Prevents impersonation: a registrant took the URL before the policy existed.
             if client.registration_access_token.is_some() {
-                return Err(Violation::new("invalid_client_metadata", "Client Identifier in use").into());
+                return Err(
+                    Violation::new(EventError::InvalidClientMetadata, "Client Identifier in use").into()
+                );
             }
             return Ok(false);
         };
@@ -230,7 +232,7 @@ impl Administration<'_> {
 }
 
 fn refused(description: impl Into<String>) -> Error {
-    Violation::new("invalid_request", description).into()
+    Violation::new(EventError::InvalidRequest, description).into()
 }
 
 fn rules_for(

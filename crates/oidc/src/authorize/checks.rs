@@ -7,7 +7,7 @@ use std::borrow::Cow;
 
 use http::StatusCode;
 use keyraft_core::{ClientView, Error};
-use keyraft_model::{Client, HasSettings as _, client_attribute};
+use keyraft_model::{Client, HasSettings as _, PageError, RefusalReason, client_attribute};
 use keyraft_realm::{
     client_policies::Violation,
     token_protection::{self, Protected},
@@ -25,10 +25,7 @@ use keyraft_wire::oauth::{
 use super::request_object::RequestObjectError;
 use crate::{client_policies, pages::ErrorMessage, realm_request::RealmRequest, tokens::GrantedScopes};
 
-const STANDARD_FLOW_OFF: &str = "Client is not allowed to initiate browser login with given \
-     response_type. Standard flow is disabled for the client.";
-const IMPLICIT_FLOW_OFF: &str = "Client is not allowed to initiate browser login with given response_type. \
-     Implicit flow is disabled for the client.";
+pub(super) const DUPLICATED: &str = "duplicated parameter";
 const BOUND_TOKENS_ONLY: &str =
     "DPoP is not supported for implicit nor hybrid flows. Client requires DPoP bound access tokens.";
 
@@ -58,10 +55,10 @@ pub struct ValidatedRequest {
 #[derive(Debug, thiserror::Error)]
 pub enum AuthorizeError {
     /// The realm requires HTTPS for this request.
-    #[error("https is required")]
+    #[error("{}", RefusalReason::HttpsRequired)]
     HttpsRequired,
     /// The realm is disabled.
-    #[error("realm is disabled")]
+    #[error("{}", RefusalReason::EndpointRealmDisabled)]
     RealmDisabled,
     /// The client id or another parameter cannot be parsed.
     #[error(transparent)]
@@ -109,7 +106,7 @@ pub enum AuthorizeError {
     #[error("{1:?} {2:?}")]
     Redirect(RedirectTarget, ErrorCode, Option<Cow<'static, str>>),
     /// An internal error.
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] Error),
 }
 
@@ -153,31 +150,31 @@ impl AuthorizeError {
     pub fn presentation(&self) -> Presentation<'_> {
         Presentation::Page(match self {
             Self::HttpsRequired => {
-                ErrorMessage { status: StatusCode::FORBIDDEN, key: "httpsRequiredMessage", argument: "" }
+                ErrorMessage { status: StatusCode::FORBIDDEN, key: PageError::HttpsRequired, argument: "" }
             }
-            Self::RealmDisabled => ErrorMessage::bad_request("realmNotEnabledMessage"),
+            Self::RealmDisabled => ErrorMessage::bad_request(PageError::RealmNotEnabled),
             // Keycloak's message names no parameter; the advice below it does.
             Self::ParseError(ParseError::ClientId) => {
-                ErrorMessage::about("invalidRequestMessage", "client_id")
+                ErrorMessage::about(PageError::InvalidRequest, "client_id")
             }
-            Self::ParseError(ParseError::MaxAge) => ErrorMessage::about("invalidRequestMessage", "max_age"),
-            Self::PushedGone => ErrorMessage::about("invalidRequestMessage", "request_uri"),
+            Self::ParseError(ParseError::MaxAge) => ErrorMessage::about(PageError::InvalidRequest, "max_age"),
+            Self::PushedGone => ErrorMessage::about(PageError::InvalidRequest, "request_uri"),
             Self::Failure(error) | Self::RequestObject(RequestObjectError::Failure(error)) => {
                 return Presentation::Failure(error);
             }
-            Self::RequestObject(error) => ErrorMessage::about("invalidRequestMessage", error.parameter()),
-            Self::ClientUnknown => ErrorMessage::bad_request("clientNotFoundMessage"),
-            Self::ClientDisabled => ErrorMessage::bad_request("clientDisabledMessage"),
-            Self::Protocol => ErrorMessage::bad_request("wrongClientProtocolMessage"),
+            Self::RequestObject(error) => ErrorMessage::about(PageError::InvalidRequest, error.parameter()),
+            Self::ClientUnknown => ErrorMessage::bad_request(PageError::ClientNotFound),
+            Self::ClientDisabled => ErrorMessage::bad_request(PageError::ClientDisabled),
+            Self::Protocol => ErrorMessage::bad_request(PageError::WrongClientProtocol),
             Self::BearerOnly => {
-                ErrorMessage { status: StatusCode::FORBIDDEN, key: "bearerOnlyMessage", argument: "" }
+                ErrorMessage { status: StatusCode::FORBIDDEN, key: PageError::BearerOnly, argument: "" }
             }
             Self::RedirectUri | Self::NoRedirectUri => {
-                ErrorMessage::about("invalidParameterMessage", "redirect_uri")
+                ErrorMessage::about(PageError::InvalidParameter, "redirect_uri")
             }
-            Self::Claims => ErrorMessage::about("invalidParameterMessage", "claims"),
-            Self::RegistrationOff => ErrorMessage::bad_request("registrationNotAllowedMessage"),
-            Self::ResetOff => ErrorMessage::bad_request("resetCredentialNotAllowedMessage"),
+            Self::Claims => ErrorMessage::about(PageError::InvalidParameter, "claims"),
+            Self::RegistrationOff => ErrorMessage::bad_request(PageError::RegistrationNotAllowed),
+            Self::ResetOff => ErrorMessage::bad_request(PageError::ResetCredentialNotAllowed),
             Self::Unprotected(target, missing) => {
                 return Presentation::Redirect(target, ErrorCode::InvalidRequest, missing.as_deref());
             }
@@ -336,9 +333,9 @@ fn response_type(
 /// Returns the error description if the client has the requested flow disabled.
 pub(super) fn disabled_flow_error(client: &Client, kind: ResponseType) -> Option<&'static str> {
     if (kind.code || kind.none) && !client.standard_flow_enabled {
-        Some(STANDARD_FLOW_OFF)
+        Some(RefusalReason::StandardFlowDisabled.as_str())
     } else if kind.is_front_channel() && !client.implicit_flow_enabled {
-        Some(IMPLICIT_FLOW_OFF)
+        Some(RefusalReason::ImplicitFlowDisabled.as_str())
     } else if kind.is_front_channel() && client.setting(client_attribute::DPOP_BOUND_ACCESS_TOKENS) {
         // The front channel carries no `DPoP` proof, so the token would be a bearer token.
         Some(BOUND_TOKENS_ONLY)
@@ -353,7 +350,7 @@ fn pushed_only(input: &CheckInput<'_>) -> Result<(), CheckError> {
     if !input.request.pushed
         && input.client.client.setting(client_attribute::REQUIRE_PUSHED_AUTHORIZATION_REQUESTS)
     {
-        return Err(invalid("Pushed Authorization Request is only allowed."));
+        return Err(invalid(RefusalReason::PushedRequestRequired.as_str()));
     }
     Ok(())
 }
@@ -366,7 +363,7 @@ fn contradictions(input: &CheckInput<'_>) -> Result<(), CheckError> {
 
 /// Prevents parameter pollution: another component may have read the other value.
 fn duplicates(input: &CheckInput<'_>) -> Result<(), CheckError> {
-    if input.request.duplicated { Err(invalid("duplicated parameter")) } else { Ok(()) }
+    if input.request.duplicated { Err(invalid(DUPLICATED)) } else { Ok(()) }
 }
 
 fn granted_scopes(input: &CheckInput<'_>) -> Result<(), CheckError> {
@@ -414,24 +411,22 @@ pub(crate) fn check_pkce(client: &ClientView, request: &AuthorizationRequest) ->
     let challenge = request.code_challenge.as_deref();
     let sent = request.code_challenge_method.as_deref();
     if let Some(required) = required {
-        let sent = sent.ok_or_else(|| invalid("Missing parameter: code_challenge_method"))?;
+        let sent = sent.ok_or_else(|| invalid(RefusalReason::CodeChallengeMethodMissing.as_str()))?;
         if sent != required {
-            return Err(invalid(
-                "Invalid parameter: code challenge method is not matching the configured one",
-            ));
+            return Err(invalid(RefusalReason::CodeChallengeMethodMismatch.as_str()));
         }
     }
     if challenge.is_none() && (sent.is_some() || required.is_some()) {
-        return Err(invalid("Missing parameter: code_challenge"));
+        return Err(invalid(RefusalReason::CodeChallengeMissing.as_str()));
     }
     let method = match sent {
         None => Method::Plain,
         Some(text) => {
-            Method::parse(text).ok_or_else(|| invalid("Invalid parameter: code_challenge_method"))?
+            Method::parse(text).ok_or_else(|| invalid(RefusalReason::CodeChallengeMethodInvalid.as_str()))?
         }
     };
     if challenge.is_some_and(|challenge| !pkce::is_well_formed(challenge)) {
-        return Err(invalid("Invalid parameter: code_challenge"));
+        return Err(invalid(RefusalReason::CodeChallengeInvalid.as_str()));
     }
     Ok(method)
 }

@@ -1,14 +1,15 @@
 //! The error events of authorization requests that start no login.
 
 use keyraft_login::FlowBinding;
-use keyraft_model::EventType;
-use keyraft_wire::oauth::authorization_request::ParseError;
-use keyraft_wire::oauth::{ErrorCode, Params, ResponseMode, ResponseType};
+use keyraft_model::{EventError, EventType};
+use keyraft_wire::oauth::{ErrorCode, Params, ResponseMode, ResponseType, authorization_request::ParseError};
 
-use super::checks::AuthorizeError;
-use crate::Oidc;
-use crate::events::{details, event};
-use crate::realm_request::RealmRequest;
+use super::checks::{AuthorizeError, DUPLICATED};
+use crate::{
+    Oidc,
+    events::{details, event},
+    realm_request::RealmRequest,
+};
 
 /// Emits the error event. A disabled flow has no event, and internal errors are only logged.
 pub(super) fn emit_error(
@@ -32,27 +33,27 @@ pub(super) fn emit_error(
     if let AuthorizeError::Policy(_, violation) = error {
         event.details.extend(violation.details());
     }
-    event.error = Some(error_name.to_owned());
+    event.error = Some(error_name.to_string());
     oidc.core.events.emit(&event);
 }
 
-const fn event_error(error: &AuthorizeError) -> Option<&'static str> {
+const fn event_error(error: &AuthorizeError) -> Option<EventError> {
     Some(match error {
         AuthorizeError::Policy(_, violation) => violation.error,
-        AuthorizeError::HttpsRequired => "ssl_required",
-        AuthorizeError::RealmDisabled => "realm_disabled",
-        AuthorizeError::ClientUnknown => "client_not_found",
-        AuthorizeError::ClientDisabled => "client_disabled",
-        AuthorizeError::Protocol => "invalid_client",
-        AuthorizeError::RedirectUri | AuthorizeError::NoRedirectUri => "invalid_redirect_uri",
+        AuthorizeError::HttpsRequired => EventError::SslRequired,
+        AuthorizeError::RealmDisabled => EventError::RealmDisabled,
+        AuthorizeError::ClientUnknown => EventError::ClientNotFound,
+        AuthorizeError::ClientDisabled => EventError::ClientDisabled,
+        AuthorizeError::Protocol => EventError::InvalidClient,
+        AuthorizeError::RedirectUri | AuthorizeError::NoRedirectUri => EventError::InvalidRedirectUri,
         AuthorizeError::BearerOnly
         | AuthorizeError::Unprotected(..)
-        | AuthorizeError::Redirect(_, ErrorCode::UnauthorizedClient, _) => "not_allowed",
+        | AuthorizeError::Redirect(_, ErrorCode::UnauthorizedClient, _) => EventError::NotAllowed,
         AuthorizeError::ParseError(_)
         | AuthorizeError::RequestObject(_)
         | AuthorizeError::PushedGone
         | AuthorizeError::Claims
-        | AuthorizeError::Redirect(..) => "invalid_request",
+        | AuthorizeError::Redirect(..) => EventError::InvalidRequest,
         AuthorizeError::RegistrationOff | AuthorizeError::ResetOff | AuthorizeError::Failure(_) => {
             return None;
         }
@@ -71,7 +72,7 @@ fn reason(error: &AuthorizeError) -> Option<String> {
             Some("Unsupported response_type".to_owned())
         }
         AuthorizeError::Redirect(_, _, text) | AuthorizeError::Unprotected(_, text) => {
-            text.as_deref().filter(|text| *text != "duplicated parameter").map(str::to_owned)
+            text.as_deref().filter(|text| *text != DUPLICATED).map(str::to_owned)
         }
         AuthorizeError::ParseError(ParseError::MaxAge)
         | AuthorizeError::RequestObject(_)

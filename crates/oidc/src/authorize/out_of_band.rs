@@ -4,11 +4,14 @@
 
 use axum::response::{IntoResponse as _, Response};
 use keyraft_login::pages::OutOfBandPage;
+use keyraft_model::PageError;
 use keyraft_web::{Fields, Form, Frame, Page, Query};
 
-use crate::code::Code;
-use crate::pages::{self, ErrorMessage};
-use crate::realm_request::RealmRequest;
+use crate::{
+    code::Code,
+    pages::{self, ErrorMessage},
+    realm_request::RealmRequest,
+};
 
 /// The longest code that is shown, in bytes.
 const MAX_CODE: usize = 512;
@@ -32,9 +35,9 @@ pub(crate) async fn post(req: RealmRequest, Form(form): Form) -> Response {
 fn show(req: &RealmRequest, response: &Fields) -> Response {
     let Some(code) = response.get("code").filter(|code| is_code(code)) else {
         let sentence = match response.get("error") {
-            Some("access_denied") => ErrorMessage::bad_request("outOfBandDenied"),
-            Some(_) => ErrorMessage::bad_request("outOfBandFailed"),
-            None => ErrorMessage::about("invalidRequestMessage", "code"),
+            Some("access_denied") => ErrorMessage::bad_request(PageError::OutOfBandDenied),
+            Some(_) => ErrorMessage::bad_request(PageError::OutOfBandFailed),
+            None => ErrorMessage::about(PageError::InvalidRequest, "code"),
         };
         return pages::error(req, response, sentence);
     };

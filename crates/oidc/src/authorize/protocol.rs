@@ -16,7 +16,7 @@ use keyraft_login::{
         AbortReason, Browser, EventDetails, Finished, Grant, Granted, LoginRequest, Protocol, Restart,
     },
 };
-use keyraft_model::{Client, DurationMs, Realm, UnixMs};
+use keyraft_model::{Client, DurationMs, PageError, Realm, UnixMs};
 use keyraft_realm::{
     client_policies::{Context, Effects, Event, enforced_flow},
     limits,
@@ -267,7 +267,7 @@ impl Protocol for OpenIdConnect {
             return device::refuse(&self.core, browser, code, why).map(|page| to_page(browser, page)).boxed();
         }
         if continuation.is_redirect_uri_revoked(&self.core, browser) {
-            let sentence = ErrorMessage::about("invalidParameterMessage", "redirect_uri");
+            let sentence = ErrorMessage::about(PageError::InvalidParameter, "redirect_uri");
             return ready(pages::error(&RealmRequest::of(browser), &Fields::default(), sentence)).boxed();
         }
         let (code, description) = match why {
@@ -349,7 +349,7 @@ impl OpenIdConnect {
 
     /// Shows the error for an unreadable continuation of an older version; the user must start again.
     fn broken(browser: &Browser) -> Response {
-        let sentence = ErrorMessage::bad_request("invalidRequestMessage");
+        let sentence = ErrorMessage::bad_request(PageError::InvalidRequest);
         pages::error(&RealmRequest::of(browser), &Fields::default(), sentence)
     }
 }

@@ -9,7 +9,7 @@ use keyraft_crypto::{
     jose::{self, jwe},
     keys::Algorithm,
 };
-use keyraft_model::{Client, client_attribute};
+use keyraft_model::{Client, RefusalReason, client_attribute};
 use keyraft_realm::client_secrets::SecretError;
 use keyraft_wire::oauth::{Params, RedirectUris, redirect_uri, scope};
 use serde_json::{Map, Value};
@@ -64,7 +64,7 @@ pub enum RequestObjectError {
     #[error("Invalid parameter in the 'request' object: aud")]
     Audience,
     /// An internal error.
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] keyraft_core::Error),
     /// The algorithm differs from the client's `request.object.signature.alg`.
     #[error("Request object signed with different algorithm than client requested algorithm")]

@@ -12,7 +12,7 @@ use keyraft_cluster::session::UserSession;
 use keyraft_core::{Error, auth::migrated::public_sid, broker::links};
 use keyraft_crypto::{digest, encoding, random};
 use keyraft_login::identity;
-use keyraft_model::{Client, Event, EventType, action_id, client_attribute};
+use keyraft_model::{Client, Event, EventError, EventType, PageError, action_id, client_attribute};
 use keyraft_realm::admin_roles::Principal;
 use keyraft_web::{CookieJar, Fields, Query, page::redirect};
 use keyraft_wire::oauth::{RedirectUris, ResponseFields, ResponseMode, redirect_uri};
@@ -25,14 +25,14 @@ use crate::{
     realm_request::RealmRequest,
 };
 
-/// The result of the checks. The errors are Keycloak's names.
+/// The result of the checks.
 enum Outcome {
     /// The browser continues at this URL.
     Continue(String),
     /// The error is shown on a page.
-    Page(&'static str),
+    Page(EventError),
     /// The error is returned to the validated redirect URI as `link_error`.
-    Return(&'static str),
+    Return(EventError),
 }
 
 /// Handles the request.
@@ -46,11 +46,12 @@ pub(crate) async fn get(
     let (response, error) = match Box::pin(check(&oidc, &req, &alias, &query, &mut event)).await {
         Ok(Outcome::Continue(url)) => (redirect(StatusCode::SEE_OTHER, &url), None),
         Ok(Outcome::Page(error)) => {
-            (pages::error(&req, &query, ErrorMessage::bad_request("invalidRequestMessage")), Some(error))
+            (pages::error(&req, &query, ErrorMessage::bad_request(PageError::InvalidRequest)), Some(error))
         }
         Ok(Outcome::Return(error)) => {
-            let fields =
-                ResponseFields::default().with("link_error", error).with_some("nonce", query.get("nonce"));
+            let fields = ResponseFields::default()
+                .with("link_error", error.as_str())
+                .with_some("nonce", query.get("nonce"));
             let url = fields.to_url(query.get("redirect_uri").unwrap_or_default(), ResponseMode::Query);
             (redirect(StatusCode::FOUND, &url), Some(error))
         }
@@ -58,7 +59,7 @@ pub(crate) async fn get(
     };
     if let Some(error) = error {
         event.kind = EventType::ClientInitiatedAccountLinkingError.to_string();
-        event.error = Some(error.to_owned());
+        event.error = Some(error.to_string());
     }
     oidc.core.events.emit(&event);
     response
@@ -73,31 +74,31 @@ async fn check(
     event: &mut Event,
 ) -> Result<Outcome, Error> {
     if !req.is_secure_enough() || !req.realm.enabled {
-        return Ok(Outcome::Page("not_allowed"));
+        return Ok(Outcome::Page(EventError::NotAllowed));
     }
     let client = oidc.core.client(&req.realm, query.get("client_id").unwrap_or_default()).await?;
     let Some(client) = client.filter(|client| client.client.enabled) else {
-        return Ok(Outcome::Page("client_not_found"));
+        return Ok(Outcome::Page(EventError::ClientNotFound));
     };
     let uri = query.filled("redirect_uri").filter(|uri| is_redirect_uri(req, &client.client, uri));
     let (Some(uri), Some(nonce), Some(hash)) = (uri, query.get("nonce"), query.get("hash")) else {
-        return Ok(Outcome::Page("invalid_redirect_uri"));
+        return Ok(Outcome::Page(EventError::InvalidRedirectUri));
     };
     event.details = details([("redirect_uri", uri), ("identity_provider", alias)]);
     let cookies = CookieJar::read(&req.headers, &req.origin, &req.realm.settings);
     let Some(identity) = identity::find(&oidc.core, &req.realm, &req.issuer, &cookies).await? else {
-        return Ok(Outcome::Return("not_logged_in"));
+        return Ok(Outcome::Return(EventError::NotLoggedIn));
     };
     let session = &identity.session;
     let Some(user) = oidc.core.user(&req.realm, &session.user).await? else {
-        return Ok(Outcome::Return("not_logged_in"));
+        return Ok(Outcome::Return(EventError::NotLoggedIn));
     };
     (event.user_id, event.session_id) =
         (Some(session.user.to_string()), Some(public_sid(session).to_owned()));
     event.details.insert("username".to_owned(), user.user.username.clone());
     let held = session.clients.get(&client.client.id);
     let Some(held) = held.filter(|_| is_hash(hash, nonce, session, &client.client, alias)) else {
-        return Ok(Outcome::Page("invalid_token"));
+        return Ok(Outcome::Page(EventError::InvalidToken));
     };
     let url = action_url(req, &client.client, uri, &held.scope, alias);
     let scopes = held.scope.split(' ').map(str::to_owned).collect();
@@ -106,11 +107,11 @@ async fn check(
         .may_link_accounts(&Principal { realm: req.realm.clone(), user, client, scopes, token_roles: None })
         .await?
     {
-        return Ok(Outcome::Return("not_allowed"));
+        return Ok(Outcome::Return(EventError::NotAllowed));
     }
     Ok(match links::linkable(&req.realm, alias) {
         Some(_) => Outcome::Continue(url),
-        None => Outcome::Return("unknown_identity_provider"),
+        None => Outcome::Return(EventError::UnknownIdentityProvider),
     })
 }
 

@@ -6,7 +6,7 @@ use axum::{
 };
 use http::{Method, StatusCode, Uri, header};
 use keyraft_core::broker::{BrokerTokenError, exchange::Tokens, links, saml};
-use keyraft_model::{Event, EventType};
+use keyraft_model::{Event, EventError, EventType, PageError};
 use keyraft_web::Query;
 use keyraft_wire::oauth::ErrorCode;
 use serde_json::{Value, json};
@@ -71,7 +71,7 @@ pub(crate) async fn get(
             &format!("Client [{client}] not authorized to retrieve tokens from identity provider [{alias}]."),
         ),
         Err(TokenError::UnknownProvider) => {
-            let key = "identityProviderUnexpectedErrorMessage";
+            let key = PageError::IdentityProviderUnexpectedError;
             pages::error(&req, &query, ErrorMessage { status: StatusCode::BAD_GATEWAY, key, argument: "" })
         }
         Err(TokenError::Stored(BrokerTokenError::NotStoring)) => message(
@@ -124,11 +124,11 @@ fn event_of(req: &RealmRequest, bearer: &Bearer, alias: &str, error: Option<&Tok
     event.details = details([("identity_provider", alias)]);
     if let Some(error) = error {
         let name = if matches!(error, TokenError::NoRole) {
-            "unauthorized_client"
+            EventError::UnauthorizedClient
         } else {
-            "identity_provider_error"
+            EventError::IdentityProviderError
         };
-        event.error = Some(name.to_owned());
+        event.error = Some(name.to_string());
         event.details.insert("reason".to_owned(), error.to_string());
     }
     event

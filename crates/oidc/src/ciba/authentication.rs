@@ -17,7 +17,7 @@ use keyraft_core::{
     auth::admission::{Evidence, Path},
     services::outbound::UrlSource,
 };
-use keyraft_model::{DurationMs, EventType, UnixMs};
+use keyraft_model::{DurationMs, EventError, EventType, RefusalReason, UnixMs};
 use keyraft_realm::{
     ciba::CibaPolicy,
     client_policies::{BackchannelRequest, Event, Parameters, SignedClaims, Violation},
@@ -46,9 +46,9 @@ use crate::{
 /// An error of the backchannel authentication endpoint. The messages are sent to the client.
 #[derive(Debug, thiserror::Error)]
 enum Refusal {
-    #[error("https is required")]
+    #[error("{}", RefusalReason::HttpsRequired)]
     HttpsRequired,
-    #[error("realm is disabled")]
+    #[error("{}", RefusalReason::EndpointRealmDisabled)]
     RealmDisabled,
     #[error(transparent)]
     Client(#[from] ClientAuthError),
@@ -71,7 +71,7 @@ enum Refusal {
     ChannelUnreachable,
     #[error("Unexpected response from authentication device")]
     ChannelRefused,
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] Error),
 }
 
@@ -87,7 +87,7 @@ impl Refusal {
                 return ErrorResponse { status: StatusCode::UNAUTHORIZED, ..error.error_response() };
             }
             // CIBA Core section 13.
-            Self::Policy(violation) if violation.error == ErrorCode::InvalidClient.as_str() => {
+            Self::Policy(violation) if violation.error == EventError::InvalidClient => {
                 (StatusCode::UNAUTHORIZED, ErrorCode::InvalidClient)
             }
             Self::Policy(violation) => return client_policies::error_response(violation),
@@ -114,9 +114,9 @@ impl Refusal {
                 return;
             }
             Self::Client(error) => (error.event_error(), error.reason()),
-            Self::Off => ("not_allowed".to_owned(), None),
-            Self::PublicClient => ("invalid_client".to_owned(), Some(self.to_string())),
-            Self::Signed(_) => ("invalid_request".to_owned(), Some(self.to_string())),
+            Self::Off => (EventError::NotAllowed.to_string(), None),
+            Self::PublicClient => (EventError::InvalidClient.to_string(), Some(self.to_string())),
+            Self::Signed(_) => (EventError::InvalidRequest.to_string(), Some(self.to_string())),
             _ => return,
         };
         events::ErrorEvent { kind, client, error_name, reason }.emit_event(oidc, req, form);

@@ -10,7 +10,7 @@ use axum::{
 use http::StatusCode;
 use keyraft_cluster::{command::DeviceDecision, session::Notes};
 use keyraft_core::{ClientView, Error, services::outbound::UrlSource};
-use keyraft_model::{Client, EventType};
+use keyraft_model::{Client, EventError, EventType, RefusalReason};
 use keyraft_realm::ciba::CibaPolicy;
 use keyraft_wire::oauth::ErrorCode;
 use serde::Deserialize;
@@ -34,9 +34,9 @@ const MAX_ACR: usize = 255;
 /// An error of the callback. The messages are sent to the channel.
 #[derive(Debug, thiserror::Error)]
 enum Refusal {
-    #[error("https is required")]
+    #[error("{}", RefusalReason::HttpsRequired)]
     HttpsRequired,
-    #[error("realm is disabled")]
+    #[error("{}", RefusalReason::EndpointRealmDisabled)]
     RealmDisabled,
     #[error("Invalid token")]
     NoToken,
@@ -51,7 +51,7 @@ enum Refusal {
     NoEndpoint,
     #[error("Failed to send request to client notification endpoint")]
     Ping,
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] Error),
 }
 
@@ -70,10 +70,10 @@ impl Refusal {
         ErrorResponse::new(status, code, self.to_string())
     }
 
-    const fn event_error(&self) -> Option<&'static str> {
+    const fn event_error(&self) -> Option<EventError> {
         match self {
-            Self::Token => Some("invalid_token"),
-            Self::Status | Self::NoEndpoint | Self::Ping => Some("invalid_request"),
+            Self::Token => Some(EventError::InvalidToken),
+            Self::Status | Self::NoEndpoint | Self::Ping => Some(EventError::InvalidRequest),
             _ => None,
         }
     }
@@ -160,8 +160,8 @@ async fn decide(oidc: &Oidc, req: &RealmRequest, pending: &Pending, body: &[u8])
             let user = pending.token.sub.clone();
             (DeviceDecision::Approve { sid: String::new(), user, scope: String::new(), notes }, None)
         }
-        Status::Unauthorized => (DeviceDecision::Deny, Some("consent_denied")),
-        Status::Cancelled => (DeviceDecision::Deny, Some("not_allowed")),
+        Status::Unauthorized => (DeviceDecision::Deny, Some(EventError::ConsentDenied)),
+        Status::Cancelled => (DeviceDecision::Deny, Some(EventError::NotAllowed)),
     };
     if !oidc.core.sessions.decide_device(&req.realm.id, decision_key(&pending.token.jti), decision).await? {
         return Err(Refusal::Token);
@@ -188,10 +188,10 @@ async fn ping(oidc: &Oidc, req: &RealmRequest, client: &Client, sealed: &str) ->
     Err(Refusal::Ping)
 }
 
-fn emit_error(oidc: &Oidc, req: &RealmRequest, pending: Option<&Pending>, error: &str) {
+fn emit_error(oidc: &Oidc, req: &RealmRequest, pending: Option<&Pending>, error: EventError) {
     let mut event =
         events::event(req, EventType::LoginError, pending.map(|pending| pending.token.azp.as_str()));
     event.user_id = pending.map(|pending| pending.token.sub.to_string());
-    event.error = Some(error.to_owned());
+    event.error = Some(error.to_string());
     oidc.core.events.emit(&event);
 }

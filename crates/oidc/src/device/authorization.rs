@@ -10,7 +10,10 @@ use axum::{
 use http::{StatusCode, header};
 use keyraft_cluster::command::StartDevice;
 use keyraft_core::{ClientView, Error};
-use keyraft_model::{DurationMs, EventType, HasSettings as _, Setting, client_attribute, realm_attribute};
+use keyraft_model::{
+    DurationMs, EventError, EventType, HasSettings as _, PageError, RefusalReason, Setting, client_attribute,
+    realm_attribute,
+};
 use keyraft_realm::client_policies::{Event, Violation};
 use keyraft_web::{Fields, Form, page::NO_STORE};
 use keyraft_wire::oauth::{AuthorizationRequest, ErrorCode, Params};
@@ -36,9 +39,9 @@ const MAX_CODE_ATTEMPTS: usize = 5;
 /// An error of the device authorization endpoint.
 #[derive(Debug, thiserror::Error)]
 enum DeviceError {
-    #[error("https is required")]
+    #[error("{}", RefusalReason::HttpsRequired)]
     HttpsRequired,
-    #[error("realm is disabled")]
+    #[error("{}", RefusalReason::EndpointRealmDisabled)]
     RealmDisabled,
     #[error(transparent)]
     Client(#[from] ClientAuthError),
@@ -58,7 +61,7 @@ enum DeviceError {
     Proof(ErrorCode, Option<Cow<'static, str>>),
     #[error(transparent)]
     Policy(#[from] Violation),
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] Error),
 }
 
@@ -76,7 +79,7 @@ impl DeviceError {
                 return pages::error(
                     req,
                     &Fields::default(),
-                    ErrorMessage::about("invalidRequestMessage", name),
+                    ErrorMessage::about(PageError::InvalidRequest, name),
                 );
             }
             Self::Proof(code, text) => {
@@ -92,11 +95,11 @@ impl DeviceError {
     fn event_error(&self) -> String {
         match self {
             Self::Client(error) => error.event_error(),
-            Self::Off | Self::Origin(_) => "not_allowed".to_owned(),
-            Self::HttpsRequired => "ssl_required".to_owned(),
-            Self::RealmDisabled => "realm_disabled".to_owned(),
-            Self::Duplicated | Self::Parameter(_) | Self::Proof(..) => "invalid_request".to_owned(),
-            Self::Policy(violation) => violation.error.to_owned(),
+            Self::Off | Self::Origin(_) => EventError::NotAllowed.to_string(),
+            Self::HttpsRequired => EventError::SslRequired.to_string(),
+            Self::RealmDisabled => EventError::RealmDisabled.to_string(),
+            Self::Duplicated | Self::Parameter(_) | Self::Proof(..) => EventError::InvalidRequest.to_string(),
+            Self::Policy(violation) => violation.error.to_string(),
             Self::Failure(error) => error.to_string(),
         }
     }

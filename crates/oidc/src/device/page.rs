@@ -2,22 +2,23 @@
 
 use std::sync::Arc;
 
-use axum::extract::State;
-use axum::response::{IntoResponse, Response};
+use axum::{
+    extract::State,
+    response::{IntoResponse, Response},
+};
 use keyraft_core::{ClientView, Error};
-use keyraft_login::pages::DevicePage;
-use keyraft_login::protocol::LoginRequest;
-use keyraft_model::{Event, EventType};
-use keyraft_web::pages::InfoPage;
-use keyraft_web::{Fields, Form, Frame, Link, Notice, Page, Query, Tone};
+use keyraft_login::{pages::DevicePage, protocol::LoginRequest};
+use keyraft_model::{Event, EventError, EventType};
+use keyraft_web::{Fields, Form, Frame, Link, Notice, Page, Query, Tone, pages::InfoPage};
 
 use super::{codes, is_allowed};
-use crate::authorize::continuation::Continuation;
-use crate::authorize::{self, checks};
-use crate::pages;
-use crate::realm_request::RealmRequest;
-use crate::tokens::GrantedScopes;
-use crate::{Oidc, acr, events};
+use crate::{
+    Oidc, acr,
+    authorize::{self, checks, continuation::Continuation},
+    events, pages,
+    realm_request::RealmRequest,
+    tokens::GrantedScopes,
+};
 
 /// Keycloak's event reason for an unknown user code.
 const NOT_FOUND: &str = "device code not found (it may already have been used)";
@@ -60,7 +61,7 @@ async fn enter(oidc: &Oidc, req: RealmRequest, query: &Fields, code: Option<&str
         }
         Ok(None) => {
             let mut event = events::event(&req, EventType::Oauth2DeviceVerifyUserCodeError, None);
-            event.error = Some("invalid_oauth2_user_code".to_owned());
+            event.error = Some(EventError::InvalidOauth2UserCode.to_string());
             event.details = events::details([("reason", NOT_FOUND)]);
             oidc.core.events.emit(&event);
             prompt(&req, query, code, Some("deviceInvalidMessage"))

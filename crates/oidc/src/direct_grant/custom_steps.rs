@@ -3,9 +3,9 @@
 use http::StatusCode;
 use keyraft_login::custom_steps::{
     Rejection,
-    hook::DENIED,
     script::{PendingScript, ScriptLogin, input::ScriptRequest},
 };
+use keyraft_model::EventError;
 use keyraft_wire::oauth::ErrorCode;
 
 use super::FlowRun;
@@ -51,7 +51,9 @@ pub(crate) fn error_response(rejection: &Rejection) -> ErrorResponse {
     // RFC 6749 section 5.2.
     let is_allowed = |text: &&str| text.is_ascii() && !text.contains(['"', '\\']);
     let description = match rejection.error {
-        DENIED => rejection.message.as_deref().filter(is_allowed).unwrap_or("Access denied").to_owned(),
+        EventError::HookDenied => {
+            rejection.message.as_deref().filter(is_allowed).unwrap_or("Access denied").to_owned()
+        }
         // Prevents user enumeration: a script may run before the password is checked.
         _ => GrantError::Credentials.to_string(),
     };

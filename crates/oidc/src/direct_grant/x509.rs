@@ -6,6 +6,7 @@ use keyraft_core::{
     auth::x509::{self, Refusal},
 };
 use keyraft_login::flow::{self, Flows, Prompt};
+use keyraft_model::EventError;
 use keyraft_realm::flows::providers::{Authenticator, DirectStep};
 use keyraft_wire::oauth::ErrorCode;
 
@@ -62,8 +63,8 @@ pub(crate) fn error_response(refusal: &Refusal) -> ErrorResponse {
 }
 
 /// Returns the `error` of a refusal's event. Keycloak names an unknown user differently here than in a browser.
-pub(crate) fn event_error(refusal: &Refusal) -> &'static str {
-    if *refusal == Refusal::NoUser { "invalid_user_credentials" } else { refusal.event_error() }
+pub(crate) fn event_error(refusal: &Refusal) -> EventError {
+    if *refusal == Refusal::NoUser { EventError::InvalidUserCredentials } else { refusal.event_error() }
 }
 
 /// Returns the event details of the request's certificate, if the client's direct grant flow has this step.

@@ -3,6 +3,7 @@
 use axum::{extract::State, response::Response};
 use http::StatusCode;
 use keyraft_core::auth::forward_auth;
+use keyraft_model::PageError;
 use keyraft_web::Query;
 
 use super::is_registered;
@@ -43,11 +44,11 @@ pub(crate) async fn get(State(oidc): State<Oidc>, req: RealmRequest, Query(query
     let back =
         query.filled("back").filter(|url| client.is_some_and(|view| is_registered(&req, &view.client, url)));
     let message = match query.get("error").unwrap_or_default() {
-        name if name == Failure::NoCookie.name() => ErrorMessage::bad_request("cookieNotFoundMessage"),
+        name if name == Failure::NoCookie.name() => ErrorMessage::bad_request(PageError::CookieNotFound),
         name if name == Failure::Denied.name() => {
-            ErrorMessage { status: StatusCode::FORBIDDEN, key: "accessDenied", argument: "" }
+            ErrorMessage { status: StatusCode::FORBIDDEN, key: PageError::AccessDenied, argument: "" }
         }
-        _ => ErrorMessage::bad_request("invalidCodeMessage"),
+        _ => ErrorMessage::bad_request(PageError::InvalidCode),
     };
     pages::error_with_back_link(&req, &query, message, back)
 }

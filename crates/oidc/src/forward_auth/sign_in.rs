@@ -8,7 +8,7 @@ use http::StatusCode;
 use keyraft_cluster::Presented;
 use keyraft_core::auth::admission::Path;
 use keyraft_crypto::{digest, random};
-use keyraft_model::EventType;
+use keyraft_model::{EventError, EventType};
 use keyraft_web::{Fields, extract::query_value, hostname::forward_auth::OriginalRequest, page};
 use keyraft_wire::oauth::redirect_uri;
 
@@ -141,7 +141,7 @@ impl Visit<'_> {
             .is_err()
         {
             self.emit_error(
-                "session_expired",
+                EventError::SessionExpired,
                 "the session has ended, or a not-before time is in the future",
             );
             return self.fail(Failure::Refused);
@@ -155,7 +155,7 @@ impl Visit<'_> {
     fn restart(&mut self, destination: Destination) -> Result<Response, Refusal> {
         if destination.is_restart {
             self.emit_error(
-                "cookie_not_found",
+                EventError::CookieNotFound,
                 "the browser did not keep the cookie of forward authentication",
             );
             return self.fail(Failure::NoCookie);
@@ -219,9 +219,9 @@ impl Visit<'_> {
         Ok(page::redirect(StatusCode::FOUND, &format!("{}/{path}", self.req.issuer)))
     }
 
-    fn emit_error(&self, error: &str, reason: &str) {
+    fn emit_error(&self, error: EventError, reason: &str) {
         let mut event = event(&self.req, EventType::LoginError, Some(&self.client.client.client_id));
-        event.error = Some(error.to_owned());
+        event.error = Some(error.to_string());
         event.details = details([("reason", reason), ("redirect_uri", self.callback.as_str())]);
         self.oidc.core.events.emit(&event);
     }

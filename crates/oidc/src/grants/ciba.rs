@@ -14,7 +14,7 @@ use keyraft_core::{
         sessions::{Started, new_limits},
     },
 };
-use keyraft_model::{Attributes, DurationMs, EventType, ScopeId, UnixMs};
+use keyraft_model::{Attributes, DurationMs, EventError, EventType, ScopeId, UnixMs};
 use keyraft_realm::{ciba::CibaPolicy, client_policies::Event, features::Features, limits};
 use keyraft_wire::oauth::{
     ErrorCode, Params,
@@ -75,12 +75,12 @@ impl CibaGrantError {
     }
 
     /// Returns the event's `error`; `None` where Keycloak emits no event.
-    pub(crate) const fn event_error(self) -> Option<&'static str> {
+    pub(crate) const fn event_error(self) -> Option<EventError> {
         match self {
-            Self::Off => Some("not_allowed"),
-            Self::Missing => Some("invalid_code"),
-            Self::OtherClient => Some("invalid_oauth2_device_code"),
-            Self::Level => Some("access_denied"),
+            Self::Off => Some(EventError::NotAllowed),
+            Self::Missing => Some(EventError::InvalidCode),
+            Self::OtherClient => Some(EventError::InvalidOauth2DeviceCode),
+            Self::Level => Some(EventError::AccessDenied),
             Self::Malformed
             | Self::Unknown
             | Self::Expired
@@ -145,7 +145,7 @@ async fn redeem(cx: GrantContext<'_>, check: &mut PolicyCheck<'_>) -> Result<Aut
     let ticket = ticket(&cx).map_err(GrantError::from)?;
     check.run(Event::BackchannelGrant, Some(&ticket.scope)).map_err(|violation| {
         // Keycloak answers `invalid_grant` to every violation, but checks no client assertion here.
-        let is_of_client = violation.error == ErrorCode::InvalidClient.as_str();
+        let is_of_client = violation.error == EventError::InvalidClient;
         let code = if is_of_client { ErrorCode::InvalidClient } else { ErrorCode::InvalidGrant };
         TokenError::Policy(code, violation)
     })?;

@@ -24,7 +24,7 @@ use keyraft_core::{
         sessions::Started,
     },
 };
-use keyraft_model::{Attributes, Client, EventType, HasSettings as _, UnixMs, client_attribute};
+use keyraft_model::{Attributes, Client, EventError, EventType, HasSettings as _, UnixMs, client_attribute};
 use keyraft_realm::{client_policies::Event, features::Features, limits};
 use keyraft_wire::oauth::{ErrorCode, scope::OFFLINE_ACCESS, token_request::GrantType};
 
@@ -115,16 +115,16 @@ impl ExchangeError {
     }
 
     /// Returns the event's `error`.
-    pub(crate) const fn event_error(&self) -> &'static str {
+    pub(crate) const fn event_error(&self) -> EventError {
         match self {
             Self::Legacy(refusal) => refusal.event_error(),
-            Self::Subject | Self::Actor => "invalid_token",
-            Self::NotForClient => "not_allowed",
-            Self::PublicClient => "invalid_client",
-            Self::UnknownAudience => "client_not_found",
-            Self::DisabledAudience => "client_disabled",
-            Self::Consent(_) => "consent_denied",
-            _ => "invalid_request",
+            Self::Subject | Self::Actor => EventError::InvalidToken,
+            Self::NotForClient => EventError::NotAllowed,
+            Self::PublicClient => EventError::InvalidClient,
+            Self::UnknownAudience => EventError::ClientNotFound,
+            Self::DisabledAudience => EventError::ClientDisabled,
+            Self::Consent(_) => EventError::ConsentDenied,
+            _ => EventError::InvalidRequest,
         }
     }
 }

@@ -275,7 +275,7 @@ fn refuse(events: &GrantEvents<'_>, caller: Option<&Caller>, refusal: Refusal) -
         }
         Refusal::Uma(error, name) => {
             let mut event = event(events, EventType::PermissionTokenError, caller);
-            event.error = Some(name.to_owned());
+            event.error = Some(name.to_string());
             if let Some(reason) = error.description.as_deref().filter(|_| caller.is_some()) {
                 event.details.insert("reason".to_owned(), shortened(reason));
             }

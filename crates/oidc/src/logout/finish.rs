@@ -8,7 +8,7 @@ use keyraft_login::{
     logout::{Initiator, Logout, Sequence},
     pages::ClientFrame,
 };
-use keyraft_model::{Client, EventType, HasSettings as _, client_attribute};
+use keyraft_model::{Client, EventError, EventType, HasSettings as _, client_attribute};
 use keyraft_wire::oauth::{ResponseFields, ResponseMode, redirect_uri};
 
 use super::{LogoutContext, LogoutError, LogoutRequest};
@@ -69,7 +69,7 @@ impl LogoutContext<'_> {
             self.oidc.core.events.emit(&event);
         } else if request.hint.is_some() {
             let mut event = event(self.req, EventType::LogoutError, client_id);
-            event.error = Some("session_expired".to_owned());
+            event.error = Some(EventError::SessionExpired.to_string());
             self.oidc.core.events.emit(&event);
         }
     }

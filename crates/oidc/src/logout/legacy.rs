@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
 use keyraft_cluster::session::{Kind as SessionKind, UserSession};
 use keyraft_core::{ClientView, auth::migrated::public_sid};
-use keyraft_model::{Client, EventType};
+use keyraft_model::{Client, EventError, EventType, RefusalReason};
 use keyraft_realm::client_policies::{Event, Violation};
 use keyraft_wire::oauth::{ErrorCode, Params};
 
@@ -30,7 +30,7 @@ use crate::{
 /// An error of the legacy logout.
 #[derive(Debug, thiserror::Error)]
 enum LegacyError {
-    #[error("https is required")]
+    #[error("{}", RefusalReason::HttpsRequired)]
     HttpsRequired,
     #[error(transparent)]
     Client(#[from] ClientAuthError),
@@ -48,7 +48,7 @@ enum LegacyError {
     Binding(#[from] BindingError),
     #[error(transparent)]
     Policy(#[from] Violation),
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] keyraft_core::Error),
 }
 
@@ -77,14 +77,14 @@ impl LegacyError {
             | Self::Failure(_)
             | Self::Proof(ProofError::Failure(_)) => return,
             Self::Invalid | Self::OtherClient | Self::Proof(_) => {
-                ("invalid_token".to_owned(), Some(self.to_string()))
+                (EventError::InvalidToken.to_string(), Some(self.to_string()))
             }
             Self::Policy(violation) => {
                 let client_id = client.map(|client| client.client_id.as_str());
                 return client_policies::emit(oidc, req, EventType::LogoutError, client_id, violation);
             }
-            Self::Binding(error) => (error.event_error().to_owned(), Some(self.to_string())),
-            Self::NoToken => ("invalid_request".to_owned(), Some(self.to_string())),
+            Self::Binding(error) => (error.event_error().to_string(), Some(self.to_string())),
+            Self::NoToken => (EventError::InvalidRequest.to_string(), Some(self.to_string())),
         };
         ErrorEvent { kind: EventType::LogoutError, client, error_name, reason }.emit_event(oidc, req, params);
     }

@@ -7,7 +7,7 @@ use axum::{
 use http::{StatusCode, header};
 use keyraft_core::{Error, auth::migrated::public_sid, broker::UpstreamLogoutError};
 use keyraft_login::logout::Logout;
-use keyraft_model::EventType;
+use keyraft_model::{EventError, EventType, PageError};
 use keyraft_web::{Fields, Form, Query};
 use keyraft_wire::oauth::ErrorCode;
 
@@ -34,9 +34,9 @@ async fn resume(oidc: &Oidc, req: &RealmRequest, query: &Fields) -> Result<Respo
     let resumed = Box::pin(logout.resume_with_state(query.get("state").unwrap_or_default())).await?;
     Ok(resumed.unwrap_or_else(|| {
         let mut event = event(req, EventType::LogoutError, None);
-        event.error = Some("user_session_not_found".to_owned());
+        event.error = Some(EventError::UserSessionNotFound.to_string());
         oidc.core.events.emit(&event);
-        pages::error(req, query, ErrorMessage::bad_request("identityProviderUnexpectedErrorMessage"))
+        pages::error(req, query, ErrorMessage::bad_request(PageError::IdentityProviderUnexpectedError))
     }))
 }
 
@@ -62,7 +62,7 @@ pub(crate) async fn from_upstream(State(oidc): State<Oidc>, req: RealmRequest, F
 
 fn refuse(oidc: &Oidc, req: &RealmRequest, reason: String) -> Response {
     let mut event = event(req, EventType::LogoutError, None);
-    event.error = Some("invalid_token".to_owned());
+    event.error = Some(EventError::InvalidToken.to_string());
     event.details = details([("reason", reason.as_str())]);
     oidc.core.events.emit(&event);
     ErrorResponse::bad_request(ErrorCode::InvalidRequest, reason).into_response()

@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 
 use keyraft_core::{ClientView, broker::assertions::AssertionUse, services::external_mappers::MapperFailure};
 use keyraft_crypto::jose;
-use keyraft_model::{Attributes, Event, EventType, UserId};
+use keyraft_model::{Attributes, Event, EventError, EventType, UserId};
 use keyraft_wire::oauth::{Params, token_request::GrantType};
 
 use super::TokenError;
@@ -235,10 +235,10 @@ fn event_error(error: &TokenError, knows_user: bool) -> String {
     let grant = match error {
         TokenError::Grant(grant) => grant,
         TokenError::Client(error) => return error.event_error(),
-        TokenError::Unprotected(_) => return "not_allowed".to_owned(),
-        TokenError::Policy(_, violation) => return violation.error.to_owned(),
-        TokenError::BearerOnly => return "invalid_client".to_owned(),
-        TokenError::Proof(_) => return "invalid_dpop_proof".to_owned(),
+        TokenError::Unprotected(_) => return EventError::NotAllowed.to_string(),
+        TokenError::Policy(_, violation) => return violation.error.to_string(),
+        TokenError::BearerOnly => return EventError::InvalidClient.to_string(),
+        TokenError::Proof(_) => return EventError::InvalidDpopProof.to_string(),
         TokenError::HttpsRequired
         | TokenError::RealmDisabled
         | TokenError::ParseError(_)
@@ -248,10 +248,10 @@ fn event_error(error: &TokenError, knows_user: bool) -> String {
         GrantError::CodeMissing
         | GrantError::CodeNotValid
         | GrantError::CodeOfOtherClient
-        | GrantError::RedirectUri => "invalid_code",
-        GrantError::VerifierMissing => "code_verifier_missing",
-        GrantError::VerifierUnexpected | GrantError::VerifierMalformed => "invalid_code_verifier",
-        GrantError::VerifierMismatch => "pkce_verification_failed",
+        | GrantError::RedirectUri => EventError::InvalidCode,
+        GrantError::VerifierMissing => EventError::CodeVerifierMissing,
+        GrantError::VerifierUnexpected | GrantError::VerifierMalformed => EventError::InvalidCodeVerifier,
+        GrantError::VerifierMismatch => EventError::PkceVerificationFailed,
         GrantError::RefreshTokenMissing
         | GrantError::RefreshTokenInvalid
         | GrantError::RefreshTokenExpired
@@ -263,45 +263,45 @@ fn event_error(error: &TokenError, knows_user: bool) -> String {
         | GrantError::NoOfflineSession
         | GrantError::NoClientSession
         | GrantError::OfflineNotGranted
-        | GrantError::ConsentGone => "invalid_token",
+        | GrantError::ConsentGone => EventError::InvalidToken,
         GrantError::StandardFlowOff
         | GrantError::StepNotBuilt(_)
         | GrantError::DirectGrantOff
         | GrantError::DeviceGrantOff
-        | GrantError::OfflineNotAllowed => "not_allowed",
+        | GrantError::OfflineNotAllowed => EventError::NotAllowed,
         GrantError::DeviceCodeMissing
         | GrantError::DeviceCodeNotValid
-        | GrantError::DeviceCodeOfOtherClient => "invalid_oauth2_device_code",
-        GrantError::DeviceCodeExpired => "expired_oauth2_device_code",
-        GrantError::DevicePending => "authorization_pending",
-        GrantError::DeviceTooFast => "slow_down",
+        | GrantError::DeviceCodeOfOtherClient => EventError::InvalidOauth2DeviceCode,
+        GrantError::DeviceCodeExpired => EventError::ExpiredOauth2DeviceCode,
+        GrantError::DevicePending => EventError::AuthorizationPending,
+        GrantError::DeviceTooFast => EventError::SlowDown,
         GrantError::DeviceDenied
         | GrantError::NotAdmitted(..)
         | GrantError::SecondFactor(_)
-        | GrantError::AudienceGone(_) => "access_denied",
+        | GrantError::AudienceGone(_) => EventError::AccessDenied,
         GrantError::UserDisabled
         | GrantError::ServiceAccountDisabled(_)
         | GrantError::AccountDisabled
-        | GrantError::CredentialsOfDisabled => "user_disabled",
+        | GrantError::CredentialsOfDisabled => EventError::UserDisabled,
         GrantError::Rejected(rejection) => rejection.error,
-        GrantError::Credentials if knows_user => "invalid_user_credentials",
+        GrantError::Credentials if knows_user => EventError::InvalidUserCredentials,
         GrantError::UsernameMissing | GrantError::Credentials | GrantError::ServiceAccountGone => {
-            "user_not_found"
+            EventError::UserNotFound
         }
-        GrantError::AccountIncomplete | GrantError::ActionNotBuilt(_) => "resolve_required_actions",
-        GrantError::ConsentRequired | GrantError::ConsentMissing(_) => "consent_denied",
-        GrantError::PublicServiceAccount | GrantError::ServiceAccountOff => "invalid_client",
-        GrantError::Jwt(_) | GrantError::Scope(_) => "invalid_request",
-        GrantError::ResourceInvalid | GrantError::ResourceMismatch => "invalid_target",
-        GrantError::Ciba(error) => error.event_error().unwrap_or("invalid_grant"),
+        GrantError::AccountIncomplete | GrantError::ActionNotBuilt(_) => EventError::ResolveRequiredActions,
+        GrantError::ConsentRequired | GrantError::ConsentMissing(_) => EventError::ConsentDenied,
+        GrantError::PublicServiceAccount | GrantError::ServiceAccountOff => EventError::InvalidClient,
+        GrantError::Jwt(_) | GrantError::Scope(_) => EventError::InvalidRequest,
+        GrantError::ResourceInvalid | GrantError::ResourceMismatch => EventError::InvalidTarget,
+        GrantError::Ciba(error) => error.event_error().unwrap_or(EventError::InvalidGrant),
         GrantError::Binding(error) => error.event_error(),
         GrantError::Exchange(error) => error.event_error(),
         GrantError::UserCertificate(refusal, _) => x509::event_error(refusal),
         GrantError::RefreshWithoutProof
         | GrantError::RefreshByOtherKey
         | GrantError::CodeWithoutProof
-        | GrantError::CodeOfOtherKey => "invalid_dpop_proof",
+        | GrantError::CodeOfOtherKey => EventError::InvalidDpopProof,
         GrantError::Failure(error) => return error.to_string(),
     };
-    error_name.to_owned()
+    error_name.to_string()
 }

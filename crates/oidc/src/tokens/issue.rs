@@ -13,7 +13,7 @@ use keyraft_core::{
     services::external_mappers::Purpose,
 };
 use keyraft_crypto::{jose, random};
-use keyraft_model::{HasSettings as _, JsonObject, UnixMs, client_attribute};
+use keyraft_model::{HasSettings as _, JsonObject, RefusalReason, UnixMs, client_attribute};
 use keyraft_realm::{client_policies::Effects, limits};
 use keyraft_wire::{
     oauth::{Params, token_request::GrantType},
@@ -143,7 +143,7 @@ pub enum IssueError {
     #[error("requested resource is not available")]
     Resource,
     /// An internal error.
-    #[error("internal error")]
+    #[error("{}", RefusalReason::InternalError)]
     Failure(#[from] Error),
 }
 

@@ -6,7 +6,7 @@ use keyraft_core::{
     ClientView, Core, Error, RealmView, UserRecord,
     auth::consent_screen::{self, ConsentItem},
 };
-use keyraft_model::{Client, ClientScope, Organization, RoleId, ScopeId};
+use keyraft_model::{Client, ClientScope, Organization, RefusalReason, RoleId, ScopeId};
 use keyraft_realm::{authz, organization_index::is_organization_scope};
 use keyraft_wire::oauth::scope::{self, OFFLINE_ACCESS, OPENID};
 
@@ -17,7 +17,7 @@ use super::{
 
 /// The `scope` parameter has a value that the client may not request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("Invalid scopes: {0}")]
+#[error("{reason}: {0}", reason = RefusalReason::InvalidScopes)]
 pub struct InvalidScope(pub String);
 
 /// The initial capacity of a scope string, in bytes, which is rarely exceeded.

@@ -1,6 +1,6 @@
 //! Runs client policies when a client is created, updated, read or deleted.
 
-use keyraft_model::{Client, JsonObject};
+use keyraft_model::{Client, EventError, JsonObject};
 use serde_json::Value;
 
 use super::{ClientChange, Context, Effects, Event, Violation, proposal::Proposal};
@@ -73,7 +73,7 @@ impl Updater {
     /// The first [`Violation`].
     pub fn check_new_secret(&self, realm: &RealmView, client: &Client) -> Result<Effects, Violation> {
         let Ok(Value::Object(mut representation)) = serde_json::to_value(client) else {
-            return Err(Violation::new("server_error", "The client cannot be serialized"));
+            return Err(Violation::new(EventError::ServerError, "The client cannot be serialized"));
         };
         self.check_proposal(realm, Some(client), &mut representation)?;
         let updated = Context::new(realm, Event::Updated(self), Some(client));

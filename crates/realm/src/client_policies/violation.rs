@@ -1,5 +1,7 @@
 //! The error with which a client policy refuses a request.
 
+use keyraft_model::{EventError, RefusalReason};
+
 /// The result of a check by an executor.
 pub(super) type Verdict = Result<(), Violation>;
 
@@ -8,31 +10,31 @@ pub(super) type Verdict = Result<(), Violation>;
 #[error("{description}")]
 pub struct Violation {
     /// Keycloak's error code.
-    pub error: &'static str,
+    pub error: EventError,
     /// Keycloak's error description.
     pub description: String,
 }
 
 impl Violation {
     /// A violation with this error code.
-    pub fn new(error: &'static str, description: impl Into<String>) -> Self {
+    pub fn new(error: EventError, description: impl Into<String>) -> Self {
         Self { error, description: description.into() }
     }
 
     /// A violation with the error `invalid_request`.
     pub fn request(description: impl Into<String>) -> Self {
-        Self::new("invalid_request", description)
+        Self::new(EventError::InvalidRequest, description)
     }
 
     pub(super) fn metadata(description: impl Into<String>) -> Self {
-        Self::new("invalid_client_metadata", description)
+        Self::new(EventError::InvalidClientMetadata, description)
     }
 
     /// The details of the error event.
     pub fn details(&self) -> impl Iterator<Item = (String, String)> {
         [
-            ("reason", "client_policy_error"),
-            ("client_policy_error", self.error),
+            ("reason", RefusalReason::ClientPolicy.as_str()),
+            ("client_policy_error", self.error.as_str()),
             ("client_policy_error_detail", self.description.as_str()),
         ]
         .into_iter()
@@ -41,6 +43,6 @@ impl Violation {
 }
 
 /// Passes if `holds`; otherwise refuses with this error code and description.
-pub fn require(holds: bool, error: &'static str, description: &str) -> Verdict {
+pub fn require(holds: bool, error: EventError, description: &str) -> Verdict {
     if holds { Ok(()) } else { Err(Violation::new(error, description)) }
 }

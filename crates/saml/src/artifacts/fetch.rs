@@ -1,7 +1,7 @@
 //! Resolves an artifact that a client sent through the browser.
 
 use keyraft_crypto::encoding;
-use keyraft_model::{Client, UnixMs, saml_attribute};
+use keyraft_model::{Client, EventError, PageError, UnixMs, saml_attribute};
 use keyraft_wire::saml::{
     Document, Error,
     artifact::Artifact,
@@ -24,7 +24,7 @@ pub(crate) async fn accept(
     binding: Binding,
     relay_state: Option<&str>,
 ) -> Result<(Accepted, Step), Failure> {
-    let invalid = |reason: String| Refusal::invalid("invalid_artifact", reason);
+    let invalid = |reason: String| Refusal::invalid(EventError::InvalidArtifact, reason);
     let source =
         encoding::base64(&Artifact::parse(artifact).map_err(|error| invalid(error.to_string()))?.source_id);
     let found =
@@ -92,6 +92,10 @@ fn enveloped(document: Document) -> Received {
 
 fn failed(client: &Client, cause: impl std::fmt::Display) -> Refusal {
     let reason = format!("artifact resolution failed: {cause}");
-    Refusal::new("saml.artifactResolutionServiceInvalidResponse", "identity_provider_error", reason)
-        .of(client)
+    Refusal::new(
+        PageError::ArtifactResolutionServiceInvalidResponse,
+        EventError::IdentityProviderError,
+        reason,
+    )
+    .of(client)
 }

@@ -5,7 +5,7 @@ use axum::{
     response::Response,
 };
 use keyraft_login::realm_request::RealmRequest;
-use keyraft_model::EventType;
+use keyraft_model::{EventError, EventType};
 use keyraft_wire::saml::{
     artifact::Artifact,
     binding::Received,
@@ -75,6 +75,6 @@ async fn answer(saml: &Saml, req: &RealmRequest, received: &Received) -> Result<
             }
             Err(error) => (denied, error.to_string()),
         };
-    emit(Refusal::invalid("invalid_artifact", reason).of(client));
+    emit(Refusal::invalid(EventError::InvalidArtifact, reason).of(client));
     Ok(soap::unsigned(response(status)))
 }

@@ -6,7 +6,7 @@ use keyraft_login::{
     error_pages::{self, ErrorMessage},
     realm_request::RealmRequest,
 };
-use keyraft_model::{Client, Event, EventType};
+use keyraft_model::{Client, Event, EventError, EventType, PageError};
 use keyraft_web::Fields;
 
 /// The number of characters of a sender's text that a reason quotes.
@@ -16,23 +16,25 @@ const MAX_QUOTED: usize = 200;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
     /// The key of the message on the error page.
-    pub message_key: &'static str,
+    pub message_key: PageError,
     /// The `error` of the event.
-    pub error: &'static str,
+    pub error: EventError,
     /// The explanation for administrators, which is the event's `reason`.
     pub reason: String,
     /// The client, if the message names one.
     pub client_id: Option<String>,
+    /// Whether a SOAP fault tells the sender the reason.
+    pub is_reason_public: bool,
 }
 
 impl Refusal {
-    pub(crate) fn new(message_key: &'static str, error: &'static str, reason: impl Into<String>) -> Self {
-        Self { message_key, error, reason: reason.into(), client_id: None }
+    pub(crate) fn new(message_key: PageError, error: EventError, reason: impl Into<String>) -> Self {
+        Self { message_key, error, reason: reason.into(), client_id: None, is_reason_public: false }
     }
 
     /// Creates a refusal whose page says "Invalid Request".
-    pub(crate) fn invalid(error: &'static str, reason: impl Into<String>) -> Self {
-        Self::new("invalidRequestMessage", error, reason)
+    pub(crate) fn invalid(error: EventError, reason: impl Into<String>) -> Self {
+        Self::new(PageError::InvalidRequest, error, reason)
     }
 
     /// Names the client.
@@ -44,7 +46,7 @@ impl Refusal {
     pub(crate) fn emit(&self, core: &Core, req: &RealmRequest, event: EventType) {
         tracing::warn!(
             client = self.client_id,
-            error = self.error,
+            error = self.error.as_str(),
             reason = self.reason,
             "SAML request refused"
         );
@@ -53,7 +55,7 @@ impl Refusal {
             realm_id: req.realm.id.clone(),
             client_id: self.client_id.clone(),
             ip_address: Some(req.ip()),
-            error: Some(self.error.to_owned()),
+            error: Some(self.error.to_string()),
             details: [("reason".to_owned(), self.reason.clone())].into_iter().collect(),
             ..Event::default()
         });

@@ -9,7 +9,7 @@ use keyraft_management::{
     events::refusals::{MAX_SCANNED, RefusalSearch, Refusals, STORED_DAYS},
     users::UserQuery,
 };
-use keyraft_model::{Client, Event, User};
+use keyraft_model::{Client, Event, EventError, User};
 use keyraft_web::RequestId;
 
 use super::events::{self, Names};
@@ -82,7 +82,7 @@ pub(super) async fn explain(cx: &Context, rows: Rows, refusal: &Event, facts: Te
 async fn list(cx: &Context, refusals: &[Event]) -> Result<Rows, Error> {
     let (mut names, mut rows) = (Names::new(cx), Rows::default());
     for refusal in refusals {
-        let is_about_uri = refusal.error.as_deref() == Some("invalid_redirect_uri");
+        let is_about_uri = refusal.error.as_deref() == Some(EventError::InvalidRedirectUri.as_str());
         let details = DETAILS.iter().filter(|(name, _)| is_about_uri || *name != "redirect_uri");
         let details =
             details.filter_map(|(name, label)| Some(format!("{label}: {}", refusal.details.get(*name)?)));

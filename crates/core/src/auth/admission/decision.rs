@@ -1,5 +1,7 @@
 //! The decision of admission, as a pure function of the facts.
 
+use keyraft_model::RefusalReason;
+
 use super::{Evidence, Path, Rule, SecondFactor, login_hook};
 use crate::{
     ClientView, RealmView, UserRecord,
@@ -21,7 +23,7 @@ pub enum Refusal {
     Ineligible(#[from] Ineligible),
     #[error("the identity provider may not sign users in")]
     Provider,
-    #[error("the user is locked out")]
+    #[error("{}", RefusalReason::LockedOut)]
     LockedOut,
     #[error("a required action is due")]
     RequiredAction,
@@ -29,11 +31,11 @@ pub enum Refusal {
     ClientAccess(#[from] NotAdmitted),
     #[error("it was issued before the not-before time of the realm, the client or the user")]
     NotBefore,
-    #[error("the required level of authentication was not reached")]
+    #[error("{}", RefusalReason::LevelNotReached)]
     Level,
-    #[error("a second factor is required and was not verified")]
+    #[error("{} and was not verified", RefusalReason::SecondFactorRequired)]
     SecondFactor,
-    #[error("the user is not a member of a required organization")]
+    #[error("{}", RefusalReason::NotMember)]
     NotMember,
     /// Every other rule has passed, so the caller may ask the hook and try again.
     #[error("the realm's login hook has not allowed the login")]

@@ -1,13 +1,21 @@
 //! Asks a legacy user store, through its hook or by the [REST contract](super::rest).
 
 use keyraft_crypto::Secret;
-use keyraft_model::{Component, Event, EventType, HookKind, User, setting::user_store_config::HOOK};
+use keyraft_model::{
+    Component, Event, EventError, EventType, HookKind, User, setting::user_store_config::HOOK,
+};
+use keyraft_realm::{
+    error::UserStoreFailure,
+    federation::{self, REST_STORE},
+};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
-use keyraft_realm::{federation::{self, REST_STORE}, error::UserStoreFailure};
 
 use super::{account::Account, rest};
-use crate::{Core, Error, RealmView, services::hooks::{FAILED, HookCall, HookError, payload}};
+use crate::{
+    Core, Error, RealmView,
+    services::hooks::{HookCall, HookError, payload},
+};
 
 #[derive(Deserialize)]
 struct Found {
@@ -83,7 +91,7 @@ impl<'a> Client<'a> {
             time: self.core.cluster.local_view().now(),
             kind: EventType::LoginError.to_string(),
             realm_id: self.realm.id.clone(),
-            error: Some(FAILED.to_owned()),
+            error: Some(EventError::HookFailed.to_string()),
             details: details
                 .into_iter()
                 .chain(hook)

@@ -3,13 +3,25 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use keyraft_model::{Component, CredentialSummary, EntityKind, GroupId, HasSettings as _, RoleId, User, UserId, credential_type::{OTP, PASSWORD}, setting::user_store_config::OVERWRITES_PROFILE, user_attribute::NAME_IN_STORE};
+use keyraft_model::{
+    Component, CredentialSummary, EntityKind, GroupId, HasSettings as _, RefusalReason, RoleId, User, UserId,
+    credential_type::{OTP, PASSWORD},
+    setting::user_store_config::OVERWRITES_PROFILE,
+    user_attribute::NAME_IN_STORE,
+};
+use keyraft_realm::{
+    federation::{self, ENTRY_MISSING, LAST_COPY},
+    user_profile,
+};
 use keyraft_store::{UserQuery, credentials, role_lists, users};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use keyraft_realm::{federation::{self, ENTRY_MISSING, LAST_COPY}, user_profile};
 
-use super::{account::{Account, unusable}, client::Client, memberships::{Memberships, Rules}};
+use super::{
+    account::{Account, unusable},
+    client::Client,
+    memberships::{Memberships, Rules},
+};
 use crate::{Core, Error, RealmView, RolesOf, UserRecord, auth::new_user::Origin, directory::misses::Lookup};
 
 /// The record of an answer, by which changes in the store are told from those that were made here.
@@ -42,7 +54,7 @@ fn reason(error: Error) -> Result<String, Error> {
         Error::Conflict { .. } => "another user has its id, username or email address".to_owned(),
         other => return Err(other),
     };
-    Ok(format!("the legacy user store's account cannot be used: {why}"))
+    Ok(format!("{}: {why}", RefusalReason::UserStoreAccountUnusable))
 }
 
 impl Core {

@@ -12,7 +12,7 @@ use std::{
 };
 
 use keyraft_cluster::RefusalSource;
-use keyraft_model::{DurationMs, Event, EventType, RealmId, UnixMs, text};
+use keyraft_model::{DurationMs, Event, EventError, EventType, PageError, RealmId, UnixMs, text};
 use serde::{Deserialize, Serialize};
 
 /// The time for which a refusal is remembered.
@@ -49,7 +49,7 @@ const DETAILS: [&str; 11] = [
 ];
 
 /// The usual answers to a device that polls, which refuse nothing.
-const POLLS: [&str; 2] = ["authorization_pending", "slow_down"];
+const POLLS: [&str; 2] = [EventError::AuthorizationPending.as_str(), EventError::SlowDown.as_str()];
 
 /// A search for refusals. It is sent to other nodes as JSON.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -106,7 +106,7 @@ impl Traffic {
                 | EventType::PermissionTokenError
                 | EventType::TokenExchangeError,
             ) => Self::Other,
-            None if event.error.as_deref() == Some("pageNotFound") => Self::Other,
+            None if event.error.as_deref() == Some(PageError::PageNotFound.as_str()) => Self::Other,
             _ => Self::SignIns,
         }
     }

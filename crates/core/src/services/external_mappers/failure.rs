@@ -1,15 +1,12 @@
 //! The failure of a script mapper or a hook mapper, and its event.
 
 use keyraft_model::{
-    Event, UserId,
+    Event, EventError, UserId,
     script::{self, Failure},
 };
 
 use super::{MapperRequest, Source};
-use crate::{
-    Error,
-    services::{hooks, scripts},
-};
+use crate::Error;
 
 /// The cause of an [`Error::Unavailable`] for a mapper. Its text is for administrators, not for clients.
 #[derive(Debug, thiserror::Error)]
@@ -73,15 +70,15 @@ impl MapperFailure {
         let error = match &failure.cause {
             Cause::Script(failure) => {
                 detail(Failure::DETAIL, failure.to_string());
-                scripts::FAILED
+                EventError::ScriptFailed
             }
             Cause::Hook { name, reason } => {
                 detail("hook", name.clone());
                 detail("reason", reason.clone());
-                hooks::FAILED
+                EventError::HookFailed
             }
         };
-        event.error = Some(error.to_owned());
+        event.error = Some(error.to_string());
         event.client_id.get_or_insert_with(|| failure.client_id.clone());
         event.user_id.get_or_insert_with(|| failure.user.to_string());
         event

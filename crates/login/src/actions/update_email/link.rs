@@ -11,7 +11,7 @@ use keyraft_core::{
     auth::action_tokens::{ActionToken, Purpose},
 };
 use keyraft_crypto::digest;
-use keyraft_model::{EventType, User, action_id, user_attribute::PENDING_EMAIL};
+use keyraft_model::{EventError, EventType, PageError, User, action_id, user_attribute::PENDING_EMAIL};
 use keyraft_realm::required_actions::{Action, resend_cooldown};
 use keyraft_web::mail::{MailedLink, RenderedEmail};
 
@@ -22,8 +22,6 @@ use crate::{
     mailing,
     view::{self, Confirmation, Notice},
 };
-
-const STALE: &str = "staleEmailVerificationLink";
 
 /// Sends the link to `new` and stores that address as pending.
 pub(super) async fn send(
@@ -58,7 +56,7 @@ pub(super) async fn send(
     let rendered =
         RenderedEmail::update_email(&head, realm.title(), new, MailedLink { href: &href, lifespan });
     if mailing::send(cx, EventType::SendVerifyEmail, user, new, rendered).await.is_err() {
-        let page = view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, "emailSendErrorMessage");
+        let page = view::error(cx, StatusCode::INTERNAL_SERVER_ERROR, PageError::EmailSendError);
         return Ok(ActionOutcome::Respond(Box::new(page)));
     }
     let set = |user: &mut User| {
@@ -74,19 +72,21 @@ pub(crate) async fn follow(mut cx: AuthContext, link: VerifiedLink) -> Result<Re
     let (token, user) = (&link.token, &*link.user);
     let (old, new) = (token.old_email.as_deref(), token.new_email.as_deref().unwrap_or_default());
     if !own_email::is_pending(&user.user, old, new) {
-        return Ok(refuse(&cx, user, STALE));
+        return Ok(refuse(&cx, user, PageError::StaleEmailVerificationLink));
     }
     if !link.is_own {
         return action_link::confirm(&cx, &link, Confirmation::Email(new)).await;
     }
     if !cx.core().consume_action_token(&cx.browser.realm, &user.user.id, &token.ticket(), cx.now).await? {
-        return Ok(refuse(&cx, user, "expiredActionMessage"));
+        return Ok(refuse(&cx, user, PageError::ExpiredAction));
     }
     match super::store(&cx, user, EmailChange::Confirmed { old, new }, token.logout_sessions).await {
         Ok(()) => {}
-        Err(Error::NotFound(_) | Error::Denied(_)) => return Ok(refuse(&cx, user, STALE)),
-        Err(Error::Conflict { .. }) => return Ok(refuse(&cx, user, "emailExistsMessage")),
-        Err(Error::Profile(_)) => return Ok(refuse(&cx, user, "invalidEmailMessage")),
+        Err(Error::NotFound(_) | Error::Denied(_)) => {
+            return Ok(refuse(&cx, user, PageError::StaleEmailVerificationLink));
+        }
+        Err(Error::Conflict { .. }) => return Ok(refuse(&cx, user, PageError::EmailExists)),
+        Err(Error::Profile(_)) => return Ok(refuse(&cx, user, PageError::InvalidEmail)),
         Err(error) => return Err(error),
     }
     // The tab may have moved on to another account, whose actions this link must not complete.
@@ -101,7 +101,12 @@ pub(crate) async fn follow(mut cx: AuthContext, link: VerifiedLink) -> Result<Re
     Ok(cx.with_cookies(view::info(&cx, "emailUpdatedTitle", "emailVerifiedMessage", next.as_deref())))
 }
 
-fn refuse(cx: &AuthContext, user: &UserRecord, key: &str) -> Response {
-    cx.event_about(Some(user), EventType::ExecuteActionsError, Some("invalid_email"), &[("reason", key)]);
+fn refuse(cx: &AuthContext, user: &UserRecord, key: PageError) -> Response {
+    cx.event_about(
+        Some(user),
+        EventType::ExecuteActionsError,
+        Some(EventError::InvalidEmail),
+        &[("reason", key.as_str())],
+    );
     cx.with_cookies(view::error(cx, StatusCode::BAD_REQUEST, key))
 }

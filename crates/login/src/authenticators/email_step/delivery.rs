@@ -8,7 +8,7 @@ use std::{net::IpAddr, sync::Arc};
 use keyraft_core::{
     Core, Error, RealmView, UserRecord, auth::challenge::Recipient, runtime::spans, services::mail::Smtp,
 };
-use keyraft_model::{DurationMs, Event, EventType, UserId};
+use keyraft_model::{DurationMs, Event, EventError, EventType, UserId};
 use keyraft_web::mail::{Letterhead, MailedLink, RenderedEmail};
 
 use super::{EmailStep, provider_detail};
@@ -17,15 +17,12 @@ use crate::{auth_context::AuthContext, authenticators::email_link, mailing};
 /// The message key of the reason why no email was sent.
 type Problem = &'static str;
 
-/// The `error` of the event after a failed delivery.
-const SEND_FAILED: &str = "email_send_failed";
-
 /// Sends the code or link for the current time.
 pub(super) async fn send(cx: &AuthContext, step: &EmailStep<'_>) -> Result<Result<(), Problem>, Error> {
     let (realm, provider) = (&cx.browser.realm, provider_detail(step.prompt));
     if let Err(error) = Smtp::of(&realm.smtp_server) {
         tracing::warn!(%error, realm = realm.name, "cannot sign in by email: smtpServer is missing or invalid");
-        cx.event(EventType::SendVerifyEmailError, Some(SEND_FAILED), &[provider]);
+        cx.event(EventType::SendVerifyEmailError, Some(EventError::EmailSendFailed), &[provider]);
         return Ok(Err("emailSignInNoServer"));
     }
     if !cx.core().may_request_sign_in_mail(realm, cx.browser.origin.client_ip).await? {
@@ -120,7 +117,11 @@ impl Delivery {
         };
         tracing::warn!(%error, realm = realm.name, "failed to send email");
         let kind = EventType::SendVerifyEmailError.to_string();
-        core.events.emit(&Event { kind, error: Some(SEND_FAILED.to_owned()), ..self.sent.clone() });
+        core.events.emit(&Event {
+            kind,
+            error: Some(EventError::EmailSendFailed.to_string()),
+            ..self.sent.clone()
+        });
         Ok(Err("emailSendErrorMessage"))
     }
 }

@@ -12,7 +12,7 @@ use keyraft_core::{
     directory::{Purpose, is_handle_of},
 };
 use keyraft_crypto::{encoding, webauthn};
-use keyraft_model::EventType;
+use keyraft_model::{EventError, EventType};
 use keyraft_web::Fields;
 
 use super::is_user_identified;
@@ -86,7 +86,7 @@ pub(super) async fn verify(
         cx.event_about(
             Some(&user),
             EventType::LoginError,
-            Some("user_disabled"),
+            Some(EventError::UserDisabled),
             &[("credential_type", kind)],
         );
         return cx.page(prompt, Notice::Disabled).await.map(Some);
@@ -172,13 +172,15 @@ async fn refuse(
     refusal: Refusal,
 ) -> Result<Response, Error> {
     let (error, case, reason) = match &refusal {
-        Refusal::Api(reason) => ("not_allowed", "webauthn-error-api-get", Some(reason)),
-        Refusal::DifferentUser => ("different_user_authenticated", "webauthn-error-different-user", None),
+        Refusal::Api(reason) => (EventError::NotAllowed, "webauthn-error-api-get", Some(reason)),
+        Refusal::DifferentUser => {
+            (EventError::DifferentUserAuthenticated, "webauthn-error-different-user", None)
+        }
         Refusal::UnknownKey | Refusal::RemovedKey(_) => {
-            ("user_not_found", "webauthn-error-user-not-found", None)
+            (EventError::UserNotFound, "webauthn-error-user-not-found", None)
         }
         Refusal::Invalid(reason) => {
-            ("invalid_user_credentials", "webauthn-error-auth-verification", Some(reason))
+            (EventError::InvalidUserCredentials, "webauthn-error-auth-verification", Some(reason))
         }
     };
     let mut details = vec![("credential_type", kind), ("web_authn_authentication_error", case)];

@@ -6,12 +6,11 @@ use axum::response::Response;
 use http::StatusCode;
 use keyraft_core::{Error, UserRecord};
 use keyraft_federation::identity::BrokeredIdentity;
-use keyraft_model::{Conflict, EventType, IdentityProvider, User};
+use keyraft_model::{Conflict, EventError, EventType, IdentityProvider, PageError, User};
 use keyraft_realm::required_actions::Action;
 
 use crate::{
     auth_context::AuthContext,
-    broker::failure,
     flow::{FlowFailure, first_login::NoAccount},
     view,
 };
@@ -62,8 +61,12 @@ impl AuthContext {
             match self.core().create_brokered_user(&self.browser.realm, provider, identity, user).await {
                 // Another request has taken the name or the identity since the lookup.
                 Err(Error::Conflict { .. }) => {
-                    self.event(EventType::LoginError, Some("federated_identity_account_exists"), &[]);
-                    return Ok(Err(Box::new(view::error(self, StatusCode::CONFLICT, "confirmLinkIdpTitle"))));
+                    self.event(EventType::LoginError, Some(EventError::FederatedIdentityAccountExists), &[]);
+                    return Ok(Err(Box::new(view::error(
+                        self,
+                        StatusCode::CONFLICT,
+                        PageError::ConfirmLinkIdpTitle,
+                    ))));
                 }
                 Err(error @ Error::Invalid { .. }) => return Ok(Err(Box::new(self.not_stored(&error)))),
                 created => created?,
@@ -104,7 +107,7 @@ impl AuthContext {
             }
             // The link is stored, but the sync mode could not update the profile.
             Err(Error::Conflict { .. }) => {
-                Err(Box::new(view::error(self, StatusCode::CONFLICT, "emailExistsMessage")))
+                Err(Box::new(view::error(self, StatusCode::CONFLICT, PageError::EmailExists)))
             }
             Err(error @ Error::Invalid { .. }) => return Ok(Err(Box::new(self.not_stored(&error)))),
             Err(error) => return Err(error),
@@ -121,15 +124,19 @@ impl AuthContext {
 
     /// Returns the page for an answer that cannot be stored, such as one with a name that is too long.
     fn not_stored(&self, error: &Error) -> Response {
-        self.event(EventType::LoginError, Some("identity_provider_error"), &[("reason", &error.to_string())]);
-        view::error(self, StatusCode::INTERNAL_SERVER_ERROR, failure::UNEXPECTED)
+        self.event(
+            EventType::LoginError,
+            Some(EventError::IdentityProviderError),
+            &[("reason", &error.to_string())],
+        );
+        view::error(self, StatusCode::INTERNAL_SERVER_ERROR, PageError::IdentityProviderUnexpectedError)
     }
 
     /// Returns the page for an account that is disabled, locked out or at its session limit.
     async fn refuse_account(&self, user: &UserRecord) -> Result<Option<Response>, Error> {
         if let Some(error) = self.obstacle_of(user).await? {
             self.event(EventType::LoginError, Some(error), &[]);
-            return Ok(Some(view::error(self, StatusCode::BAD_REQUEST, "accountDisabledMessage")));
+            return Ok(Some(view::error(self, StatusCode::BAD_REQUEST, PageError::AccountDisabled)));
         }
         match self.limited(user).denial(self.core()).await? {
             Some(failure) => Ok(Some(self.refuse(&failure).await)),
@@ -140,11 +147,11 @@ impl AuthContext {
     fn already_linked(&self) -> Response {
         let (provider, _) = self.brokered_names(&view::texts(self));
         let key = if self.other_link().is_some() {
-            "identityProviderAlreadyLinkedToCurrentUserMessage"
+            PageError::IdentityProviderAlreadyLinkedToCurrentUser
         } else {
-            "identityProviderAlreadyLinkedMessage"
+            PageError::IdentityProviderAlreadyLinked
         };
-        self.event(EventType::LoginError, Some("identity_provider_already_linked"), &[]);
+        self.event(EventType::LoginError, Some(EventError::IdentityProviderAlreadyLinked), &[]);
         view::error_with(self, StatusCode::CONFLICT, key, &[&provider])
     }
 
@@ -153,21 +160,21 @@ impl AuthContext {
         let reason = why.to_string();
         let Some(existing) = &self.candidates.existing else {
             let details = [("authenticator", "DetectExistingBrokerUser"), ("reason", &reason)];
-            self.event(EventType::LoginError, Some("user_not_found"), &details);
+            self.event(EventType::LoginError, Some(EventError::UserNotFound), &details);
             let alias = self.brokered.as_ref().map_or("", |login| &login.alias);
             let names = [&self.candidates.new.user.username, alias];
             return view::error_with(
                 self,
                 StatusCode::UNAUTHORIZED,
-                "federatedIdentityUnavailableMessage",
+                PageError::FederatedIdentityUnavailable,
                 &names,
             );
         };
         let (field, value) = existing.shared();
         let details = [(&*format!("existing_{field}"), value), ("reason", &reason)];
-        let error = Some("federated_identity_account_exists");
+        let error = Some(EventError::FederatedIdentityAccountExists);
         self.event_about(Some(&existing.account), EventType::LoginError, error, &details);
-        view::error_with(self, StatusCode::CONFLICT, "federatedIdentityExistsMessage", &[field, value])
+        view::error_with(self, StatusCode::CONFLICT, PageError::FederatedIdentityExists, &[field, value])
     }
 }
 

@@ -10,7 +10,7 @@ use keyraft_core::{
     },
 };
 use keyraft_federation::saml::{Expected, Refusal, Settings};
-use keyraft_model::{EventType, IdentityProvider};
+use keyraft_model::{EventError, EventType, IdentityProvider, PageError};
 
 use crate::{
     auth_context::AuthContext,
@@ -40,8 +40,8 @@ pub(super) async fn solicited(
     let Some(state) = relay_state.filter(|state| !state.is_empty()) else {
         let details =
             [("identity_provider", provider.alias.as_str()), ("reason", "the response has no RelayState")];
-        failure::emit_stray(login, &req, EventType::LoginError, "invalid_saml_response", &details);
-        return view::error_at(&req, StatusCode::BAD_REQUEST, failure::UNEXPECTED);
+        failure::emit_stray(login, &req, EventType::LoginError, EventError::InvalidSamlResponse, &details);
+        return view::error_at(&req, StatusCode::BAD_REQUEST, PageError::IdentityProviderUnexpectedError);
     };
     let (pending, query) = match callback::recall(login, &req, provider, state) {
         Ok(recalled) => recalled,
@@ -87,7 +87,10 @@ pub(super) async fn unsolicited(
 ) -> Response {
     let found = match login.services().protocols.named("saml") {
         Some(protocol) => protocol.unsolicited_request(&req.realm, &req.origin, url_name).await,
-        None => Ok(Unsolicited::Refused { message_key: "clientNotFoundMessage", error: "client_not_found" }),
+        None => Ok(Unsolicited::Refused {
+            message_key: PageError::ClientNotFound,
+            error: EventError::ClientNotFound,
+        }),
     };
     let (client, request) = match found {
         Ok(Unsolicited::Request(client, request)) => (client, *request),

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use http::StatusCode;
 use keyraft_authz::evaluation;
+use keyraft_model::EventError;
 
 use crate::{dpop::ProofError, grants::GrantError, token::TokenError, uma::protection::UmaError};
 
@@ -13,13 +14,13 @@ pub(super) enum Refusal {
     /// An error that other grants have too.
     Token(Box<TokenError>),
     /// An error of this grant, with the `error` of its event.
-    Uma(UmaError, &'static str),
+    Uma(UmaError, EventError),
 }
 
 impl Refusal {
     /// Creates a 400 whose event is an `invalid_request`.
     pub(super) fn bad_request(error: &'static str, description: impl Into<Cow<'static, str>>) -> Self {
-        Self::Uma(UmaError::bad_request(error, description), "invalid_request")
+        Self::Uma(UmaError::bad_request(error, description), EventError::InvalidRequest)
     }
 
     /// Creates an `invalid_request`.
@@ -29,22 +30,25 @@ impl Refusal {
 
     /// Creates a 400 for a token that is not valid.
     pub(super) fn invalid_token(error: &'static str, description: &'static str) -> Self {
-        Self::Uma(UmaError::bad_request(error, description), "invalid_token")
+        Self::Uma(UmaError::bad_request(error, description), EventError::InvalidToken)
     }
 
     /// Creates a 403 whose event is an `invalid_request`.
     pub(super) fn forbidden(error: &'static str, description: &'static str) -> Self {
-        Self::Uma(UmaError::new(StatusCode::FORBIDDEN, error, description), "invalid_request")
+        Self::Uma(UmaError::new(StatusCode::FORBIDDEN, error, description), EventError::InvalidRequest)
     }
 
     /// Creates the 403 for a negative decision.
     pub(super) fn denied(description: &'static str) -> Self {
-        Self::Uma(UmaError::new(StatusCode::FORBIDDEN, "access_denied", description), "access_denied")
+        Self::Uma(
+            UmaError::new(StatusCode::FORBIDDEN, "access_denied", description),
+            EventError::AccessDenied,
+        )
     }
 
     /// Wraps the error for a ticket that is not valid.
     pub(super) fn of_ticket(error: UmaError) -> Self {
-        Self::Uma(error, "invalid_permission_ticket")
+        Self::Uma(error, EventError::InvalidPermissionTicket)
     }
 }
 

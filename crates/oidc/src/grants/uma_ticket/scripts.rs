@@ -3,7 +3,7 @@
 use keyraft_authz::{PolicySet, Requester, evaluation::ScriptCall};
 use keyraft_core::{authorization::script_policies::PolicyRequest, services::scripts};
 use keyraft_model::{
-    Event, EventType,
+    Event, EventError, EventType,
     script::{Failure, Request},
 };
 
@@ -37,7 +37,7 @@ pub(super) async fn run(
     core.run_script_policies(request, calls, requester).await;
     if let Some(failure) = requester.scripts.failure() {
         core.events.emit(&Event {
-            error: Some(scripts::FAILED.to_owned()),
+            error: Some(EventError::ScriptFailed.to_string()),
             user_id: Some(live.user.user.id.to_string()),
             details: details([(Failure::DETAIL, failure.to_string().as_str())]),
             ..event(req, EventType::PermissionTokenError, Some(&cx.client.client.client_id))

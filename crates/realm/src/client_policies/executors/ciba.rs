@@ -1,7 +1,7 @@
 //! The executors of FAPI-CIBA: `secure-ciba-session` requires a binding message, and `secure-ciba-signed-authn-req` a
 //! signed authentication request with all its claims.
 
-use keyraft_model::{Setting, setting::Kind, settings};
+use keyraft_model::{EventError, Setting, setting::Kind, settings};
 
 use super::{Executor, Row};
 use crate::client_policies::{
@@ -27,7 +27,7 @@ struct BindingMessage;
 impl Executor for BindingMessage {
     fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
         let Event::BackchannelAuthentication(request) = cx.event else { return Ok(()) };
-        require(request.has_binding_message, "invalid_request", "Missing parameter: binding_message")
+        require(request.has_binding_message, EventError::InvalidRequest, "Missing parameter: binding_message")
     }
 }
 
@@ -47,11 +47,11 @@ impl Executor for SignedRequest {
         let (signed, object) = ("signed authentication request", "'request' object");
         // The endpoint has checked `nbf`, `aud` and `iss` where they are present.
         let expiry = claims.exp.ok_or_else(|| missing(signed, "exp"))?;
-        require(request.now <= expiry, "invalid_request", "Request Expired")?;
+        require(request.now <= expiry, EventError::InvalidRequest, "Request Expired")?;
         let start = claims.nbf.ok_or_else(|| missing(signed, "nbf"))?;
         require(
             expiry.saturating_sub(start) <= self.available_secs,
-            "invalid_request",
+            EventError::InvalidRequest,
             "signed authentication request's available period is long",
         )?;
         for (place, name) in [(object, "aud"), (object, "iss"), (signed, "iat"), (signed, "jti")] {

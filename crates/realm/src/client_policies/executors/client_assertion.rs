@@ -1,7 +1,7 @@
 //! Executors that check the client assertion (RFC 7523), which client authentication has already verified.
 
 use keyraft_crypto::jose;
-use keyraft_model::{Setting, settings};
+use keyraft_model::{EventError, Setting, settings};
 use serde_json::Value;
 
 use super::{Executor, FAPI_ALGORITHMS, Row};
@@ -46,7 +46,7 @@ impl Executor for Audience {
         };
         let is_issuer = audience.and_then(Value::as_str) == Some(cx.issuer);
         // RFC 7523 section 3.2.
-        require(is_issuer, "invalid_client", "invalid audience in client assertion")
+        require(is_issuer, EventError::InvalidClient, "invalid audience in client assertion")
     }
 }
 
@@ -62,14 +62,14 @@ impl Executor for Algorithm {
             return Ok(());
         }
         if !uses_assertions(cx) {
-            return require(!self.is_required, "invalid_request", "client assertion is required.");
+            return require(!self.is_required, EventError::InvalidRequest, "client assertion is required.");
         }
         let token = jose::decode_unverified(cx.parameters.get("client_assertion").unwrap_or_default())
             .map_err(|_| Violation::request("not allowed input format."))?;
         let is_allowed = FAPI_ALGORITHMS.contains(&token.header.alg());
         // Keycloak does not check CIBA requests, and FAPI-CIBA expects a failure of client authentication.
         let is_ciba = matches!(cx.event, Event::BackchannelAuthentication(_) | Event::BackchannelGrant);
-        let error = if is_ciba { "invalid_client" } else { "invalid_request" };
+        let error = if is_ciba { EventError::InvalidClient } else { EventError::InvalidRequest };
         require(is_allowed, error, "not allowed signature algorithm.")
     }
 }

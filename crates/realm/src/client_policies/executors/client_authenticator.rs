@@ -1,6 +1,6 @@
 //! `secure-client-authenticator`: confidential clients use one of the allowed client authenticators.
 
-use keyraft_model::{Setting, setting::Kind, settings};
+use keyraft_model::{EventError, Setting, setting::Kind, settings};
 
 use super::{Executor, Row};
 use crate::client_policies::{
@@ -41,7 +41,7 @@ impl Executor for ClientAuthenticator {
         let is_allowed = self.allowed.iter().any(|allowed| proposal.text(FIELD) == Some(allowed));
         require(
             is_allowed || proposal.flag("publicClient") == Some(true),
-            "invalid_client_metadata",
+            EventError::InvalidClientMetadata,
             "Invalid client metadata: token_endpoint_auth_method",
         )
     }
@@ -50,7 +50,7 @@ impl Executor for ClientAuthenticator {
         let client = cx.confidential_client().filter(|_| super::checks_client_authentication(cx.event));
         require(
             client.is_none_or(|client| self.allowed.contains(&client.client_authenticator_type)),
-            "invalid_request",
+            EventError::InvalidRequest,
             "Configured client authentication method not allowed for client",
         )
     }

@@ -1,6 +1,6 @@
 //! `consent-required` and `full-scope-disabled`: each fixes one setting when a client is created or updated.
 
-use keyraft_model::settings;
+use keyraft_model::{EventError, settings};
 
 use super::{AUTO_CONFIGURE, Executor, Row};
 use crate::client_policies::{
@@ -31,7 +31,11 @@ impl Executor for ConsentRequired {
             proposal.set("consentRequired", true);
         }
         let value = proposal.effective_flag("consentRequired", |client| client.consent_required);
-        require(value == Some(true), "invalid_registration", "Client is required to enable consentRequired")
+        require(
+            value == Some(true),
+            EventError::InvalidRegistration,
+            "Client is required to enable consentRequired",
+        )
     }
 }
 
@@ -46,6 +50,10 @@ impl Executor for FullScopeDisabled {
             proposal.set("fullScopeAllowed", false);
         }
         let value = proposal.effective_flag("fullScopeAllowed", |client| client.full_scope_allowed);
-        require(value == Some(false), "invalid_registration", "Not permitted to enable fullScopeAllowed")
+        require(
+            value == Some(false),
+            EventError::InvalidRegistration,
+            "Not permitted to enable fullScopeAllowed",
+        )
     }
 }

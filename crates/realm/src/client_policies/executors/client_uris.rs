@@ -1,6 +1,6 @@
 //! `secure-client-uris`: a client's URIs use https and have no wildcard.
 
-use keyraft_model::{Setting, client_attribute, settings};
+use keyraft_model::{EventError, Setting, client_attribute, settings};
 use url::Url;
 
 use super::{Executor, Row};
@@ -71,7 +71,7 @@ impl Executor for ClientUris {
         let Event::Authorization(request) = cx.event else { return Ok(()) };
         let uri = request.redirect_uri;
         let is_allowed = is_secure(uri) || (self.allows_localhost && is_localhost(uri));
-        require(is_allowed, "invalid_request", "Invalid redirect_uri")
+        require(is_allowed, EventError::InvalidRequest, "Invalid redirect_uri")
     }
 }
 

@@ -1,5 +1,7 @@
 //! `confidential-client`: only confidential clients get authorization codes and redeem them.
 
+use keyraft_model::EventError;
+
 use super::{Executor, Row};
 use crate::client_policies::{
     Context, Effects, Event,
@@ -17,7 +19,7 @@ impl Executor for Confidential {
         let applies =
             matches!(cx.event, Event::Authorization(_) | Event::CodeGrant | Event::ClientCredentialsGrant);
         let Some(client) = cx.client.filter(|_| applies) else { return Ok(()) };
-        require(!client.public_client, "invalid_client", "invalid client access type: public")?;
-        require(!client.bearer_only, "invalid_client", "invalid client access type: bearer only")
+        require(!client.public_client, EventError::InvalidClient, "invalid client access type: public")?;
+        require(!client.bearer_only, EventError::InvalidClient, "invalid client access type: bearer only")
     }
 }

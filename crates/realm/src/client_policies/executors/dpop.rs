@@ -1,6 +1,6 @@
 //! `dpop-bind-enforcer`: tokens are bound to a key of the client (RFC 9449).
 
-use keyraft_model::{HasSettings as _, Setting, client_attribute, settings};
+use keyraft_model::{EventError, HasSettings as _, Setting, client_attribute, settings};
 
 use super::{AUTO_CONFIGURE, Executor, Row};
 use crate::client_policies::{
@@ -35,7 +35,7 @@ struct Dpop {
 impl Executor for Dpop {
     fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
         let is_on = proposal.ensure_attribute(ATTRIBUTE.key, "true", self.auto_configure);
-        require(is_on, "invalid_client_metadata", "Invalid client metadata: DPoP token is disabled")
+        require(is_on, EventError::InvalidClientMetadata, "Invalid client metadata: DPoP token is disabled")
     }
 
     fn on_event(&self, cx: &Context<'_>, effects: &mut Effects) -> Verdict {
@@ -44,18 +44,20 @@ impl Executor for Dpop {
         match cx.event {
             Event::Authorization(request) if self.binds_code => require(
                 request.effective.get("dpop_jkt").is_some(),
-                "invalid_request",
+                EventError::InvalidRequest,
                 "Missing parameter: dpop_jkt",
             ),
-            Event::PreCodeGrant if is_bound => require(cx.has_dpop_proof, "invalid_request", MISSING),
+            Event::PreCodeGrant if is_bound => {
+                require(cx.has_dpop_proof, EventError::InvalidRequest, MISSING)
+            }
             Event::CodeGrant | Event::Refresh
                 if self.binds_refresh_only && client.public_client && !is_bound =>
             {
                 effects.bind_refresh_token_only = true;
-                require(cx.has_dpop_proof, "invalid_dpop_proof", MISSING)
+                require(cx.has_dpop_proof, EventError::InvalidDpopProof, MISSING)
             }
             Event::Userinfo | Event::BackchannelGrant => {
-                require(cx.has_dpop_proof, "invalid_dpop_proof", MISSING)
+                require(cx.has_dpop_proof, EventError::InvalidDpopProof, MISSING)
             }
             Event::Revocation => {
                 effects.revocation_needs_dpop = true;

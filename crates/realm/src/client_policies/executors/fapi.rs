@@ -3,7 +3,7 @@
 //! They run after those executors and have no provider id, so the listed profiles stay equal to Keycloak's.
 
 use keyraft_crypto::jose;
-use keyraft_model::client_attribute;
+use keyraft_model::{EventError, client_attribute};
 
 use super::{Executor, FAPI_ALGORITHMS, pkce};
 use crate::client_policies::{
@@ -52,13 +52,13 @@ impl Executor for Requirement {
         match (*self, cx.event) {
             (Self::AssertionAlgorithm, Event::PushedAuthorization(_) | Event::PreCodeGrant) => require(
                 cx.parameters.get("client_assertion").is_none_or(has_allowed_algorithm),
-                "invalid_client",
+                EventError::InvalidClient,
                 "not allowed signature algorithm.",
             ),
             (Self::SignedRequest, Event::PushedAuthorization(_)) => require_signature(cx),
             (Self::SignedRequest, Event::Authorization(_)) if !is_pushed => require_signature(cx),
             (Self::Pushed, Event::Authorization(_)) => {
-                require(is_pushed, "invalid_request", "PAR request_uri not included.")
+                require(is_pushed, EventError::InvalidRequest, "PAR request_uri not included.")
             }
             (Self::PushedPkce, Event::PushedAuthorization(request)) => pkce::require_s256(request),
             (Self::PushedPkce, Event::Authorization(request)) if is_pushed => {
@@ -66,7 +66,7 @@ impl Executor for Requirement {
             }
             (Self::ProofAlgorithm, _) => require(
                 cx.proof_algorithm.is_none_or(|name| name == "EdDSA" || FAPI_ALGORITHMS.contains(&name)),
-                "invalid_dpop_proof",
+                EventError::InvalidDpopProof,
                 "not allowed signature algorithm.",
             ),
             _ => Ok(()),
@@ -84,7 +84,7 @@ fn require_signature(cx: &Context<'_>) -> Verdict {
             && cx.parameters.get("request").is_none_or(has_allowed_algorithm));
     require(
         is_signed,
-        "invalid_request_object",
+        EventError::InvalidRequestObject,
         "The request object needs a FAPI signature algorithm. If it is encrypted or sent by reference, the client's \
          request.object.signature.alg must name that algorithm",
     )

@@ -2,7 +2,7 @@
 //!
 //! The executor reads the intent from the `claims` parameter. The endpoint then asks the configured service.
 
-use keyraft_model::{Setting, settings};
+use keyraft_model::{EventError, Setting, settings};
 use serde_json::Value;
 
 use super::{Executor, Row};
@@ -31,7 +31,7 @@ impl Executor for Intent {
         let Event::Authorization(request) = cx.event else { return Ok(()) };
         let is_http = |url: &String| url.starts_with("https://") || url.starts_with("http://");
         let endpoint = self.endpoint.clone().filter(is_http).ok_or_else(|| {
-            Violation::new("server_error", "invalid Intent Client Bind Check Endpoint setting")
+            Violation::new(EventError::ServerError, "invalid Intent Client Bind Check Endpoint setting")
         })?;
         let check = IntentCheck { endpoint, intent: self.read(request.effective.get("claims"))? };
         if !effects.intent_checks.contains(&check) {
@@ -51,10 +51,10 @@ impl Intent {
         let claims: Value = serde_json::from_str(claims)
             .map_err(|_| Violation::request("invalid claim for an intent value"))?;
         let claim = &claims["id_token"][name];
-        require(!claim.is_null(), "invalid_request", "no claim for an intent value for ID token")?;
+        require(!claim.is_null(), EventError::InvalidRequest, "no claim for an intent value for ID token")?;
         require(
             claim["essential"] == true,
-            "invalid_request",
+            EventError::InvalidRequest,
             "not specifying a claim for an intent as essential claim",
         )?;
         claim["value"].as_str().map(str::to_owned).ok_or_else(|| Violation::request("invalid intent value"))

@@ -1,7 +1,7 @@
 //! The executors for mutual TLS (RFC 8705): `holder-of-key-enforcer` and `tls-client-auth-ca-subject-dn`.
 
 use keyraft_crypto::client_certificate::DistinguishedName;
-use keyraft_model::{Setting, client_attribute, settings};
+use keyraft_model::{EventError, Setting, client_attribute, settings};
 
 use super::{AUTO_CONFIGURE, Executor, Row};
 use crate::client_policies::{
@@ -46,7 +46,7 @@ impl Executor for HolderOfKey {
     fn on_proposal(&self, proposal: &mut Proposal<'_>) -> Verdict {
         let name = client_attribute::TLS_CLIENT_CERTIFICATE_BOUND_ACCESS_TOKENS.key;
         let is_on = proposal.ensure_attribute(name, "true", self.auto_configure);
-        require(is_on, "invalid_client_metadata", "Invalid client metadata: MTLS token in disabled")
+        require(is_on, EventError::InvalidClientMetadata, "Invalid client metadata: MTLS token in disabled")
     }
 
     fn on_event(&self, cx: &Context<'_>, effects: &mut Effects) -> Verdict {
@@ -57,12 +57,12 @@ impl Executor for HolderOfKey {
         match cx.event {
             Event::CodeGrant | Event::ClientCredentialsGrant | Event::BackchannelGrant => require(
                 cx.certificate.is_some(),
-                "invalid_request",
+                EventError::InvalidRequest,
                 "Client Certification missing for MTLS HoK Token Binding",
             ),
-            Event::Refresh => require(is_holder, "invalid_grant", NOT_HOLDER),
+            Event::Refresh => require(is_holder, EventError::InvalidGrant, NOT_HOLDER),
             Event::Revocation | Event::Userinfo | Event::Logout => {
-                require(is_holder, "not_allowed", NOT_HOLDER)
+                require(is_holder, EventError::NotAllowed, NOT_HOLDER)
             }
             _ => Ok(()),
         }

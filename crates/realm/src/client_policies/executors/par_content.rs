@@ -1,5 +1,7 @@
 //! `secure-par-content`: authorization requests are pushed (RFC 9126), and the browser adds no parameter to them.
 
+use keyraft_model::EventError;
+
 use super::{Executor, Row};
 use crate::client_policies::{
     Context, Effects, Event, Violation,
@@ -17,13 +19,13 @@ impl Executor for ParContent {
         match cx.event {
             Event::PushedAuthorization(request) => require(
                 request.get("redirect_uri").is_some(),
-                "invalid_request",
+                EventError::InvalidRequest,
                 "PAR is required to have a 'redirect_uri' parameter",
             ),
             Event::PreAuthorization(None) => Err(Violation::request("PAR request_uri not included.")),
             Event::PreAuthorization(Some(pushed)) => require(
                 cx.parameters.names().all(|name| name == "request_uri" || pushed.get(name).is_some()),
-                "invalid_request_object",
+                EventError::InvalidRequestObject,
                 "PAR request did not include query parameter",
             ),
             _ => Ok(()),

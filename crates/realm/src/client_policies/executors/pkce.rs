@@ -1,6 +1,6 @@
 //! `pkce-enforcer`: authorization codes are protected by PKCE with S256 (RFC 7636).
 
-use keyraft_model::{client_attribute, settings};
+use keyraft_model::{EventError, RefusalReason, client_attribute, settings};
 
 use super::{AUTO_CONFIGURE, Executor, Row};
 use crate::client_policies::{
@@ -29,7 +29,7 @@ impl Executor for Pkce {
             "S256",
             self.auto_configure,
         );
-        require(is_on, "invalid_client_metadata", "Invalid client metadata: code_challenge_method")
+        require(is_on, EventError::InvalidClientMetadata, "Invalid client metadata: code_challenge_method")
     }
 
     // The endpoints check the form of the challenge and compare the verifier with it.
@@ -39,7 +39,7 @@ impl Executor for Pkce {
             Event::CodeGrant => require(
                 // The endpoint drops an over-long verifier, which must not count as one.
                 cx.parameters.get("code_verifier").is_some_and(|verifier| verifier.len() <= MAX_VERIFIER),
-                "code_verifier_missing",
+                EventError::CodeVerifierMissing,
                 "PKCE code verifier not specified",
             ),
             _ => Ok(()),
@@ -50,7 +50,19 @@ impl Executor for Pkce {
 /// Requires an S256 challenge in an authorization request.
 pub(super) fn require_s256(request: Parameters<'_>) -> Verdict {
     let method = request.get("code_challenge_method");
-    require(method.is_some(), "invalid_request", "Missing parameter: code_challenge_method")?;
-    require(method == Some("S256"), "invalid_request", "Invalid parameter: invalid code_challenge_method")?;
-    require(request.get("code_challenge").is_some(), "invalid_request", "Missing parameter: code_challenge")
+    require(
+        method.is_some(),
+        EventError::InvalidRequest,
+        RefusalReason::CodeChallengeMethodMissing.as_str(),
+    )?;
+    require(
+        method == Some("S256"),
+        EventError::InvalidRequest,
+        "Invalid parameter: invalid code_challenge_method",
+    )?;
+    require(
+        request.get("code_challenge").is_some(),
+        EventError::InvalidRequest,
+        RefusalReason::CodeChallengeMissing.as_str(),
+    )
 }

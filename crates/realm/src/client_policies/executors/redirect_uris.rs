@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use keyraft_authz::pattern::Pattern;
-use keyraft_model::{Setting, client_attribute, setting::Kind, settings};
+use keyraft_model::{EventError, Setting, client_attribute, setting::Kind, settings};
 use url::Url;
 
 use super::{Executor, Row};
@@ -89,7 +89,7 @@ impl Executor for RedirectUris {
             return Ok(());
         }
         let mut uris = proposal.redirect_uris();
-        require(!uris.is_empty(), "invalid_request", INVALID)?;
+        require(!uris.is_empty(), EventError::InvalidRequest, INVALID)?;
         if self.open_redirect {
             return Ok(());
         }
@@ -129,16 +129,20 @@ impl RedirectUris {
             // OAuth 2.1 section 8.4.2: a loopback URI is registered without a port and requested with one.
             let fits_oauth_2_1 = !is_localhost && has_port(uri) == (usage == Use::Requested);
             let is_valid = is_allowed && is_well_formed && (!self.oauth_2_1 || fits_oauth_2_1);
-            return require(is_valid, "invalid_request", INVALID_LOOPBACK);
+            return require(is_valid, EventError::InvalidRequest, INVALID_LOOPBACK);
         }
         if !is_http && url.scheme() != "https" {
             let is_valid =
                 self.private_use_scheme && is_well_formed && (!self.oauth_2_1 || url.scheme().contains('.'));
-            return require(is_valid, "invalid_request", INVALID_SCHEME);
+            return require(is_valid, EventError::InvalidRequest, INVALID_SCHEME);
         }
         let is_permitted = self.domains.is_empty()
             || (!host.contains('*') && self.domains.iter().flatten().any(|domain| domain.matches(&host)));
-        require(is_well_formed && is_permitted && !(self.oauth_2_1 && is_http), "invalid_request", INVALID)
+        require(
+            is_well_formed && is_permitted && !(self.oauth_2_1 && is_http),
+            EventError::InvalidRequest,
+            INVALID,
+        )
     }
 
     fn allows_wildcard_and_fragment(&self, uri: &str, url: &Url) -> bool {

@@ -1,6 +1,6 @@
 //! Executors that reject every request, the implicit and hybrid flows, or the password grant.
 
-use keyraft_model::settings;
+use keyraft_model::{EventError, settings};
 
 use super::{AUTO_CONFIGURE, Executor, Row};
 use crate::client_policies::{
@@ -46,7 +46,7 @@ impl Executor for RejectImplicit {
         let value = proposal.effective_flag("implicitFlowEnabled", |client| client.implicit_flow_enabled);
         require(
             value != Some(true),
-            "invalid_client_metadata",
+            EventError::InvalidClientMetadata,
             "Invalid client metadata: implicit flow enabled",
         )
     }
@@ -56,12 +56,12 @@ impl Executor for RejectImplicit {
             Event::Authorization(request) => !request.response_type.id_token && !request.response_type.token,
             Event::PushedAuthorization(request) => {
                 let response_type = request.get("response_type").unwrap_or_default();
-                require(!response_type.is_empty(), "invalid_request", "No response type.")?;
+                require(!response_type.is_empty(), EventError::InvalidRequest, "No response type.")?;
                 response_type == "code"
             }
             _ => true,
         };
-        require(is_allowed, "invalid_request", "Implicit/Hybrid flow is prohibited.")
+        require(is_allowed, EventError::InvalidRequest, "Implicit/Hybrid flow is prohibited.")
     }
 }
 
@@ -81,13 +81,17 @@ impl Executor for RejectPassword {
         let is_enabled = value == Some(true) || proposal.flag("directGrantsOnly") == Some(true);
         require(
             !is_enabled,
-            "invalid_client_metadata",
+            EventError::InvalidClientMetadata,
             "Invalid client metadata: resource owner password credentials grant enabled",
         )
     }
 
     fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
         let is_password = matches!(cx.event, Event::PasswordGrant);
-        require(!is_password, "invalid_grant", "resource owner password credentials grant is prohibited.")
+        require(
+            !is_password,
+            EventError::InvalidGrant,
+            "resource owner password credentials grant is prohibited.",
+        )
     }
 }

@@ -1,7 +1,7 @@
 //! `secure-request-object`: authorization requests come in a request object as FAPI 1.0 Advanced defines it.
 
 use keyraft_model::{
-    Setting,
+    EventError, Setting,
     setting::{Kind, Literal},
     settings,
 };
@@ -72,17 +72,18 @@ impl Executor for RequestObject {
         let outside = cx.parameters;
         let is_by_reference = outside.get("request_uri").is_some();
         let is_sent = is_by_reference || outside.get("request").is_some();
-        require(is_sent, "invalid_request", "Missing parameter: 'request' or 'request_uri'")?;
+        require(is_sent, EventError::InvalidRequest, "Missing parameter: 'request' or 'request_uri'")?;
         let object = request.request_object.filter(|object| !object.0.is_empty());
         let object =
             object.ok_or_else(|| Violation::request("Invalid parameter: : 'request' or 'request_uri'"))?;
         require(
             outside.get("scope").or(object.get("scope")).is_some(),
-            "invalid_request",
+            EventError::InvalidRequest,
             "Parameter 'scope' missing in the request parameters or in 'request' object",
         )?;
 
-        let error = if is_by_reference { "invalid_request_uri" } else { "invalid_request_object" };
+        let error =
+            if is_by_reference { EventError::InvalidRequestUri } else { EventError::InvalidRequestObject };
         self.check_times(object, request.now, error)?;
         let audience = object.get("aud").ok_or_else(|| missing(error, "aud"))?;
         let is_for_issuer = audience == cx.issuer
@@ -92,25 +93,25 @@ impl Executor for RequestObject {
 
         require(
             COMPARED.iter().all(|name| outside.get(name).is_none_or(|value| object.get(name) == Some(value))),
-            "invalid_request",
+            EventError::InvalidRequest,
             "Invalid parameter. Parameters in 'request' object not matching with request parameters",
         )?;
         require(
             request.is_encrypted || !self.requires_encryption,
-            "invalid_request_object",
+            EventError::InvalidRequestObject,
             "Request object not encrypted",
         )
     }
 }
 
 impl RequestObject {
-    fn check_times(&self, object: Parameters<'_>, now: i64, error: &'static str) -> Verdict {
+    fn check_times(&self, object: Parameters<'_>, now: i64, error: EventError) -> Verdict {
         // Whole seconds; a claim that is not a number counts as 0.
         let time = |name| object.get(name).map(|text| text.split('.').next()?.parse::<i64>().ok());
         let time = |name| time(name).map(Option::unwrap_or_default);
         let has_begun = |start: i64| now >= start.saturating_sub(self.skew_secs);
         let expiry = time("exp").ok_or_else(|| missing(error, "exp"))?;
-        require(now <= expiry, "invalid_request_object", "Request Expired")?;
+        require(now <= expiry, EventError::InvalidRequestObject, "Request Expired")?;
         if self.verifies_nbf {
             let start = time("nbf").ok_or_else(|| missing(error, "nbf"))?;
             require(has_begun(start), error, "Request not yet being processed")?;
@@ -124,6 +125,6 @@ impl RequestObject {
     }
 }
 
-fn missing(error: &'static str, claim: &str) -> Violation {
+fn missing(error: EventError, claim: &str) -> Violation {
     Violation::new(error, format!("Missing parameter in the 'request' object: {claim}"))
 }

@@ -1,6 +1,6 @@
 //! `secure-response-type`: the authorization response is signed, by an ID token or as a JWT (FAPI 1.0 Advanced).
 
-use keyraft_model::{Setting, client_attribute, settings};
+use keyraft_model::{EventError, Setting, client_attribute, settings};
 
 use super::{AUTO_CONFIGURE, Executor, Row};
 use crate::client_policies::{
@@ -34,7 +34,7 @@ impl Executor for SignedResponse {
                 "true",
                 self.auto_configure,
             ),
-            "invalid_client_metadata",
+            EventError::InvalidClientMetadata,
             "Invalid client metadata: ID Token as detached signature in disabled",
         )
     }
@@ -48,6 +48,6 @@ impl Executor for SignedResponse {
             !kind.token
                 && request.effective.get("response_mode").is_some_and(|mode| mode.eq_ignore_ascii_case("jwt"))
         };
-        require(kind.code && is_signed, "invalid_request", "invalid response_type")
+        require(kind.code && is_signed, EventError::InvalidRequest, "invalid response_type")
     }
 }

@@ -1,6 +1,6 @@
 //! The executors of `saml-security-profile`: no redirect binding, https URLs, and signatures in both directions.
 
-use keyraft_model::{Client, HasSettings as _, Setting, saml_attribute as attribute, settings};
+use keyraft_model::{Client, EventError, HasSettings as _, Setting, saml_attribute as attribute, settings};
 use keyraft_wire::saml::uri;
 
 use super::{Executor, Row};
@@ -8,9 +8,6 @@ use crate::client_policies::{
     Context, Effects, Event, Updater, Violation,
     violation::{Verdict, require},
 };
-
-const INVALID_METADATA: &str = "invalid_client_metadata";
-const INVALID_REQUEST: &str = "invalid_request";
 
 const ALLOW_WILDCARDS: Setting<bool> = Setting::flag("allow-wildcard-redirects", "").trimmed();
 
@@ -54,7 +51,7 @@ impl Executor for AvoidRedirect {
             _ => return Ok(()),
         };
         let description = format!("REDIRECT binding is used for the {kind} request and it is not allowed.");
-        require(!is_redirect, INVALID_REQUEST, &description)
+        require(!is_redirect, EventError::InvalidRequest, &description)
     }
 }
 
@@ -85,10 +82,14 @@ impl Executor for SecureUris {
         match cx.event {
             Event::Registered(updater) | Event::Updated(updater) => self.check_client(client, updater),
             Event::SamlAuthnRequest(request) if request.consumer_url.is_some() => {
-                require_https(request.consumer_url, "AssertionConsumerServiceURL", INVALID_REQUEST)
+                require_https(request.consumer_url, "AssertionConsumerServiceURL", EventError::InvalidRequest)
             }
-            Event::SamlAuthnRequest(_) => require_https_endpoints(client, LOGIN_URLS, INVALID_REQUEST),
-            Event::SamlLogoutRequest { .. } => require_https_endpoints(client, LOGOUT_URLS, INVALID_REQUEST),
+            Event::SamlAuthnRequest(_) => {
+                require_https_endpoints(client, LOGIN_URLS, EventError::InvalidRequest)
+            }
+            Event::SamlLogoutRequest { .. } => {
+                require_https_endpoints(client, LOGOUT_URLS, EventError::InvalidRequest)
+            }
             _ => Ok(()),
         }
     }
@@ -96,29 +97,33 @@ impl Executor for SecureUris {
 
 impl SecureUris {
     fn check_client(&self, client: &Client, updater: &Updater) -> Verdict {
-        require_https(client.root_url.as_deref(), "Root URL", INVALID_METADATA)?;
-        require_https_endpoints(client, &[], INVALID_METADATA)?;
-        require_https(client.base_url.as_deref(), "Home URL", INVALID_METADATA)?;
+        require_https(client.root_url.as_deref(), "Root URL", EventError::InvalidClientMetadata)?;
+        require_https_endpoints(client, &[], EventError::InvalidClientMetadata)?;
+        require_https(client.base_url.as_deref(), "Home URL", EventError::InvalidClientMetadata)?;
         for uri in &client.redirect_uris {
             let uri = updater.absolute(client.root_url.as_deref(), uri);
-            require_https(Some(&uri), "Valid redirect URIs", INVALID_METADATA)?;
+            require_https(Some(&uri), "Valid redirect URIs", EventError::InvalidClientMetadata)?;
             if !self.allows_wildcards && uri.ends_with('*') && !uri.contains(['?', '#']) {
                 let description = format!("Unsecure wildcard redirect {uri} for Valid redirect URIs");
                 return Err(Violation::metadata(description));
             }
         }
         let resolution = [(attribute::ARTIFACT_RESOLUTION_URL.key, "Artifact Resolution Service")];
-        require_https_endpoints(client, &[LOGIN_URLS, LOGOUT_URLS, &resolution].concat(), INVALID_METADATA)
+        require_https_endpoints(
+            client,
+            &[LOGIN_URLS, LOGOUT_URLS, &resolution].concat(),
+            EventError::InvalidClientMetadata,
+        )
     }
 }
 
 /// Checks the master URL, which stands in for every missing one, and then `urls`.
-fn require_https_endpoints(client: &Client, urls: &Urls, error: &'static str) -> Verdict {
+fn require_https_endpoints(client: &Client, urls: &Urls, error: EventError) -> Verdict {
     require_https(client.admin_url.as_deref(), "Master SAML Processing URL", error)?;
     urls.iter().try_for_each(|(name, label)| require_https(client.attribute(name), label, error))
 }
 
-fn require_https(url: Option<&str>, label: &str, error: &'static str) -> Verdict {
+fn require_https(url: Option<&str>, label: &str, error: EventError) -> Verdict {
     let is_secure = url.is_none_or(|url| url.trim().is_empty() || url.starts_with("https:"));
     require(is_secure, error, &format!("Non secure scheme for {label}"))
 }
@@ -130,8 +135,8 @@ impl Executor for Signatures {
     fn on_event(&self, cx: &Context<'_>, _: &mut Effects) -> Verdict {
         let Some(client) = saml_client(cx) else { return Ok(()) };
         let error = match cx.event {
-            Event::Registered(_) | Event::Updated(_) => INVALID_METADATA,
-            Event::SamlAuthnRequest(_) | Event::SamlLogoutRequest { .. } => INVALID_REQUEST,
+            Event::Registered(_) | Event::Updated(_) => EventError::InvalidClientMetadata,
+            Event::SamlAuthnRequest(_) | Event::SamlLogoutRequest { .. } => EventError::InvalidRequest,
             _ => return Ok(()),
         };
         let is_on = |name| client.setting(name);

@@ -1,6 +1,6 @@
 //! `secure-logout`: forbids front-channel logout.
 
-use keyraft_model::{Setting, client_attribute, settings};
+use keyraft_model::{EventError, Setting, client_attribute, settings};
 
 use super::{Executor, Row};
 use crate::client_policies::{
@@ -26,7 +26,7 @@ impl SecureLogout {
     fn check(&self, is_front_channel: bool) -> Verdict {
         require(
             self.allows_front_channel || !is_front_channel,
-            "invalid_registration",
+            EventError::InvalidRegistration,
             "Front-channel logout is not allowed for this client",
         )
     }

@@ -1,6 +1,6 @@
 //! Executors that restrict a client's signature algorithms to those that FAPI allows, and fill in a default.
 
-use keyraft_model::{Setting, client_attribute, setting::Kind, settings};
+use keyraft_model::{EventError, Setting, client_attribute, setting::Kind, settings};
 
 use super::{Executor, FAPI_ALGORITHMS, Row};
 use crate::client_policies::{
@@ -61,7 +61,7 @@ impl Executor for SignatureAlgorithm {
         for name in self.attributes.iter().copied().chain(admin_attribute) {
             match proposal.attribute(name).map(|algorithm| FAPI_ALGORITHMS.contains(&algorithm)) {
                 Some(is_allowed) => {
-                    require(is_allowed, "invalid_request", "not allowed signature algorithm.")?;
+                    require(is_allowed, EventError::InvalidRequest, "not allowed signature algorithm.")?;
                 }
                 None => proposal.set_attribute(name, self.default),
             }

@@ -3,7 +3,7 @@
 
 use keyraft_authz::pattern::Pattern;
 use keyraft_crypto::jose;
-use keyraft_model::{JsonObject, Setting, settings};
+use keyraft_model::{EventError, JsonObject, Setting, settings};
 use serde_json::Value;
 
 use super::{Executor, Row};
@@ -40,7 +40,7 @@ fn subject_claims(cx: &Context<'_>, malformed: &str) -> Result<Option<JsonObject
         name == "assertion"
             || cx.parameters.get("subject_token_type")
                 == Some("urn:ietf:params:oauth:token-type:access_token"),
-        "invalid_request",
+        EventError::InvalidRequest,
         "Parameter 'subject_token' should be access_token for the executor",
     )?;
     let token = jose::decode_unverified(cx.parameters.get(name).unwrap_or_default());
@@ -64,7 +64,7 @@ impl Executor for Downscope {
             // Control characters are not allowed in an error description (RFC 6749 section 5.2).
             let [extra, held] = [extra, held].map(|words| words.join(", ").replace(char::is_control, ""));
             let description = format!("Scopes [{extra}] not present in the initial access token [{held}]");
-            return Err(Violation::new("invalid_scope", description));
+            return Err(Violation::new(EventError::InvalidScope, description));
         }
         // Default scopes that never appear in a token's `scope`, such as `basic`, stay.
         let defaults =

@@ -2,6 +2,7 @@
 
 use http::StatusCode;
 use keyraft_core::broker::exchange::{ExternalError, UpstreamError};
+use keyraft_model::EventError;
 use keyraft_wire::oauth::ErrorCode;
 
 use crate::{
@@ -74,22 +75,26 @@ impl Refusal {
     }
 
     /// Returns the event's `error`.
-    pub(crate) const fn event_error(&self) -> &'static str {
+    pub(crate) const fn event_error(&self) -> EventError {
         match self {
-            Self::NotAllowed(_) | Self::NotHolder | Self::Unprotected(_) => "not_allowed",
-            Self::ConsentRequired => "consent_denied",
+            Self::NotAllowed(_) | Self::NotHolder | Self::Unprotected(_) => EventError::NotAllowed,
+            Self::ConsentRequired => EventError::ConsentDenied,
             Self::NoSubject | Self::ProviderTokenType | Self::NotInSession | Self::NoAssertion(_) => {
-                "invalid_request"
+                EventError::InvalidRequest
             }
-            Self::NoRecipient => "invalid_client",
-            Self::UnknownSubjectIssuer => "invalid_issuer",
-            Self::ExternalType => "invalid_token_type",
-            Self::UnknownRequestedIssuer => "unknown_identity_provider",
-            Self::External(ExternalError::Exists) => "federated_identity_account_exists",
-            Self::External(ExternalError::Disabled) => "user_disabled",
-            Self::External(ExternalError::LockedOut) => "user_temporarily_disabled",
-            Self::External(ExternalError::Upstream(UpstreamError::Misconfigured(_))) => "invalid_config",
-            Self::SubjectType | Self::External(_) | Self::NotLinked | Self::TokenExpired => "invalid_token",
+            Self::NoRecipient => EventError::InvalidClient,
+            Self::UnknownSubjectIssuer => EventError::InvalidIssuer,
+            Self::ExternalType => EventError::InvalidTokenType,
+            Self::UnknownRequestedIssuer => EventError::UnknownIdentityProvider,
+            Self::External(ExternalError::Exists) => EventError::FederatedIdentityAccountExists,
+            Self::External(ExternalError::Disabled) => EventError::UserDisabled,
+            Self::External(ExternalError::LockedOut) => EventError::UserTemporarilyDisabled,
+            Self::External(ExternalError::Upstream(UpstreamError::Misconfigured(_))) => {
+                EventError::InvalidConfig
+            }
+            Self::SubjectType | Self::External(_) | Self::NotLinked | Self::TokenExpired => {
+                EventError::InvalidToken
+            }
         }
     }
 }

@@ -1,739 +1,515 @@
-//! The table of causes.
+//! The causes of refusals, each with its explanation.
 
-use keyraft_model::EventType;
+use super::{Explanation, fixes};
 
-use super::{
-    Cause,
-    Sign::{Code, CodeOfType, CodeWithDetail, Reason},
-    fixes,
-};
+macro_rules! causes {
+    ($($name:ident $explanation:tt)*) => {
+        /// The cause of a refusal. If several apply, the one that is declared first counts.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub(super) enum Cause {
+            $($name,)*
+        }
 
-pub(super) const CAUSES: &[Cause] = &[
-    // Causes that share their code with others. They come first, because the first match counts.
-    Cause {
-        signs: &[Code("hook_failed")],
+        impl Cause {
+            #[cfg(test)]
+            pub(super) const ALL: &[Self] = &[$(Self::$name),*];
+
+            pub(super) const fn explanation(self) -> Explanation {
+                match self {
+                    $(Self::$name => Explanation $explanation,)*
+                }
+            }
+        }
+    };
+}
+
+causes! {
+    // Causes that share their code with others.
+    HookFailed {
         summary: "A hook gave no valid answer, so the request was refused.",
         remedy: "The details name the hook and the reason. Check its service, and test it.",
         fix: fixes::HOOKS,
-    },
-    Cause {
-        signs: &[Code("script_failed")],
+    }
+    ScriptFailed {
         summary: "A script failed, so the request was refused.",
         remedy: "The details name its file and line. Correct it in the providers folder, and restart the server.",
         fix: fixes::NONE,
-    },
-    Cause {
-        signs: &[Code("hook_denied")],
+    }
+    HookDenied {
         summary: "A hook denied the login or the registration.",
         remedy: "The details name the hook. Its service made the decision.",
         fix: fixes::HOOKS,
-    },
-    Cause {
-        signs: &[Reason("the script refused")],
+    }
+    ScriptRefused {
         summary: "A script in the authentication flow refused the login.",
         remedy: "The details name the script, which made the decision.",
         fix: fixes::FLOWS,
-    },
-    Cause {
-        signs: &[Reason("client_policy_error")],
+    }
+    ClientPolicy {
         summary: "A client policy refused the request.",
         remedy: "Change the application to meet the policy, or change the policy.",
         fix: fixes::CLIENT_POLICIES,
-    },
-    Cause {
-        signs: &[Reason("Missing parameter: code_challenge")],
+    }
+    PkceMissing {
         summary: "The client requires PKCE, but the application did not use it.",
         remedy: "Turn PKCE on in the application. If it cannot and has a client secret, make PKCE optional.",
         fix: fixes::PKCE,
-    },
-    Cause {
-        signs: &[Reason("Invalid parameter: code challenge"), Reason("Invalid parameter: code_challenge")],
+    }
+    PkceInvalid {
         summary: "The application's PKCE challenge is malformed or uses another method.",
         remedy: "Set the application and the client to S256.",
         fix: fixes::PKCE,
-    },
-    Cause {
-        signs: &[CodeOfType("invalid_redirect_uri", EventType::LogoutError)],
+    }
+    InvalidLogoutUri {
         summary: "The URI to open after signing out is not registered for the client.",
         remedy: "Add it only if it belongs to your application.",
         fix: fixes::LOGOUT_URIS,
-    },
-    Cause {
-        signs: &[
-            Reason("Client is not allowed to initiate browser login"),
-            Code("standardFlowDisabledMessage"),
-        ],
+    }
+    FlowDisabled {
         summary: "The flow that the application asked for is turned off for the client.",
         remedy: "The application should use the authorization code flow, and the client must allow it.",
         fix: fixes::CODE_FLOW,
-    },
-    Cause {
-        signs: &[Reason("Client not allowed for direct access grants")],
+    }
+    DirectGrantDisabled {
         summary: "The password grant is turned off for the client.",
         remedy: "Let the application sign users in with a browser, or allow the grant.",
         fix: fixes::PASSWORD_GRANT,
-    },
-    Cause {
-        signs: &[
-            Reason("Client not enabled to retrieve service account"),
-            Reason("Public client not allowed to retrieve service account"),
-        ],
+    }
+    ServiceAccountDisabled {
         summary: "The client may not use the client credentials grant.",
         remedy: "It needs credentials of its own, and the grant turned on.",
         fix: fixes::SERVICE_ACCOUNT,
-    },
-    Cause {
-        signs: &[Reason("Pushed Authorization Request is only allowed")],
+    }
+    PushedRequestRequired {
         summary: "The client requires pushed authorization requests, but the application sent a plain one.",
         remedy: "Turn PAR on in the application, or stop requiring it.",
         fix: fixes::PUSHED_REQUESTS,
-    },
-    Cause {
-        signs: &[Reason("Invalid scopes"), Code("invalid_scope")],
+    }
+    InvalidScopes {
         summary: "The application asked for a scope that the client does not have.",
         remedy: "Add the scope to the client, or remove it from the application.",
         fix: fixes::CLIENT_SCOPES,
-    },
-    Cause {
-        signs: &[Reason("Offline tokens not allowed")],
+    }
+    OfflineTokensNotAllowed {
         summary: "Offline tokens are not allowed for this user or client.",
         remedy: "The user needs the role offline_access, and the client the scope of that name.",
         fix: fixes::CLIENT_SCOPES,
-    },
-    Cause {
-        signs: &[
-            Reason("the user has none of the roles and groups"),
-            Reason("the client's list of admitted"),
-            Code("clientNotAdmitted"),
-        ],
+    }
+    NotAdmitted {
         summary: "The client does not admit this user.",
         remedy: "Give the user one of its roles or groups, or change the list.",
         fix: fixes::CLIENT_ACCESS,
-    },
-    Cause {
-        signs: &[Reason("needs the account role"), Reason("a role of the account client is missing")],
+    }
+    AccountRoleNeeded {
         summary: "The user lacks a role that the account pages require.",
         remedy: "Assign the realm's default role, or the role of the client account.",
         fix: fixes::USER_ROLES,
-    },
-    Cause {
-        signs: &[Reason("a second factor is required"), Reason("A second factor is required")],
+    }
+    SecondFactorRequired {
         summary: "A second factor is required, and none was verified.",
         remedy: "The user must set one up and sign in with it.",
         fix: fixes::SECOND_FACTOR,
-    },
-    Cause {
-        signs: &[Reason("the flow denies access")],
+    }
+    FlowDenied {
         summary: "A step of the authentication flow denies access.",
         remedy: "Check the conditions in front of that step.",
         fix: fixes::FLOWS,
-    },
-    Cause {
-        signs: &[
-            Reason("no alternative in the authentication flow"),
-            Reason("the authentication flow verified no credential"),
-        ],
+    }
+    NoAlternativeSucceeded {
         summary: "The authentication flow has no way to sign this user in.",
         remedy: "Check its required and alternative steps.",
         fix: fixes::FLOWS,
-    },
-    Cause {
-        signs: &[Reason("the required level of authentication"), Code("acrNotFulfilled")],
+    }
+    LevelNotReached {
         summary: "The required level of authentication was not reached.",
         remedy: "The flow needs a step for that level that the user can pass.",
         fix: fixes::FLOWS,
-    },
-    Cause {
-        signs: &[Reason("the user's session limit")],
+    }
+    SessionLimit {
         summary: "The user has too many sessions.",
         remedy: "End one of them, or raise the limit in the flow.",
         fix: fixes::USER_SESSIONS,
-    },
-    Cause {
-        signs: &[Reason("the user is not a member of a required organization")],
+    }
+    NotMember {
         summary: "The user is not a member of the required organization.",
         remedy: "Add or invite them.",
         fix: fixes::ORGANIZATIONS,
-    },
-    Cause {
-        signs: &[
-            Reason("the organization that manages the user"),
-            Code("org_disabled"),
-            Code("orgDisabledMessage"),
-        ],
+    }
+    OrganizationDisabled {
         summary: "The organization is disabled.",
         remedy: "Enable it to let its members in.",
         fix: fixes::ORGANIZATIONS,
-    },
-    Cause {
-        signs: &[
-            Reason("the user's federation provider"),
-            Reason("the user's directory"),
-            Reason("the user's account has expired"),
-        ],
+    }
+    DirectoryEntryUnusable {
         summary: "The user's directory entry cannot be used.",
         remedy: "Check that the provider is enabled, and that the entry exists and has not expired.",
         fix: fixes::DIRECTORIES,
-    },
-    Cause {
-        signs: &[Reason("the legacy user store failed")],
+    }
+    UserStoreFailed {
         summary: "The legacy user store gave no usable answer.",
         remedy: "Check its hook or URL. Users who have already moved are not affected.",
         fix: fixes::DIRECTORIES,
-    },
-    Cause {
-        signs: &[Reason("the legacy user store's account")],
+    }
+    UserStoreAccountUnusable {
         summary: "The legacy user store's account cannot be used.",
         remedy: "Correct the account in the store, or list its admin roles and groups as ignored.",
         fix: fixes::DIRECTORIES,
-    },
-    Cause {
-        signs: &[Reason("the search for the user failed")],
+    }
+    DirectorySearchFailed {
         summary: "The directory could not be searched.",
         remedy: "Test its connection, and check its users DN.",
         fix: fixes::DIRECTORY,
-    },
-    Cause {
-        signs: &[CodeWithDetail("user_not_found", "user_federation")],
+    }
+    DirectoryImportFailed {
         summary: "The user's directory entry could not be imported.",
         remedy: "Find the conflict in the result of a full sync or in the server's log, and resolve it.",
         fix: fixes::DIRECTORY_SYNC,
-    },
-    Cause {
-        signs: &[CodeWithDetail("invalid_signature", "identity_provider")],
+    }
+    ProviderSignature {
         summary: "The identity provider's signature was not accepted.",
         remedy: "Check its certificates, which may have been replaced.",
         fix: fixes::PROVIDER,
-    },
-    Cause {
-        signs: &[CodeWithDetail("not_allowed", "identity_provider")],
+    }
+    ProviderNotAllowed {
         summary: "The identity provider may not be used in this way.",
         remedy: "Check whether it is only for linking accounts.",
         fix: fixes::PROVIDER,
-    },
-    Cause {
-        signs: &[CodeOfType("invalid_code", EventType::CodeToTokenError)],
+    }
+    InvalidAuthorizationCode {
         summary: "The authorization code was not accepted.",
         remedy: "The application must redeem it once, in time, and with the redirect URI and client of its \
                  request.",
         fix: fixes::NONE,
-    },
-    Cause {
-        signs: &[CodeOfType("invalid_token", EventType::RefreshTokenError)],
+    }
+    InvalidRefreshToken {
         summary: "The refresh token is no longer valid.",
         remedy: "Usually its session has ended or timed out, and the user must sign in again.",
         fix: fixes::SESSION_TIMEOUTS,
-    },
-    Cause {
-        signs: &[Reason("Realm does not exist")],
+    }
+    RealmNotFound {
         summary: "The URL names a realm that does not exist.",
         remedy: "Correct the issuer URL in the application.",
         fix: fixes::NONE,
-    },
+    }
     // Clients.
-    Cause {
-        signs: &[Code("invalid_redirect_uri"), Code("invalidRedirectUriMessage")],
+    InvalidRedirectUri {
         summary: "The redirect URI is missing or not registered for the client.",
         remedy: "Add it only if it belongs to your application: anyone can send such a request.",
         fix: fixes::REDIRECT_URIS,
-    },
-    Cause {
-        signs: &[Code("client_not_found"), Code("clientNotFoundMessage")],
+    }
+    ClientNotFound {
         summary: "No client has this client ID.",
         remedy: "Correct the client ID or the realm in the application, or add the client.",
         fix: fixes::CLIENTS,
-    },
-    Cause {
-        signs: &[
-            Code("client_disabled"),
-            Code("clientDisabledMessage"),
-            Code("loginRequesterNotEnabledMessage"),
-            Reason("the client is disabled"),
-        ],
+    }
+    ClientDisabled {
         summary: "The client is disabled.",
         remedy: "Nobody can sign in to it until it is enabled.",
         fix: fixes::CLIENT_ENABLED,
-    },
-    Cause {
-        signs: &[Code("invalid_client_credentials")],
+    }
+    InvalidClientCredentials {
         summary: "The client's secret is wrong, expired or missing.",
         remedy: "Copy the current secret into the application.",
         fix: fixes::CLIENT_CREDENTIALS,
-    },
-    Cause {
-        signs: &[
-            Reason("client must"),
-            Reason("client assertion"),
-            Reason("client certificate"),
-            Reason("client authenticator"),
-        ],
+    }
+    ClientAuthentication {
         summary: "The application did not authenticate as the client requires.",
         remedy: "Compare the method, the keys and the certificate on both sides.",
         fix: fixes::CLIENT_CREDENTIALS,
-    },
-    Cause {
-        signs: &[
-            Code("invalid_client"),
-            Code("unauthorized_client"),
-            Code("not_allowed"),
-            Code("wrongClientProtocolMessage"),
-            Code("bearerOnlyMessage"),
-            Reason("client is not one of"),
-        ],
+    }
+    NotAllowed {
         summary: "The client or the user may not make this request.",
         remedy: "Check the client's protocol, grants and web origins.",
         fix: fixes::CLIENT,
-    },
-    Cause {
-        signs: &[
-            Code("code_verifier_missing"),
-            Code("invalid_code_verifier"),
-            Code("pkce_verification_failed"),
-        ],
+    }
+    PkceMismatch {
         summary: "The PKCE verifier does not match the challenge of the sign-in.",
         remedy: "The application must keep the verifier between its two requests. Check its cookies and \
                  session storage.",
         fix: fixes::NONE,
-    },
-    Cause {
-        signs: &[Code("invalid_dpop_proof")],
+    }
+    InvalidDpopProof {
         summary: "The DPoP proof is missing or invalid.",
         remedy: "Check the application's key and clock, and whether the client should require DPoP.",
         fix: fixes::DPOP,
-    },
-    Cause {
-        signs: &[Code("invalid_signature"), Code("signature_required"), Code("invalidRequesterMessage")],
+    }
+    InvalidSignature {
         summary: "The application's signature is missing or invalid.",
         remedy: "The client needs the certificate that the application signs with.",
         fix: fixes::CLIENT_KEYS,
-    },
-    Cause {
-        signs: &[
-            Code("invalid_authn_request"),
-            Code("invalid_logout_request"),
-            Code("invalid_logout_response"),
-            Code("invalid_artifact"),
-            Code("invalid_saml_response"),
-            Code("saml_token_not_found"),
-            Code("invalid_destination"),
-            Code("unsupportedNameIdFormatMessage"),
-            Code("failedToProcessResponseMessage"),
-        ],
+    }
+    InvalidSamlMessage {
         summary: "A SAML message is missing or could not be processed.",
         remedy: "Compare the URLs, entity IDs and name ID format on both sides.",
         fix: fixes::SAML_INSPECTOR,
-    },
-    Cause {
-        signs: &[Code("consent_denied")],
+    }
+    ConsentDenied {
         summary: "The client requires consent, and the user has not given it.",
         remedy: "Users give it when they sign in with a browser.",
         fix: fixes::CONSENT,
-    },
-    Cause {
-        signs: &[Code("invalid_target")],
+    }
+    InvalidTarget {
         summary: "The application asked for a resource that its tokens are not for.",
         remedy: "Correct the resource, or add its audience with a client scope.",
         fix: fixes::CLIENT_SCOPES,
-    },
-    Cause {
-        signs: &[Code("insufficient_scope")],
-        summary: "The token lacks a scope that the request needs.",
-        remedy: "The application must ask for it when the user signs in.",
-        fix: fixes::CLIENT_SCOPES,
-    },
-    Cause {
-        signs: &[Code("invalid_client_metadata")],
+    }
+    InvalidClientMetadata {
         summary: "The client's metadata was not accepted.",
         remedy: "Correct what the application registers.",
         fix: fixes::NONE,
-    },
-    Cause {
-        signs: &[
-            Code("invalid_permission"),
-            Code("invalid_permission_request"),
-            Code("invalid_permission_ticket"),
-            Code("invalid_resource"),
-            Code("invalid_resource_id"),
-            Code("invalid_rpt"),
-            Code("invalid_ticket"),
-            Code("invalid_claim_token"),
-            Code("request_submitted"),
-            Code("not_authorized"),
-        ],
+    }
+    PermissionDenied {
         summary: "The requested permission was not granted.",
         remedy: "Check the resource server's resources, scopes and policies.",
         fix: fixes::AUTHORIZATION,
-    },
+    }
     // Users.
-    Cause {
-        signs: &[Code("user_not_found"), Code("invalid_user")],
+    UserNotFound {
         summary: "No user has this name.",
         remedy: "Check the spelling, the realm, and whether it allows signing in with an email address.",
         fix: fixes::USERS,
-    },
-    Cause {
-        signs: &[Code("username_missing"), Code("password_missing"), Code("password_confirm_error")],
+    }
+    FormIncomplete {
         summary: "The form was incomplete, or its passwords differed.",
         remedy: "The user can try again.",
         fix: fixes::NONE,
-    },
-    Cause {
-        signs: &[Code("invalid_user_credentials"), Code("invalidUserMessage")],
+    }
+    InvalidUserCredentials {
         summary: "The password or another credential was not accepted.",
         remedy: "Reset it if the user has lost it. During a lockout, the right one fails too.",
         fix: fixes::USER_CREDENTIALS,
-    },
-    Cause {
-        signs: &[Code("user_temporarily_disabled"), Reason("the user is locked out")],
+    }
+    LockedOut {
         summary: "The user is locked out after too many failed attempts.",
         remedy: "They can wait, or you can unlock them.",
         fix: fixes::UNLOCK,
-    },
-    Cause {
-        signs: &[
-            Code("realm_disabled"),
-            Code("realmNotEnabledMessage"),
-            Reason("realm is disabled"),
-            Reason("the realm is disabled"),
-        ],
+    }
+    RealmDisabled {
         summary: "The realm is disabled.",
         remedy: "Nobody can sign in until it is enabled.",
         fix: fixes::REALM_ENABLED,
-    },
-    Cause {
-        signs: &[Code("user_disabled"), Code("accountDisabledMessage")],
+    }
+    UserDisabled {
         summary: "The user is disabled.",
         remedy: "An administrator or a permanent lockout disabled the account.",
         fix: fixes::USER,
-    },
-    Cause {
-        signs: &[Code("resolve_required_actions")],
+    }
+    ResolveRequiredActions {
         summary: "The user has a required action to complete.",
         remedy: "They must sign in with a browser first.",
         fix: fixes::USER,
-    },
-    Cause {
-        signs: &[Code("credential_setup_required")],
+    }
+    CredentialSetupRequired {
         summary: "The flow requires a credential that the user does not have.",
         remedy: "Send them a link to set it up, or change the flow.",
         fix: fixes::USER_CREDENTIALS,
-    },
-    Cause {
-        signs: &[Code("credential_not_supported"), Code("credentialNotSupported")],
+    }
+    CredentialNotSupported {
         summary: "The user's stored credential cannot be checked.",
         remedy: "Reset it.",
         fix: fixes::USER_CREDENTIALS,
-    },
-    Cause {
-        signs: &[
-            Code("credential_not_found"),
-            Code("missing_credential_id"),
-            Code("delete_credential_failed"),
-        ],
+    }
+    CredentialNotFound {
         summary: "The credential could not be found or removed.",
         remedy: "It may have been removed already.",
         fix: fixes::USER_CREDENTIALS,
-    },
-    Cause {
-        signs: &[Code("password_rejected")],
+    }
+    PasswordRejected {
         summary: "The new password was not accepted.",
         remedy: "It must meet the password policy, and that of the user's directory.",
         fix: fixes::PASSWORD_POLICY,
-    },
-    Cause {
-        signs: &[Code("invalid_registration")],
+    }
+    InvalidRegistration {
         summary: "The registration of a user or a passkey was not accepted.",
         remedy: "The entered values must meet the user profile and the realm's policies.",
         fix: fixes::USER_PROFILE,
-    },
-    Cause {
-        signs: &[
-            Code("username_in_use"),
-            Code("confirmLinkIdpTitle"),
-            Code("email_in_use"),
-            Code("federated_identity_account_exists"),
-            Code("emailExistsMessage"),
-            Code("usernameExistsMessage"),
-            Code("federatedIdentityExistsMessage"),
-        ],
+    }
+    AccountExists {
         summary: "Another account has this username or email address.",
         remedy: "The user can sign in to that account, or reset its password.",
         fix: fixes::USERS,
-    },
-    Cause {
-        signs: &[Code("invalid_email"), Code("invalidEmailMessage")],
+    }
+    InvalidEmail {
         summary: "The user's email address is missing, invalid or has changed.",
         remedy: "Correct it, and send the email again.",
         fix: fixes::USER,
-    },
-    Cause {
-        signs: &[Code("user_delete_error"), Code("deletingAccountForbidden")],
+    }
+    UserDeleteError {
         summary: "The user could not delete their account.",
         remedy: "They need the role delete-account of the client account.",
         fix: fixes::USER_ROLES,
-    },
-    Cause {
-        signs: &[Code("user_org_member_already"), Code("orgMemberAlready")],
+    }
+    UserOrgMemberAlready {
         summary: "The invited user is a member already.",
         remedy: "They can sign in without the invitation.",
         fix: fixes::NONE,
-    },
-    Cause {
-        signs: &[Code("different_user_authenticated"), Code("differentUserAuthenticated")],
+    }
+    DifferentUserAuthenticated {
         summary: "Another user is signed in in this browser.",
         remedy: "That user must sign out first.",
         fix: fixes::NONE,
-    },
-    Cause {
-        signs: &[Code("rejected_by_user"), Code("outOfBandDenied"), Code("deviceDeniedMessage")],
+    }
+    RejectedByUser {
         summary: "The user declined or cancelled.",
         remedy: "They can start again from the application.",
         fix: fixes::NONE,
-    },
-    Cause {
-        signs: &[Code("access_denied"), Code("accessDenied")],
+    }
+    AccessDenied {
         summary: "Access was denied.",
         remedy: "Check the user's roles and the permissions of the client.",
         fix: fixes::USER_ROLES,
-    },
+    }
     // Identity providers and directories.
-    Cause {
-        signs: &[
-            Code("identity_provider_login_failure"),
-            Code("identity_provider_error"),
-            Code("invalid_config"),
-            Code("invalid_issuer"),
-            Code("identityProviderUnexpectedErrorMessage"),
-            Code("identityProviderUnreachableMessage"),
-            Code("identityProviderMissingStateMessage"),
-            Code("identityProviderMissingCodeOrErrorMessage"),
-            Code("couldNotSendAuthenticationRequestMessage"),
-            Code("access-denied-when-idp-auth"),
-        ],
+    ProviderLoginFailed {
         summary: "The sign-in through the identity provider failed.",
         remedy: "Compare its URLs, credentials and PKCE setting with those at the provider.",
         fix: fixes::PROVIDER,
-    },
-    Cause {
-        signs: &[Code("unknown_identity_provider"), Code("identityProviderNotFoundMessage")],
+    }
+    UnknownIdentityProvider {
         summary: "The identity provider does not exist or is disabled.",
         remedy: "Check the alias in the link or the application.",
         fix: fixes::PROVIDERS,
-    },
-    Cause {
-        signs: &[
-            Code("identity_provider_already_linked"),
-            Code("identityProviderAlreadyLinkedMessage"),
-            Code("identityProviderAlreadyLinkedToCurrentUserMessage"),
-        ],
+    }
+    AlreadyLinked {
         summary: "The account at the identity provider is linked already.",
         remedy: "Remove the existing link first.",
         fix: fixes::USERS,
-    },
-    Cause {
-        signs: &[Code("directoryUnavailableMessage")],
+    }
+    DirectoryUnavailable {
         summary: "The user's directory did not answer.",
         remedy: "Test its connection.",
         fix: fixes::DIRECTORIES,
-    },
-    Cause {
-        signs: &[Code("kerberosNotSetUp")],
+    }
+    KerberosNotSetUp {
         summary: "The flow requires Kerberos, and the browser sent no ticket.",
         remedy: "Let the browser negotiate with this host, or make the step an alternative.",
         fix: fixes::FLOWS,
-    },
+    }
     // The realm and the server.
-    Cause {
-        signs: &[Code("invalidTokenRequiredActions")],
+    InvalidTokenRequiredActions {
         summary: "The emailed link asks for an action that is not available.",
         remedy: "Enable the required action, or send a link without it.",
         fix: fixes::REQUIRED_ACTIONS,
-    },
-    Cause {
-        signs: &[Code("ssl_required"), Code("httpsRequiredMessage"), Reason("https is required")],
+    }
+    SslRequired {
         summary: "The realm requires HTTPS, and the request came without it.",
         remedy: "Behind a proxy that ends TLS, set the server's proxy-headers option.",
         fix: fixes::HTTPS,
-    },
-    Cause {
-        signs: &[Code("registrationNotAllowedMessage")],
+    }
+    RegistrationNotAllowed {
         summary: "Registration is turned off.",
         remedy: "Turn it on, or create the user yourself.",
         fix: fixes::REGISTRATION,
-    },
-    Cause {
-        signs: &[Code("resetCredentialNotAllowedMessage")],
+    }
+    ResetCredentialNotAllowed {
         summary: "Password reset is turned off.",
         remedy: "Turn it on, or reset the password yourself.",
         fix: fixes::PASSWORD_RESET,
-    },
-    Cause {
-        signs: &[Code("email_send_failed"), Code("emailSendErrorMessage")],
+    }
+    EmailSendFailed {
         summary: "The email could not be sent.",
         remedy: "Test the connection to the email server.",
         fix: fixes::EMAIL,
-    },
-    Cause {
-        signs: &[Code("sms_not_configured")],
+    }
+    SmsNotConfigured {
         summary: "The settings for SMS are missing or invalid.",
         remedy: "Register the required action Configure SMS, and set its hook and allowed prefixes.",
         fix: fixes::REQUIRED_ACTIONS,
-    },
-    Cause {
-        signs: &[Code("sms_number_not_allowed")],
+    }
+    SmsNumberNotAllowed {
         summary: "The phone number starts with none of the allowed prefixes.",
         remedy: "If you expect users there, add the prefix to the required action Configure SMS.",
         fix: fixes::REQUIRED_ACTIONS,
-    },
-    Cause {
-        signs: &[Code("sms_number_invalid")],
+    }
+    SmsNumberInvalid {
         summary: "The user's stored phone number is not an international one.",
         remedy: "Delete the credential, so that the user can verify a number.",
         fix: fixes::USER_CREDENTIALS,
-    },
-    Cause {
-        signs: &[Code("sms_first_factor_missing")],
+    }
+    SmsFirstFactorMissing {
         summary: "The flow asks for a code by SMS before the user is authenticated.",
         remedy: "Move the step after the password or another credential.",
         fix: fixes::FLOWS,
-    },
-    Cause {
-        signs: &[Code("rate_limited"), Code("rateLimitedMessage")],
+    }
+    RateLimited {
         summary: "An abuse limit was reached.",
         remedy: "The caller can wait. Raise the limit if many users share an IP address.",
         fix: fixes::ABUSE_LIMITS,
-    },
-    Cause {
-        signs: &[
-            Code("authenticator_not_supported"),
-            Code("invalid_flow"),
-            Code("generic_authentication_error"),
-            Code("stepNotAvailable"),
-        ],
+    }
+    FlowFailed {
         summary: "The authentication flow could not be completed.",
         remedy: "Look for a step that is unavailable or misconfigured.",
         fix: fixes::FLOWS,
-    },
-    Cause {
-        signs: &[
-            Code("tryAgainLater"),
-            Code("tooManyTries"),
-            Code("unavailable"),
-            Code("temporarily_unavailable"),
-            Reason("the server is overloaded"),
-        ],
+    }
+    Unavailable {
         summary: "The server was overloaded, or its database or cluster did not answer.",
         remedy: "The user can try again. The server's log has the details.",
         fix: fixes::NONE,
-    },
-    Cause {
-        signs: &[Code("internalServerError"), Code("unknown_error"), Reason("internal")],
+    }
+    InternalServerError {
         summary: "The server failed.",
         remedy: "Its log has the cause under the error id.",
         fix: fixes::NONE,
-    },
+    }
     // Requests.
-    Cause {
-        signs: &[Code("cookie_not_found"), Code("cookieNotFoundMessage")],
+    CookieNotFound {
         summary: "The browser did not send the cookie of its sign-in.",
         remedy: "Cookies are blocked, the page is old, or the sign-in began under another host name.",
         fix: fixes::NONE,
-    },
-    Cause {
-        signs: &[
-            Code("expired_code"),
-            Code("invalid_code"),
-            Code("expiredCodeMessage"),
-            Code("invalidCodeMessage"),
-            Code("expiredActionMessage"),
-            Code("expiredActionTokenNoSessionMessage"),
-            Code("expiredActionTokenSessionExistsMessage"),
-            Code("staleInviteOrgLink"),
-            Code("staleEmailVerificationLink"),
-        ],
+    }
+    Expired {
         summary: "The page or link has expired, was used already or is incomplete.",
         remedy: "The user must start again, or needs a new link.",
         fix: fixes::LIFESPANS,
-    },
-    Cause {
-        signs: &[Code("emailLinkElsewhere")],
+    }
+    EmailLinkElsewhere {
         summary: "The sign-in link was opened in another browser.",
         remedy: "The user must open it in the browser that asked for it.",
         fix: fixes::NONE,
-    },
-    Cause {
-        signs: &[
-            Code("expired_oauth2_device_code"),
-            Code("invalid_oauth2_device_code"),
-            Code("invalid_oauth2_user_code"),
-            Code("deviceExpiredMessage"),
-            Code("deviceInvalidMessage"),
-        ],
+    }
+    InvalidDeviceCode {
         summary: "The device's code is wrong or has expired.",
         remedy: "The user must start again on the device.",
         fix: fixes::LIFESPANS,
-    },
-    Cause {
-        signs: &[Code("authorization_pending"), Code("slow_down")],
+    }
+    AuthorizationPending {
         summary: "The device asked before the user had finished.",
         remedy: "This is normal while it waits.",
         fix: fixes::NONE,
-    },
-    Cause {
-        signs: &[
-            Code("session_expired"),
-            Code("user_session_not_found"),
-            Code("not_logged_in"),
-            Code("sessionNotActiveMessage"),
-        ],
+    }
+    SessionExpired {
         summary: "The session has ended.",
         remedy: "The user must sign in again.",
         fix: fixes::SESSION_TIMEOUTS,
-    },
-    Cause {
-        signs: &[Code("interaction_required"), Code("login_required")],
+    }
+    InteractionRequired {
         summary: "The application asked for a silent sign-in, but the user has something to do first.",
         remedy: "It must repeat the request without prompt=none.",
         fix: fixes::NONE,
-    },
-    Cause {
-        signs: &[
-            Code("invalid_token"),
-            Code("expired_token"),
-            Code("invalid_token_type"),
-            Code("invalid_bearer_token"),
-            Code("invalid_grant"),
-        ],
+    }
+    InvalidToken {
         summary: "The token is invalid, expired or revoked.",
         remedy: "The application needs a new one from this realm.",
         fix: fixes::NONE,
-    },
-    Cause {
-        signs: &[Code("logout_failed"), Code("logoutFailed")],
+    }
+    LogoutFailed {
         summary: "The sign-out could not be completed.",
         remedy: "The user can try again. Check the client's logout URLs.",
         fix: fixes::CLIENT,
-    },
-    Cause {
-        signs: &[Code("pageNotFound"), Code("not_found")],
+    }
+    PageNotFound {
         summary: "The page or object does not exist.",
         remedy: "Check the link that led to it.",
         fix: fixes::NONE,
-    },
-    Cause {
-        signs: &[
-            Code("invalid_request"),
-            Code("outOfBandFailed"),
-            Code("not_supported"),
-            Code("request_not_supported"),
-            Code("response_token_type_unsupported"),
-            Code("invalidRequestMessage"),
-            Code("invalidParameterMessage"),
-            Code("missingParameterMessage"),
-            Code("requestTooLargeMessage"),
-        ],
+    }
+    InvalidRequest {
         summary: "The request is malformed or asks for something unsupported.",
         remedy: "Correct the parameters that the application sends.",
         fix: fixes::NONE,
-    },
-];
+    }
+    Unknown {
+        summary: "The request was refused.",
+        remedy: "See its error code and reason.",
+        fix: fixes::NONE,
+    }
+}
