@@ -1,7 +1,7 @@
 //! Validates a client's access restriction.
 
 use keyraft_core::{
-    RealmView,
+    Error, RealmView,
     auth::{
         client_access::{AccessList, may_be_restricted},
         forward_auth,
@@ -11,12 +11,12 @@ use keyraft_core::{
 use keyraft_model::{Client, client_attribute};
 use keyraft_realm::{admin_roles::MASTER, representation::merge::invalid};
 
-use super::{ClientInput, rules::RuleResult};
+use super::ClientInput;
 
 /// Checks that the lists, the second factor and the forward authentication path are well-formed, and that the client may be restricted.
 ///
 /// The names need not exist: declarative tools create a client before its roles.
-pub fn validate(client: &Client) -> RuleResult {
+pub fn validate(client: &Client) -> Result<(), Error> {
     if forward_auth::path(client).is_none() {
         return Err(invalid(client_attribute::FORWARD_AUTH_PATH.key, forward_auth::PATH_RULE));
     }
@@ -32,7 +32,7 @@ pub fn validate(client: &Client) -> RuleResult {
 }
 
 /// Refuses the roles of the clients `NAME-realm` in `master`: any user who may create a realm of that name gets them.
-pub(super) fn validate_in_realm(realm: &RealmView, client: &Client) -> RuleResult {
+pub(super) fn validate_in_realm(realm: &RealmView, client: &Client) -> Result<(), Error> {
     let list = AccessList::ClientRoles;
     if realm.name == MASTER
         && client.attribute(list.attribute()).is_some_and(|names| names.contains("-realm."))

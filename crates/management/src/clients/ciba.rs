@@ -8,7 +8,7 @@ use keyraft_realm::{
 };
 use keyraft_wire::oidc::discovery::CIBA_REQUEST_ALGORITHMS;
 
-use super::rules::{RuleResult, refuse};
+use super::violations::{RuleResult, refuse};
 use crate::identity_providers::check_secure_url;
 
 const MODE: &str = client_attribute::CIBA_BACKCHANNEL_TOKEN_DELIVERY_MODE.key;
@@ -23,8 +23,10 @@ pub(super) fn validate(realm: &RealmView, client: &Client) -> Vec<RuleResult> {
         results.push(refuse(MODE, "Unsupported requested CIBA Backchannel Token Delivery Mode"));
     }
     if let Some(url) = policy.notification_endpoint {
-        results.push(check_secure_url(realm, url, "backchannel_client_notification_endpoint"));
-        results.push(fits(ENDPOINT, url, 2000));
+        results.push(
+            check_secure_url(realm, url, "backchannel_client_notification_endpoint").map_err(Into::into),
+        );
+        results.push(fits(ENDPOINT, url, 2000).map_err(Into::into));
     } else if policy.is_ping && (policy.is_enabled || mode.is_some()) {
         // Unlike in Keycloak, the realm's mode does not affect clients that have no use for it.
         let message = "CIBA Backchannel Client Notification Endpoint must be set for the CIBA ping mode";

@@ -4,7 +4,10 @@ use keyraft_core::RealmView;
 use keyraft_model::{Client, client_attribute, levels};
 use keyraft_realm::flows::levels::browser_levels;
 
-use super::rules::{RuleResult, is_uri, refuse};
+use super::{
+    rules::is_uri,
+    violations::{ClientRule, RuleResult, refuse},
+};
 
 /// The attribute that maps ACR values to levels. A client without it uses the realm's map.
 const MAP: &str = client_attribute::ACR_LOA_MAP.key;
@@ -12,7 +15,7 @@ const MAP: &str = client_attribute::ACR_LOA_MAP.key;
 /// Checks for a malformed map and for unreachable levels, with Keycloak's messages.
 pub(super) fn validate(realm: &RealmView, client: &Client) -> Vec<RuleResult> {
     if !client.attribute(MAP).is_none_or(levels::is_valid) {
-        return vec![refuse(MAP, "Invalid client configuration (ACR-LOA map) for client")];
+        return vec![ClientRule::AcrMap.refuse(MAP, "Invalid client configuration (ACR-LOA map) for client")];
     }
     if client.is_saml() {
         return validate_saml(realm, client);
@@ -27,12 +30,12 @@ pub(super) fn validate(realm: &RealmView, client: &Client) -> Vec<RuleResult> {
     if !defaults.split("##").all(is_known) {
         let rule = "Default ACR values need to contain values specified in the ACR-To-Loa mapping or number levels \
                     from set realm browser flow";
-        results.push(refuse("default.acr.values", rule));
+        results.push(ClientRule::DefaultAcr.refuse("default.acr.values", rule));
     }
     if !is_known(client.attribute(client_attribute::MINIMUM_ACR_VALUE).unwrap_or_default()) {
         let rule = "Minimum ACR value needs to be value specified in the ACR-To-Loa mapping or number level from set \
                     realm browser flow";
-        results.push(refuse("minimum.acr.value", rule));
+        results.push(ClientRule::MinimumAcr.refuse("minimum.acr.value", rule));
     }
     results
 }
@@ -45,7 +48,7 @@ fn validate_saml(realm: &RealmView, client: &Client) -> Vec<RuleResult> {
     let Some(minimum) = client.attribute(client_attribute::MINIMUM_ACR_VALUE) else { return results };
     if levels::context_classes(realm, client).iter().all(|(class, _)| class != minimum) {
         let rule = "Minimum ACR value needs to be a URI specified in the ACR-To-Loa mapping";
-        results.push(refuse("minimum.acr.value", rule));
+        results.push(ClientRule::MinimumAcr.refuse("minimum.acr.value", rule));
     }
     results
 }

@@ -13,51 +13,16 @@ use keyraft_realm::{
 };
 use url::Url;
 
-use super::saml;
+use super::{
+    saml,
+    violations::{ClientRule, ClientUrl, RuleResult, combine, refuse},
+};
 
 /// Longest `client_id`, name and URL.
 const MAX_TEXT: usize = 255;
 
 /// Schemes whose URLs are script or documents of their own.
 const ILLEGAL: [&str; 3] = ["javascript", "data", "vbscript"];
-
-/// The order in which Keycloak reports several errors. It is a hash order and has no meaning.
-const ORDER: [&str; 31] = [
-    "Admin URL uses an illegal scheme",
-    "Invalid client configuration (ACR-LOA map) for client",
-    "Logo URL is not a valid URL",
-    "Front-channel logout URL uses an illegal scheme",
-    "Default ACR values",
-    "Logo URL uses an illegal scheme",
-    "Client session idle timeout",
-    "Client ID cannot be blank",
-    "Root URL uses an illegal scheme",
-    "Invalid protocol",
-    "Valid request URIs has a value with illegal scheme",
-    "Base URL is not a valid URL",
-    "Backchannel logout URL is not a valid URL",
-    "A redirect URI must not contain an URL fragment",
-    "Minimum ACR value",
-    "Policy URL uses an illegal scheme",
-    "Root URL is not a valid URL",
-    "Root URL must not contain an URL fragment",
-    "A post-logout redirect URI must not contain an URL fragment",
-    "Policy URL is not a valid URL",
-    "Admin URL is not a valid URL",
-    "Client session max lifespan",
-    "Base URL uses an illegal scheme",
-    "Terms of service URL is not a valid URL",
-    "Terms of service URL uses an illegal scheme",
-    "JWKS URL uses an illegal scheme",
-    "A post-logout redirect URI uses an illegal scheme",
-    "A redirect URI is not a valid URI",
-    "A post-logout redirect URI is not a valid URI",
-    "JWKS URL is not a valid URL",
-    "A redirect URI uses an illegal scheme",
-];
-
-/// The result of checking one rule.
-pub(super) type RuleResult = Result<(), Error>;
 
 /// The rules that apply to a client's URLs.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -66,31 +31,11 @@ enum Checks {
     SchemesOnly,
 }
 
-/// Combines the results of several rules into one error that lists every violation.
-///
-/// # Errors
-/// [`Error::Invalid`].
-fn combine(results: impl IntoIterator<Item = RuleResult>) -> RuleResult {
-    let mut broken: Vec<(Field, String)> = Vec::new();
-    for error in results.into_iter().filter_map(Result::err) {
-        let Error::Invalid { field, rule } = error else { return Err(error) };
-        if broken.iter().all(|(_, known)| *known != rule) {
-            broken.push((field, rule));
-        }
-    }
-    broken.sort_by_key(|(_, rule)| {
-        ORDER.iter().position(|known| rule.starts_with(known)).unwrap_or(ORDER.len())
-    });
-    let Some((field, _)) = broken.first() else { return Ok(()) };
-    let rules: Vec<_> = broken.iter().map(|(_, rule)| rule.as_str()).collect();
-    Err(invalid(field.clone(), rules.join("; ")))
-}
-
 /// Validates a client by all rules, then checks the lengths of its names.
 ///
 /// # Errors
 /// [`Error::Invalid`].
-pub(super) fn check(client: &Client, others: Vec<RuleResult>) -> RuleResult {
+pub(super) fn check(client: &Client, others: Vec<RuleResult>) -> Result<(), Error> {
     check_with_urls_of(client, client, others)
 }
 
@@ -99,7 +44,11 @@ pub(super) fn check(client: &Client, others: Vec<RuleResult>) -> RuleResult {
 ///
 /// # Errors
 /// [`Error::Invalid`].
-pub(super) fn check_request(stored: &Client, client: &Client, mut others: Vec<RuleResult>) -> RuleResult {
+pub(super) fn check_request(
+    stored: &Client,
+    client: &Client,
+    mut others: Vec<RuleResult>,
+) -> Result<(), Error> {
     let mut new = client.clone();
     if stored.is_saml() == client.is_saml() {
         new.root_url.take_if(|_| client.root_url == stored.root_url);
@@ -117,23 +66,23 @@ pub(super) fn check_request(stored: &Client, client: &Client, mut others: Vec<Ru
 
 /// Refuses an application's own scheme, such as `shop://`, where Keycloak needs a URL that Java can open.
 fn custom_schemes(client: &Client) -> [RuleResult; 5] {
-    let attribute = |key: &'static str, name: &'static str| (key, client.attribute(key), name);
+    let attribute = |key: &'static str, name: ClientUrl| (key, client.attribute(key), name);
     let fields = [
-        ("rootUrl", client.root_url.as_deref(), "Root URL"),
-        ("baseUrl", client.base_url.as_deref(), "Base URL"),
-        attribute(client_attribute::BACKCHANNEL_LOGOUT_URL.key, "Backchannel logout URL"),
-        attribute(client_attribute::POLICY_URI.key, "Policy URL"),
-        attribute(client_attribute::TOS_URI.key, "Terms of service URL"),
+        ("rootUrl", client.root_url.as_deref(), ClientUrl::Root),
+        ("baseUrl", client.base_url.as_deref(), ClientUrl::Base),
+        attribute(client_attribute::BACKCHANNEL_LOGOUT_URL.key, ClientUrl::BackchannelLogout),
+        attribute(client_attribute::POLICY_URI.key, ClientUrl::Policy),
+        attribute(client_attribute::TOS_URI.key, ClientUrl::Terms),
     ];
     fields.map(|(field, text, name)| match text.filter(|text| !is_illegal(text)).map(Url::parse) {
         Some(Ok(url)) if !URL_SCHEMES.contains(&url.scheme()) => {
-            refuse(field, &format!("{name} is not a valid URL"))
+            ClientRule::Syntax(name).refuse(field, &format!("{name} is not a valid URL"))
         }
         _ => Ok(()),
     })
 }
 
-fn check_with_urls_of(client: &Client, with_urls: &Client, others: Vec<RuleResult>) -> RuleResult {
+fn check_with_urls_of(client: &Client, with_urls: &Client, others: Vec<RuleResult>) -> Result<(), Error> {
     combine(validate(client, with_urls).into_iter().chain(others))?;
     super::access::validate(client)?;
     keyraft_realm::branding::check(&client.attributes)?;
@@ -146,13 +95,13 @@ fn check_with_urls_of(client: &Client, with_urls: &Client, others: Vec<RuleResul
 fn validate(client: &Client, with_urls: &Client) -> Vec<RuleResult> {
     let mut results = vec![
         if client.client_id.trim().is_empty() {
-            refuse("clientId", "Client ID cannot be blank")
+            ClientRule::ClientId.refuse("clientId", "Client ID cannot be blank")
         } else {
             Ok(())
         },
         match client.protocol.as_deref() {
             None | Some("openid-connect" | "saml") => Ok(()),
-            Some(other) => refuse("protocol", &format!("Invalid protocol: {other}")),
+            Some(other) => ClientRule::Protocol.refuse("protocol", &format!("Invalid protocol: {other}")),
         },
         sector(client),
     ];
@@ -168,7 +117,7 @@ fn validate(client: &Client, with_urls: &Client) -> Vec<RuleResult> {
 ///
 /// # Errors
 /// [`Error::Invalid`].
-pub fn check_imported_urls(client: &Client) -> RuleResult {
+pub fn check_imported_urls(client: &Client) -> Result<(), Error> {
     let fields = [&client.root_url, &client.base_url, &client.admin_url].into_iter().flatten();
     let is_url =
         |name: &str| URL_ATTRIBUTES.contains(&name) || saml::URLS.iter().any(|(url, _)| *url == name);
@@ -196,13 +145,13 @@ fn redirects(client: &Client, checks: Checks) -> Vec<RuleResult> {
     let mut results: Vec<_> = client
         .redirect_uris
         .iter()
-        .map(|uri| check(Field::RedirectUris.as_str(), uri, "A redirect URI"))
+        .map(|uri| check(Field::RedirectUris.as_str(), uri, ClientUrl::Redirect))
         .collect();
     let after_logout = client.attribute(client_attribute::POST_LOGOUT_REDIRECT_URIS).unwrap_or_default();
     let after_logout = after_logout.split("##").filter(|uri| !matches!(*uri, "" | "+" | "-"));
     results.extend(
         after_logout
-            .map(|uri| check(Field::PostLogoutRedirectUris.as_str(), uri, "A post-logout redirect URI")),
+            .map(|uri| check(Field::PostLogoutRedirectUris.as_str(), uri, ClientUrl::PostLogoutRedirect)),
     );
     results
 }
@@ -215,46 +164,55 @@ fn urls(client: &Client, checks: Checks) -> Vec<RuleResult> {
     };
     let text = |url: &Option<String>| url.clone().unwrap_or_default();
     let root = text(&client.root_url);
-    let admin_url = if client.is_saml() { "Master SAML Processing URL" } else { "Admin URL" };
+    let admin_url =
+        if client.is_saml() { ClientUrl::Saml("Master SAML Processing URL") } else { ClientUrl::Admin };
     let mut results = vec![
-        match url("rootUrl", &root, "Root URL", false) {
-            Ok(()) if checks_syntax && root.contains('#') => {
-                refuse("rootUrl", "Root URL must not contain an URL fragment")
-            }
+        match url("rootUrl", &root, ClientUrl::Root, false) {
+            Ok(()) if checks_syntax && root.contains('#') => ClientRule::Fragment(ClientUrl::Root)
+                .refuse("rootUrl", "Root URL must not contain an URL fragment"),
             results => results,
         },
-        url("baseUrl", &text(&client.base_url), "Base URL", true),
+        url("baseUrl", &text(&client.base_url), ClientUrl::Base, true),
         url("adminUrl", &text(&client.admin_url), admin_url, !client.is_saml()),
         url(
             client_attribute::BACKCHANNEL_LOGOUT_URL.key,
             client.attribute(client_attribute::BACKCHANNEL_LOGOUT_URL).unwrap_or_default(),
-            "Backchannel logout URL",
+            ClientUrl::BackchannelLogout,
             true,
         ),
     ];
     let named = [
-        (client_attribute::FRONTCHANNEL_LOGOUT_URL.key, "Front-channel logout URL"),
-        (client_attribute::POLICY_URI.key, "Policy URL"),
-        (client_attribute::TOS_URI.key, "Terms of service URL"),
-        (client_attribute::JWKS_URL.key, "JWKS URL"),
+        (client_attribute::FRONTCHANNEL_LOGOUT_URL.key, ClientUrl::FrontChannelLogout),
+        (client_attribute::POLICY_URI.key, ClientUrl::Policy),
+        (client_attribute::TOS_URI.key, ClientUrl::Terms),
+        (client_attribute::JWKS_URL.key, ClientUrl::Jwks),
     ];
     let named = named.map(|(attribute, name)| {
         url(attribute, client.attribute(attribute).unwrap_or_default(), name, false)
     });
     results.extend(named);
     for (attribute, name) in saml::URLS.into_iter().filter(|_| client.is_saml()) {
-        results.push(url(attribute, client.attribute(attribute).unwrap_or_default(), name, false));
+        results.push(url(
+            attribute,
+            client.attribute(attribute).unwrap_or_default(),
+            ClientUrl::Saml(name),
+            false,
+        ));
     }
     let logo = client.attribute(client_attribute::LOGO_URI).unwrap_or_default();
     // SAML metadata often embeds its logo, and an image element runs no script.
     if is_illegal(logo) && !logo.starts_with("data:image/") {
-        results.push(refuse("logoUri", "Logo URL uses an illegal scheme"));
+        results
+            .push(ClientRule::Scheme(ClientUrl::Logo).refuse("logoUri", "Logo URL uses an illegal scheme"));
     } else if checks_syntax && !is_uri(logo) {
-        results.push(refuse("logoUri", "Logo URL is not a valid URL"));
+        results.push(ClientRule::Syntax(ClientUrl::Logo).refuse("logoUri", "Logo URL is not a valid URL"));
     }
     for uri in client.attribute(client_attribute::REQUEST_URIS).unwrap_or_default().split("##") {
         if is_illegal(uri) {
-            results.push(refuse("request.uris", "Valid request URIs has a value with illegal scheme"));
+            results.push(
+                ClientRule::RequestUriScheme
+                    .refuse("request.uris", "Valid request URIs has a value with illegal scheme"),
+            );
         } else if checks_syntax && !is_uri(uri) {
             results.push(refuse("request.uris", "Valid request URIs has an invalid value"));
         }
@@ -265,11 +223,15 @@ fn urls(client: &Client, checks: Checks) -> Vec<RuleResult> {
 /// The placeholders for the server's own URL in built-in clients.
 const PLACEHOLDERS: [&str; 2] = ["${authBaseUrl}", "${authAdminUrl}"];
 
-fn scheme(field: &str, uri: &str, name: &str) -> RuleResult {
-    if is_illegal(uri) { refuse(field, &format!("{name} uses an illegal scheme")) } else { Ok(()) }
+fn scheme(field: &str, uri: &str, name: ClientUrl) -> RuleResult {
+    if is_illegal(uri) {
+        ClientRule::Scheme(name).refuse(field, &format!("{name} uses an illegal scheme"))
+    } else {
+        Ok(())
+    }
 }
 
-fn url(field: &str, text: &str, name: &str, may_be_relative: bool) -> Result<(), Error> {
+fn url(field: &str, text: &str, name: ClientUrl, may_be_relative: bool) -> RuleResult {
     if text.is_empty() || PLACEHOLDERS.contains(&text) {
         return Ok(());
     }
@@ -277,22 +239,22 @@ fn url(field: &str, text: &str, name: &str, may_be_relative: bool) -> Result<(),
     let is_relative = may_be_relative && text.starts_with('/');
     let parsed = Url::parse(text);
     if !is_uri(text) || (!is_relative && !parsed.is_ok_and(|url| url.has_host())) {
-        return refuse(field, &format!("{name} is not a valid URL"));
+        return ClientRule::Syntax(name).refuse(field, &format!("{name} is not a valid URL"));
     }
-    fits(name, text, 2000).map_err(|error| match error {
-        Error::Invalid { rule, .. } => invalid(field, rule),
-        other => other,
+    fits(name.as_str(), text, 2000).map_err(|error| match error {
+        Error::Invalid { rule, .. } => invalid(field, rule).into(),
+        other => other.into(),
     })
 }
 
-fn redirect(field: &str, uri: &str, name: &str) -> Result<(), Error> {
+fn redirect(field: &str, uri: &str, name: ClientUrl) -> RuleResult {
     scheme(field, uri, name)?;
     // A path is resolved against the client's root URL, which is validated separately.
     if uri.starts_with('/') {
-        return fits(Field::RedirectUris, uri, 2000);
+        return Ok(fits(Field::RedirectUris, uri, 2000)?);
     }
     if uri.contains('#') {
-        return refuse(field, &format!("{name} must not contain an URL fragment"));
+        return ClientRule::Fragment(name).refuse(field, &format!("{name} must not contain an URL fragment"));
     }
     // Keycloak takes any text for host and port, such as `127.0.0.1:*`, unless the host is an IPv6 address.
     let plain = uri.strip_suffix('*').unwrap_or(uri);
@@ -303,9 +265,9 @@ fn redirect(field: &str, uri: &str, name: &str) -> Result<(), Error> {
         || uri.contains(needs_escaping)
         || has_bad_escape(uri)
     {
-        return refuse(field, &format!("{name} is not a valid URI"));
+        return ClientRule::Syntax(name).refuse(field, &format!("{name} is not a valid URI"));
     }
-    fits(Field::RedirectUris, uri, 2000)
+    Ok(fits(Field::RedirectUris, uri, 2000)?)
 }
 
 /// Whether a URL has a scheme that must never be sent to a browser. Whitespace and control characters are ignored,
@@ -356,7 +318,7 @@ fn has_bad_escape(uri: &str) -> bool {
 }
 
 /// Pairwise subjects need one sector (OpenID Connect Core section 8.1): one host, or a sector identifier.
-fn sector(client: &Client) -> Result<(), Error> {
+fn sector(client: &Client) -> RuleResult {
     let mut pairwise =
         client.protocol_mappers.iter().filter(|m| m.protocol_mapper == "oidc-sha256-pairwise-sub-mapper");
     if !pairwise.any(|mapper| mapper.config(mapper_config::SECTOR_IDENTIFIER_URI).is_none()) {
@@ -376,10 +338,6 @@ fn sector(client: &Client) -> Result<(), Error> {
         ),
         _ => refuse(Field::RedirectUris, "Client redirect URIs must contain a valid host component."),
     }
-}
-
-pub(super) fn refuse(field: impl Into<Field>, message: &str) -> Result<(), Error> {
-    Err(invalid(field, message))
 }
 
 #[cfg(test)]

@@ -2,11 +2,12 @@
 
 use keyraft_model::{Client, DurationMs, HasSettings as _, Realm, Setting, client_attribute};
 
-use super::rules::{RuleResult, refuse};
+use super::violations::{ClientRule, RuleResult};
 
 /// Checks the idle timeout and the maximum lifespan, with Keycloak's messages.
 pub(super) fn validate(realm: &Realm, client: &Client) -> [RuleResult; 2] {
-    let within = |attribute: Setting<Option<i64>>,
+    let within = |rule: ClientRule,
+                  attribute: Setting<Option<i64>>,
                   limit: fn(&Realm, bool) -> DurationMs,
                   what: &str,
                   remembered: &str| {
@@ -15,11 +16,26 @@ pub(super) fn validate(realm: &Realm, client: &Client) -> [RuleResult; 2] {
             return Ok(());
         }
         let or = if realm.remember_me { format!(" and RememberMe {remembered}") } else { String::new() };
-        refuse(attribute.key, &format!("Client session {what} cannot exceed realm SSO session {what}{or}."))
+        rule.refuse(
+            attribute.key,
+            &format!("Client session {what} cannot exceed realm SSO session {what}{or}."),
+        )
     };
     [
-        within(client_attribute::SESSION_IDLE_TIMEOUT, Realm::session_idle, "idle timeout", "idle timeout"),
-        within(client_attribute::SESSION_MAX_LIFESPAN, Realm::session_max, "max lifespan", "Max span"),
+        within(
+            ClientRule::SessionIdle,
+            client_attribute::SESSION_IDLE_TIMEOUT,
+            Realm::session_idle,
+            "idle timeout",
+            "idle timeout",
+        ),
+        within(
+            ClientRule::SessionMax,
+            client_attribute::SESSION_MAX_LIFESPAN,
+            Realm::session_max,
+            "max lifespan",
+            "Max span",
+        ),
     ]
 }
 
@@ -40,7 +56,9 @@ mod tests {
         let attributes = [("client.session.idle.timeout", idle), ("client.session.max.lifespan", max)];
         let attributes =
             attributes.into_iter().map(|(name, secs)| (name.to_owned(), secs.to_owned())).collect();
-        let rule = |results| if let Err(Error::Invalid { rule, .. }) = results { Some(rule) } else { None };
+        let rule = |result: RuleResult| {
+            if let Error::Invalid { rule, .. } = result.err()?.error { Some(rule) } else { None }
+        };
         validate(&realm, &Client { attributes, ..Client::default() }).into_iter().filter_map(rule).collect()
     }
 
