@@ -129,9 +129,9 @@ pub fn referral_urls(provider: &Component) -> Option<&str> {
     setting(provider, directory_config::REFERRAL_URLS.key).filter(|_| expects_referrals(provider))
 }
 
-/// The bind of the service account; `None` for anonymous access. Its name need not be a DN: Active Directory also takes
-/// `user@domain`.
-pub(super) fn service_bind(provider: &Component) -> Result<Option<Request>, LdapError> {
+/// The name and password of the service account; `None` for anonymous access. The name need not be a DN: Active
+/// Directory also takes `user@domain`.
+fn service_account(provider: &Component) -> Result<Option<(&str, &str)>, LdapError> {
     match setting(provider, directory_config::AUTH_TYPE.key) {
         Some("none") => return Ok(None),
         None | Some("simple") => {}
@@ -139,6 +139,12 @@ pub(super) fn service_bind(provider: &Component) -> Result<Option<Request>, Ldap
     }
     let Some(name) = setting(provider, directory_config::BIND_DN.key) else { return Ok(None) };
     let password = provider.config(directory_config::BIND_CREDENTIAL.key).unwrap_or_default();
+    Ok(Some((name, password)))
+}
+
+/// The bind of the service account; `None` for anonymous access.
+pub(super) fn service_bind(provider: &Component) -> Result<Option<Request>, LdapError> {
+    let Some((name, password)) = service_account(provider)? else { return Ok(None) };
     if keyraft_model::secrets::names_vault(password) {
         return Err(misconfigured(UNRESOLVED));
     }
@@ -152,9 +158,10 @@ const UNRESOLVED: &str = "bindCredential cannot be resolved in the vault; the se
 
 /// The fault of a stored provider's service account. Whether an expression resolves is for the vault to say.
 pub(super) fn bind_defect(provider: &Component) -> Option<LdapError> {
-    service_bind(provider)
-        .err()
-        .filter(|error| !matches!(error, LdapError::Misconfigured(why) if why == UNRESOLVED))
+    match service_account(provider) {
+        Ok(Some((_, password))) if keyraft_model::secrets::names_vault(password) => None,
+        _ => service_bind(provider).err(),
+    }
 }
 
 /// A setting that is not blank.
