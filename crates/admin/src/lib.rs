@@ -1,7 +1,7 @@
 //! The admin REST API, one file per resource.
 //!
 //! A request is authenticated, matched against the `routes` table, checked for the route's permission and passed to its
-//! operation. Operations read bodies strictly (`json`), call `core`, and return Keycloak's representations
+//! operation. Operations read bodies strictly (`json`), call `management`, and return Keycloak's representations
 //! (`representation`). This crate makes no decisions about identities and trusts no token claim: permissions come from
 //! the caller's currently stored roles.
 

@@ -175,18 +175,18 @@ fn responses(route: &Route, body: Body) -> Value {
 
 fn status_description(status: &str) -> &'static str {
     match status {
-        "200" => "What was asked for.",
-        "201" => "It was made; Location says where it is.",
-        "204" => "It was done.",
-        "400" => "The request is wrong; the answer says how.",
+        "200" => "The request succeeded.",
+        "201" => "The resource was created; Location has its URL.",
+        "204" => "The request succeeded; the response has no body.",
+        "400" => "The request is invalid; the response has the reason.",
         "401" => "There is no valid token.",
         "403" => "The caller may not do this.",
-        "404" => "There is no such thing.",
-        "405" => "The method is of a later release of Keycloak.",
-        "409" => "It is in the way of something that is there.",
+        "404" => "The resource does not exist.",
+        "405" => "The method belongs to a later release of Keycloak.",
+        "409" => "The request conflicts with an existing resource.",
         "413" => "The body is too large.",
-        "415" => "The body is of another type.",
-        _ => "This release has not built it.",
+        "415" => "The body's content type is not supported.",
+        _ => "This release does not support the operation.",
     }
 }
 

@@ -21,6 +21,7 @@ pub(crate) mod service_accounts;
 mod session_limits;
 pub(crate) mod updater;
 pub(crate) mod vault;
+mod violations;
 
 pub(crate) use build::requested_client;
 pub use input::{ClientInput, ClientPatch};
@@ -448,7 +449,7 @@ impl Administration<'_> {
         self.may_change(realm, &view.client, actor).await?;
         // Holders of its composite roles would lose permissions, and could then be taken over.
         if !actor.has_all_permissions_of(realm, realm.roles.of(Some(&view.client.id)).map(|role| &role.id)) {
-            return Err(Error::Denied("a role of the client carries more authority than the caller has"));
+            return Err(Error::Denied("a role of the client grants permissions that the caller lacks"));
         }
         let (of, id) = (&realm.id, &view.client.id);
         let roles: Vec<_> = realm.roles.of(Some(id)).map(|role| role.id.clone()).collect();
@@ -504,7 +505,7 @@ impl Administration<'_> {
         if self.has_all_permissions_of_client(realm, client, actor).await? {
             Ok(())
         } else {
-            Err(Error::Denied("the client's service account has more authority than the caller"))
+            Err(Error::Denied("the client's service account has permissions that the caller lacks"))
         }
     }
 }

@@ -163,7 +163,8 @@ pub async fn newest(
     realm: &RealmId,
     author: Option<&str>,
     now: UnixMs,
-    (first, max): (i64, i64),
+    first: i64,
+    max: i64,
 ) -> Result<Vec<Record>, Error> {
     let args = args![realm.as_str(), author.is_none(), author.unwrap_or_default(), now.0, max, first];
     on.rows(NEWEST, args).await?.iter().map(|row| from_row(on, realm, NEWEST, row)).collect()

@@ -67,11 +67,10 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
         exact: cx.query.flag("exact").unwrap_or(false),
         managed: kind.transpose()?,
     };
-    let page = (page.offset(), page.limit());
     let members = cx
         .core
         .admin()
-        .list_organization_members(&cx.actor, &cx.realm, &organization.id, &query, page)
+        .list_organization_members(&cx.actor, &cx.realm, &organization.id, &query, page.offset(), page.limit())
         .await?;
     list_reply(&cx, organization, &members, true).await
 }

@@ -143,7 +143,7 @@ impl Core {
         for kind in BOTH_KINDS {
             for client in clients.iter().filter(|client| listens(client)) {
                 let whose = SessionOwner::Client(realm.clone(), client.id.clone());
-                for session in self.sessions.page(&whose, kind, (0, MAX_NOTIFIED_SESSIONS + 1)).await? {
+                for session in self.sessions.page(&whose, kind, 0, MAX_NOTIFIED_SESSIONS + 1).await? {
                     if by_sid.len() == MAX_NOTIFIED_SESSIONS && !by_sid.contains_key(&session.sid) {
                         is_cut = true;
                         continue;

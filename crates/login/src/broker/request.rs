@@ -67,7 +67,7 @@ impl AuthContext {
     fn linker(&self, alias: &str) -> String {
         let user = self.user.as_ref().map(|user| user.user.id.as_str());
         let session = self.identity.as_ref().map(|identity| identity.session.sid.as_str());
-        encoding::base64url(&digest::sha256(format!("{:?}", (user, session, alias)).as_bytes())[..16])
+        encoding::base64url(&digest::sha256(linker_input(user, session, alias).as_bytes())[..16])
     }
 
     /// Returns [`AuthContext::linker`] if this user asked in this session to link this provider.
@@ -174,4 +174,21 @@ async fn authorization_redirect(
 
 fn is_login_hint(text: &str) -> bool {
     (1..=MAX_LOGIN_HINT).contains(&text.chars().count())
+}
+
+/// The text that [`AuthContext::linker`] hashes. It is fixed, because a node of another release may finish the link.
+fn linker_input(user: Option<&str>, session: Option<&str>, alias: &str) -> String {
+    let optional =
+        |id: Option<&str>| id.map_or_else(|| "None".to_owned(), |id| format!("Some({})", encoding::quoted(id)));
+    format!("({}, {}, {})", optional(user), optional(session), encoding::quoted(alias))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn linker_input_keeps_its_released_form() {
+        assert_eq!(linker_input(Some("u"), None, "github"), r#"(Some("u"), None, "github")"#);
+    }
 }

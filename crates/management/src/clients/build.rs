@@ -190,7 +190,7 @@ pub(super) fn check_change(realm: &RealmView, stored: &Client, client: &Client) 
     let mut results = levels::validate(realm, client);
     results.extend(session_limits::validate(&realm.settings, client));
     results.extend(super::ciba::validate(realm, client));
-    results.push(access::validate_in_realm(realm, client));
+    results.push(access::validate_in_realm(realm, client).map_err(Into::into));
     rules::check_request(stored, client, results)
 }
 

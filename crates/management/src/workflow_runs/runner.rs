@@ -226,7 +226,7 @@ impl Turn {
         if state.paused_until > now {
             return Ok(false);
         }
-        let due = runs::due_by(&core.store, &realm.id, &state.id, now, (0, PAGE)).await?;
+        let due = runs::due_by(&core.store, &realm.id, &state.id, now, 0, PAGE).await?;
         let mut has_worked = state.search.at <= now;
         if due.is_empty() && !has_worked {
             return Ok(false);

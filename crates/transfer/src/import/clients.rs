@@ -30,7 +30,7 @@ pub(super) fn register_names(representation: &mut Representation, names: &mut Na
         let client_id = text(client, "clientId", &path)?.to_owned();
         let id = ClientUuid::from(text(client, "id", &path)?);
         if names.clients.insert(client_id.clone(), id).is_some() {
-            return Err(invalid_at(&path, &format!("the client {client_id:?} stands here twice")));
+            return Err(invalid_at(&path, &format!("the client {client_id:?} is duplicated")));
         }
     }
     Ok(())

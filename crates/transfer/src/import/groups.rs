@@ -57,7 +57,7 @@ pub(super) fn tree(
             .filter(|declared_path| declared_path.replace("~/", "/") == place)
             .unwrap_or_else(|| place.clone());
         if of.is_none() && names.groups.insert(known_as, group.id.clone()).is_some() {
-            return Err(invalid_at(&path, &format!("the group {place:?} stands here twice")));
+            return Err(invalid_at(&path, &format!("the group {place:?} is duplicated")));
         }
         let below = (group.id.clone(), place);
         open.extend(

@@ -40,7 +40,7 @@ pub(super) fn build(
         let mut organization: Organization = entity(one, &path)?;
         organization.domains.sort_by(|a, b| a.name.cmp(&b.name));
         if !seen_names.insert(name.clone()) || !seen_aliases.insert(organization.alias.clone()) {
-            return Err(invalid_at(&path, &format!("the organization {name:?} stands here twice")));
+            return Err(invalid_at(&path, &format!("the organization {name:?} is duplicated")));
         }
         let own = groups::tree(top, &format!("{path}.groups"), Some(&organization.id), names)?;
         all_members

@@ -48,7 +48,7 @@ fn role(value: Value, client: Option<String>, path: String, names: &mut Names) -
     let mut role: Role = entity(representation, &path)?;
     role.client = client.as_deref().map(|client| names.client(client, &path)).transpose()?;
     if names.roles.insert((client, name.clone()), role.id.clone()).is_some() {
-        return Err(invalid_at(&path, &format!("the role {name:?} stands here twice")));
+        return Err(invalid_at(&path, &format!("the role {name:?} is duplicated")));
     }
     Ok(PendingRole { role, composites, path })
 }

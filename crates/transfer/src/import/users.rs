@@ -49,7 +49,7 @@ pub(super) fn build(
 
 /// The error for a user whose username or id an earlier one has.
 pub(super) fn listed_twice(path: &str, username: &str) -> Error {
-    invalid_at(path, &format!("the user {username:?} stands here twice"))
+    invalid_at(path, &format!("the user {username:?} is duplicated"))
 }
 
 /// Rejects two users with the same email address and names them. The database would only report a duplicate key.

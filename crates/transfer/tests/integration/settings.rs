@@ -301,8 +301,8 @@ async fn settings_that_do_not_run_are_reported_with_their_effect() {
 
     let refused = ["acme-policy", "acme-iban"];
     let ignored = [
-        "\"acme-on\" is not built; it is never triggered",
-        "(acme-mapper) is not built; tokens lack its claims",
+        "\"acme-on\" is not supported; it is never triggered",
+        "(acme-mapper) is not supported; tokens lack its claims",
         "setting loginTheme: pages",
         "attribute darkMode: pages follow",
         "failureFactor: it contradicts",
@@ -350,7 +350,7 @@ async fn saml_clients_are_reported_only_for_what_is_not_built() {
         "{report}"
     );
     assert_eq!(report.ignored.len(), 2, "{report}");
-    for part in ["(saml-javascript-mapper) is not built", "does not run: attribute.name is empty"] {
+    for part in ["(saml-javascript-mapper) is not supported", "does not run: attribute.name is empty"] {
         assert!(report.ignored.iter().any(|line| line.contains(part)), "{report}");
     }
 }

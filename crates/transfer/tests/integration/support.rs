@@ -31,7 +31,9 @@ pub(crate) struct Folder(pub(crate) PathBuf);
 
 impl Folder {
     pub(crate) fn new() -> Self {
-        let path = std::env::temp_dir().join(format!("keyraft-nodes-{}", keyraft_crypto::random::uuid()));
+        // Short, because PostgreSQL's socket is below it, and macOS allows 104 bytes for that path.
+        let name = format!("keyraft-nodes-{}", keyraft_crypto::random::alphanumeric(12));
+        let path = std::env::temp_dir().join(name);
         std::fs::create_dir_all(&path).expect("is made");
         Self(path)
     }

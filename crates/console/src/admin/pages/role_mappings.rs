@@ -122,15 +122,18 @@ where
     let (reads, lists) = operations(api);
     let writes = |method: &str| lists.iter().map(|list| format!("{method} {list}")).collect::<Vec<_>>();
     [
-        Route::page(path, *view, move |cx: Context| async move { show(&cx, load(cx.clone()).await?).await })
+        Route::page(path, *view, move |cx: Context| async move { let (page, holder) = load(cx.clone()).await?;
+            show(&cx, page, holder).await })
             .api(reads.iter().map(|read| format!("GET {read}"))),
         Route::action(format!("{path}/assign"), *manage, move |cx: Context| async move {
-            assign(&cx, load(cx.clone()).await?).await
+            let (page, holder) = load(cx.clone()).await?;
+            assign(&cx, page, holder).await
         })
         .fresh()
         .api(writes("POST")),
         Route::action(format!("{path}/remove"), *manage, move |cx: Context| async move {
-            remove(&cx, load(cx.clone()).await?).await
+            let (page, holder) = load(cx.clone()).await?;
+            remove(&cx, page, holder).await
         })
         .fresh()
         .api(writes("DELETE")),
@@ -224,7 +227,7 @@ fn matches(cx: &Context, role: &Role) -> bool {
     cx.search().is_none_or(|search| text::holds(&role.name, search))
 }
 
-async fn show(cx: &Context, (page, holder): (Page, Holder)) -> Result<Page, Error> {
+async fn show(cx: &Context, page: Page, holder: Holder) -> Result<Page, Error> {
     let mut origins = origins(cx, &holder);
     let only_direct = cx.query.get("show") == Some("direct");
     let roles = origins.keys().filter_map(|id| cx.realm.roles.find(id));
@@ -261,7 +264,7 @@ async fn show(cx: &Context, (page, holder): (Page, Holder)) -> Result<Page, Erro
     Ok(page.action(assign).with(filters).with(table.pager(pager)))
 }
 
-async fn assign(cx: &Context, (page, holder): (Page, Holder)) -> Result<Reply, Error> {
+async fn assign(cx: &Context, page: Page, holder: Holder) -> Result<Reply, Error> {
     let client = match cx.query.filled("client") {
         Some(client_id) => {
             Some(cx.core.client(&cx.realm, client_id.trim()).await?.map(|view| view.client.id.clone()))
@@ -311,7 +314,7 @@ async fn assign(cx: &Context, (page, holder): (Page, Holder)) -> Result<Reply, E
     .await
 }
 
-async fn remove(cx: &Context, (page, holder): (Page, Holder)) -> Result<Reply, Error> {
+async fn remove(cx: &Context, page: Page, holder: Holder) -> Result<Reply, Error> {
     let selected =
         holder.direct.iter().filter(|id| cx.query.all("id").any(|selected| selected == id.as_str()));
     let roles = selected.filter_map(|id| cx.realm.roles.find(id));
