@@ -10,7 +10,10 @@ pub(crate) mod required_actions;
 use http::StatusCode;
 use keyraft_management::flows::FlowError;
 
-use crate::{error::Error, json::{self, Object}};
+use crate::{
+    error::Error,
+    json::{self, Object},
+};
 
 /// The operation-specific error messages for a rejected flow change.
 pub(crate) struct FlowErrorMessages {

@@ -1,7 +1,5 @@
 //! Authenticates users and keeps their sessions, for every protocol.
 
-pub mod login_effects;
-mod impersonation;
 pub mod abuse_limits;
 pub mod account_setup;
 pub mod action_tokens;
@@ -20,6 +18,8 @@ pub mod event_mail;
 pub mod forward_auth;
 mod hashing;
 pub(crate) mod hotp_counters;
+mod impersonation;
+pub mod login_effects;
 pub mod logout;
 pub mod migrated;
 pub mod new_user;

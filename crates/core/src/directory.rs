@@ -19,9 +19,9 @@ mod user_handle;
 pub mod user_store;
 pub mod writes;
 
-pub(crate) use self::providers::Directories;
-pub use self::defects::log_defects;
 pub use self::connection_test::testable;
+pub use self::defects::log_defects;
+pub(crate) use self::providers::Directories;
 pub use self::{
     connection_test::{Capability, ConnectionTestInput, Step, StepResult},
     defects::defects,

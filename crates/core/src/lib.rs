@@ -28,10 +28,14 @@ use keyraft_crypto::{password::Hasher, seal::DataKeys};
 use keyraft_model::{ErasedArc, UnixMs};
 use keyraft_store::Db;
 
-use crate::{auth::sessions::Sessions, services::{events::Events, jobs::JobLease, mail::Mailer, outbound::Outbound}, storage::{cache::Caches, change_log::ChangeLog, disk_cache::DiskCache, peers::Peers}};
+use crate::{
+    auth::sessions::Sessions,
+    services::{events::Events, jobs::JobLease, mail::Mailer, outbound::Outbound},
+    storage::{cache::Caches, change_log::ChangeLog, disk_cache::DiskCache, peers::Peers},
+};
 
+pub use keyraft_realm::{ClientView, Error, Field, RealmView, UserRecord};
 pub use keyraft_store::RolesOf;
-pub use keyraft_realm::{Error, Field, ClientView, RealmView, UserRecord};
 
 /// The shared state of all operations. There is one per server, and it is cheap to clone.
 #[derive(Clone)]

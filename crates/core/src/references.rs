@@ -13,16 +13,27 @@ mod user_stores;
 
 use std::{collections::HashSet, fmt};
 
-use keyraft_model::{ClientUuid, FlowId, HookKind, ScopeId, setting::{Effect, Target}, workflow};
-use keyraft_store::clients;
+use keyraft_model::{
+    ClientUuid, FlowId, HookKind, ScopeId,
+    setting::{Effect, Target},
+    workflow,
+};
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
+use keyraft_store::clients;
 
-use self::{sites::{Document, Visit}, user_stores::StoreKind};
-use crate::{Core, Error, RealmView, auth::client_access::AccessList, identity::actor::{Actor, Resource}};
+use self::{
+    sites::{Document, Visit},
+    user_stores::StoreKind,
+};
+use crate::{
+    Core, Error, RealmView,
+    auth::client_access::AccessList,
+    identity::actor::{Actor, Resource},
+};
 
+pub use self::follow::Rename;
 pub use self::names::Names;
 pub use self::restricting::Restricting;
-pub use self::follow::Rename;
 
 /// The way in which a reference names its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

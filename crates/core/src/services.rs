@@ -1,6 +1,5 @@
 //! Services that operations use: events, webhooks, hooks, background jobs, email and outbound HTTP.
 
-pub mod vault;
 pub(crate) mod access_tokens;
 pub mod admin_urls;
 pub mod events;
@@ -15,5 +14,6 @@ pub mod mail;
 pub mod outbound;
 pub mod scripts;
 pub(crate) mod signed_requests;
+pub mod vault;
 pub mod webhooks;
 pub(crate) mod workflow_events;

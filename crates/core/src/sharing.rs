@@ -14,10 +14,19 @@ use std::sync::{Arc, OnceLock};
 
 use keyraft_authz::{Edit, PolicySet};
 use keyraft_model::{ClientUuid, UserId, authorization::Resource, text};
-use keyraft_store::users;
 use keyraft_realm::{admin_roles::Principal, webhooks::Webhook};
+use keyraft_store::users;
 
-use crate::{ClientView, Core, Error, RealmView, UserRecord, authorization::quota, identity::{actor::{Actor, RequestInfo}, audit::{Audit, AuditSettings}, fine_grained::schema::is_admin_permissions_client}, storage::read::is_unstorable};
+use crate::{
+    ClientView, Core, Error, RealmView, UserRecord,
+    authorization::quota,
+    identity::{
+        actor::{Actor, RequestInfo},
+        audit::{Audit, AuditSettings},
+        fine_grained::schema::is_admin_permissions_client,
+    },
+    storage::read::is_unstorable,
+};
 
 pub use self::{
     account::{Grant, Selection, Share, Unlisted, UserResource},

@@ -1,11 +1,11 @@
 //! Connects the database, the caches and the Raft log.
 
-mod client_lists;
 mod audiences;
 pub mod cache;
 pub(crate) mod change_log;
 pub mod changes;
 mod client_attributes;
+mod client_lists;
 pub mod database_backing;
 pub mod disk_cache;
 pub mod images;

@@ -1,9 +1,6 @@
 //! Reorders a user's credentials.
 
-use keyraft_core::{
-    Error, RealmView,
-    identity::actor::Actor,
-};
+use keyraft_core::{Error, RealmView, identity::actor::Actor};
 use keyraft_model::{CredentialId, EntityKind, UserId};
 use keyraft_realm::admin_roles::Permission;
 use keyraft_store::credentials;

@@ -14,9 +14,7 @@ use keyraft_core::{
         content::{EmailContent, EmailContext, EmailLink},
     },
 };
-use keyraft_model::{
-    Attributes, DurationMs, Operation, Realm, User, action_id,
-};
+use keyraft_model::{Attributes, DurationMs, Operation, Realm, User, action_id};
 use keyraft_realm::{
     admin_roles::Permission, federation, representation::merge::invalid, required_actions::Action,
 };

@@ -1,9 +1,12 @@
 //! `authentication/flows`.
 
-use keyraft_management::{AdministrationExt as _, flows::{CopyInput, FlowInput}};
+use keyraft_management::{
+    AdministrationExt as _,
+    flows::{CopyInput, FlowInput},
+};
 use keyraft_model::{Flow, FlowId};
-use serde_json::json;
 use keyraft_realm::flows::walk::walk;
+use serde_json::json;
 
 use super::{FlowErrorMessages, representations, string};
 use crate::{context::Context, error::Error, reply::Reply};

@@ -70,7 +70,14 @@ pub(crate) async fn list(cx: Context) -> Result<Reply, Error> {
     let members = cx
         .core
         .admin()
-        .list_organization_members(&cx.actor, &cx.realm, &organization.id, &query, page.offset(), page.limit())
+        .list_organization_members(
+            &cx.actor,
+            &cx.realm,
+            &organization.id,
+            &query,
+            page.offset(),
+            page.limit(),
+        )
         .await?;
     list_reply(&cx, organization, &members, true).await
 }

@@ -4,17 +4,32 @@
 //! are discarded. `state` and the PKCE verifier are sealed in a cookie of the admin host, so an unauthenticated caller
 //! creates no state here, and a code is accepted only in the browser that asked for it.
 
-use axum::{extract::State, response::{IntoResponse as _, Response}};
+use axum::{
+    extract::State,
+    response::{IntoResponse as _, Response},
+};
 use http::StatusCode;
 use keyraft_core::{Error, auth::admission};
 use keyraft_crypto::{digest, random};
 use keyraft_model::DurationMs;
-use keyraft_oidc::{Oidc, local_client::{self, Redemption}, realm_request::RealmRequest};
+use keyraft_oidc::{
+    Oidc,
+    local_client::{self, Redemption},
+    realm_request::RealmRequest,
+};
 use keyraft_realm::admin_roles::{MASTER, Permission};
-use keyraft_web::{CookieJar, Fields, Query, RequestOrigin, cookies::{Cookie, Lifetime}, page};
+use keyraft_web::{
+    CookieJar, Fields, Query, RequestOrigin,
+    cookies::{Cookie, Lifetime},
+    page,
+};
 use serde::{Deserialize, Serialize};
 
-use super::{context::{self, path}, layout, session::{self, CLIENT, SESSION, Sealer, Session, Ticket}};
+use super::{
+    context::{self, path},
+    layout,
+    session::{self, CLIENT, SESSION, Sealer, Session, Ticket},
+};
 
 /// The cookies of sign-ins in progress, one for each `state`.
 const PENDING: Cookie = session::cookie("keyraft-console-login");

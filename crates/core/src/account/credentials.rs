@@ -1,18 +1,19 @@
 //! Adds, lists, labels and deletes a user's credentials.
 
-
-
-use keyraft_model::{credential_type, Credential, CredentialId, EntityKind, Operation, UserId};
-use keyraft_store::credentials;
+use keyraft_model::{Credential, CredentialId, EntityKind, Operation, UserId, credential_type};
 use keyraft_realm::{admin_roles::Permission, representation::merge::invalid};
+use keyraft_store::credentials;
 
-use crate::{Error, Field, RealmView, auth::trusted_devices, identity::actor::{Actor, Resource}, Core};
+use crate::{
+    Core, Error, Field, RealmView,
+    auth::trusted_devices,
+    identity::actor::{Actor, Resource},
+};
 
 /// Whether users may delete their own credentials of this type.
 pub fn is_removable_by_owner(kind: &str) -> bool {
     credential_type::SECOND_FACTORS.contains(&kind) || kind == credential_type::TRUSTED_DEVICE
 }
-
 
 impl Core {
     /// Adds a credential to a user's existing ones, and revokes their trusted devices.
@@ -148,4 +149,3 @@ impl Core {
         .await
     }
 }
-

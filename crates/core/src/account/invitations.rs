@@ -1,11 +1,9 @@
 //! Accepts invitations to organizations. An invitation is accepted at most once, and only by its recipient.
 
-
-
 use keyraft_model::{EntityKind, Invitation, InvitationId, User, UserId};
 use keyraft_store::{Versioned, invitations, users};
 
-use crate::{Error, RealmView, identity::memberships::join, storage::read::is_unstorable, Core};
+use crate::{Core, Error, RealmView, identity::memberships::join, storage::read::is_unstorable};
 
 impl Core {
     /// An invitation to any organization of the realm, expired or not.
@@ -43,4 +41,3 @@ impl Core {
         .await
     }
 }
-

@@ -3,7 +3,11 @@
 use keyraft_model::{EntityKind, UserId};
 use keyraft_realm::{authz, federation, required_actions::Action};
 
-use crate::{Error, RealmView, UserRecord, auth::removal::Removal, identity::{actor::Actor, audit::Audit}, Core};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    auth::removal::Removal,
+    identity::{actor::Actor, audit::Audit},
+};
 
 impl Core {
     /// Whether a user may delete their account: the realm has `delete_account` enabled, the user has the role

@@ -1,10 +1,22 @@
 //! Changes a user's email address through the required action `UPDATE_EMAIL`.
 
-use keyraft_model::{EntityKind, HasSettings as _, MultiAttributes, User, UserId, action_id, setting::action_config, text as fold, user_attribute::{EMAIL, PENDING_EMAIL}};
+use keyraft_model::{
+    EntityKind, HasSettings as _, MultiAttributes, User, UserId, action_id,
+    setting::action_config,
+    text as fold,
+    user_attribute::{EMAIL, PENDING_EMAIL},
+};
+use keyraft_realm::{
+    federation,
+    required_actions::Action,
+    user_profile::{self, Change, Editor},
+};
 use keyraft_store::users;
-use keyraft_realm::{federation, required_actions::Action, user_profile::{self, Change, Editor}};
 
-use crate::{Error, RealmView, identity::{actor::Actor, names}, Core};
+use crate::{
+    Core, Error, RealmView,
+    identity::{actor::Actor, names},
+};
 
 /// A change of a user's email address.
 #[derive(Clone, Copy, Debug)]

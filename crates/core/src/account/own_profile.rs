@@ -1,10 +1,16 @@
 //! Applies a user's changes to their own profile, as stored when the transaction runs.
 
 use keyraft_model::{EntityKind, MultiAttributes, User, UserId};
+use keyraft_realm::{
+    federation,
+    user_profile::{self, Change, Editor, Fault, values_of},
+};
 use keyraft_store::{Source, users};
-use keyraft_realm::{federation, user_profile::{self, Change, Editor, Fault, values_of}};
 
-use crate::{Error, RealmView, identity::{actor::Actor, names}, Core};
+use crate::{
+    Core, Error, RealmView,
+    identity::{actor::Actor, names},
+};
 
 impl Core {
     /// Updates the caller's own profile. `given` maps the stored attributes to the new ones, and may be called more than

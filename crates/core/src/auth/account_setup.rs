@@ -3,7 +3,12 @@
 use std::collections::BTreeSet;
 
 use keyraft_model::{UnixMs, User};
-use keyraft_realm::{federation, policies::password::PasswordPolicy, required_actions::Action, user_profile::{self, Change, Editor, Fault}};
+use keyraft_realm::{
+    federation,
+    policies::password::PasswordPolicy,
+    required_actions::Action,
+    user_profile::{self, Change, Editor, Fault},
+};
 
 use crate::RealmView;
 

@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 
+use keyraft_authz::pattern::Pattern;
 use keyraft_model::{RoleId, setting::flow_config};
 use keyraft_realm::{authz, user_profile};
-use keyraft_authz::pattern::Pattern;
 
 use crate::{Core, Error, RealmView, UserRecord};
 

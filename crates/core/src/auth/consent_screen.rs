@@ -2,9 +2,12 @@
 
 use std::borrow::Cow;
 
-use keyraft_model::{Client, ClientScope, ClientUuid, Consent, HasSettings as _, RealmId, ScopeId, UnixMs, UserId, client_attribute, scope_attribute};
-use keyraft_store::consents;
+use keyraft_model::{
+    Client, ClientScope, ClientUuid, Consent, HasSettings as _, RealmId, ScopeId, UnixMs, UserId,
+    client_attribute, scope_attribute,
+};
 use keyraft_realm::authz;
+use keyraft_store::consents;
 
 use super::consent_screen;
 use crate::{Core, Error, RealmView, UserRecord};

@@ -1,10 +1,25 @@
 //! Starts a session in which an administrator acts as another user.
 
-use keyraft_cluster::{command::StartSession, handle, session::{Kind, Notes, UserSession}};
+use keyraft_cluster::{
+    command::StartSession,
+    handle,
+    session::{Kind, Notes, UserSession},
+};
 use keyraft_model::{Event, EventType, Operation, UnixMs};
-use keyraft_realm::{admin_roles::{Permission, Principal}, representation::merge::invalid};
+use keyraft_realm::{
+    admin_roles::{Permission, Principal},
+    representation::merge::invalid,
+};
 
-use crate::{Error, RealmView, UserRecord, auth::{admission::{Evidence, Path, Refusal}, eligibility::Ineligible, sessions::{self, Started}}, identity::actor::{Actor, Resource}, Core};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    auth::{
+        admission::{Evidence, Path, Refusal},
+        eligibility::Ineligible,
+        sessions::{self, Started},
+    },
+    identity::actor::{Actor, Resource},
+};
 
 impl Core {
     /// Starts a session of `user` for the administrator `principal`, and returns it with its start time.

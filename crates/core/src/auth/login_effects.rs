@@ -11,13 +11,31 @@ use crate::{Core, Error, RealmView, UserRecord, identity::actor::RequestInfo};
 /// The administrative changes that a login can cause. The realm's settings or the operator's scripts authorize them.
 pub trait LoginEffects: Send + Sync {
     /// Creates or updates the client of an authorization request from its metadata document, if a client policy says so.
-    fn load_client_document<'a>(&'a self, core: &'a Core, realm: &'a RealmView, request: DocumentRequest<'a>) -> BoxFuture<'a, Result<(), Error>>;
+    fn load_client_document<'a>(
+        &'a self,
+        core: &'a Core,
+        realm: &'a RealmView,
+        request: DocumentRequest<'a>,
+    ) -> BoxFuture<'a, Result<(), Error>>;
 
     /// Gives an expiry to the secret of a client that is older than its rotation policy.
-    fn start_secret_lifespan<'a>(&self, core: &'a Core, realm: &'a RealmView, client: &'a Client, rotation: Rotation, now: UnixMs) -> BoxFuture<'a, ()>;
+    fn start_secret_lifespan<'a>(
+        &self,
+        core: &'a Core,
+        realm: &'a RealmView,
+        client: &'a Client,
+        rotation: Rotation,
+        now: UnixMs,
+    ) -> BoxFuture<'a, ()>;
 
     /// Applies a script's change of a role or a group. Other effects are ignored.
-    fn change_membership<'a>(&self, core: &'a Core, realm: &'a RealmView, user: &'a UserRecord, effect: &'a Effect) -> BoxFuture<'a, Result<(), Error>>;
+    fn change_membership<'a>(
+        &self,
+        core: &'a Core,
+        realm: &'a RealmView,
+        user: &'a UserRecord,
+        effect: &'a Effect,
+    ) -> BoxFuture<'a, Result<(), Error>>;
 }
 
 /// An authorization request whose client ID may be the URL of a document.

@@ -6,11 +6,19 @@
 
 use keyraft_crypto::Secret;
 use keyraft_federation::identity::BrokeredIdentity;
-use keyraft_model::{Conflict, Credential, EntityKind, IdentityProvider, Invitation, User, credential_type::PASSWORD, workflow::EventKind};
+use keyraft_model::{
+    Conflict, Credential, EntityKind, IdentityProvider, Invitation, User, credential_type::PASSWORD,
+    workflow::EventKind,
+};
+use keyraft_realm::{federation, representation::merge::invalid, user_profile};
 use keyraft_store::{Tx, credentials, invitations, organizations, role_lists, users, workflows};
-use keyraft_realm::{federation, user_profile, representation::merge::invalid};
 
-use crate::{Core, Error, RealmView, RolesOf, UserRecord, auth::removal::was_removed, broker::users::require_unlinked, identity::{actor::Actor, audit::Audit}};
+use crate::{
+    Core, Error, RealmView, RolesOf, UserRecord,
+    auth::removal::was_removed,
+    broker::users::require_unlinked,
+    identity::{actor::Actor, audit::Audit},
+};
 
 /// The source of a new user.
 #[derive(Clone, Copy)]

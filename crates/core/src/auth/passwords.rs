@@ -1,12 +1,27 @@
 //! Sets passwords: applies the realm's policy, hashes off the async threads and maintains the history.
 
-use keyraft_crypto::{Secret, password::{Hash, HashParameters}, random};
-use keyraft_model::{Credential, RealmId, UnixMs, User, UserId, action_id::UPDATE_PASSWORD, credential_type::{PASSWORD, PASSWORD_HISTORY}};
+use keyraft_crypto::{
+    Secret,
+    password::{Hash, HashParameters},
+    random,
+};
+use keyraft_model::{
+    Credential, RealmId, UnixMs, User, UserId,
+    action_id::UPDATE_PASSWORD,
+    credential_type::{PASSWORD, PASSWORD_HISTORY},
+};
+use keyraft_realm::{
+    federation,
+    policies::password::{PasswordPolicy, Subject, Violation},
+    representation::passwords::PasswordKind,
+    user_profile::Editor,
+};
 use keyraft_store::{Tx, credentials, users};
-use keyraft_realm::{federation, policies::password::{PasswordPolicy, Subject, Violation}, user_profile::Editor, representation::passwords::PasswordKind};
 
 use super::{credential_check::MAX_PASSWORD, hashing};
-use crate::{Core, Error, RealmView, UserRecord, directory::passwords::is_policy_applied, identity::audit::Audit};
+use crate::{
+    Core, Error, RealmView, UserRecord, directory::passwords::is_policy_applied, identity::audit::Audit,
+};
 
 /// The password belongs to a user federation provider.
 const READ_ONLY: Violation = Violation { key: "readOnlyPasswordMessage", argument: None };

@@ -5,13 +5,23 @@
 
 use keyraft_cluster::command::AttemptOutcome;
 use keyraft_crypto::{digest, encoding};
-use keyraft_model::{Credential, CredentialId, HasSettings as _, JsonObject, UnixMs, User, UserId, action_id::CONFIGURE_RECOVERY_CODES, credential_type::RECOVERY_CODES, setting::action_config};
+use keyraft_model::{
+    Credential, CredentialId, HasSettings as _, JsonObject, UnixMs, User, UserId,
+    action_id::CONFIGURE_RECOVERY_CODES, credential_type::RECOVERY_CODES, setting::action_config,
+};
+use keyraft_realm::policies::password::PasswordPolicy;
 use keyraft_store::{credentials, users};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use keyraft_realm::policies::password::PasswordPolicy;
 
-use crate::{Core, Error, RealmView, UserRecord, auth::{attempts::{self, Admission, SuccessfulAttempt}, credential_check::CredentialCheck, trusted_devices}};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    auth::{
+        attempts::{self, Admission, SuccessfulAttempt},
+        credential_check::CredentialCheck,
+        trusted_devices,
+    },
+};
 
 const CODES_PER_SET: usize = 12;
 const CODE_LENGTH: usize = 12;

@@ -3,10 +3,19 @@
 use std::net::IpAddr;
 
 use keyraft_crypto::Secret;
-use keyraft_model::{Conflict, EntityKind, Invitation, Membership, MultiAttributes, User, UserId, text, user_attribute};
-use keyraft_realm::{policies::password::{PasswordPolicy, Violation}, required_actions::Action, user_profile::{self, Change, Editor, Fault}};
+use keyraft_model::{
+    Conflict, EntityKind, Invitation, Membership, MultiAttributes, User, UserId, text, user_attribute,
+};
+use keyraft_realm::{
+    policies::password::{PasswordPolicy, Violation},
+    required_actions::Action,
+    user_profile::{self, Change, Editor, Fault},
+};
 
-use crate::{Core, Error, RealmView, UserRecord, auth::{new_user::Origin, passwords::check_new}};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    auth::{new_user::Origin, passwords::check_new},
+};
 
 /// A placeholder for a missing username, so that the other errors are reported at the same time.
 const PLACEHOLDER_USERNAME: &str = "missing";

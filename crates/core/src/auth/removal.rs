@@ -4,12 +4,20 @@
 //! [`Core::finish_removal`] follows its commit. `docs/guides/offboarding.md` has the table of origins and effects.
 
 use futures::future::{BoxFuture, try_join_all};
-use keyraft_model::{RealmId, UnixMs, User, UserId, user::RemovedUser, EntityKind};
-use keyraft_store::{Source, Tx, removed_users, users};
+use keyraft_model::{EntityKind, RealmId, UnixMs, User, UserId, user::RemovedUser};
 use keyraft_realm::federation;
+use keyraft_store::{Source, Tx, removed_users, users};
 
 use super::logout::BOTH_KINDS;
-use crate::{Core, Error, RealmView, identity::{actor::Actor, fine_grained::{Deleted, schema::EntityType}, audit::Audit}, storage::read::is_unstorable};
+use crate::{
+    Core, Error, RealmView,
+    identity::{
+        actor::Actor,
+        audit::Audit,
+        fine_grained::{Deleted, schema::EntityType},
+    },
+    storage::read::is_unstorable,
+};
 
 /// The most users whose sessions are looked up at once.
 const CONCURRENT_LOOKUPS: usize = 8;
@@ -25,13 +33,7 @@ pub enum Removal {
 
 impl Removal {
     /// Deletes a user's rows.
-    pub async fn delete(
-        self,
-        tx: &Tx,
-        realm: &RealmView,
-        id: &UserId,
-        now: UnixMs,
-    ) -> Result<(), Error> {
+    pub async fn delete(self, tx: &Tx, realm: &RealmView, id: &UserId, now: UnixMs) -> Result<(), Error> {
         // Local users too: nothing shows that the store also has a user who was imported or has moved.
         if federation::has_stores(realm)
             && let Some(found) = users::find(tx, &realm.id, id).await?
@@ -120,12 +122,7 @@ impl Core {
     }
 
     /// Deletes the entry of a user whom the actor may delete, if the provider is `WRITABLE`.
-    pub async fn delete_entry_as(
-        &self,
-        actor: &Actor,
-        realm: &RealmView,
-        id: &UserId,
-    ) -> Result<(), Error> {
+    pub async fn delete_entry_as(&self, actor: &Actor, realm: &RealmView, id: &UserId) -> Result<(), Error> {
         if federation::has_providers(realm)
             && let Some(record) = self.user(realm, id).await?
         {

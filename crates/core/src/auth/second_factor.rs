@@ -6,8 +6,8 @@ mod withheld;
 
 use keyraft_cluster::session::Notes;
 use keyraft_model::{Attributes, Client, Realm, client_attribute, credential_type, realm_attribute};
-use keyraft_store::clients;
 use keyraft_realm::flows::providers::{self, CERTIFICATE, EMAIL_FACTOR};
+use keyraft_store::clients;
 
 use super::client_access::{AccessList, SEPARATOR};
 use crate::{Core, Error, RealmView, UserRecord};

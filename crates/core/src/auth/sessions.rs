@@ -8,13 +8,26 @@ mod read;
 
 use std::sync::Arc;
 
-use keyraft_cluster::{Cluster, View, command::{AttachClient, Command, OfflineGrant, OnceKey, Outcome, PushRequest, RedeemCode, Redemption, RevokeGrant, RotateRefresh, Rotation, SessionStep, SignIn, StartSession, Touch}, session::{Kind, Limits, UserSession}};
+use keyraft_cluster::{
+    Cluster, View,
+    command::{
+        AttachClient, Command, OfflineGrant, OnceKey, Outcome, PushRequest, RedeemCode, Redemption,
+        RevokeGrant, RotateRefresh, Rotation, SessionStep, SignIn, StartSession, Touch,
+    },
+    session::{Kind, Limits, UserSession},
+};
 use keyraft_model::{Client, ClientUuid, DurationMs, RealmId, UnixMs};
-use keyraft_store::Db;
 use keyraft_realm::limits;
+use keyraft_store::Db;
 
-use super::{admission::{Admitted, SecondFactor}, second_factor};
-use crate::{Error, RealmView, auth::{attempts::SuccessfulAttempt, timing_equalization::TimingEqualizer}};
+use super::{
+    admission::{Admitted, SecondFactor},
+    second_factor,
+};
+use crate::{
+    Error, RealmView,
+    auth::{attempts::SuccessfulAttempt, timing_equalization::TimingEqualizer},
+};
 
 pub use self::{chains::ChainedToken, read::find_in};
 

@@ -4,8 +4,8 @@ use std::{net::IpAddr, sync::Arc};
 
 use futures::future::BoxFuture;
 use keyraft_model::{Credential, CredentialSummary, RealmId, User, UserId, credential_type, user_attribute};
-use keyraft_store::{credentials, users};
 use keyraft_realm::federation;
+use keyraft_store::{credentials, users};
 
 use crate::{Core, Error, RealmView, UserRecord};
 

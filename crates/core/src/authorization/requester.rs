@@ -4,8 +4,8 @@ use std::collections::HashSet;
 
 use keyraft_authz::{RealmNames, Requester};
 use keyraft_model::{Client, ClientUuid, JsonObject, MultiAttributes, RoleId, ScopeId, UnixMs};
-use serde_json::Value;
 use keyraft_realm::{admin_roles::Principal, authz};
+use serde_json::Value;
 
 use crate::{ClientView, Core, Error, RealmView, UserRecord};
 

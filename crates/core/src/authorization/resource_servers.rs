@@ -36,7 +36,6 @@ pub async fn read_all(tx: &Tx, realm: &RealmId) -> Result<Vec<Arc<PolicySet>>, E
     Ok(all)
 }
 
-
 impl Core {
     /// Returns a client's resource server; `None` if it has none, or if authorization services are switched off.
     ///
@@ -84,11 +83,7 @@ impl Core {
     }
 
     /// Gives a client an empty resource server unless it has one, without a service account or default entities.
-    pub async fn ensure_resource_server(
-        &self,
-        realm: &RealmView,
-        client: &ClientUuid,
-    ) -> Result<(), Error> {
+    pub async fn ensure_resource_server(&self, realm: &RealmView, client: &ClientUuid) -> Result<(), Error> {
         if self.current_revision(realm, client).await?.is_some() {
             return Ok(());
         }

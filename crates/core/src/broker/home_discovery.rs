@@ -1,6 +1,11 @@
 //! Chooses an identity provider by email domain, as the extension `keycloak-home-idp-discovery` is configured.
 
-use keyraft_model::{HasSettings as _, IdentityProvider, User, setting::{extension_config as key, is_true}, text::lower, user_attribute::EMAIL};
+use keyraft_model::{
+    HasSettings as _, IdentityProvider, User,
+    setting::{extension_config as key, is_true},
+    text::lower,
+    user_attribute::EMAIL,
+};
 use keyraft_realm::{flows::providers::Config, user_profile};
 
 use super::links::is_active;

@@ -1,9 +1,12 @@
 //! The rules by which users link and unlink their own accounts at identity providers.
 
 use keyraft_federation::upstream::{default_display_name, signs_in};
-use keyraft_model::{FederatedIdentity, HasSettings as _, IdentityProvider, User, UserId, WebAuthnPolicyKind, credential_type, setting::broker_config};
-use keyraft_store::users;
+use keyraft_model::{
+    FederatedIdentity, HasSettings as _, IdentityProvider, User, UserId, WebAuthnPolicyKind, credential_type,
+    setting::broker_config,
+};
 use keyraft_realm::{admin_roles::Principal, federation};
+use keyraft_store::users;
 
 use super::organizations::of_provider;
 use crate::{Core, Error, RealmView, identity::actor::Actor};

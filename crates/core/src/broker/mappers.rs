@@ -10,10 +10,13 @@ mod settings;
 mod template;
 mod user;
 
-use keyraft_federation::{identity::{BrokeredIdentity, Claims}, upstream::{GROUPS_LINK, has_group_overage}};
+use keyraft_federation::{
+    identity::{BrokeredIdentity, Claims},
+    upstream::{GROUPS_LINK, has_group_overage},
+};
 use keyraft_model::{IdentityProvider, IdentityProviderMapper, ListKey, Realm, User, text};
-use keyraft_wire::saml::assertion::Attribute;
 use keyraft_realm::representation::merge::invalid;
+use keyraft_wire::saml::assertion::Attribute;
 
 use self::{settings::Mapper, user::Target};
 use crate::{Error, RealmView};

@@ -1,6 +1,9 @@
 //! Routes users to the identity providers of their organizations.
 
-use keyraft_model::{HasSettings as _, IdentityProvider, Membership, Organization, User, organization::is_in_domain, setting::broker_config};
+use keyraft_model::{
+    HasSettings as _, IdentityProvider, Membership, Organization, User, organization::is_in_domain,
+    setting::broker_config,
+};
 use keyraft_realm::{organization_index::identity_providers_of, representation::merge::invalid};
 
 use crate::{Error, RealmView};

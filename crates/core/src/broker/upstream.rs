@@ -3,14 +3,26 @@
 use std::{borrow::Cow, sync::Arc};
 
 use futures::future::BoxFuture;
-use keyraft_crypto::{jose::jwe::Encrypted, keys::{Algorithm, SigningKey}};
-use keyraft_federation::{identity::{BrokeredIdentity, Tokens}, upstream::{AuthorizationRequest, Callback, Host, HttpRequest, HttpResponse, LogoutToken, ProviderState, Upstream, UpstreamError, UrlOrigin}};
-use keyraft_model::{IdentityProvider, RealmId};
-use quick_cache::sync::Cache;
 use keyraft_authz::pattern::Pattern;
+use keyraft_crypto::{
+    jose::jwe::Encrypted,
+    keys::{Algorithm, SigningKey},
+};
+use keyraft_federation::{
+    identity::{BrokeredIdentity, Tokens},
+    upstream::{
+        AuthorizationRequest, Callback, Host, HttpRequest, HttpResponse, LogoutToken, ProviderState,
+        Upstream, UpstreamError, UrlOrigin,
+    },
+};
+use keyraft_model::{IdentityProvider, RealmId};
 use keyraft_realm::user_profile;
+use quick_cache::sync::Cache;
 
-use crate::{Core, RealmView, services::outbound::{OutboundError, UrlSource}};
+use crate::{
+    Core, RealmView,
+    services::outbound::{OutboundError, UrlSource},
+};
 
 /// The maximum number of providers whose state a node keeps.
 const MAX_PROVIDERS: usize = 10_000;

@@ -3,12 +3,25 @@
 use std::sync::Arc;
 
 use keyraft_federation::{identity::BrokeredIdentity, upstream::leaves_email_open};
-use keyraft_model::{Conflict, EntityKind, FederatedIdentity, GroupId, IdentityProvider, RoleId, User, UserId, text};
+use keyraft_model::{
+    Conflict, EntityKind, FederatedIdentity, GroupId, IdentityProvider, RoleId, User, UserId, text,
+};
+use keyraft_realm::{
+    federation,
+    organization_index::groups_of,
+    representation::merge::{fits, invalid},
+    user_profile,
+};
 use keyraft_store::{Tx, role_lists, users};
-use keyraft_realm::{federation, organization_index::groups_of, user_profile, representation::merge::{fits, invalid}};
 
-use super::{existing, mappers::{Granted, Mappers, SyncMode}};
-use crate::{Core, Error, RealmView, RolesOf, UserRecord, auth::new_user::Origin, directory::Purpose, identity::memberships::join, storage::read::is_unstorable};
+use super::{
+    existing,
+    mappers::{Granted, Mappers, SyncMode},
+};
+use crate::{
+    Core, Error, RealmView, RolesOf, UserRecord, auth::new_user::Origin, directory::Purpose,
+    identity::memberships::join, storage::read::is_unstorable,
+};
 
 pub use super::organizations::fits_organization;
 

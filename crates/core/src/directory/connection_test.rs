@@ -1,12 +1,21 @@
 //! Tests the connection to a directory, with given or stored settings.
 
 use keyraft_federation::ldap::{self, Depth};
-use keyraft_model::{Component, ComponentId, EntityKind, HasSettings as _, secrets::MASKED, setting::directory_config};
+use keyraft_model::{
+    Component, ComponentId, EntityKind, HasSettings as _, secrets::MASKED, setting::directory_config,
+};
+use keyraft_realm::{
+    admin_roles::Permission,
+    federation::{is_ldap, setting},
+    representation::{input::Input, merge::invalid},
+};
 use serde::{Deserialize, Serialize};
-use keyraft_realm::{admin_roles::Permission, federation::{is_ldap, setting}, representation::{input::Input, merge::invalid}};
 
 use super::kerberos::takes_tickets;
-use crate::{Core, Error, RealmView, identity::actor::{Actor, Resource}};
+use crate::{
+    Core, Error, RealmView,
+    identity::actor::{Actor, Resource},
+};
 pub use keyraft_federation::ldap::{Capability, Step, StepResult};
 
 /// The settings of a connection test.

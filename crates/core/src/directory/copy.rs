@@ -1,8 +1,16 @@
 //! Computes the user that a directory entry stands for.
 
 use keyraft_crypto::{digest, encoding};
-use keyraft_federation::ldap::{Dn, referral_urls, users::{Read, UserEntry}};
-use keyraft_model::{HasSettings as _, UnixMs, User, UserId, setting::directory_config, text::lower, user_attribute::{FIRST_NAME, LAST_NAME}};
+use keyraft_federation::ldap::{
+    Dn, referral_urls,
+    users::{Read, UserEntry},
+};
+use keyraft_model::{
+    HasSettings as _, UnixMs, User, UserId,
+    setting::directory_config,
+    text::lower,
+    user_attribute::{FIRST_NAME, LAST_NAME},
+};
 use keyraft_realm::federation::{ENTRY_MISSING, EditMode, LDAP_ENTRY_DN, LDAP_ID, MAX_MAPPED};
 
 use super::{LdapProvider, groups::Memberships};

@@ -1,8 +1,14 @@
 //! Runs the checks of a login on a provider's configuration alone.
 
-use keyraft_federation::{kerberos::{KerberosError, Service}, ldap::{Directory, LdapError, expects_referrals, referral_urls, users::Users}};
+use keyraft_federation::{
+    kerberos::{KerberosError, Service},
+    ldap::{Directory, LdapError, expects_referrals, referral_urls, users::Users},
+};
 use keyraft_model::Component;
-use keyraft_realm::{federation::{USER_STORAGE, is_ldap}, group_index::Groups};
+use keyraft_realm::{
+    federation::{USER_STORAGE, is_ldap},
+    group_index::Groups,
+};
 
 use super::{groups::Mapper, kerberos::takes_tickets};
 use crate::RealmView;

@@ -17,24 +17,31 @@ use std::sync::Arc;
 
 use keyraft_federation::ldap::users::UserEntry;
 use keyraft_model::{ClientUuid, Component, GroupId, RoleId, User, setting::ldap_mapper_config};
-use keyraft_realm::{federation::{has_stores, link}, group_index::Groups, role_index::Roles};
+use keyraft_realm::{
+    federation::{has_stores, link},
+    group_index::Groups,
+    role_index::Roles,
+};
 
-use self::{mapper::{Mode, Target}, origins::{Decided, Origins}};
+use self::{
+    mapper::{Mode, Target},
+    origins::{Decided, Origins},
+};
 use super::LdapProvider;
 use crate::{Core, Error, RealmView, UserRecord};
 
-pub(crate) use self::mapper::user_attributes;
-pub use self::origins::local_memberships;
-pub use self::changes::maps_roles;
-pub use self::origins::release;
 pub use self::changes::Edit;
-pub use self::members::Mapped;
 pub use self::changes::maps_groups;
-pub use self::mapper::HARDCODED_GROUP;
+pub use self::changes::maps_roles;
 pub use self::mapper::GROUP_MAPPER;
-pub use self::mapper::ROLE_MAPPER;
-pub use self::mapper::Mapper;
+pub use self::mapper::HARDCODED_GROUP;
 pub use self::mapper::HARDCODED_ROLE;
+pub use self::mapper::Mapper;
+pub use self::mapper::ROLE_MAPPER;
+pub(crate) use self::mapper::user_attributes;
+pub use self::members::Mapped;
+pub use self::origins::local_memberships;
+pub use self::origins::release;
 
 /// The groups and roles that a directory decides for one user.
 #[derive(Clone, Debug, Default)]

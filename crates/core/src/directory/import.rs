@@ -7,10 +7,17 @@ use std::{collections::HashMap, sync::Arc};
 
 use keyraft_federation::ldap::users::{Read, UserEntry};
 use keyraft_model::{UnixMs, User, UserId};
-use keyraft_store::{RolesOf, Tx, role_lists, users::{self, NewUser, holdings}};
 use keyraft_realm::federation::{self, EditMode, LDAP_ID};
+use keyraft_store::{
+    RolesOf, Tx, role_lists,
+    users::{self, NewUser, holdings},
+};
 
-use super::{LdapProvider, copy::{Source, differs, has_outlived_id, has_valid_names}, misses::Lookup};
+use super::{
+    LdapProvider,
+    copy::{Source, differs, has_outlived_id, has_valid_names},
+    misses::Lookup,
+};
 use crate::{Core, Error, RealmView, UserRecord, identity::actor::Actor};
 
 /// The most users that one transaction writes.

@@ -9,7 +9,9 @@ use std::sync::Arc;
 use keyraft_cluster::command::{OnceKey, OnceKind};
 use keyraft_crypto::Secret;
 use keyraft_federation::kerberos::{Accepted, Kdc, KerberosError, MAX_SKEW, Principal, Service, Token};
-use keyraft_model::{Component, DurationMs, HasSettings as _, RealmId, User, setting::directory_config, text};
+use keyraft_model::{
+    Component, DurationMs, HasSettings as _, RealmId, User, setting::directory_config, text,
+};
 use keyraft_realm::federation::{self, USER_STORAGE};
 
 use super::providers::log_failure;
@@ -35,7 +37,6 @@ pub enum Negotiated {
     /// No provider accepts the token.
     Refused(KerberosError),
 }
-
 
 /// Whether a component is a provider that is set up for tickets. It may be disabled.
 pub fn takes_tickets(component: &Component) -> bool {

@@ -3,13 +3,30 @@
 //! As in Keycloak, a password that is stored here takes precedence in every edit mode.
 
 use keyraft_crypto::{Secret, random};
-use keyraft_federation::ldap::{LdapError, users::{Bind, UserEntry}};
-use keyraft_model::{Credential, HasSettings as _, RealmId, User, UserId, action_id::UPDATE_PASSWORD, credential_type::{PASSWORD, PASSWORD_HISTORY}, setting::directory_config};
+use keyraft_federation::ldap::{
+    LdapError,
+    users::{Bind, UserEntry},
+};
+use keyraft_model::{
+    Credential, HasSettings as _, RealmId, User, UserId,
+    action_id::UPDATE_PASSWORD,
+    credential_type::{PASSWORD, PASSWORD_HISTORY},
+    setting::directory_config,
+};
+use keyraft_realm::{
+    federation::{self, EditMode, Kind, PASSWORD_VERSION, Provider},
+    policies::password::Violation,
+    required_actions::Action,
+    user_profile::Editor,
+};
 use keyraft_store::{credentials, users};
-use keyraft_realm::{federation::{self, EditMode, Kind, PASSWORD_VERSION, Provider}, policies::password::Violation, required_actions::Action, user_profile::Editor};
 
 use super::LdapProvider;
-use crate::{Core, Error, RealmView, auth::{passwords::NewPassword, trusted_devices}, identity::audit::Audit};
+use crate::{
+    Core, Error, RealmView,
+    auth::{passwords::NewPassword, trusted_devices},
+    identity::audit::Audit,
+};
 
 impl Core {
     /// As [`Core::credentials`], with a description of the password that the user's provider checks.

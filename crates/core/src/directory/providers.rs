@@ -4,9 +4,11 @@ use std::{borrow::Cow, sync::Arc};
 
 use keyraft_crypto::Secret;
 use keyraft_federation::ldap::{Directory, users::Users};
-use keyraft_model::{Component, ComponentId, RealmId, User, UserId, setting::directory_config::BIND_CREDENTIAL};
-use quick_cache::sync::Cache;
+use keyraft_model::{
+    Component, ComponentId, RealmId, User, UserId, setting::directory_config::BIND_CREDENTIAL,
+};
 use keyraft_realm::federation::{self, EditMode, Kind, Provider};
+use quick_cache::sync::Cache;
 
 use super::{freshness::Check, groups, misses::Misses};
 use crate::{Core, Error, RealmView};
@@ -68,8 +70,6 @@ impl LdapProvider {
             && self.mappers.iter().eq(mappers.iter().map(|mapper| &**mapper))
     }
 }
-
-
 
 impl Core {
     /// Returns the LDAP provider with that id, even if it is disabled.

@@ -2,12 +2,23 @@
 
 use std::sync::Arc;
 
-use keyraft_federation::ldap::{LdapError, users::{Read, UserEntry}};
-use keyraft_model::{HasSettings as _, User, UserId, credential_type::PASSWORD, setting::directory_config, user_attribute::USERNAME};
-use keyraft_store::users;
+use keyraft_federation::ldap::{
+    LdapError,
+    users::{Read, UserEntry},
+};
+use keyraft_model::{
+    HasSettings as _, User, UserId, credential_type::PASSWORD, setting::directory_config,
+    user_attribute::USERNAME,
+};
 use keyraft_realm::federation::{self, ENTRY_MISSING, LDAP_ID};
+use keyraft_store::users;
 
-use super::{LdapProvider, copy::{Source, has_outlived_id}, freshness::{Check, Freshness, configured_max_age}, providers::log_failure};
+use super::{
+    LdapProvider,
+    copy::{Source, has_outlived_id},
+    freshness::{Check, Freshness, configured_max_age},
+    providers::log_failure,
+};
 use crate::{Core, Error, RealmView, UserRecord, auth::removal::Removal, identity::actor::Actor};
 
 /// The occasion on which a user is read.

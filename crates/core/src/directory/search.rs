@@ -3,9 +3,12 @@
 use std::time::{Duration, Instant};
 
 use keyraft_federation::ldap::{Filter, LdapError, users::UserEntry};
-use keyraft_model::{Component, User, user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, USERNAME}};
-use keyraft_store::{UserQuery, users};
+use keyraft_model::{
+    Component, User,
+    user_attribute::{EMAIL, FIRST_NAME, LAST_NAME, USERNAME},
+};
 use keyraft_realm::federation::{self, LDAP_ID};
+use keyraft_store::{UserQuery, users};
 
 use super::{LdapProvider, Purpose, providers::log_failure};
 use crate::{Core, Error, RealmView};
@@ -86,11 +89,7 @@ impl Core {
     }
 
     /// Counts the matching users whose rows only stand in for entries that are not imported.
-    pub async fn count_external_users(
-        &self,
-        realm: &RealmView,
-        query: &UserQuery,
-    ) -> Result<i64, Error> {
+    pub async fn count_external_users(&self, realm: &RealmView, query: &UserQuery) -> Result<i64, Error> {
         if !federation::has_providers(realm) {
             return Ok(0);
         }

@@ -7,14 +7,20 @@ mod run;
 pub(crate) mod schedule;
 mod state;
 
-use keyraft_model::{ComponentId, EntityKind, HasSettings as _, Operation, ResourceType, setting::directory_config};
+use keyraft_model::{
+    ComponentId, EntityKind, HasSettings as _, Operation, ResourceType, setting::directory_config,
+};
+use keyraft_realm::{admin_roles::Permission, federation::USER_STORAGE};
 use keyraft_store::directory_syncs;
 use serde_json::json;
 use tokio::task::JoinHandle;
-use keyraft_realm::{admin_roles::Permission, federation::USER_STORAGE};
 
 use self::state::State;
-use crate::{Core, Error, RealmView, identity::actor::{Actor, Resource}, runtime::spans};
+use crate::{
+    Core, Error, RealmView,
+    identity::actor::{Actor, Resource},
+    runtime::spans,
+};
 
 pub use self::state::{SyncFailure, SyncKind, SyncResult, SyncRun, SyncStatus};
 

@@ -5,8 +5,8 @@
 
 use keyraft_crypto::{digest, encoding};
 use keyraft_model::{UserId, text::lower};
-use keyraft_store::users;
 use keyraft_realm::federation;
+use keyraft_store::users;
 
 use crate::{Core, Error, RealmView};
 

@@ -12,12 +12,21 @@ mod rest;
 use futures::future::BoxFuture;
 use keyraft_crypto::Secret;
 use keyraft_federation::ldap::users::Bind;
-use keyraft_model::{Component, Conflict, Credential, User, action_id::UPDATE_PASSWORD, credential_type::PASSWORD, setting::user_store_config as config, text::lower};
+use keyraft_model::{
+    Component, Conflict, Credential, User, action_id::UPDATE_PASSWORD, credential_type::PASSWORD,
+    setting::user_store_config as config, text::lower,
+};
+use keyraft_realm::{
+    endpoints::check_url, federation, policies::password::PasswordPolicy, representation::merge::invalid,
+    required_actions::Action,
+};
 use keyraft_store::{credentials, users};
-use keyraft_realm::{endpoints::check_url, federation, policies::password::PasswordPolicy, required_actions::Action, representation::merge::invalid};
 
 use self::client::Client;
-use crate::{Core, Error, RealmView, auth::{passwords, removal::was_removed}};
+use crate::{
+    Core, Error, RealmView,
+    auth::{passwords, removal::was_removed},
+};
 
 /// Validates the configuration of a store.
 pub fn check(store: &Component) -> Result<(), Error> {

@@ -7,8 +7,17 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use keyraft_crypto::Secret;
 use keyraft_federation::ldap::{LdapError, users::UserEntry};
-use keyraft_model::{Conflict, EntityKind, HasSettings as _, User, UserId, setting::directory_config, text::lower, user_attribute::{EMAIL, LOCALE, USERNAME}};
-use keyraft_realm::{federation::{self, EditMode, LDAP_ID, Provider}, user_profile, representation::merge::invalid};
+use keyraft_model::{
+    Conflict, EntityKind, HasSettings as _, User, UserId,
+    setting::directory_config,
+    text::lower,
+    user_attribute::{EMAIL, LOCALE, USERNAME},
+};
+use keyraft_realm::{
+    federation::{self, EditMode, LDAP_ID, Provider},
+    representation::merge::invalid,
+    user_profile,
+};
 
 use super::{LdapProvider, providers::log_failure, search::within_patience};
 use crate::{Core, Error, RealmView, identity::names::SERVICE_ACCOUNT};
@@ -98,12 +107,7 @@ impl Core {
     ///
     /// # Errors
     /// [`Error::Invalid`] if the provider is read-only or the directory refuses; [`Error::Conflict`].
-    pub async fn update_entry(
-        &self,
-        realm: &RealmView,
-        before: &User,
-        after: &User,
-    ) -> Result<(), Error> {
+    pub async fn update_entry(&self, realm: &RealmView, before: &User, after: &User) -> Result<(), Error> {
         self.require_free_in_directories(realm, before, after).await?;
         self.require_free_in_stores(realm, before, after).await?;
         // A user who is being unlinked is local already.

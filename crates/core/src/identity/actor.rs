@@ -26,7 +26,13 @@ mod target;
 use std::sync::Arc;
 
 use keyraft_model::{AuthDetails, ClientUuid, GroupId, OrganizationId, RealmId, RoleId, ScopeId, UserId};
-use keyraft_realm::{admin_roles::{AdminRole, AdminRoles, MASTER, Permission, Principal, Privileges, RolePrivileges, privileges::Privilege}, authz};
+use keyraft_realm::{
+    admin_roles::{
+        AdminRole, AdminRoles, MASTER, Permission, Principal, Privileges, RolePrivileges,
+        privileges::Privilege,
+    },
+    authz,
+};
 
 use self::delegation::Delegation;
 use super::audit::stage::Stage;

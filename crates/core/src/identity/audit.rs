@@ -8,15 +8,24 @@
 mod representation;
 pub mod stage;
 
-use std::{fmt::Display, sync::atomic::{AtomicBool, Ordering}};
+use std::{
+    fmt::Display,
+    sync::atomic::{AtomicBool, Ordering},
+};
 
-use keyraft_model::{AdminEvent, Attributes, JsonObject, Operation, Realm, RealmId, ResourceType, ScimToken, UserId};
+use keyraft_model::{
+    AdminEvent, Attributes, JsonObject, Operation, Realm, RealmId, ResourceType, ScimToken, UserId,
+};
+use keyraft_realm::{endpoints::attributes, representation::input::Input};
 use keyraft_store::{Error as StoreError, Tx, admin_events, revisions, webhook_messages};
 use serde_json::Value;
-use keyraft_realm::{endpoints::attributes, representation::input::Input};
 
 use self::stage::{Companion, Stage};
-use crate::{Core, Error, RealmView, identity::actor::Actor, services::webhooks::{self, AdminReceivers}};
+use crate::{
+    Core, Error, RealmView,
+    identity::actor::Actor,
+    services::webhooks::{self, AdminReceivers},
+};
 
 /// The admin events of one operation. It is empty if the realm neither stores nor sends any, or if the actor
 /// causes none.
@@ -122,13 +131,7 @@ impl Actor {
     }
 
     /// Starts a `USER` event. `subpath` follows the user's path, and is empty or starts with a slash.
-    pub fn audit_user(
-        &self,
-        realm: &RealmView,
-        operation: Operation,
-        user: &UserId,
-        subpath: &str,
-    ) -> Audit {
+    pub fn audit_user(&self, realm: &RealmView, operation: Operation, user: &UserId, subpath: &str) -> Audit {
         self.audit(realm, operation, ResourceType::User, format_args!("users/{user}{subpath}"))
     }
 }

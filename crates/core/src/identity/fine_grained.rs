@@ -15,12 +15,24 @@ mod trial;
 mod v1;
 mod v2;
 
-use std::{collections::{HashMap, HashSet}, sync::{Arc, Mutex, PoisonError}};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::{Arc, Mutex, PoisonError},
+};
 
-use keyraft_authz::{PolicySet, Requester, evaluation::{self, Context}};
-use keyraft_model::{Client, ClientUuid, PolicyId, Realm, Role, UnixMs, authorization::{Logic, Policy}};
+use keyraft_authz::{
+    PolicySet, Requester,
+    evaluation::{self, Context},
+};
+use keyraft_model::{
+    Client, ClientUuid, PolicyId, Realm, Role, UnixMs,
+    authorization::{Logic, Policy},
+};
+use keyraft_realm::{
+    admin_roles::{AdminRole, AdminRoles, MASTER, Permission, Principal},
+    features::AdminPermissions,
+};
 use serde_json::Value;
-use keyraft_realm::{features::AdminPermissions, admin_roles::{AdminRole, AdminRoles, MASTER, Permission, Principal}};
 
 use crate::{Core, Error, RealmView, authorization::requester};
 

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use keyraft_realm::{admin_roles::{Permission, Principal}, scope_parameters::ScopeParameter};
+use keyraft_realm::{
+    admin_roles::{Permission, Principal},
+    scope_parameters::ScopeParameter,
+};
 
 use crate::{ClientView, Core, Error, RealmView, UserRecord};
 

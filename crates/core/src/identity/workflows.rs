@@ -230,10 +230,7 @@ impl Core {
     }
 
     /// Finds the steps that lead to any admin role or fine-grained permission.
-    pub async fn privileged_workflow_steps(
-        &self,
-        realm: &RealmView,
-    ) -> Result<PrivilegedSteps, Error> {
+    pub async fn privileged_workflow_steps(&self, realm: &RealmView) -> Result<PrivilegedSteps, Error> {
         let all = self.workflow_footprints(realm).await?;
         let mut steps = self.steps_to_admin_access(realm, &all).await?;
         steps.retain(|(at, _)| !all[*at].is_manual());

@@ -6,7 +6,15 @@ use keyraft_model::secrets::MASKED;
 use keyraft_realm::provisioning::Settings;
 
 use super::{Answer, Call, Subject};
-use crate::{Core, Error, RealmView, services::{access_tokens::{TokenClient, TokenError}, outbound::OutboundError, signed_requests::describe, webhooks::request::{self, Outcome}}};
+use crate::{
+    Core, Error, RealmView,
+    services::{
+        access_tokens::{TokenClient, TokenError},
+        outbound::OutboundError,
+        signed_requests::describe,
+        webhooks::request::{self, Outcome},
+    },
+};
 
 /// The length from which a part of a credential is removed from an application's text, in characters.
 const MIN_QUOTED: usize = 8;

@@ -106,7 +106,11 @@ async fn handle(shared: &Shared<'_>, message: &Message) -> Handled {
         (Err(Stop::Failed(last)), _) => Outcome { is_accepted: false, ..last },
         (Err(Stop::Refused(reason)), _) => Outcome::unsent(now, reason.to_owned()),
         (Err(Stop::Internal(error)), _) => {
-            tracing::warn!(error = keyraft_realm::error::chain(&error), id = message.id, "provisioning failed");
+            tracing::warn!(
+                error = keyraft_realm::error::chain(&error),
+                id = message.id,
+                "provisioning failed"
+            );
             Outcome::unsent(now, "internal error; see the server's log".to_owned())
         }
     };

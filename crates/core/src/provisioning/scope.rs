@@ -4,12 +4,25 @@ use std::sync::Arc;
 
 use keyraft_crypto::digest;
 use keyraft_model::{EntityKind, GroupId, UserId};
-use keyraft_store::{provisioning::{self, Link, Reconciliation, Subject}, users::holdings, webhook_messages::Queue};
+use keyraft_realm::{
+    federation,
+    provisioning::{Settings, Target},
+};
+use keyraft_store::{
+    provisioning::{self, Link, Reconciliation, Subject},
+    users::holdings,
+    webhook_messages::Queue,
+};
 use serde_json::json;
-use keyraft_realm::{federation, provisioning::{Settings, Target}};
 
 use super::{Document, Protocol};
-use crate::{ClientView, Core, Error, RealmView, UserRecord, auth::{client_access::is_restricted, eligibility::{Ineligible, check_user}}};
+use crate::{
+    ClientView, Core, Error, RealmView, UserRecord,
+    auth::{
+        client_access::is_restricted,
+        eligibility::{Ineligible, check_user},
+    },
+};
 
 /// A target with its realm, client and reconciliation, as of one moment.
 pub struct Scope<'a> {
@@ -43,11 +56,7 @@ pub(super) fn invalidate(link: &mut Link) {
 
 impl<'a> Scope<'a> {
     /// Fails with [`Error::NotFound`] if the client is deleted.
-    pub async fn load(
-        core: &'a Core,
-        realm: &'a RealmView,
-        target: &'a Target,
-    ) -> Result<Self, Error> {
+    pub async fn load(core: &'a Core, realm: &'a RealmView, target: &'a Target) -> Result<Self, Error> {
         let client =
             core.client_by_id(realm, &target.client).await?.ok_or(Error::NotFound(EntityKind::Client))?;
         let queue = target.queue(realm);

@@ -1,8 +1,8 @@
 //! Rewrites references in the transaction of a rename or move, and guards the taking of a referenced name.
 
 use keyraft_model::{EntityKind, Group, RealmId};
-use keyraft_store::{Tx, client_scopes, clients, components, flows, groups, realms, roles};
 use keyraft_realm::{admin_roles::Permission, group_index::Groups, representation::merge::invalid};
+use keyraft_store::{Tx, client_scopes, clients, components, flows, groups, realms, roles};
 
 use super::{Effect, Kind, Names, Owner, Site, names::role_readings, sites::Document};
 use crate::{Error, RealmView, auth::client_access::AccessList, identity::actor::Actor};

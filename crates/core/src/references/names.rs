@@ -1,11 +1,17 @@
 //! The names by which documents refer to an entity.
 
 use keyraft_model::{ClientUuid, EntityKind, Group, ListKey, RealmId, Role};
-use keyraft_store::{Source, clients, groups};
 use keyraft_realm::{group_index::MAX_DEPTH, hooks::Hook};
+use keyraft_store::{Source, clients, groups};
 
-use super::{Kind, Owner, Site, user_stores::{StoreKind, StoreName}};
-use crate::{Error, RealmView, auth::client_access::{AccessList, client_role_name, group_path}};
+use super::{
+    Kind, Owner, Site,
+    user_stores::{StoreKind, StoreName},
+};
+use crate::{
+    Error, RealmView,
+    auth::client_access::{AccessList, client_role_name, group_path},
+};
 
 /// The names of one entity, one for each kind of reference. Two states of an entity have them in the same order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

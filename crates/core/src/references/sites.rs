@@ -1,11 +1,31 @@
 //! Visits every place where a stored document names a role, group, client, client scope, flow, hook or user attribute.
 
-use keyraft_model::{Attributes, AuthenticatorConfig, Client, ClientScope, Component, JsonObject, ProtocolMapper, ProviderDescriptor, Realm, RequiredAction, Setting, client_attribute, component::USER_PROFILE_PROVIDER, realm_attribute, setting::{action_config, broker_mapper_config, extension_config, flow_config, mapper_config, user_store_config}, workflow::{self, NameKind}};
+use keyraft_model::{
+    Attributes, AuthenticatorConfig, Client, ClientScope, Component, JsonObject, ProtocolMapper,
+    ProviderDescriptor, Realm, RequiredAction, Setting, client_attribute,
+    component::USER_PROFILE_PROVIDER,
+    realm_attribute,
+    setting::{
+        action_config, broker_mapper_config, extension_config, flow_config, mapper_config, user_store_config,
+    },
+    workflow::{self, NameKind},
+};
+use keyraft_realm::{
+    client_policies,
+    settings::{directories::LDAP_MAPPERS, registration_policies::POLICIES},
+    user_profile,
+};
 use serde_json::Value;
-use keyraft_realm::{client_policies, settings::{directories::LDAP_MAPPERS, registration_policies::POLICIES}, user_profile};
 
-use super::{Effect::{self, Admits, Describes, Grants, Restricts}, Kind, Owner, Site};
-use crate::auth::{client_access::{AccessList, SEPARATOR}, second_factor::{self, Requirement}, x509};
+use super::{
+    Effect::{self, Admits, Describes, Grants, Restricts},
+    Kind, Owner, Site,
+};
+use crate::auth::{
+    client_access::{AccessList, SEPARATOR},
+    second_factor::{self, Requirement},
+    x509,
+};
 
 /// Receives each name, and may replace it.
 pub(super) type Visit<'a> = dyn FnMut(Site<'_>, &mut String) + Send + 'a;

@@ -4,11 +4,15 @@
 //! a rename, or beside a new namesake, its users would otherwise get another role or group, which no rule covers.
 
 use keyraft_model::{Component, setting::user_store_config as config, text::lower};
-use keyraft_store::{Tx, components};
 use keyraft_realm::{admin_roles::Permission, federation, representation::merge::invalid};
+use keyraft_store::{Tx, components};
 
 use super::{Effect, Kind, Rename, Restricting, sites::Document as _};
-use crate::{Error, RealmView, authorization::resource_servers, directory::user_store::memberships::{Rules, find_group, find_role}};
+use crate::{
+    Error, RealmView,
+    authorization::resource_servers,
+    directory::user_store::memberships::{Rules, find_group, find_role},
+};
 
 /// The length up to which renames extend a list of ignored names.
 const MAX_IGNORED: usize = 1_000;

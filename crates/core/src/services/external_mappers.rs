@@ -2,13 +2,26 @@
 
 mod failure;
 
-use keyraft_cluster::{handle, session::{Kind, Notes, UserSession}};
-use keyraft_model::{Client, HookKind, JsonObject, ProtocolMapper, UnixMs, script::{Call, Output, Request, Script, Snapshot}, setting::mapper_config};
+use keyraft_cluster::{
+    handle,
+    session::{Kind, Notes, UserSession},
+};
+use keyraft_model::{
+    Client, HookKind, JsonObject, ProtocolMapper, UnixMs,
+    script::{Call, Output, Request, Script, Snapshot},
+    setting::mapper_config,
+};
+use keyraft_realm::{
+    limits,
+    settings::mappers::{is_hook, script_of},
+};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use keyraft_realm::{limits, settings::mappers::{is_hook, script_of}};
 
-use super::{hooks::{HookCall, payload}, scripts};
+use super::{
+    hooks::{HookCall, payload},
+    scripts,
+};
 use crate::{Core, Error, RealmView, UserRecord};
 
 pub use self::failure::MapperFailure;

@@ -8,12 +8,17 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use futures::future::BoxFuture;
-use keyraft_crypto::{jose::{self, HeaderFields}, keys::{Algorithm, Curve, KeyMaterial, RsaBits, SigningKey}};
-use keyraft_model::{Client, Component, EntityKind, Realm, UnixMs, client_attribute, component::KEY_PROVIDER};
+use keyraft_crypto::{
+    jose::{self, HeaderFields},
+    keys::{Algorithm, Curve, KeyMaterial, RsaBits, SigningKey},
+};
+use keyraft_model::{
+    Client, Component, EntityKind, Realm, UnixMs, client_attribute, component::KEY_PROVIDER,
+};
+use keyraft_realm::{keys::KeyRing, view::ClientData};
 use keyraft_store::components;
 use serde::Serialize;
 use tokio::{sync::Mutex, task::spawn_blocking};
-use keyraft_realm::{keys::KeyRing, view::ClientData};
 
 use crate::{Core, Error, RealmView};
 

@@ -4,9 +4,12 @@
 //! verifies for one more period, and is then deleted. Secrets are not rotated, because offline tokens and emailed links
 //! depend on them. Nor are imported keys, because applications may have pinned them.
 
-use keyraft_model::{Component, DurationMs, HasSettings as _, Realm, UnixMs, component::KEY_PROVIDER, realm_attribute, setting::key_config};
-use keyraft_store::{Error as StoreError, Versioned, components};
+use keyraft_model::{
+    Component, DurationMs, HasSettings as _, Realm, UnixMs, component::KEY_PROVIDER, realm_attribute,
+    setting::key_config,
+};
 use keyraft_realm::key_providers;
+use keyraft_store::{Error as StoreError, Versioned, components};
 
 use crate::{Core, Error};
 

@@ -1,11 +1,25 @@
 //! Reads the files of `java-keystore` key providers when one is saved or imported.
 
-use std::{fs::File, io::{self, Read as _}, path::{self, Path, PathBuf}};
+use std::{
+    fs::File,
+    io::{self, Read as _},
+    path::{self, Path, PathBuf},
+};
 
 use keyraft_crypto::keystore::{Format, KeystoreError, KeystoreFile};
 use keyraft_model::{Component, Setting, UnixMs, setting::key_config as config};
-use tokio::{sync::Mutex, task::{JoinError, spawn_blocking}};
-use keyraft_realm::{key_providers::{self, java_keystore::{self, refused}}, vault::Vault, representation::merge::{fits, invalid}};
+use keyraft_realm::{
+    key_providers::{
+        self,
+        java_keystore::{self, refused},
+    },
+    representation::merge::{fits, invalid},
+    vault::Vault,
+};
+use tokio::{
+    sync::Mutex,
+    task::{JoinError, spawn_blocking},
+};
 
 use crate::{Core, Error};
 

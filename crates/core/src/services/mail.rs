@@ -3,8 +3,8 @@
 //! Untrusted text is checked for header injection. A message takes at most two minutes, and the number in flight is
 //! bounded. Neither the server's password nor a message's content is logged, because its links sign users in.
 
-pub mod content;
 mod connect;
+pub mod content;
 mod permits;
 mod smtp;
 mod transport;
@@ -12,14 +12,28 @@ mod transport;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use keyraft_model::{Attributes, HasSettings as _, RealmId, Setting, setting::smtp_config::{AUTH, AUTH_TOKEN_CLIENT_SECRET, AUTH_TOKEN_URL, AUTH_TYPE, HOST, PASSWORD, PORT, SSL, STARTTLS, TIMEOUT, USER}, settings};
-use lettre::{Address, address::Envelope, message::{Mailbox, MultiPart}};
-use tracing::Instrument as _;
+use keyraft_model::{
+    Attributes, HasSettings as _, RealmId, Setting,
+    setting::smtp_config::{
+        AUTH, AUTH_TOKEN_CLIENT_SECRET, AUTH_TOKEN_URL, AUTH_TYPE, HOST, PASSWORD, PORT, SSL, STARTTLS,
+        TIMEOUT, USER,
+    },
+    settings,
+};
 use keyraft_realm::{error::chain, vault::VaultError};
+use lettre::{
+    Address,
+    address::Envelope,
+    message::{Mailbox, MultiPart},
+};
+use tracing::Instrument as _;
 
 use self::{connect::Connector, permits::Permits};
 use super::access_tokens::{TokenError, Tokens};
-use crate::{Core, RealmView, services::outbound::{Outbound, tls::TlsRefusal}};
+use crate::{
+    Core, RealmView,
+    services::outbound::{Outbound, tls::TlsRefusal},
+};
 
 pub use smtp::Smtp;
 

@@ -3,8 +3,8 @@
 use http::{Request, header};
 use keyraft_crypto::{Secret, digest, encoding};
 use keyraft_model::UnixMs;
-use serde_json::{Value, json};
 use keyraft_realm::endpoints::secrets::{SECRET_FORMAT, SigningSecrets, key_of};
+use serde_json::{Value, json};
 
 use super::outbound::OutboundError;
 use crate::{Core, RealmView};

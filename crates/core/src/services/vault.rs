@@ -1,7 +1,5 @@
 //! Reads the vault again in the background.
 
-
-
 use std::time::Instant;
 
 use keyraft_realm::vault::{REFRESH_INTERVAL, WARNING_INTERVAL};
@@ -30,4 +28,3 @@ pub async fn follow(core: Core, pulse: TaskHeartbeat) {
         pulse.tick();
     }
 }
-

@@ -3,13 +3,20 @@
 use std::collections::HashSet;
 
 use keyraft_authz::PolicySet;
-use keyraft_model::{AuthzScopeId, Operation, PolicyId, ResourceType, authorization::{DecisionStrategy, Logic, Policy, Resource, Rule}};
+use keyraft_model::{
+    AuthzScopeId, Operation, PolicyId, ResourceType,
+    authorization::{DecisionStrategy, Logic, Policy, Resource, Rule},
+};
+use keyraft_realm::representation::input::{Input, List};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use keyraft_realm::representation::input::{Input, List};
 
 use super::{Caller, SharingError};
-use crate::{Core, Error, authorization::representation::{PolicyQuery, search_policies}, identity::audit::Audit};
+use crate::{
+    Core, Error,
+    authorization::representation::{PolicyQuery, search_policies},
+    identity::audit::Audit,
+};
 
 /// The maximum number of permissions on one resource, besides those of granted tickets.
 const MAX_POLICIES: usize = 100;

@@ -2,11 +2,16 @@
 
 use keyraft_authz::PolicySet;
 use keyraft_model::{Operation, ResourceType, authorization::Resource};
-use serde_json::{Value, json};
 use keyraft_realm::representation::input::{Input as _, List};
+use serde_json::{Value, json};
 
 use super::{Caller, SharingError};
-use crate::{Core, Error, authorization::representation::{self, Names, OwnerInput, ResourceInput, ResourceQuery, ScopeInput, mentioned, show_resource}};
+use crate::{
+    Core, Error,
+    authorization::representation::{
+        self, Names, OwnerInput, ResourceInput, ResourceQuery, ScopeInput, mentioned, show_resource,
+    },
+};
 
 /// The path of admin events.
 const PATH: &str = "authz/protection/resource_set";

@@ -1,9 +1,12 @@
 //! The roles, groups, clients and users of a user-managed permission, which are stored as policies that it applies.
 
 use keyraft_authz::{Edit, PolicySet};
-use keyraft_model::{ClientUuid, GroupId, PolicyId, RoleId, UserId, authorization::{GroupRef, Policy, Requirement, Rule}};
-use serde_json::{Value, json};
+use keyraft_model::{
+    ClientUuid, GroupId, PolicyId, RoleId, UserId,
+    authorization::{GroupRef, Policy, Requirement, Rule},
+};
 use keyraft_realm::representation::input::List;
+use serde_json::{Value, json};
 
 use super::{SharingError, policies::UmaPolicyInput};
 use crate::{Core, Error, RealmView};

@@ -1,10 +1,13 @@
 //! The protection API's operations on tickets: requests for access, which a resource's owner grants.
 
 use keyraft_authz::PolicySet;
-use keyraft_model::{AuthzScopeId, ResourceId, TicketId, UserId, authorization::{Resource, Ticket}};
+use keyraft_model::{
+    AuthzScopeId, ResourceId, TicketId, UserId,
+    authorization::{Resource, Ticket},
+};
+use keyraft_realm::representation::input::Input;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use keyraft_realm::representation::input::Input;
 
 use super::{Caller, SharingError};
 use crate::{Core, Error, identity::audit::Audit};

@@ -1,13 +1,11 @@
 //! Reads the facts about several clients that logins and the account pages need.
 
-
-
 use std::collections::HashSet;
 
 use keyraft_model::{Client, ClientUuid, RealmId};
 use keyraft_store::clients;
 
-use crate::{Error, RealmView, Core};
+use crate::{Core, Error, RealmView};
 
 impl Core {
     /// Returns the ids of the browser and direct grant flows that clients use as overrides.
@@ -47,4 +45,3 @@ impl Core {
         Ok(names)
     }
 }
-

@@ -7,9 +7,13 @@ use std::time::{Duration, Instant};
 
 use keyraft_crypto::encoding;
 use keyraft_model::{RealmId, UnixMs, branding::ImageId};
-use keyraft_store::{Error as StoreError, Source, Tx, branding_images::{self, ImageInfo}, clients, realms};
-use quick_cache::{Weighter, sync::Cache};
 use keyraft_realm::branding::{self, Image};
+use keyraft_store::{
+    Error as StoreError, Source, Tx,
+    branding_images::{self, ImageInfo},
+    clients, realms,
+};
+use quick_cache::{Weighter, sync::Cache};
 
 use crate::{Core, Error, RealmView};
 
@@ -113,11 +117,7 @@ pub async fn used_in(tx: &Tx, realm: &RealmId) -> Result<Vec<ImageId>, StoreErro
 }
 
 /// Returns an image from the cache or the database.
-pub async fn find(
-    on: &impl Source,
-    realm: &RealmId,
-    id: ImageId,
-) -> Result<Option<Image>, StoreError> {
+pub async fn find(on: &impl Source, realm: &RealmId, id: ImageId) -> Result<Option<Image>, StoreError> {
     let encoded = branding_images::find(on, realm, &id.to_string()).await?;
     Ok(encoded.as_deref().and_then(Image::decode))
 }

@@ -5,10 +5,17 @@ use std::sync::Arc;
 
 use futures::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
 use keyraft_model::{ClientUuid, Consent, Credential, CredentialSummary, Realm, RealmId, UserId, text};
-use keyraft_store::{credentials, realm_lists::{self, RealmSummary}, realms, users};
 use keyraft_realm::error::RealmClosed;
+use keyraft_store::{
+    credentials,
+    realm_lists::{self, RealmSummary},
+    realms, users,
+};
 
-use crate::{ClientView, Core, Error, RealmView, UserRecord, storage::{disk_cache::Key, load::ClientKey, migration, unavailable::or_cached}};
+use crate::{
+    ClientView, Core, Error, RealmView, UserRecord,
+    storage::{disk_cache::Key, load::ClientKey, migration, unavailable::or_cached},
+};
 
 /// Whether a name contains NUL, which no database can store. No entity has such a name, and a query would fail.
 pub fn is_unstorable(name: &str) -> bool {

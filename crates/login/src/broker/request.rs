@@ -3,12 +3,25 @@
 use axum::{extract::Path, response::Response};
 use http::StatusCode;
 use keyraft_crypto::{digest, encoding};
-use keyraft_federation::{saml::is_saml, upstream::{AuthorizationRequest, Exchange, UpstreamError}};
-use keyraft_model::{HasSettings as _, IdentityProvider, setting::broker_config, PageError};
-use keyraft_web::{extract::{query_value, segment}, page::redirect};
+use keyraft_federation::{
+    saml::is_saml,
+    upstream::{AuthorizationRequest, Exchange, UpstreamError},
+};
+use keyraft_model::{HasSettings as _, IdentityProvider, PageError, setting::broker_config};
+use keyraft_web::{
+    extract::{query_value, segment},
+    page::redirect,
+};
 
-use super::{Purpose, failure, forwarding, pending::{self, Pending}, providers, saml};
-use crate::{auth_context::AuthContext, auth_session, browser_request::BrowserRequest, extractors::ResumedLogin, flow::FlowFailure, protocol::AbortReason, view};
+use super::{
+    Purpose, failure, forwarding,
+    pending::{self, Pending},
+    providers, saml,
+};
+use crate::{
+    auth_context::AuthContext, auth_session, browser_request::BrowserRequest, extractors::ResumedLogin,
+    flow::FlowFailure, protocol::AbortReason, view,
+};
 
 /// The note of an authentication session whose user has asked to link an account. It holds [`AuthContext::linker`].
 const LINKER: &str = "broker-linker";
@@ -119,7 +132,13 @@ pub(crate) async fn start(
     let Some(provider) = provider.filter(|provider| linker.is_some() || !providers::is_link_only(provider))
     else {
         let reason = "the identity provider is unknown, disabled, not supported or only for linking";
-        return failure::page(&cx, &alias, StatusCode::BAD_GATEWAY, PageError::CouldNotSendAuthenticationRequest, reason);
+        return failure::page(
+            &cx,
+            &alias,
+            StatusCode::BAD_GATEWAY,
+            PageError::CouldNotSendAuthenticationRequest,
+            reason,
+        );
     };
     if !cx.may_leave_for(&provider) {
         return cx.abort(AbortReason::LoginRequired).await;
@@ -143,7 +162,13 @@ pub(super) async fn send(cx: &mut AuthContext, provider: &IdentityProvider, pend
         Err(error @ UpstreamError::Unreachable(_)) => return failure::upstream(cx, provider, &error).await,
         Err(error) => {
             let reason = error.to_string();
-            return failure::page(cx, &provider.alias, StatusCode::BAD_GATEWAY, PageError::CouldNotSendAuthenticationRequest, &reason);
+            return failure::page(
+                cx,
+                &provider.alias,
+                StatusCode::BAD_GATEWAY,
+                PageError::CouldNotSendAuthenticationRequest,
+                &reason,
+            );
         }
     };
     if pending.remember(cx, provider, &state).is_none() {
@@ -178,8 +203,9 @@ fn is_login_hint(text: &str) -> bool {
 
 /// The text that [`AuthContext::linker`] hashes. It is fixed, because a node of another release may finish the link.
 fn linker_input(user: Option<&str>, session: Option<&str>, alias: &str) -> String {
-    let optional =
-        |id: Option<&str>| id.map_or_else(|| "None".to_owned(), |id| format!("Some({})", encoding::quoted(id)));
+    let optional = |id: Option<&str>| {
+        id.map_or_else(|| "None".to_owned(), |id| format!("Some({})", encoding::quoted(id)))
+    };
     format!("({}, {}, {})", optional(user), optional(session), encoding::quoted(alias))
 }
 

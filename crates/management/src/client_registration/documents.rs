@@ -12,10 +12,7 @@ use http::{StatusCode, header};
 use keyraft_core::{
     ClientView, Error, RealmView,
     auth::login_effects::DocumentRequest,
-    identity::{
-        actor::Actor,
-        audit::Audit,
-    },
+    identity::{actor::Actor, audit::Audit},
     services::outbound::UrlSource,
 };
 use keyraft_model::{

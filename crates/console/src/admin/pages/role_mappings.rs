@@ -122,9 +122,11 @@ where
     let (reads, lists) = operations(api);
     let writes = |method: &str| lists.iter().map(|list| format!("{method} {list}")).collect::<Vec<_>>();
     [
-        Route::page(path, *view, move |cx: Context| async move { let (page, holder) = load(cx.clone()).await?;
-            show(&cx, page, holder).await })
-            .api(reads.iter().map(|read| format!("GET {read}"))),
+        Route::page(path, *view, move |cx: Context| async move {
+            let (page, holder) = load(cx.clone()).await?;
+            show(&cx, page, holder).await
+        })
+        .api(reads.iter().map(|read| format!("GET {read}"))),
         Route::action(format!("{path}/assign"), *manage, move |cx: Context| async move {
             let (page, holder) = load(cx.clone()).await?;
             assign(&cx, page, holder).await

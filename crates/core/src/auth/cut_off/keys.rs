@@ -2,9 +2,9 @@
 
 use keyraft_crypto::keys::KeyMaterial;
 use keyraft_model::{Component, JsonObject, Realm, UnixMs, component::KEY_PROVIDER};
+use keyraft_realm::keys::{JAVA_KEYSTORE, KeyRing};
 use keyraft_store::{Error, Tx, realms};
 use serde_json::Value;
-use keyraft_realm::keys::{JAVA_KEYSTORE, KeyRing};
 
 use crate::RealmView;
 

@@ -2,11 +2,15 @@
 
 use std::sync::Arc;
 
-use keyraft_crypto::{client_certificate::{ClientCertificate, DistinguishedName, Source}, digest, encoding, pkix::{certificate::Certificate, name::Name}};
-use keyraft_model::{HasSettings as _, User, setting::x509_config};
-use keyraft_store::UserQuery;
-use keyraft_realm::flows::providers::Config;
 use keyraft_authz::pattern::Extractor;
+use keyraft_crypto::{
+    client_certificate::{ClientCertificate, DistinguishedName, Source},
+    digest, encoding,
+    pkix::{certificate::Certificate, name::Name},
+};
+use keyraft_model::{HasSettings as _, User, setting::x509_config};
+use keyraft_realm::flows::providers::Config;
+use keyraft_store::UserQuery;
 
 use super::{Refusal, settings::SEPARATOR};
 use crate::{Core, Error, RealmView, UserRecord, directory::Purpose};

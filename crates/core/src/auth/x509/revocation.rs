@@ -1,6 +1,15 @@
 //! Runs the configured revocation checks. A check that cannot be run refuses, unless OCSP is set to fail open.
 
-use keyraft_crypto::{client_certificate::TrustStore, encoding, pkix::{certificate::Certificate, crl::{self, Crl}, ocsp::{Query, Status}}, random};
+use keyraft_crypto::{
+    client_certificate::TrustStore,
+    encoding,
+    pkix::{
+        certificate::Certificate,
+        crl::{self, Crl},
+        ocsp::{Query, Status},
+    },
+    random,
+};
 use keyraft_model::{HasSettings as _, RealmId, setting::x509_config};
 use keyraft_realm::flows::providers::Config;
 

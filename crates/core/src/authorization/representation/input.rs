@@ -1,9 +1,9 @@
 //! The JSON forms of resource servers, resources, scopes and policies.
 
 use keyraft_model::authorization::{DecisionStrategy, EnforcementMode, Logic, TimeRule};
+use keyraft_realm::representation::input::{AttributesInput, Input, List, MultiAttributesInput};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
-use keyraft_realm::representation::input::{AttributesInput, Input, List, MultiAttributesInput};
 
 /// Declares a representation whose absent fields are omitted from its JSON.
 macro_rules! representation {

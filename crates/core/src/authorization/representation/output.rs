@@ -1,11 +1,18 @@
 //! Converts entities to Keycloak's representations.
 
 use keyraft_authz::PolicySet;
-use keyraft_model::{Attributes, RoleId, authorization::{Policy, Resource, ResourceServer, Rule, Scope}};
-use serde::Serialize;
+use keyraft_model::{
+    Attributes, RoleId,
+    authorization::{Policy, Resource, ResourceServer, Rule, Scope},
+};
 use keyraft_realm::representation::input::{AttributesInput, List, MultiAttributesInput};
+use serde::Serialize;
 
-use super::{GroupInput, Names, OwnerInput, PolicyInput, RequirementInput, ResourceInput, ResourceServerInput, ScopeInput, rule::{TIME_KEYS, time_fields}};
+use super::{
+    GroupInput, Names, OwnerInput, PolicyInput, RequirementInput, ResourceInput, ResourceServerInput,
+    ScopeInput,
+    rule::{TIME_KEYS, time_fields},
+};
 use crate::RealmView;
 
 /// The form in which a policy is shown.

@@ -1,7 +1,10 @@
 //! Converts the inputs of resources and scopes to their entities.
 
 use keyraft_authz::{Edit, PolicySet};
-use keyraft_model::{AuthzScopeId, Conflict, ResourceId, UserId, authorization::{Resource, Scope}};
+use keyraft_model::{
+    AuthzScopeId, Conflict, ResourceId, UserId,
+    authorization::{Resource, Scope},
+};
 use keyraft_realm::representation::input::MultiAttributesInput;
 
 use super::{Names, ResourceInput, ScopeInput, distinct, filled, invalid};

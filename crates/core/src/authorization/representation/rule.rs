@@ -2,9 +2,13 @@
 
 use std::{borrow::Cow, collections::HashSet};
 
-use keyraft_model::{Attributes, GroupId, Role, RoleId, ScopeId, authorization::{GroupRef, Logic, Requirement, Rule, TimeRule}, setting::is_true};
-use serde::de::DeserializeOwned;
+use keyraft_model::{
+    Attributes, GroupId, Role, RoleId, ScopeId,
+    authorization::{GroupRef, Logic, Requirement, Rule, TimeRule},
+    setting::is_true,
+};
 use keyraft_realm::representation::input::AttributesInput;
+use serde::de::DeserializeOwned;
 
 use super::{GroupInput, Names, PolicyInput, RequirementInput, distinct, filled, invalid};
 use crate::{Error, Field, RealmView};

@@ -3,10 +3,18 @@
 use std::collections::{HashMap, VecDeque};
 
 use keyraft_authz::{Edit, PolicySet, evaluation};
-use keyraft_model::{PolicyId, UserId, authorization::{DecisionStrategy, Logic, Policy, Resource, ResourceServer, Rule}};
+use keyraft_model::{
+    PolicyId, UserId,
+    authorization::{DecisionStrategy, Logic, Policy, Resource, ResourceServer, Rule},
+};
 use keyraft_realm::representation::input::{AttributesInput, List};
 
-use super::{Names, OwnerInput, PolicyForm, PolicyInput, ResourceInput, ResourceServerInput, ScopeInput, distinct, find_policy, find_resource, find_scope, invalid, policy, put_scope, resource, rule::{self, Resolver}, show_policy, show_resource, show_scope, show_settings};
+use super::{
+    Names, OwnerInput, PolicyForm, PolicyInput, ResourceInput, ResourceServerInput, ScopeInput, distinct,
+    find_policy, find_resource, find_scope, invalid, policy, put_scope, resource,
+    rule::{self, Resolver},
+    show_policy, show_resource, show_scope, show_settings,
+};
 use crate::{Error, RealmView};
 
 /// The name of the policy that stands in for what a permission applies if that cannot be imported. It always denies.

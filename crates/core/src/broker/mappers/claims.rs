@@ -1,9 +1,9 @@
 //! Finds claims in a provider's answer and compares them with the values in a mapper's settings.
 
+use keyraft_authz::pattern::Pattern;
 use keyraft_federation::identity::Claims;
 use keyraft_model::{JsonObject, claim_path};
 use serde_json::Value;
-use keyraft_authz::pattern::Pattern;
 
 /// The value that a claim must have. One element of an array is enough.
 #[derive(Debug)]

@@ -1,13 +1,23 @@
 //! Registers the types of identity provider mapper, and reads their settings.
 
+use keyraft_authz::pattern::Pattern;
 use keyraft_federation::saml::is_saml;
-use keyraft_model::{HasSettings as _, IdentityProvider, IdentityProviderMapper, Setting, setting::{broker_config::SYNC_MODE, broker_mapper_config as config}};
+use keyraft_model::{
+    HasSettings as _, IdentityProvider, IdentityProviderMapper, Setting,
+    setting::{broker_config::SYNC_MODE, broker_mapper_config as config},
+};
+use keyraft_realm::settings::broker_mappers::{BROKER_MAPPERS, BrokerMapper, MapperType, UNLISTED};
 use keyraft_wire::saml::xpath::XPath;
 use serde::Deserialize;
-use keyraft_authz::pattern::Pattern;
-use keyraft_realm::settings::broker_mappers::{BROKER_MAPPERS, BrokerMapper, MapperType, UNLISTED};
 
-use super::{Rule, attributes::Selector, claims::Expected, grants::{Condition, Grant, Granted}, notes, user::{Importer, Source, Target, Username}};
+use super::{
+    Rule,
+    attributes::Selector,
+    claims::Expected,
+    grants::{Condition, Grant, Granted},
+    notes,
+    user::{Importer, Source, Target, Username},
+};
 
 /// The maximum number of claims that one mapper compares.
 const MAX_CONDITIONS: usize = 64;

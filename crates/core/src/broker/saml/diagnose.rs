@@ -9,11 +9,7 @@ use crate::{Core, RealmView, saml::Freshness};
 
 impl Core {
     /// Runs the steps of a connection test. Only a provider with a metadata URL is called.
-    pub async fn diagnose_saml_provider(
-        &self,
-        realm: &RealmView,
-        settings: Settings<'_>,
-    ) -> [Finding; 4] {
+    pub async fn diagnose_saml_provider(&self, realm: &RealmView, settings: Settings<'_>) -> [Finding; 4] {
         let verdict = |outcome, reason: &str| (outcome, reason.to_owned());
         let failed = |refusal: &Refusal| (Outcome::Failed, format!("A login would fail: {refusal}."));
         let complete = check_settings(settings).map_or_else(

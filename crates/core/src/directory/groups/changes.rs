@@ -9,8 +9,19 @@ use keyraft_federation::ldap::users::UserEntry;
 use keyraft_model::{EntityKind, Group, GroupId, MultiAttributes, Role, RoleId, User};
 use keyraft_realm::{federation::link, representation::merge::invalid};
 
-use super::{hardcoded_groups, mapper::{GROUP_MAPPER, GroupSettings, HARDCODED_GROUP, HARDCODED_ROLE, Mapper, Mode, ROLE_MAPPER, Target}, origins::Origins, tree::{self, DirectoryGroup}};
-use crate::{Core, Error, Field, RealmView, RolesOf, UserRecord, directory::{LdapProvider, providers::log_failure}, identity::{actor::Actor, memberships::may_join}};
+use super::{
+    hardcoded_groups,
+    mapper::{
+        GROUP_MAPPER, GroupSettings, HARDCODED_GROUP, HARDCODED_ROLE, Mapper, Mode, ROLE_MAPPER, Target,
+    },
+    origins::Origins,
+    tree::{self, DirectoryGroup},
+};
+use crate::{
+    Core, Error, Field, RealmView, RolesOf, UserRecord,
+    directory::{LdapProvider, providers::log_failure},
+    identity::{actor::Actor, memberships::may_join},
+};
 
 /// A change of one membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

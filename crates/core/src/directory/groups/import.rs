@@ -1,14 +1,29 @@
 //! Creates the local groups and roles for a directory's groups.
 
-use std::{collections::{BTreeSet, HashSet}, sync::Arc};
+use std::{
+    collections::{BTreeSet, HashSet},
+    sync::Arc,
+};
 
 use keyraft_federation::ldap::{Directory, LdapError};
 use keyraft_model::{ClientUuid, Conflict, EntityKind, Group, GroupId, RealmId, Role, RoleId};
-use keyraft_store::{dependents::Owner, groups, roles};
 use keyraft_realm::group_index::Groups;
+use keyraft_store::{dependents::Owner, groups, roles};
 
-use super::{mapper::{GroupSettings, Mapper, Target}, tree::{self, DirectoryGroup, Node, Plan}};
-use crate::{Core, Error, RealmView, directory::SyncResult, identity::{actor::Actor, audit::Audit, fine_grained::{Deleted, schema::EntityType}}, references::Names};
+use super::{
+    mapper::{GroupSettings, Mapper, Target},
+    tree::{self, DirectoryGroup, Node, Plan},
+};
+use crate::{
+    Core, Error, RealmView,
+    directory::SyncResult,
+    identity::{
+        actor::Actor,
+        audit::Audit,
+        fine_grained::{Deleted, schema::EntityType},
+    },
+    references::Names,
+};
 
 /// The most groups or roles in one transaction.
 const BATCH: usize = 200;

@@ -1,9 +1,17 @@
 //! The settings of `group-ldap-mapper` and `role-ldap-mapper`, and the searches that follow from them.
 
-use std::sync::{Arc, atomic::{AtomicBool, Ordering}};
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
 
-use keyraft_federation::ldap::{Directory, Dn, Entry, Filter, LdapError, Scope, Search, configured_dn, users::Users};
-use keyraft_model::{Component, HasSettings as _, setting::{directory_config, ldap_mapper_config}};
+use keyraft_federation::ldap::{
+    Directory, Dn, Entry, Filter, LdapError, Scope, Search, configured_dn, users::Users,
+};
+use keyraft_model::{
+    Component, HasSettings as _,
+    setting::{directory_config, ldap_mapper_config},
+};
 use keyraft_realm::federation::{is_active_directory, setting, username_attribute};
 
 use super::tree::DirectoryGroup;

@@ -6,8 +6,14 @@ use futures::future::BoxFuture;
 use keyraft_model::{ComponentId, GroupId, RoleId};
 use keyraft_realm::federation;
 
-use super::{mapper::{Mapper, Mode, Target}, tree};
-use crate::{Core, Error, RealmView, UserRecord, directory::{providers::log_failure, search::within_patience}};
+use super::{
+    mapper::{Mapper, Mode, Target},
+    tree,
+};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    directory::{providers::log_failure, search::within_patience},
+};
 
 /// The most members that one list reads through one mapper.
 const MAX_MEMBERS: usize = 1_000;

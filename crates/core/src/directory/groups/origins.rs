@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use keyraft_model::{GroupId, RealmId, RoleId, User};
+use keyraft_realm::federation::link;
 use keyraft_store::{Error as StoreError, RolesOf, Tx, role_lists, users};
 use serde::{Deserialize, Serialize};
-use keyraft_realm::federation::link;
 
 use super::Memberships;
 use crate::UserRecord;
@@ -86,11 +86,7 @@ impl<T: Clone + Ord> Decided<T> {
 }
 
 /// Returns a user's groups and roles as they are without the directory, which is how Keycloak exports them.
-pub fn local_memberships(
-    user: &User,
-    groups: &[GroupId],
-    roles: &[RoleId],
-) -> (Vec<GroupId>, Vec<RoleId>) {
+pub fn local_memberships(user: &User, groups: &[GroupId], roles: &[RoleId]) -> (Vec<GroupId>, Vec<RoleId>) {
     let (mut groups, mut roles) = (groups.to_vec(), roles.to_vec());
     if link(user).is_some() {
         Memberships::default().apply(false, &mut user.clone(), &mut groups, &mut roles);

@@ -7,9 +7,17 @@ use std::sync::Arc;
 
 use keyraft_federation::ldap::{Directory, Filter, LdapError};
 use keyraft_model::{Component, Group, GroupId, Role};
-use keyraft_realm::{admin_roles::Permission, federation::{self, Provider}, group_index::Groups, representation::merge::invalid};
+use keyraft_realm::{
+    admin_roles::Permission,
+    federation::{self, Provider},
+    group_index::Groups,
+    representation::merge::invalid,
+};
 
-use super::{mapper::{GROUP_MAPPER, Mapper, ROLE_MAPPER, Target}, tree::{self, DirectoryGroup}};
+use super::{
+    mapper::{GROUP_MAPPER, Mapper, ROLE_MAPPER, Target},
+    tree::{self, DirectoryGroup},
+};
 use crate::{Core, Error, RealmView, directory::LdapProvider, identity::actor::Actor};
 
 fn refusal() -> Error {

@@ -1,8 +1,8 @@
 //! Enables and disables the `auth-spnego` executions of a realm together with its Kerberos providers, as Keycloak does.
 
 use keyraft_model::{Component, RealmId, Requirement};
-use keyraft_store::{Error, Tx, components, flows};
 use keyraft_realm::flows::providers::{Authenticator, id_of};
+use keyraft_store::{Error, Tx, components, flows};
 
 use super::{PROVIDER, takes_tickets};
 

@@ -5,10 +5,15 @@
 
 use std::sync::Arc;
 
-use keyraft_federation::{kerberos::{Principal, Service}, ldap::Filter};
-use keyraft_model::{Component, HasSettings as _, User, UserId, setting::directory_config, text, user_attribute};
-use keyraft_store::{UserQuery, users};
+use keyraft_federation::{
+    kerberos::{Principal, Service},
+    ldap::Filter,
+};
+use keyraft_model::{
+    Component, HasSettings as _, User, UserId, setting::directory_config, text, user_attribute,
+};
 use keyraft_realm::{federation, required_actions::Action, user_profile};
+use keyraft_store::{UserQuery, users};
 
 use super::PRINCIPAL;
 use crate::{Core, Error, RealmView, UserRecord, auth::new_user::Origin};

@@ -2,11 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use keyraft_crypto::{digest, otp::{Otp, OtpAlgorithm, OtpKind, OtpParameters}, random};
-use keyraft_model::{Credential, Membership, UnixMs, User, UserId, credential_type::OTP, setting::is_true, text::lower};
+use keyraft_crypto::{
+    digest,
+    otp::{Otp, OtpAlgorithm, OtpKind, OtpParameters},
+    random,
+};
+use keyraft_model::{
+    Credential, Membership, UnixMs, User, UserId, credential_type::OTP, setting::is_true, text::lower,
+};
+use keyraft_realm::{
+    representation::{input::List, merge::invalid},
+    user_profile::reserved,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use keyraft_realm::{user_profile::reserved, representation::{input::List, merge::invalid}};
 
 use crate::{Error, RealmView, identity::names::SERVICE_ACCOUNT};
 

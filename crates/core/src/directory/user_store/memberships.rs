@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use keyraft_model::{Component, Group, GroupId, HasSettings as _, Role, RoleId, Setting, setting::user_store_config as config, text::lower};
-use keyraft_store::{Source, clients, groups, roles};
+use keyraft_model::{
+    Component, Group, GroupId, HasSettings as _, Role, RoleId, Setting, setting::user_store_config as config,
+    text::lower,
+};
 use keyraft_realm::federation;
+use keyraft_store::{Source, clients, groups, roles};
 
 use super::account::{Account, Scalar};
 use crate::{Core, Error, RealmView};

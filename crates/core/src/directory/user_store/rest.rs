@@ -3,12 +3,15 @@
 use http::{Method, Request, Response, header};
 use keyraft_crypto::{Secret, encoding};
 use keyraft_model::{HasSettings as _, Setting, User, setting::user_store_config as config};
+use keyraft_realm::federation;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
-use keyraft_realm::federation;
 
 use super::{account::Account, client::Client};
-use crate::services::{hooks::{self, HookError}, outbound::UrlSource};
+use crate::services::{
+    hooks::{self, HookError},
+    outbound::UrlSource,
+};
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 

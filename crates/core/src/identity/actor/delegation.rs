@@ -5,11 +5,17 @@
 use std::sync::{Arc, OnceLock};
 
 use keyraft_model::{ClientUuid, Role, RoleId};
-use keyraft_store::RolesOf;
 use keyraft_realm::admin_roles::{Permission, Principal};
+use keyraft_store::RolesOf;
 
 use super::{Actor, Resource, guarded::Guarded};
-use crate::{Core, Error, RealmView, identity::fine_grained::{Check, ClientAction, Grants, GroupAction, Listing, OrganizationAction, RoleAction, UserAction, Visible, schema}};
+use crate::{
+    Core, Error, RealmView,
+    identity::fine_grained::{
+        Check, ClientAction, Grants, GroupAction, Listing, OrganizationAction, RoleAction, UserAction,
+        Visible, schema,
+    },
+};
 
 /// The fine-grained permissions that apply to an administrator.
 #[derive(Debug)]

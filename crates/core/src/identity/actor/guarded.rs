@@ -10,11 +10,25 @@ mod triggers;
 use std::collections::HashSet;
 
 use keyraft_authz::PolicySet;
-use keyraft_model::{ClientUuid, GroupId, PolicyId, Role, RoleId, ScopeId, User, UserId, authorization::{Policy, Resource, Rule}, claim_path};
+use keyraft_model::{
+    ClientUuid, GroupId, PolicyId, Role, RoleId, ScopeId, User, UserId,
+    authorization::{Policy, Resource, Rule},
+    claim_path,
+};
 use keyraft_realm::{admin_roles::Permission, authz};
 
 use super::Actor;
-use crate::{Core, Error, RealmView, UserRecord, authorization::requester::{CLIENT_ATTRIBUTE, CLIENT_CLAIM, NAME_CLAIMS}, identity::{fine_grained::{Check, ClientAction, GroupAction, OrganizationAction, RoleAction, UserAction, applied_policies, schema::EntityType}, workflows::{Footprint, facts::Fact}}};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    authorization::requester::{CLIENT_ATTRIBUTE, CLIENT_CLAIM, NAME_CLAIMS},
+    identity::{
+        fine_grained::{
+            Check, ClientAction, GroupAction, OrganizationAction, RoleAction, UserAction, applied_policies,
+            schema::EntityType,
+        },
+        workflows::{Footprint, facts::Fact},
+    },
+};
 
 pub(super) use self::{delegates::Delegates, triggers::Triggers};
 

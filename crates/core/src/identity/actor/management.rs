@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use keyraft_model::{ClientUuid, RealmId};
+use keyraft_realm::admin_roles::{
+    MASTER, Management, Principal, Privileges, REALM_MANAGEMENT, RolePrivileges, privileges::Recent,
+};
 use keyraft_store::{clients, realms};
-use keyraft_realm::admin_roles::{MASTER, Management, Principal, Privileges, REALM_MANAGEMENT, RolePrivileges, privileges::Recent};
 
 use crate::{Core, Error, RealmView};
 
@@ -29,11 +31,7 @@ impl Core {
     }
 
     /// Refuses a change to a client that holds admin roles, or to its roles.
-    pub async fn require_changeable(
-        &self,
-        realm: &RealmView,
-        client: &ClientUuid,
-    ) -> Result<(), Error> {
+    pub async fn require_changeable(&self, realm: &RealmView, client: &ClientUuid) -> Result<(), Error> {
         if self.is_management(realm, client).await? {
             return Err(Error::Denied("a management client is read-only"));
         }

@@ -6,10 +6,17 @@
 use std::sync::Arc;
 
 use keyraft_model::{GroupId, OrganizationId, ScimToken, UnixMs, User, user_attribute};
-use keyraft_realm::{admin_roles::{AdminRole, Permission}, organization_index::of_group, representation::merge::invalid};
+use keyraft_realm::{
+    admin_roles::{AdminRole, Permission},
+    organization_index::of_group,
+    representation::merge::invalid,
+};
 
 use super::{Actor, Kind, Resource, guarded::Delegates};
-use crate::{Core, Error, RealmView, UserRecord, identity::{memberships::may_join, names::SERVICE_ACCOUNT}};
+use crate::{
+    Core, Error, RealmView, UserRecord,
+    identity::{memberships::may_join, names::SERVICE_ACCOUNT},
+};
 
 /// The most top-level groups up to which an organization's token creates more.
 const MAX_GROUPS: usize = 5_000;

@@ -15,16 +15,18 @@ pub enum RegistrationCaller<'a> {
     Anonymous,
     /// An initial access token.
     Initial {
-/// The token's id.
-id: &'a str,
-/// The origins from which it may be used.
-web_origins: &'a [String] },
+        /// The token's id.
+        id: &'a str,
+        /// The origins from which it may be used.
+        web_origins: &'a [String],
+    },
     /// A registration access token, which is valid only for the client that stores its id.
     Own {
-/// The token's id.
-id: &'a str,
-/// The way in which the client's registration was authenticated.
-introduced: RegistrationAuth },
+        /// The token's id.
+        id: &'a str,
+        /// The way in which the client's registration was authenticated.
+        introduced: RegistrationAuth,
+    },
     /// An access token. The actor's admin roles decide.
     Bearer,
 }

@@ -1,8 +1,11 @@
 //! Prepares the `representation` of an admin event: fields in class order, defaults added, secrets masked.
 
-use keyraft_model::{Client, Component, secrets::{MASKED, vault_key}};
-use serde_json::{Map, Value, json};
+use keyraft_model::{
+    Client, Component,
+    secrets::{MASKED, vault_key},
+};
 use keyraft_realm::representation::json::ordered;
+use serde_json::{Map, Value, json};
 
 /// Returns a value of that class as an admin event records it.
 pub(super) fn sanitize(body: &Value, class: &str) -> Value {

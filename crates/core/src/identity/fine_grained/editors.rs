@@ -4,7 +4,10 @@ use keyraft_model::ClientUuid;
 use keyraft_realm::admin_roles::Permission;
 
 use super::schema::{is_admin_permissions_client, is_reserved};
-use crate::{Core, Error, RealmView, identity::actor::{Actor, Resource}};
+use crate::{
+    Core, Error, RealmView,
+    identity::actor::{Actor, Resource},
+};
 
 /// Everything that a permission of version 1 can grant, token exchange included.
 const GRANTABLE: [Permission; 4] = [

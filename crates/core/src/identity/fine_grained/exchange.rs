@@ -6,9 +6,15 @@
 use std::sync::Arc;
 
 use keyraft_authz::{PolicySet, evaluation::Context};
-use keyraft_realm::{features::AdminPermissions, admin_roles::{Permission, Principal}};
+use keyraft_realm::{
+    admin_roles::{Permission, Principal},
+    features::AdminPermissions,
+};
 
-use super::{Check, UserAction, v1::{self, Subject, TOKEN_EXCHANGE}};
+use super::{
+    Check, UserAction,
+    v1::{self, Subject, TOKEN_EXCHANGE},
+};
 use crate::{ClientView, Core, Error, RealmView, UserRecord, authorization::requester};
 
 impl Core {

@@ -4,9 +4,12 @@
 //! it. One more resource for each type, named after the type, stands for all entities of that type.
 
 use keyraft_authz::{Edit, PolicySet};
-use keyraft_model::{AuthzScopeId, Client, ClientUuid, JsonObject, Realm, ResourceId, authorization::{DecisionStrategy, Policy, Resource, Rule}};
-use serde_json::{Value, json};
+use keyraft_model::{
+    AuthzScopeId, Client, ClientUuid, JsonObject, Realm, ResourceId,
+    authorization::{DecisionStrategy, Policy, Resource, Rule},
+};
 use keyraft_realm::representation::merge::invalid;
+use serde_json::{Value, json};
 
 use crate::{Core, Error, Field, RealmView};
 

@@ -1,11 +1,17 @@
 //! Reads and switches the permissions of version 1: the `management/permissions` endpoints.
 
 use keyraft_authz::{Edit, PolicySet};
-use keyraft_model::{ClientUuid, EntityKind, GroupId, PolicyId, ResourceId, RoleId, authorization::{self, DecisionStrategy, Policy, Rule}};
-use keyraft_realm::{features::AdminPermissions, admin_roles::Permission};
+use keyraft_model::{
+    ClientUuid, EntityKind, GroupId, PolicyId, ResourceId, RoleId,
+    authorization::{self, DecisionStrategy, Policy, Rule},
+};
+use keyraft_realm::{admin_roles::Permission, features::AdminPermissions};
 
 use super::v1::Subject;
-use crate::{Core, Error, RealmView, identity::actor::{Actor, Resource}};
+use crate::{
+    Core, Error, RealmView,
+    identity::actor::{Actor, Resource},
+};
 
 /// Something that has permissions of version 1.
 #[derive(Clone, Copy, Debug)]

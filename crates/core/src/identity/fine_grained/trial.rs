@@ -1,10 +1,16 @@
 //! The trial evaluation of version 2: what an administrator may do with one entity, and why.
 
-use keyraft_authz::{PolicySet, Requester, evaluation::{self, Access, Context, Explanation}};
+use keyraft_authz::{
+    PolicySet, Requester,
+    evaluation::{self, Access, Context, Explanation},
+};
 use keyraft_model::authorization::Scope;
 use keyraft_realm::representation::merge::invalid;
 
-use super::{schema::EntityType, v2::{self, Target, Votes}};
+use super::{
+    schema::EntityType,
+    v2::{self, Target, Votes},
+};
 use crate::{Core, Error, Field, RealmView};
 
 /// The result of a trial evaluation.

@@ -5,11 +5,17 @@
 
 use std::collections::BTreeSet;
 
-use keyraft_authz::{PolicySet, evaluation::{self, Access, Context}};
+use keyraft_authz::{
+    PolicySet,
+    evaluation::{self, Access, Context},
+};
 use keyraft_model::{RoleId, UnixMs};
 use keyraft_realm::admin_roles::{AdminRoles, Permission};
 
-use super::{Check, ClientAction, Grants, GroupAction, Listing, RoleAction, UserAction, Visible, permission_for_container, roles_suffice, v2::with_subgroups};
+use super::{
+    Check, ClientAction, Grants, GroupAction, Listing, RoleAction, UserAction, Visible,
+    permission_for_container, roles_suffice, v2::with_subgroups,
+};
 use crate::{ClientView, RealmView, UserRecord, authorization::requester};
 
 pub(super) const TOKEN_EXCHANGE: &str = "token-exchange";

@@ -10,7 +10,11 @@ use keyraft_authz::PolicySet;
 use keyraft_model::{GroupId, RoleId, authorization::Policy};
 use keyraft_realm::admin_roles::{AdminRoles, Permission};
 
-use super::{Check, ClientAction, Grants, Listing, OrganizationAction, RoleAction, Visible, help_desk, is_admin_role, permission_for_container, roles_suffice, schema::{EntityType, MEMBER_SCOPES}};
+use super::{
+    Check, ClientAction, Grants, Listing, OrganizationAction, RoleAction, Visible, help_desk, is_admin_role,
+    permission_for_container, roles_suffice,
+    schema::{EntityType, MEMBER_SCOPES},
+};
 use crate::RealmView;
 
 /// How a permission covers an entity.

@@ -1,8 +1,8 @@
 //! The parts of a call's `data` that all kinds of hooks share. None of them holds a credential.
 
 use keyraft_model::Client;
-use serde_json::{Value, json};
 use keyraft_realm::{authz::held_roles, user_values::group_names};
+use serde_json::{Value, json};
 
 use crate::{RealmView, UserRecord};
 

@@ -1,7 +1,5 @@
 //! Describes the emails of administrative operations to the crates that render them.
 
-
-
 use keyraft_model::{Client, DurationMs, Organization, User, workflow::Notification};
 
 use crate::services::mail::Message;
@@ -41,4 +39,3 @@ pub struct EmailLink<'a> {
     /// The time for which it is valid.
     pub lifespan: DurationMs,
 }
-

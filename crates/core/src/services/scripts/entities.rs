@@ -2,8 +2,8 @@
 
 use keyraft_cluster::session::{Kind, UserSession};
 use keyraft_model::{Client, Group, Role};
-use serde_json::{Value, json};
 use keyraft_realm::session_ids::public_sid;
+use serde_json::{Value, json};
 
 use super::is_credential;
 use crate::{RealmView, UserRecord};

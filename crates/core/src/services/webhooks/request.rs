@@ -6,10 +6,16 @@ use http::{Request, header};
 use jiff::fmt::rfc2822::DateTimeParser;
 use keyraft_crypto::{digest, encoding, random};
 use keyraft_model::{DurationMs, UnixMs};
-use keyraft_store::webhook_messages::{Attempt, Message, State};
 use keyraft_realm::webhooks::{Format, Webhook};
+use keyraft_store::webhook_messages::{Attempt, Message, State};
 
-use crate::{Core, RealmView, services::{outbound::{OutboundError, UrlSource}, signed_requests::{Signer, describe}}};
+use crate::{
+    Core, RealmView,
+    services::{
+        outbound::{OutboundError, UrlSource},
+        signed_requests::{Signer, describe},
+    },
+};
 
 /// The counter of webhook attempts.
 pub const ATTEMPTS: &str = "keyraft_webhook_attempts_total";

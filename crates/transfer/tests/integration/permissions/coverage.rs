@@ -25,31 +25,8 @@ const WITHOUT_ACTOR: &[&str] = &[
     "replace_credential",
 ];
 
-/// Steps of operations, which are public only for `management` and `transfer`.
-///
-/// They take an actor, but may rely on their caller for the permission check, so no interface may call them.
-const STEPS: &[&str] = &[
-    "change_directory_group",
-    "change_directory_roles",
-    "check_identity_provider_mapper_grants",
-    "check_mapper",
-    "delete_entry_as",
-    "directory_steps",
-    "end_all_sessions",
-    "end_client_at_user",
-    "end_for",
-    "end_user",
-    "has_all_permissions_of_client",
-    "log_out_disabled_user",
-    "notifications_of_realm",
-    "remove_user",
-    "require_deletable",
-    "require_group_stays_mapped",
-    "require_role_stays_mapped",
-    "require_user",
-    "require_user_or_self",
-    "visible_referrers",
-];
+/// The Clippy configuration of the interfaces, which lists the functions that they may not call.
+const INTERFACE_RULES: &str = include_str!("../../../../interfaces.clippy.toml");
 
 fn sources(folders: &[&str]) -> String {
     folders.iter().copied().flat_map(crate::sources::sources).map(|(_, text)| text).collect()
@@ -77,17 +54,16 @@ fn every_operation_with_an_actor_has_a_permission_test() {
         |name: &str| ["read ", "write ", "."].iter().any(|start| tests.contains(&format!("{start}{name}(")));
 
     assert!(operations.len() > 100, "found only {}", operations.len());
-    let untested: Vec<_> = operations.into_iter().filter(|name| !is_called(name)).collect();
-    assert_eq!(untested, STEPS);
+    let is_forbidden = |name: &str| INTERFACE_RULES.contains(&format!("::{name}\""));
+    let untested: Vec<_> =
+        operations.into_iter().filter(|name| !is_called(name) && !is_forbidden(name)).collect();
+    assert_eq!(untested, [""; 0]);
 }
 
 #[test]
-fn no_interface_calls_a_step_of_an_operation() {
-    for name in ["account", "admin", "console", "keyraft", "login", "oidc", "saml", "scim"] {
-        let source = sources(&[&format!("../{name}/src")]);
-        for step in STEPS {
-            assert!(!source.contains(&format!(".{step}(")), "{name} calls {step}");
-        }
+fn interfaces_keep_the_clippy_rules_of_the_workspace() {
+    for rule in include_str!("../../../../../.clippy.toml").lines().filter(|line| !line.starts_with('#')) {
+        assert!(INTERFACE_RULES.contains(rule), "{rule}");
     }
 }
 

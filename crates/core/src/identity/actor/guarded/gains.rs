@@ -8,7 +8,11 @@ use keyraft_model::{Client, PolicyId, authorization::Policy};
 use keyraft_realm::{admin_roles::AdminRoles, authz};
 
 use super::Guarded;
-use crate::{Error, RealmView, UserRecord, authorization::requester::CLIENT_CLAIM, identity::actor::{Actor, delegation::Delegation}};
+use crate::{
+    Error, RealmView, UserRecord,
+    authorization::requester::CLIENT_CLAIM,
+    identity::actor::{Actor, delegation::Delegation},
+};
 
 impl Actor {
     /// Whether tokens of a client, for the actor or for its service `account`, carry a fine-grained permission that the
